@@ -3,11 +3,11 @@ package commands
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 )
 
@@ -39,7 +39,7 @@ func (f *durationFlag) String() string {
 	if f.into == nil || *f.into == 0 {
 		return "0" // not shown as a default
 	}
-	return shortDuration(*f.into)
+	return human.Duration(*f.into)
 }
 
 func (f *durationFlag) Type() string { return "duration" }
@@ -50,18 +50,6 @@ func (f *durationFlag) Set(text string) error {
 		*f.into = d
 	}
 	return err
-}
-
-// shortDuration writes a duration without units that are 0: 5m, not 5m0s.
-func shortDuration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
 }
 
 // parseTime reads the value of a flag that is one moment.

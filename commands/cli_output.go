@@ -7,8 +7,8 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
-	"time"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -161,30 +161,7 @@ func (p *printer) when(t *shape.Time) string {
 	if !p.stdio.IsTerminal {
 		return t.Std().UTC().Format(wireTime)
 	}
-	return relative(t.Std().Sub(p.opts.now()))
-}
-
-// relative words a distance from now: "in 5s", "3m ago".
-func relative(d time.Duration) string {
-	switch {
-	case d > time.Second:
-		return "in " + roughly(d)
-	case d > -time.Second:
-		return "now"
-	}
-	return roughly(-d) + " ago"
-}
-
-func roughly(d time.Duration) string {
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", int(d.Seconds()))
-	case d < time.Hour:
-		return fmt.Sprintf("%dm%02ds", int(d.Minutes()), int(d.Seconds())%60)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
-	}
-	return fmt.Sprintf("%dd", int(d.Hours())/24)
+	return human.Relative(t.Std().Sub(p.opts.now()))
 }
 
 // dash shows "-" for an empty cell so that columns stay countable in pipes.

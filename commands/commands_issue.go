@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -68,7 +69,7 @@ func (f *issueFlags) settle(cmd *cobra.Command, effect time.Duration) error {
 		return usagef("--timeout: must be positive, got %s", f.timeout)
 	}
 	if cmd.Flags().Changed("deadline") && (f.deadline <= 0 || f.deadline > command.MaxTimeout || f.deadline%time.Second != 0) {
-		return usagef("--deadline: must be whole seconds between 1s and 24h, got %s", shortDuration(f.deadline))
+		return usagef("--deadline: must be whole seconds between 1s and 24h, got %s", human.Duration(f.deadline))
 	}
 	if !cmd.Flags().Changed("timeout") {
 		f.timeout += f.deadline + effect

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/kit/human"
 )
 
 // issueVerbs lists the subcommands of `commands issue`: one for every action (agents E.2), and raw.
@@ -64,7 +65,7 @@ func (f *retryFlags) fill(cmd *cobra.Command, body map[string]any) error {
 	}
 	if cmd.Flags().Changed("delay") {
 		if f.delay < 0 || f.delay > 24*time.Hour || f.delay%time.Second != 0 {
-			return usagef("--delay: must be whole seconds between 0s and 24h, got %s", shortDuration(f.delay))
+			return usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))
 		}
 		body["eta_seconds"] = int64(f.delay / time.Second)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
@@ -48,7 +49,7 @@ func eta(left, perSecond uint64) string {
 	if seconds > uint64(100*24*time.Hour/time.Second) {
 		return ""
 	}
-	return roughly(time.Duration(seconds) * time.Second)
+	return human.Elapsed(time.Duration(seconds) * time.Second)
 }
 
 // meter measures the rate of a step from its counters, where the daemon tells none.
@@ -111,7 +112,7 @@ func (p *panel) lines(j *shape.Job, now time.Time) []string {
 	case j.State == "stalled" && j.Waiting == nil:
 		line := "STALLED: no byte and no file has moved"
 		if j.Progress.MovedAt != nil {
-			line += " for " + roughly(max(now.Sub(j.Progress.MovedAt.Std()), 0))
+			line += " for " + human.Elapsed(max(now.Sub(j.Progress.MovedAt.Std()), 0))
 		}
 		out = append(out, line)
 	case j.Waiting != nil:
@@ -120,7 +121,7 @@ func (p *panel) lines(j *shape.Job, now time.Time) []string {
 			line += ": " + oneLine(j.Waiting.Detail)
 		}
 		if j.Waiting.RetryAt != nil {
-			line += "; next look " + relative(j.Waiting.RetryAt.Std().Sub(now))
+			line += "; next look " + human.Relative(j.Waiting.RetryAt.Std().Sub(now))
 		}
 		out = append(out, line)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -108,9 +109,9 @@ func (p *jobPlan) checkEviction(evicts bool) error {
 	}
 	switch {
 	case p.retention < 0 || p.retention > archive.MaxTrashRetention:
-		return usagef("--retention: must be from 0s to 90d, got %s", shortDuration(p.retention))
+		return usagef("--retention: must be from 0s to 90d, got %s", human.Duration(p.retention))
 	case p.given("max-verify-age") && (p.maxVerifyAge < time.Second || p.maxVerifyAge > archive.DefaultMaxVerifyAge):
-		return usagef("--max-verify-age: must be from 1s to 24h, got %s", shortDuration(p.maxVerifyAge))
+		return usagef("--max-verify-age: must be from 1s to 24h, got %s", human.Duration(p.maxVerifyAge))
 	}
 	return nil
 }

@@ -178,11 +178,11 @@ func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 func (p *jobPlan) deleted() string {
 	switch {
 	case !p.given("retention"):
-		return "after " + roughly(archive.DefaultTrashRetention)
+		return "after " + human.Elapsed(archive.DefaultTrashRetention)
 	case p.retention == 0:
 		return "at once"
 	}
-	return "after " + roughly(p.retention)
+	return "after " + human.Elapsed(p.retention)
 }
 
 func (o *options) plannedTable(files []record[shape.PlannedFile]) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -73,7 +74,7 @@ func newRulesListCommand(opts *options) *cobra.Command {
 				for _, id := range r.Channels {
 					to = append(to, names[id])
 				}
-				return []string{r.Name, r.Trigger, dash(text(r.Pattern)), roughly(time.Duration(r.GroupSeconds) * time.Second),
+				return []string{r.Name, r.Trigger, dash(text(r.Pattern)), human.Elapsed(time.Duration(r.GroupSeconds) * time.Second),
 					dash(strings.Join(to, ", ")), onOff(r.IsEnabled), r.ID}
 			},
 		}),
@@ -106,7 +107,7 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (map
 	}
 	if cmd.Flags().Changed("group") {
 		if f.group < time.Second || f.group%time.Second != 0 {
-			return nil, usagef("--group: must be whole seconds, from 10s to 24h, got %s", shortDuration(f.group))
+			return nil, usagef("--group: must be whole seconds, from 10s to 24h, got %s", human.Duration(f.group))
 		}
 		body["group_seconds"] = int(f.group / time.Second)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -66,7 +67,7 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 	}
 	if r.given("every") {
 		if rule.EverySeconds = int64(r.every / time.Second); r.every < time.Minute {
-			return usagef("--every: must be from 1m to 7d, got %s", shortDuration(r.every))
+			return usagef("--every: must be from 1m to 7d, got %s", human.Duration(r.every))
 		}
 	}
 	if r.given("keep-free") {
@@ -103,9 +104,9 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 	case math.IsNaN(r.ratio) || math.IsInf(r.ratio, 0):
 		return usagef("--give-up-ratio: must be a number")
 	case r.seeded != 0 && r.seeded < time.Second: // it would be sent as no condition at all
-		return usagef("--give-up-after: must be at least 1s, got %s", shortDuration(r.seeded))
+		return usagef("--give-up-after: must be at least 1s, got %s", human.Duration(r.seeded))
 	case r.retention < 0:
-		return usagef("--retention: must be from 0s to 90d, got %s", shortDuration(r.retention))
+		return usagef("--retention: must be from 0s to 90d, got %s", human.Duration(r.retention))
 	case r.given("give-up") && !r.giveUp:
 		rule.GiveUp = nil
 	case rule.GiveUp == nil && (r.giveUp || conditions):

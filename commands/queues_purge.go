@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
@@ -113,7 +114,7 @@ func (o *options) depthText(name string, q shape.Queue) string {
 	}
 	age := ""
 	if !q.LastSeenAt.Std().IsZero() {
-		age = ", measured " + relative(q.LastSeenAt.Std().Sub(o.now()))
+		age = ", measured " + human.Relative(q.LastSeenAt.Std().Sub(o.now()))
 	}
 	return fmt.Sprintf("queue %s of %s: %d tasks wait%s", q.Name, q.Engine, *q.PendingCount, age)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -163,7 +164,7 @@ func (o *options) certificateFacts(all []shape.Certificate) string {
 		case c.ExpiresAt == nil:
 			parts = append(parts, name+" has none yet")
 		case c.ExpiresAt.Std().After(o.now()):
-			parts = append(parts, name+" has "+roughly(c.ExpiresAt.Std().Sub(o.now()))+" left")
+			parts = append(parts, name+" has "+human.Elapsed(c.ExpiresAt.Std().Sub(o.now()))+" left")
 		default:
 			parts = append(parts, name+" has expired")
 		}

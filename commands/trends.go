@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -82,7 +83,7 @@ func (f *trendFlags) query(now time.Time) (url.Values, error) {
 		since = ""
 	}
 	if f.step != 0 {
-		query.Set("step", shortDuration(f.step))
+		query.Set("step", human.Duration(f.step))
 	}
 	for name, value := range map[string]string{"since": since, "until": until, "by": f.by, "name": f.name, "sort": f.sort} {
 		if value != "" {
@@ -124,7 +125,7 @@ func runtimeText(ms *int64) string {
 	if ms == nil {
 		return "-"
 	}
-	return shortDuration(time.Duration(*ms) * time.Millisecond)
+	return human.Duration(time.Duration(*ms) * time.Millisecond)
 }
 
 // textSparkline draws counts as at most 24 bars. The lowest bar is for zero alone.

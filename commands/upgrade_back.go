@@ -114,7 +114,7 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 // dayAndTime words a time in the past as people remember it.
 func dayAndTime(t, now time.Time) string {
 	if age := now.Sub(t); age >= 0 && age < 6*24*time.Hour {
-		return fmt.Sprintf("%s (%s ago)", t.Format("Monday 15:04 MST"), roughly(age))
+		return fmt.Sprintf("%s (%s ago)", t.Format("Monday 15:04 MST"), human.Elapsed(age))
 	}
 	return t.Format("Monday 2 January 2006 15:04 MST")
 }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 )
 
@@ -41,18 +42,6 @@ func SizeText(n uint64) string {
 	return fmt.Sprintf("%.1f %ciB", float64(n)/float64(div), "KMGTPE"[exp])
 }
 
-// SpanText is a length of time for people, the longer the rougher: "2m5s", "3h20m", "7 days".
-func SpanText(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch minutes := d.Round(time.Minute); {
-	case minutes >= 2*day:
-		return fmt.Sprintf("%d days", d.Round(day)/day)
-	case minutes >= time.Hour:
-		return strings.Replace(strings.TrimSuffix(minutes.String(), "0s"), "h0m", "h", 1)
-	}
-	return strings.Replace(d.Round(time.Second).String(), "m0s", "m", 1)
-}
-
 // TimeText is how far a time is from now: "2m5s ago", "in 7 days", "now"; "never" for the zero time.
 func TimeText(at, now time.Time) string {
 	if at.IsZero() {
@@ -61,9 +50,9 @@ func TimeText(at, now time.Time) string {
 	d := now.Sub(at).Round(time.Second)
 	switch {
 	case d > 0:
-		return SpanText(d) + " ago"
+		return human.RoundedSpan(d) + " ago"
 	case d < 0:
-		return "in " + SpanText(-d)
+		return "in " + human.RoundedSpan(-d)
 	}
 	return "now"
 }

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/human"
 )
 
 func TestTexts(t *testing.T) {
@@ -24,9 +25,9 @@ func TestTexts(t *testing.T) {
 		{archive.SizeText(3 << 40), "3.0 TiB"},
 		{archive.TimeText(now.Add(-2*time.Minute), now), "2m ago"},
 		{archive.TimeText(now.Add(7*24*time.Hour-51*time.Second), now), "in 7 days"},
-		{archive.SpanText(2*time.Minute + 5*time.Second), "2m5s"},
-		{archive.SpanText(time.Hour - time.Second), "1h"},
-		{archive.SpanText(3*time.Hour + 20*time.Minute + 9*time.Second), "3h20m"},
+		{human.RoundedSpan(2*time.Minute + 5*time.Second), "2m5s"},
+		{human.RoundedSpan(time.Hour - time.Second), "1h"},
+		{human.RoundedSpan(3*time.Hour + 20*time.Minute + 9*time.Second), "3h20m"},
 		{archive.TimeText(now.Add(15*time.Second), now), "in 15s"},
 		{archive.TimeText(now, now), "now"},
 		{archive.TimeText(time.Time{}, now), "never"},

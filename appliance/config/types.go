@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 )
 
@@ -18,16 +19,7 @@ type Duration time.Duration
 func (d Duration) Std() time.Duration { return time.Duration(d) }
 
 // String writes the duration without trailing zero units: "1m", not "1m0s".
-func (d Duration) String() string {
-	s := time.Duration(d).String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
-}
+func (d Duration) String() string { return human.Duration(d.Std()) }
 
 // MarshalText writes what UnmarshalText reads.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }

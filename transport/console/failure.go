@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -89,7 +90,7 @@ func (view *failureView) noteDeployment(v *visit) error {
 			continue
 		}
 		if after := view.Since().Std().Sub(a.LastConnectAt.Std().Truncate(time.Second)); after >= 0 && after <= soon {
-			view.Connected = spanText(max(1, after.Seconds())) + " after " + a.Name + " connected"
+			view.Connected = human.DecimalSpan(max(1, after.Seconds())) + " after " + a.Name + " connected"
 			if a.AgentVersion != nil {
 				view.Connected += " as version " + *a.AgentVersion
 			}

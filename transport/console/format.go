@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/archive"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -66,27 +67,10 @@ func size(x any) string {
 }
 
 func millis(x any) string {
-	return formatNumber(x, func(n float64) string { return spanText(n / 1000) })
+	return formatNumber(x, func(n float64) string { return human.DecimalSpan(n / 1000) })
 }
 
-func seconds(x any) string { return formatNumber(x, spanText) }
-
-func spanText(seconds float64) string {
-	in := func(n float64, unit string) string {
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", n), ".0") + " " + unit
-	}
-	switch {
-	case seconds < 1:
-		return fmt.Sprintf("%.0f ms", seconds*1000)
-	case seconds < 60:
-		return in(seconds, "s")
-	case seconds < 3600:
-		return in(seconds/60, "min")
-	case seconds < 2*86400:
-		return in(seconds/3600, "h")
-	}
-	return in(seconds/86400, "days")
-}
+func seconds(x any) string { return formatNumber(x, human.DecimalSpan) }
 
 // moment is a time for a <time> element. Scripts replace Text by the age, or by the time in the visitor's zone.
 type moment struct{ ISO, Text string }

@@ -3,7 +3,6 @@ package command
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -176,7 +175,7 @@ func (e *explanation) ended() {
 	if e.cmd.CompletedAt != nil {
 		at = *e.cmd.CompletedAt
 	}
-	took := span(at.Sub(e.cmd.IssuedAt))
+	took := human.Span(at.Sub(e.cmd.IssuedAt))
 	switch e.cmd.Status {
 	case Completed:
 		e.out.Summary = fmt.Sprintf("It completed at %s, %s after it was issued.", e.when(at), took)
@@ -252,27 +251,9 @@ func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 func (e *explanation) when(t time.Time) string {
 	d := t.Sub(e.now)
 	if d >= 0 {
-		return rawjson.FormatTime(t) + " (in " + span(d) + ")"
+		return rawjson.FormatTime(t) + " (in " + human.Span(d) + ")"
 	}
-	return rawjson.FormatTime(t) + " (" + span(-d) + " ago)"
-}
-
-// Span writes a duration with one unit that suits its size, for sentences.
-func Span(d time.Duration) string { return span(d) }
-
-// span writes a duration with one unit that suits its size.
-func span(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return strconv.FormatInt(d.Milliseconds(), 10) + " ms"
-	case d < 2*time.Minute:
-		return strconv.FormatInt(int64(d/time.Second), 10) + " s"
-	case d < 2*time.Hour:
-		return strconv.FormatInt(int64(d/time.Minute), 10) + " min"
-	case d < 48*time.Hour:
-		return strconv.FormatInt(int64(d/time.Hour), 10) + " h"
-	}
-	return strconv.FormatInt(int64(d/(24*time.Hour)), 10) + " days"
+	return rawjson.FormatTime(t) + " (" + human.Span(-d) + " ago)"
 }
 
 // because turns a recorded reason into the end of a sentence.

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -267,15 +268,15 @@ func latency(f Fire) string {
 	if f.LatencyMS == nil {
 		return "some time"
 	}
-	return command.Span(time.Duration(*f.LatencyMS) * time.Millisecond)
+	return human.Span(time.Duration(*f.LatencyMS) * time.Millisecond)
 }
 
 // when writes a time with its distance from now.
 func when(now, t time.Time) string {
 	if d := t.Sub(now); d >= 0 {
-		return rawjson.FormatTime(t) + " (in " + command.Span(d) + ")"
+		return rawjson.FormatTime(t) + " (in " + human.Span(d) + ")"
 	}
-	return rawjson.FormatTime(t) + " (" + command.Span(now.Sub(t)) + " ago)"
+	return rawjson.FormatTime(t) + " (" + human.Span(now.Sub(t)) + " ago)"
 }
 
 // because turns a recorded reason into the end of a sentence.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
-	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -85,7 +85,7 @@ func unrouted(engine string, agents []agentView, retention time.Duration) string
 			silent = append(silent, v.Name)
 		}
 	}
-	text := "No agent of the project lists the engine " + engine + ", so fires wait until one does, " + command.Span(retention) + " at most"
+	text := "No agent of the project lists the engine " + engine + ", so fires wait until one does, " + human.Span(retention) + " at most"
 	switch {
 	case len(agents) == 0:
 		return text + ". The project has no agent: `signalbox agents mint NAME` makes one."

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 )
 
@@ -238,9 +239,9 @@ func (f *Field) check(d *Definition) error {
 			return fault.Field(f.Name, "%v", err)
 		}
 		if length < least || length > most || length%time.Second != 0 {
-			return fault.Field(f.Name, "must be whole seconds, from %s to %s", spell(least), spell(most))
+			return fault.Field(f.Name, "must be whole seconds, from %s to %s", human.CompactDuration(least), human.CompactDuration(most))
 		}
-		*p = spell(length)
+		*p = human.CompactDuration(length)
 	}
 	return nil
 }
@@ -267,11 +268,6 @@ func checkText(name string, p *string, d *Definition) error {
 		}
 	}
 	return nil
-}
-
-// spell writes a duration without the units that are zero.
-func spell(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m", "h0m", "h").Replace(d.String())
 }
 
 // lengthOf reads a duration that has been checked.

@@ -45,7 +45,7 @@ func (t turn) retry() error {
 	run.step = before + 1
 	what, due := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times), run.CreatedAt.Add(t.rule.wait(run.step))
 	if now.Before(due) {
-		return t.wait(due, "waits "+spell(t.rule.wait(run.step))+" before "+what)
+		return t.wait(due, "waits "+human.CompactDuration(t.rule.wait(run.step))+" before "+what)
 	}
 	payload, err := json.Marshal(map[string]string{"engine": run.Engine, "task_id": run.Target})
 	if err != nil {

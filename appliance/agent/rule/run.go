@@ -143,7 +143,7 @@ func (t turn) take() error {
 		return t.end(Skipped, "the project is archived")
 	}
 	if t.tx.Now().Sub(t.run.DueAt) > patience { // also in a restored database, whose runs may have acted since the backup
-		return t.end(Skipped, "it is more than "+spell(patience)+" late: the server was not running")
+		return t.end(Skipped, "it is more than "+human.CompactDuration(patience)+" late: the server was not running")
 	}
 	switch t.run.Action {
 	case Retry:

@@ -3,6 +3,8 @@ package rule
 import (
 	"fmt"
 	"strings"
+
+	"signalbox/appliance/kit/human"
 )
 
 // Sentence says what the rule does.
@@ -41,7 +43,7 @@ func (d *Definition) then() string {
 			text = fmt.Sprintf("retry it up to %d times, after %s and then twice as long each time", d.Times, d.Backoff)
 		}
 		if lengthOf(d.Backoff).Hours()*float64(int(1)<<(d.Times-1)) > maxBackoff.Hours() {
-			text += " (" + spell(maxBackoff) + " at most)"
+			text += " (" + human.CompactDuration(maxBackoff) + " at most)"
 		}
 	case GrowPool:
 		text = fmt.Sprintf("grow the smallest pool that takes from it by %d, up to %d processes", d.GrowBy, d.Ceiling)

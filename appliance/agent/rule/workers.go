@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 )
 
 // reportedWithin is how long it may take until a worker's report shows that its pool was grown: agents renew it once a minute.
@@ -80,7 +81,7 @@ func (t turn) judgeWorker(cmd command.Command) error {
 		subject = run.Target
 	}
 	w, err := selectWatch(t.tx, t.rule.No, run.Engine, subject)
-	after := run.Outcome + "; " + spell(t.rule.period()) + " later "
+	after := run.Outcome + "; " + human.CompactDuration(t.rule.period()) + " later "
 	switch {
 	case err != nil:
 		return err

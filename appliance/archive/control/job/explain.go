@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // telling is an explanation in the making.
@@ -81,7 +82,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		if behind, until, ok := jt.awaitsSourceClock(d); ok {
 			x.Summary, x.waitsFor = term.Say("Step %s waits for the clock of daemon %s.", step, jt.peers[j.SourceNo].Name), "time"
 			x.say("That clock is %s behind the server's, or the server's is ahead. By the daemon's the retention ends %s.",
-				archive.SpanText(behind), archive.TimeText(until, now))
+				human.RoundedSpan(behind), archive.TimeText(until, now))
 		} else if j.State == stateStalled {
 			x.Summary = term.Say("Step %s makes no progress.", step)
 			if !j.MovedAt.IsZero() {

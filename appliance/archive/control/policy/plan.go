@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // Verdict is how a piece of content stands with a policy.
@@ -295,7 +296,7 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 	var parts []string
 	seeded := time.Duration(min(facts.GetSeconds(), uint64(36500*day/time.Second))) * time.Second
 	if g.Seeded > 0 {
-		parts = append(parts, fmt.Sprintf("seeded %s of %s", spanText(seeded), spanText(g.Seeded)))
+		parts = append(parts, fmt.Sprintf("seeded %s of %s", human.FlooredSpan(seeded), human.FlooredSpan(g.Seeded)))
 	}
 	if g.Ratio > 0 {
 		parts = append(parts, fmt.Sprintf("ratio %s of %s", ratioText(facts.GetRatio()), ratioText(g.Ratio)))

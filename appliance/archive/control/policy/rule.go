@@ -164,7 +164,7 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	if g := r.GiveUp; g != nil {
 		text += "; give up the source"
 		if g.Seeded > 0 {
-			text += " after " + spanText(g.Seeded) + " of seeding"
+			text += " after " + human.FlooredSpan(g.Seeded) + " of seeding"
 		}
 		if g.Ratio > 0 {
 			text += " at ratio " + ratioText(g.Ratio)
@@ -175,17 +175,7 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 
 func copiesText(n int) string { return human.Plural(n, "copy", "copies") }
 
-// spanText and ratioText round down, so that what is not reached never looks as if it were.
-func spanText(d time.Duration) string {
-	switch {
-	case d >= 2*day:
-		return fmt.Sprintf("%d days", d/day)
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%d hours", d/time.Hour)
-	}
-	return d.Truncate(time.Second).String()
-}
-
+// ratioText rounds down, so that a threshold never looks reached too early.
 func ratioText(ratio float64) string {
 	return strconv.FormatFloat(float64(int64(ratio*100+1e-9))/100, 'f', -1, 64)
 }

@@ -16,6 +16,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -270,7 +271,7 @@ func (r *Registry) alertSkew(tx *store.Tx, d *Daemon) error {
 		ahead = "behind"
 	}
 	return r.RaiseAlert(tx, archive.AlertClockSkew, d.No, 0, fmt.Sprintf("the clock of %s is %s %s that of control; times it reports are off",
-		d.Name, archive.SpanText(d.ClockSkew.Abs()), ahead))
+		d.Name, human.RoundedSpan(d.ClockSkew.Abs()), ahead))
 }
 
 func (r *Registry) tellRegistered(tx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found Rollback) ([]*pb.JobCursor, error) {
