@@ -1,19 +1,15 @@
 package commands
 
 import (
-	"fmt"
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
+
+	"signalbox/appliance/kit/human"
 )
 
 // sizeText shows bytes as people read them.
-func sizeText(n uint64) string {
-	if n < 1<<40 {
-		return bytesText(int64(n))
-	}
-	return fmt.Sprintf("%.1f TiB", float64(n)/(1<<40))
-}
+func sizeText(n uint64) string { return human.SizeUpTo(n, 1<<40) }
 
 // words shows a word of the protocol, which has underscores for spaces.
 func words(s string) string {

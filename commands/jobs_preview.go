@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -270,16 +268,9 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 
 // parseSize reads a number of bytes, with a unit of 1024 (KiB, MiB, GiB, TiB) or none.
 func parseSize(text string) (int64, error) {
-	number, shift := strings.TrimSpace(text), 0
-	for i, unit := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if rest, ok := strings.CutSuffix(number, unit); ok {
-			number, shift = strings.TrimSpace(rest), 10*(i+1)
-			break
-		}
-	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n < 1 || n > (1<<62)>>shift {
+	n, err := human.ParseSize(text, map[string]int64{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40})
+	if err != nil || n < 1 || n > 1<<62 {
 		return 0, fmt.Errorf("%q is no size such as 500MiB or 10GiB", text)
 	}
-	return n << shift, nil
+	return n, nil
 }

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
 
@@ -99,7 +99,7 @@ func bandwidthText(b *uint64) string {
 	if b == nil {
 		return ""
 	}
-	return archive.SizeText(*b) + "/s"
+	return human.Size(*b) + "/s"
 }
 
 func (o *options) hoursText(r shape.Route) string {

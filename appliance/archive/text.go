@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -27,20 +26,6 @@ func EnumWord(d protoreflect.EnumDescriptor, n protoreflect.EnumNumber) string {
 
 // Clip returns the longest prefix of s of at most n bytes that ends at a character, with bytes that are no UTF-8 replaced.
 func Clip(s string, n int) string { return truncate.Bytes(strings.ToValidUTF8(s, "\uFFFD"), n) }
-
-// SizeText is a size in bytes for people: "44 B", "1.5 GiB".
-func SizeText(n uint64) string {
-	const unit = 1024
-	if n < unit {
-		return fmt.Sprintf("%d B", n)
-	}
-	div, exp := uint64(unit), 0
-	for v := n / unit; v >= unit; v /= unit {
-		div *= unit
-		exp++
-	}
-	return fmt.Sprintf("%.1f %ciB", float64(n)/float64(div), "KMGTPE"[exp])
-}
 
 // TimeText is how far a time is from now: "2m5s ago", "in 7 days", "now"; "never" for the zero time.
 func TimeText(at, now time.Time) string {

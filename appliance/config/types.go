@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -56,19 +55,7 @@ const (
 	GiB Size = 1 << 30
 )
 
-// sizeUnits lists the accepted units, longest suffix first where one ends in another.
-func sizeUnits() []struct {
-	suffix string
-	bytes  Size
-} {
-	return []struct {
-		suffix string
-		bytes  Size
-	}{
-		{"GiB", GiB}, {"MiB", MiB}, {"KiB", KiB},
-		{"GB", 1e9}, {"MB", 1e6}, {"kB", 1e3}, {"KB", 1e3}, {"B", 1},
-	}
-}
+var sizeUnits = map[string]int64{"GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "GB": 1e9, "MB": 1e6, "kB": 1e3, "KB": 1e3, "B": 1}
 
 // Bytes returns the size as a plain number of bytes.
 func (s Size) Bytes() int64 { return int64(s) }
@@ -76,9 +63,9 @@ func (s Size) Bytes() int64 { return int64(s) }
 // String writes the size with the largest binary unit that divides it.
 func (s Size) String() string {
 	if s != 0 {
-		for _, u := range sizeUnits()[:3] {
-			if s%u.bytes == 0 {
-				return strconv.FormatInt(int64(s/u.bytes), 10) + u.suffix
+		for _, suffix := range []string{"GiB", "MiB", "KiB"} {
+			if unit := sizeUnits[suffix]; s.Bytes()%unit == 0 {
+				return strconv.FormatInt(s.Bytes()/unit, 10) + suffix
 			}
 		}
 	}
@@ -90,21 +77,14 @@ func (s Size) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText reads a whole number of bytes with an optional unit.
 func (s *Size) UnmarshalText(text []byte) error {
-	t, unit := strings.TrimSpace(string(text)), Size(1)
-	for _, u := range sizeUnits() {
-		if rest, ok := strings.CutSuffix(t, u.suffix); ok {
-			t, unit = strings.TrimSpace(rest), u.bytes
-			break
-		}
-	}
-	n, err := strconv.ParseInt(t, 10, 64)
-	if err != nil || n < 0 {
+	n, err := human.ParseSize(string(text), sizeUnits)
+	if errors.Is(err, human.ErrSize) {
 		return fmt.Errorf("must be a size in bytes, such as 8192, \"8KiB\" or \"32MiB\", got %q", text)
 	}
-	if n > math.MaxInt64/int64(unit) {
+	if err != nil {
 		return fmt.Errorf("size %q is too large", text)
 	}
-	*s = Size(n) * unit
+	*s = Size(n)
 	return nil
 }
 

@@ -6,10 +6,10 @@ import (
 	"os"
 	"strings"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/archiveclient"
 )
 
@@ -114,7 +114,7 @@ func inspectRoot(ctx context.Context, r daemonconfig.Root, dir *beneath.Root, cl
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s: %s free, %s", r.Path, archive.SizeText(free), abilities(m.Profile)), nil
+	return fmt.Sprintf("%s: %s free, %s", r.Path, human.Size(free), abilities(m.Profile)), nil
 }
 
 // abilities says in words what a file system can do.

@@ -13,7 +13,6 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
@@ -63,7 +62,7 @@ func count(n any, noun string, plural ...string) string {
 }
 
 func size(x any) string {
-	return formatNumber(x, func(n float64) string { return archive.SizeText(uint64(n)) })
+	return formatNumber(x, func(n float64) string { return human.Size(uint64(n)) })
 }
 
 func millis(x any) string {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"unicode"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // Agreed is what the preview of a batch said of one item.
@@ -46,7 +46,7 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 	case fresh.Files > a.Files:
 		return fmt.Sprintf("it would take %d files, not %d", fresh.Files, a.Files)
 	case fresh.Carried > a.Carried:
-		return fmt.Sprintf("it would carry %s, not %s", archive.SizeText(fresh.Carried), archive.SizeText(a.Carried))
+		return fmt.Sprintf("it would carry %s, not %s", human.Size(fresh.Carried), human.Size(a.Carried))
 	case fresh.LeftOut > a.LeftOut || fresh.Dropped > a.Dropped:
 		return "more would be left out"
 	}

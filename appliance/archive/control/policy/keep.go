@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // missing are the places of On that have no sound copy.
@@ -207,7 +208,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() == ""
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
-		return problemf("daemon %s has no room for %s below root %s", target.Name, archive.SizeText(s.Bytes), s.Root)
+		return problemf("daemon %s has no room for %s below root %s", target.Name, human.Size(s.Bytes), s.Root)
 	}
 	return outcome{step: s}
 }

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // Change is how an entry of a plan differs between source and target.
@@ -155,7 +156,7 @@ func (f *Facts) fileWarning(s *File, occupied bool) string {
 	case occupied:
 		list = append(list, "a file of this name and size is there already; it is used if its digest is the same")
 	case s.Sparse && !f.sparseKept(f.contentRoot()):
-		list = append(list, fmt.Sprintf("it has holes, and takes all of its %s at the target", archive.SizeText(s.Logical)))
+		list = append(list, fmt.Sprintf("it has holes, and takes all of its %s at the target", human.Size(s.Logical)))
 	}
 	return strings.Join(slices.DeleteFunc(list, func(text string) bool { return text == "" }), "; ")
 }

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/human"
 )
 
 // Need is what a job writes below one root, and what is free there.
@@ -237,10 +238,10 @@ func enough(needs []Need) *pb.ErrorDetail {
 		}
 		kept := ""
 		if n.KeepFree > 1 { // 1 is how a request says "nothing"
-			kept = fmt.Sprintf(" beside the %s that stay free", archive.SizeText(n.KeepFree))
+			kept = fmt.Sprintf(" beside the %s that stay free", human.Size(n.KeepFree))
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_NO_SPACE, "make room, or request fewer files",
-			fmt.Sprintf("daemon %s needs %s for %s%s, and has %s", n.Daemon, archive.SizeText(n.Bytes), what, kept, archive.SizeText(n.FreeBytes)),
+			fmt.Sprintf("daemon %s needs %s for %s%s, and has %s", n.Daemon, human.Size(n.Bytes), what, kept, human.Size(n.FreeBytes)),
 			"root_id", n.RootID, "needed_bytes", fmt.Sprint(n.Bytes), "keep_free_bytes", fmt.Sprint(n.KeepFree), "free_bytes", fmt.Sprint(n.FreeBytes),
 			"daemon", n.Daemon)
 	}

@@ -14,6 +14,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/term"
+	"signalbox/appliance/kit/human"
 )
 
 // What a transfer carries of a torrent beside its bytes, and what a torrent client at the target makes of it.
@@ -290,7 +291,7 @@ func (f *Facts) stateWarnings() []string {
 		if d := time.Duration(n/rereadRate) * time.Second; d >= time.Minute {
 			took = "about " + strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
 		}
-		add("%s reads all %s once more before it seeds: %s at 100 MiB/s", f.targetText(), archive.SizeText(n), took)
+		add("%s reads all %s once more before it seeds: %s at 100 MiB/s", f.targetText(), human.Size(n), took)
 	}
 	return out
 }
