@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
 )
@@ -43,7 +44,7 @@ func publish(path string, content []byte, name func(from, to string) error) erro
 	if err := name(tmp.Name(), path); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return syncDir(filepath.Dir(path))
+	return fsync.Path(filepath.Dir(path))
 }
 
 // temporary is the pattern of the names that publish writes under.
@@ -60,17 +61,6 @@ func removeTemporary(dir string) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
-	}
-	return nil
 }
 
 // readSecret reads a file that holds one secret. It refuses one that others may read.

@@ -16,6 +16,7 @@ import (
 	"modernc.org/sqlite"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 )
 
 // backupSlicePages is how much of the database one slice copies: 1 MiB, one or two milliseconds of the writer.
@@ -169,7 +170,7 @@ func copyPages(ctx context.Context, tmp string, on onConn) (err error) {
 			return errOutrun
 		}
 		if done++; err == nil && more && done%backupSyncSlices == 0 {
-			err = syncFile(tmp)
+			err = fsync.Path(tmp)
 		}
 	}
 	return err
@@ -186,7 +187,7 @@ func standAlone(tmp string) error {
 	if err := errors.Join(mapError(err1), mapError(err2), db.Close()); err != nil {
 		return err
 	}
-	return syncFile(tmp)
+	return fsync.Path(tmp)
 }
 
 // publish gives a finished copy its name, durably, and never overwrites: a link fails where the name is taken.
@@ -203,22 +204,13 @@ func publish(tmp, path string) error {
 	if err != nil {
 		return err
 	}
-	return syncFile(filepath.Dir(path))
+	return fsync.Path(filepath.Dir(path))
 }
 
 func removeCopy(tmp string) {
 	for _, suffix := range []string{"", "-wal", "-shm", "-journal"} {
 		_ = os.Remove(tmp + suffix)
 	}
-}
-
-// syncFile forces a file, or a directory's names, to disk.
-func syncFile(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 // metaBackupAt is the key under which a backup holds the time at which it was begun.

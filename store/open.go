@@ -21,6 +21,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 )
 
 // Options say what to open and how. Path and Schema are required; the rest has defaults.
@@ -186,7 +187,7 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 	// A process killed between writing a commit and syncing it leaves one that is read like any other. Nobody may be told of it
 	// while a loss of power could still take it back.
 	if wal := o.Path + "-wal"; fileSize(wal) > 0 {
-		if err := syncFile(wal); err != nil {
+		if err := fsync.Path(wal); err != nil {
 			return nil, fmt.Errorf("database log: %w", err)
 		}
 	}

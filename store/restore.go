@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 )
 
 const (
@@ -83,7 +84,7 @@ func restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []
 		return Restored{}, fmt.Errorf("restore %s: %w", from, err)
 	}
 	undone, err := putInPlace(to, stamp)
-	if undone && os.Remove(to+suffixRestore+stamp) == nil && syncFile(filepath.Dir(to)) == nil {
+	if undone && os.Remove(to+suffixRestore+stamp) == nil && fsync.Path(filepath.Dir(to)) == nil {
 		return Restored{}, fault.New(fault.Conflict, "nothing was changed: %s", cannotReplace(to, err))
 	}
 	if err != nil {
@@ -250,7 +251,7 @@ func undoRestore(path, stamp string) error {
 	} else if second, e := os.Lstat(kept); e == nil && os.SameFile(present, second) {
 		err = os.Remove(kept)
 	}
-	return errors.Join(err, syncFile(filepath.Dir(path)))
+	return errors.Join(err, fsync.Path(filepath.Dir(path)))
 }
 
 // cannotReplace words why the database keeps its place.
@@ -285,14 +286,14 @@ func pendingRestores(path string) ([]string, error) {
 func restoreSteps(path, stamp string) []func() error {
 	kept, dir := path+suffixBefore+stamp, filepath.Dir(path)
 	return []func() error{
-		func() error { return syncFile(dir) },
+		func() error { return fsync.Path(dir) },
 		func() error { return keepFormer(path, kept) },
 		func() error { return moveIfThere(path+"-wal", kept+"-wal") },
 		func() error { return moveIfThere(path+"-journal", kept+"-journal") },
 		func() error { return removeIfThere(path + "-shm") },
-		func() error { return syncFile(dir) },
+		func() error { return fsync.Path(dir) },
 		func() error { return os.Rename(path+suffixRestore+stamp, path) },
-		func() error { return syncFile(dir) },
+		func() error { return fsync.Path(dir) },
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/kit/fsync"
 )
 
 // HasAttachments reports whether the backup at path was made with its attachments, which a plain copy of the database is not.
@@ -96,7 +98,7 @@ func (c carry) run(ctx context.Context) (total int, err error) {
 	if total == 0 {
 		return 0, nil
 	}
-	return total, errors.Join(syncDir(c.to), syncDir(filepath.Dir(c.to)))
+	return total, errors.Join(fsync.Path(c.to), fsync.Path(filepath.Dir(c.to)))
 }
 
 func (c carry) shard(ctx context.Context, shard string) (n int, err error) {
@@ -125,7 +127,7 @@ func (c carry) shard(ctx context.Context, shard string) (n int, err error) {
 	if n == 0 {
 		return 0, nil
 	}
-	return n, syncDir(filepath.Join(c.to, shard))
+	return n, fsync.Path(filepath.Join(c.to, shard))
 }
 
 func (c carry) file(name string) (carried bool, err error) {

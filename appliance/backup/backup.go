@@ -18,6 +18,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 	"signalbox/store"
 )
 
@@ -218,7 +219,7 @@ func (d Directory) publish(staged string, now time.Time, mark Mark) (File, error
 		err = os.Rename(from, beside(f.Path, suffixAttachments))
 	}
 	if err == nil {
-		err = syncDir(d.Path())
+		err = fsync.Path(d.Path())
 	}
 	if err == nil {
 		err = os.Rename(staged, f.Path)
@@ -226,7 +227,7 @@ func (d Directory) publish(staged string, now time.Time, mark Mark) (File, error
 	if err != nil {
 		return File{}, errors.Join(err, Remove(f))
 	}
-	return f, errors.Join(syncDir(d.Path()), syncDir(filepath.Dir(d.Path())))
+	return f, errors.Join(fsync.Path(d.Path()), fsync.Path(filepath.Dir(d.Path())))
 }
 
 // Remove deletes a backup. The mark goes last: it tells whose the rest is after a crash.

@@ -114,11 +114,3 @@ func writeFile(path string, content io.Reader) error {
 	}
 	return os.Rename(tmp, path)
 }
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 )
 
 const (
@@ -123,5 +124,5 @@ func writeState(path string, s state) error {
 	if err := writeFile(path, bytes.NewReader(append(content, '\n'))); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return fsync.Path(filepath.Dir(path))
 }

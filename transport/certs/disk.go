@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"signalbox/appliance/kit/fsync"
 )
 
 // Modes of the files, whatever the umask.
@@ -51,7 +53,7 @@ func publish(path string, content []byte, mode fs.FileMode, name func(from, to s
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	afterStep()
-	return syncDir(filepath.Dir(path))
+	return fsync.Path(filepath.Dir(path))
 }
 
 // makeDir makes a directory below one that exists. One that is there keeps its mode, so a new one gets its mode before its name.
@@ -72,18 +74,7 @@ func makeDir(dir string, mode fs.FileMode) error {
 		return fmt.Errorf("make %s: %w", dir, err)
 	}
 	afterStep()
-	return syncDir(filepath.Dir(dir))
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err == nil {
-		err = errors.Join(d.Sync(), d.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
-	}
-	return nil
+	return fsync.Path(filepath.Dir(dir))
 }
 
 // sweep removes what a kill has left of unfinished files. They do no harm, so it does not fail.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -264,7 +265,7 @@ func (m *Media) place(files []received) error {
 		touched[dir] = true
 	}
 	for dir := range touched {
-		if err := syncDir(dir); err != nil {
+		if err := fsync.Path(dir); err != nil {
 			return diskError("force a directory to disk", err)
 		}
 	}
@@ -274,7 +275,7 @@ func (m *Media) place(files []received) error {
 func (m *Media) name(temp, path, dir string) error {
 	switch err := os.Mkdir(dir, 0o700); {
 	case err == nil:
-		if err := syncDir(m.o.Dir); err != nil {
+		if err := fsync.Path(m.o.Dir); err != nil {
 			return diskError("force the directory to disk", err)
 		}
 	case !errors.Is(err, os.ErrExist):
@@ -286,15 +287,6 @@ func (m *Media) name(temp, path, dir string) error {
 	now := m.o.Clock.Now()
 	_ = os.Chtimes(path, now, now) // its age is told by the appliance's clock; a failure leaves the system's
 	return nil
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	err = d.Sync()
-	return errors.Join(err, d.Close())
 }
 
 // diskError keeps a full disk apart from a broken one.
