@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/store"
 )
 
@@ -190,20 +191,11 @@ func (q *Queue) Wait(ctx context.Context, ref string) error {
 	}
 }
 
-func parseCursor(cursor string, absent int64) (int64, error) {
-	if cursor == "" {
-		return absent, nil
-	}
-	n, err := strconv.ParseInt(cursor, 10, 64)
-	if err != nil {
-		return 0, fault.Field("cursor", "must be one that a page gave")
-	}
-	return n, nil
-}
+var pageCursor = input.NumericCursor{Min: front, Invalid: "must be one that a page gave"}
 
 // List reads a page of batches, newest first; next is "" at the end.
 func (q *Queue) List(ctx context.Context, cursor string, limit int) (out []View, next string, err error) {
-	before, err := parseCursor(cursor, math.MaxInt64)
+	before, err := pageCursor.Parse(cursor, math.MaxInt64)
 	if err != nil {
 		return nil, "", err
 	}
@@ -223,7 +215,7 @@ func (q *Queue) List(ctx context.Context, cursor string, limit int) (out []View,
 
 // Items reads a page of a batch's items in their order; state "": all. next is "" at the end.
 func (q *Queue) Items(ctx context.Context, ref string, state ItemState, cursor string, limit int) (out []ItemView, next string, err error) {
-	after, err := parseCursor(cursor, front)
+	after, err := pageCursor.Parse(cursor, front)
 	if err != nil {
 		return nil, "", err
 	}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
@@ -56,7 +57,7 @@ type Page struct {
 
 // List returns jobs, newest first. The cursor is empty or the Next of the page before; limit 0 is 50, at most 500.
 func (e *Engine) List(ctx context.Context, f Filter, cursor string, limit int) (p Page, err error) {
-	before, err := parseCursor(cursor, math.MaxInt64)
+	before, err := pageCursor.Parse(cursor, math.MaxInt64)
 	if err != nil {
 		return p, err
 	}
@@ -107,16 +108,7 @@ func pageLimit(n int) int {
 	return min(n, MaxPage)
 }
 
-func parseCursor(s string, none int64) (int64, error) {
-	if s == "" {
-		return none, nil
-	}
-	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || n < 0 {
-		return 0, fault.Field("cursor", "not one that a page gave")
-	}
-	return n, nil
-}
+var pageCursor = input.NumericCursor{Invalid: "not one that a page gave"}
 
 func (e *Engine) listed(tx store.Reader, j Job) (l Listed, err error) {
 	l.Job = j
@@ -174,7 +166,7 @@ func (e *Engine) Counts(ctx context.Context) (map[pb.JobState]int64, error) {
 // so that a reader can come back for what happens later.
 func (e *Engine) Timeline(ctx context.Context, id uuid.UUID, cursor string, limit int) (entries []Entry, next string,
 	err error) {
-	after, err := parseCursor(cursor, 0)
+	after, err := pageCursor.Parse(cursor, 0)
 	if err != nil {
 		return nil, "", err
 	}
@@ -219,7 +211,7 @@ type Change struct {
 // Watch begins to follow a job, or all of them for uuid.Nil. With a cursor it begins after the entry that the cursor
 // names; without one, with the job's first entry, or for all jobs with what happens from now on.
 func (e *Engine) Watch(ctx context.Context, id uuid.UUID, cursor string) (*Watch, error) {
-	after, err := parseCursor(cursor, 0)
+	after, err := pageCursor.Parse(cursor, 0)
 	if err != nil {
 		return nil, err
 	}
