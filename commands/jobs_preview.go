@@ -232,9 +232,9 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 	if v.Planned() {
 		facts = append(facts, refreshFacts(s.Refresh, s.LeftOut)...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)}, [2]string{"to carry", amount(s.Transfer, s.TransferBytes)},
-			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", human.Plural(s.Synthesized)},
-			[2]string{"symbolic links", human.Plural(s.Symlinks)}, [2]string{"as hard links", human.Plural(s.HardLinks)}, [2]string{"left out", human.Plural(s.LeftOut)},
-			[2]string{"not requested", human.Plural(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
+			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
+			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
+			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		facts = append(facts, arrivalFacts(s.Arrival)...)
 		if s.DroppedPieces > 0 {
 			facts = append(facts, [2]string{"pieces dropped", itoa(s.DroppedPieces)})
