@@ -19,6 +19,7 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loopback"
 )
 
 const (
@@ -129,7 +130,7 @@ func (o *options) newRemoteClient(origin, server string) (*client, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
-	if token != "" && base.Scheme == "http" && !isLoopback(base.Hostname()) {
+	if token != "" && base.Scheme == "http" && !loopback.Is(base.Hostname()) {
 		o.out.say("warning: sending the API key to %s without TLS", base.Host)
 	}
 	return &client{
@@ -162,20 +163,13 @@ func parseServer(server string) (*url.URL, error) {
 	case base.RawQuery != "" || base.Fragment != "":
 		return nil, errors.New("must not have a query or fragment")
 	}
+	loopback.Normalize(base)
 	return base, nil
 }
 
 // refuseRedirect keeps the key on the host it was meant for. The API never redirects.
 func refuseRedirect(req *http.Request, _ []*http.Request) error {
 	return fmt.Errorf("redirected to %s://%s, which the API never does", req.URL.Scheme, req.URL.Host)
-}
-
-func isLoopback(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
 }
 
 func readAuthorities(path string) (*x509.CertPool, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/sim/roomclient"
@@ -158,7 +159,7 @@ func (c *conformanceRooms) reach(opts *options, o *conformance.Options) error {
 	if err != nil {
 		return usagef("%s: not a URL", origin)
 	}
-	if base.Scheme == "http" && !isLoopback(base.Hostname()) {
+	if base.Scheme == "http" && !loopback.Is(base.Hostname()) {
 		opts.out.say("warning: sending keys to %s without TLS", base.Host)
 	}
 	o.Endpoint, o.HTTP = remote.base, remote.http

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/transport/api/shape"
 )
 
@@ -119,7 +120,7 @@ func (o *options) printLink(link shape.OneTimeLink) {
 // tunnelTo is the command that makes a loopback address work on another computer; "" for any other address.
 func tunnelTo(address string, inContainer bool) string {
 	u, err := url.Parse(address)
-	if err != nil || !isLoopback(u.Hostname()) || u.Port() == "" {
+	if err != nil || !loopback.Is(u.Hostname()) || u.Port() == "" {
 		return ""
 	}
 	tunnel := "ssh -L " + shellQuote(u.Port()+":"+u.Host) + " "

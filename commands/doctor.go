@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/agentenv"
 	"signalbox/transport/doctorapi"
@@ -118,7 +119,7 @@ func (o *options) findWay(envFile string) (*doctorclient.Options, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !way.Agent && base.Scheme == "http" && !isLoopback(base.Hostname()) {
+	if !way.Agent && base.Scheme == "http" && !loopback.Is(base.Hostname()) {
 		o.out.say("warning: sending the API key to %s without TLS", base.Host)
 	}
 	way.Token = secret.NewText(token)

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/transport/certs"
 )
 
@@ -89,7 +90,7 @@ func (o *options) initTLS(names []string, replace bool) error {
 
 // adviseTLSSettings also opens a listener on loopback in s, as the advice does.
 func (o *options) adviseTLSSettings(s *config.Server) {
-	if host, port, _ := net.SplitHostPort(s.Listen); isLoopback(host) {
+	if host, port, _ := net.SplitHostPort(s.Listen); loopback.Is(host) {
 		s.Listen = net.JoinHostPort("0.0.0.0", port)
 	}
 	names := ""

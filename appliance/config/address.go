@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+
+	"signalbox/appliance/kit/loopback"
 )
 
 // maxPrefixLen is the longest allowlist entry in characters (agents I.3).
@@ -148,12 +150,5 @@ func checkListen(text string) error {
 // localhost may resolve to anything, so it counts as reachable.
 func isLoopback(listen string) bool {
 	host, _, err := net.SplitHostPort(listen)
-	if err != nil {
-		return false
-	}
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.Unmap().IsLoopback()
+	return err == nil && loopback.Is(host)
 }

@@ -3,7 +3,6 @@ package daemonconfig
 import (
 	"encoding/hex"
 	"fmt"
-	"net"
 	"net/url"
 	"path/filepath"
 	"regexp"
@@ -16,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/loopback"
 )
 
 // idRule is the form of root IDs and markers: they stand in routes, jobs and commands that people type.
@@ -126,15 +126,10 @@ func (v *validator) control(c *Config) {
 		v.add("control", "must be a ws:// or wss:// URL, such as wss://box.example/daemon/v2")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
 		v.add("control", "must not hold a user, a query or a fragment: the token is sent after the connection stands")
-	case u.Scheme == "ws" && !c.AllowPlain && !loopback(u.Hostname()):
+	case u.Scheme == "ws" && !c.AllowPlain && !loopback.Is(u.Hostname()):
 		v.add("control", "%s is on another machine and the token would cross the network in clear: use wss://, or set allow_plain = true "+
 			"where something else encrypts the way", u.Host)
 	}
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // roots checks IDs and that no two roots lie in each other: a file would then have two names.

@@ -556,3 +556,14 @@ func TestWriterPrefersTheUrgentLane(t *testing.T) {
 		t.Errorf("first came %v", f.Envelope)
 	}
 }
+
+func TestLocalhostIsDialedInTheSpellingThatBypassesProxies(t *testing.T) {
+	t.Parallel()
+	d, err := New(Options{URL: "ws://LocalHost:8080/Base/daemon/v2", TokenFile: "t"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "ws://localhost:8080/Base/daemon/v2"; d.o.URL != want {
+		t.Errorf("dials %s, want %s", d.o.URL, want)
+	}
+}

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -26,6 +25,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 )
 
@@ -65,11 +65,13 @@ func New(o Options) (*Dialer, error) {
 		return nil, fault.Field("control", "must have no user, query or fragment")
 	case u.Scheme != "wss" && u.Scheme != "ws":
 		return nil, fault.Field("control", "must begin with wss:// or, on this machine, ws://")
-	case u.Scheme == "ws" && !o.AllowPlain && !loopback(u.Hostname()):
+	case u.Scheme == "ws" && !o.AllowPlain && !loopback.Is(u.Hostname()):
 		return nil, fault.Field("control", "ws:// sends the token in clear: use wss://, or allow it with allow_plain")
 	case o.TokenFile == "":
 		return nil, fault.Field("token_file", "is required")
 	}
+	loopback.Normalize(u)
+	o.URL = u.String()
 	d := &Dialer{o: o}
 	if d.o.WriteTimeout <= 0 {
 		d.o.WriteTimeout = 30 * time.Second
@@ -80,15 +82,6 @@ func New(o Options) (*Dialer, error) {
 		}
 	}
 	return d, nil
-}
-
-// loopback reports whether the host is this machine without asking anybody.
-func loopback(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsLoopback()
 }
 
 func tlsConfig(o Options) (*tls.Config, error) {

@@ -1,13 +1,13 @@
 package console
 
 import (
-	"net/netip"
 	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -28,8 +28,7 @@ func reachOf(address string, authority *shape.Authority) (reach, error) {
 	if err != nil || u.Hostname() == "" || !plainAddress.MatchString(r.URL) {
 		return reach{}, fault.Field("address", "must look like https://signalbox.example.com")
 	}
-	ip, _ := netip.ParseAddr(u.Hostname())
-	r.Loopback = ip.IsLoopback() || u.Hostname() == "localhost"
+	r.Loopback = loopback.Is(u.Hostname())
 	r.Insecure = !r.Loopback && u.Scheme == "http"
 	if authority.Serves(r.URL) {
 		r.PEM = authority.PEM

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/transport/api/shape"
 )
 
@@ -139,7 +139,7 @@ func (v *visit) handOutLink(title, email, address, age, back string) *page {
 	}
 	h := handout{Text: "Send this link to " + email + ". It works once, for " + age + ". You won't see it again.", Secret: address, Done: back}
 	if u, err := url.Parse(address); err == nil {
-		if ip, _ := netip.ParseAddr(u.Hostname()); ip.IsLoopback() || u.Hostname() == "localhost" {
+		if loopback.Is(u.Hostname()) {
 			h.Warning = "This address only works on the server or through a tunnel. Set server.public_url to get links that work elsewhere."
 		}
 	}

@@ -19,6 +19,7 @@ import (
 
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport"
 	"signalbox/transport/doctorapi"
@@ -60,7 +61,7 @@ func Examine(ctx context.Context, o Options) (doctor.Report, error) {
 	e := &exam{Options: o}
 	e.setDefaults()
 	defer e.http.CloseIdleConnections()
-	if e.Agent && e.URL.Scheme == "http" && !isLoopback(e.URL.Hostname()) {
+	if e.Agent && e.URL.Scheme == "http" && !loopback.Is(e.URL.Hostname()) {
 		return doctor.Report{doctor.TLS.Is(doctor.Problem, "Agents refuse plain http to another machine, so the token was not sent.").
 			Do("Give the server TLS or a proxy that has it, and write https://.")}, nil
 	}
@@ -102,11 +103,6 @@ func (e *exam) setDefaults() {
 
 func (e *exam) tlsConfig() *tls.Config {
 	return &tls.Config{RootCAs: e.Roots, MinVersion: tls.VersionTLS12, Time: e.Clock.Now}
-}
-
-func isLoopback(host string) bool {
-	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
 }
 
 func (e *exam) add(r doctor.Result) { e.report = append(e.report, r) }

@@ -18,6 +18,7 @@ import (
 	"github.com/wneessen/go-mail/smtp"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 )
@@ -106,7 +107,7 @@ func (e *mailSettings) check() (warnings []string, err error) {
 	if len(e.Username) > maxAddress || len(e.Password.Reveal()) > 1000 {
 		return nil, fault.Field("settings.username", "must have at most %d bytes, and the password at most 1000", maxAddress)
 	}
-	if e.Username != "" && e.Security == noTLS && !loopback(e.Host) {
+	if e.Username != "" && e.Security == noTLS && !loopback.Is(e.Host) {
 		return nil, fault.Field("settings.security", "must be starttls or tls beside a password: without TLS it would travel in clear")
 	}
 	if e.CA, err = checkCA(e.CA, e.Security != noTLS); err != nil {
@@ -127,11 +128,6 @@ func (e *mailSettings) check() (warnings []string, err error) {
 		warnings = append(warnings, "security is none: whoever is on the way to the mail server can read the messages")
 	}
 	return warnings, nil
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 func checkMail(field, s string) error {

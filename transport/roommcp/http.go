@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
@@ -172,12 +172,7 @@ func isLoopback(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}
-	host = strings.Trim(host, "[]")
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	addr, err := netip.ParseAddr(host)
-	return err == nil && addr.IsLoopback()
+	return loopback.Is(strings.Trim(host, "[]"))
 }
 
 // enter counts a request of a session.
