@@ -188,9 +188,9 @@ func (o *options) backupLine(b *shape.BackupStatus) string {
 	case b == nil:
 		return ""
 	case b.LastAt == nil:
-		return "none yet, first " + o.out.when(b.NextAt)
+		return "none yet, first " + o.out.relative(b.NextAt)
 	}
-	return fmt.Sprintf("last %s, next %s, drilled %s", o.out.when(b.LastAt), o.out.when(b.NextAt), o.out.when(b.DrilledAt))
+	return fmt.Sprintf("last %s, next %s, drilled %s", o.out.relative(b.LastAt), o.out.relative(b.NextAt), o.out.relative(b.DrilledAt))
 }
 
 func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (shape.Backup, error) {

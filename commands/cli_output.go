@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
@@ -153,13 +154,26 @@ func printable(s string) string {
 // wireTime is RFC 3339 in UTC with the server's precision, always of one width.
 const wireTime = "2006-01-02T15:04:05.000000Z"
 
-// when formats a time: relative on a terminal, RFC 3339 when piped, "-" when absent.
+// when formats a time for a table: local and to the second on a terminal, RFC 3339 when piped, "-" when absent.
 func (p *printer) when(t *shape.Time) string {
 	if t == nil || t.Std().IsZero() {
 		return "-"
 	}
-	if !p.stdio.IsTerminal {
-		return t.Std().UTC().Format(wireTime)
+	return p.localOr(t.Std().UTC(), wireTime)
+}
+
+// localOr formats a time as local on a terminal, and in the given layout when piped.
+func (p *printer) localOr(t time.Time, layout string) string {
+	if p.stdio.IsTerminal {
+		return t.In(p.opts.now().Location()).Format(time.DateTime)
+	}
+	return t.Format(layout)
+}
+
+// relative formats a time for a sentence: "5s ago" on a terminal, otherwise as when does.
+func (p *printer) relative(t *shape.Time) string {
+	if !p.stdio.IsTerminal || t == nil || t.Std().IsZero() {
+		return p.when(t)
 	}
 	return human.Relative(t.Std().Sub(p.opts.now()))
 }

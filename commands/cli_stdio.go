@@ -21,7 +21,7 @@ type Stdio struct {
 	Out io.Writer // results
 	Err io.Writer // talk: notices, hints, errors
 
-	IsTerminal   bool // Out is a terminal: relative times and indented JSON
+	IsTerminal   bool // Out is a terminal: local or relative times and indented JSON
 	InIsTerminal bool // In is a terminal: a confirmation may be asked for
 
 	// OpenTerminal opens the controlling terminal, for an answer while In holds data. Nil unless Err is a terminal.

@@ -60,7 +60,7 @@ func (o *options) showExplanation(e shape.CommandExplanation) error {
 	if e.Next.What != "" {
 		at := ""
 		if e.Next.At != nil {
-			at = ", " + o.out.when(e.Next.At)
+			at = ", " + o.out.relative(e.Next.At)
 		}
 		o.out.text("\nNext: %s%s", printable(e.Next.What), at)
 	}

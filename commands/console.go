@@ -111,7 +111,7 @@ func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, bod
 // printLink keeps stdout for the link alone.
 func (o *options) printLink(link shape.OneTimeLink) {
 	o.out.text("%s", oneLine(link.URL))
-	o.out.say("The link works once. Expires: %s", o.out.when(&link.ExpiresAt))
+	o.out.say("The link works once. Expires: %s", o.out.relative(&link.ExpiresAt))
 	if tunnel := tunnelTo(link.URL, o.inContainer()); tunnel != "" {
 		o.out.say("From another computer, first run: %s", tunnel)
 	}

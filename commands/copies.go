@@ -266,7 +266,7 @@ func holders(c *shape.Content) string {
 func (o *options) holderText(d *shape.Holder) string {
 	text := "never listed all its content"
 	if d.ListedAt != nil {
-		text = "listed its content " + o.out.when(d.ListedAt)
+		text = "listed its content " + o.out.relative(d.ListedAt)
 	}
 	if d.Unhashed > 0 {
 		text += "; " + unhashedText(d.Unhashed)

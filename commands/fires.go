@@ -188,7 +188,7 @@ func (o *options) sayNext(next *shape.NextStep) {
 	}
 	at := ""
 	if next.At != nil {
-		at = ", " + o.out.when(next.At)
+		at = ", " + o.out.relative(next.At)
 	}
 	o.out.text("\nNext: %s%s", printable(next.What), at)
 }

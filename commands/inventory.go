@@ -52,7 +52,7 @@ func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon shape
 // asOf tells on a terminal how old what is shown is.
 func (o *options) asOf(at *shape.Time) {
 	if o.stdio.IsTerminal && at != nil {
-		o.out.say("as of %s; --refresh asks the daemon", o.out.when(at))
+		o.out.say("as of %s; --refresh asks the daemon", o.out.relative(at))
 	}
 }
 

@@ -81,12 +81,12 @@ func (o *options) listKeys(l userkeys.List) {
 		o.out.say("A new password does not end these keys:")
 	}
 	for _, k := range l.Keys {
-		facts, command := "created "+o.out.when(&k.CreatedAt), "roomagents keys revoke"
+		facts, command := "created "+o.out.relative(&k.CreatedAt), "roomagents keys revoke"
 		if k.Kind == userkeys.APIKey {
 			command = "apikeys revoke"
 		}
 		if k.LastUsedAt != nil {
-			facts += ", last used " + o.out.when(k.LastUsedAt)
+			facts += ", last used " + o.out.relative(k.LastUsedAt)
 		}
 		o.out.say("  %s (%s): signalbox %s %s", oneLine(k.Label()), facts, command, k.ID)
 	}

@@ -252,7 +252,7 @@ func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 			step = s.Operation + " " + s.Source.Name + " → " + s.Target.Name
 		}
 		if d.RetryAt != nil && d.Verdict == "unmet" {
-			why += "; next try " + o.out.when(d.RetryAt)
+			why += "; next try " + o.out.relative(d.RetryAt)
 		}
 		rows = append(rows, []string{truncate.FitRunes(d.Name, 50), sizeText(d.Bytes), dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
 	}

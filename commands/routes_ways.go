@@ -104,7 +104,7 @@ func bandwidthText(b *uint64) string {
 
 func (o *options) hoursText(r shape.Route) string {
 	if r.OpensAt != nil {
-		return text(r.Hours) + "; closed, opens " + o.out.when(r.OpensAt)
+		return text(r.Hours) + "; closed, opens " + o.out.relative(r.OpensAt)
 	}
 	return text(r.Hours)
 }

@@ -94,7 +94,7 @@ func newAutomationShowCommand(opts *options) *cobra.Command {
 			}
 			breaker := fmt.Sprintf("%d of %d runs in a row have failed or not helped", r.Strikes, d.StopAfter)
 			if r.StoppedAt != nil {
-				breaker = fmt.Sprintf("stopped it %s: %s", opts.out.when(r.StoppedAt), text(r.StoppedReason))
+				breaker = fmt.Sprintf("stopped it %s: %s", opts.out.relative(r.StoppedAt), text(r.StoppedReason))
 			}
 			err = opts.out.facts([2]string{"name", d.Name}, [2]string{"id", r.ID}, [2]string{"rule", r.Sentence}, [2]string{"state", r.State},
 				[2]string{"budget", fmt.Sprintf("%d of %d used in the last hour", r.ActedLastHour, d.BudgetPerHour)},

@@ -251,7 +251,7 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 			if opts.json {
 				return opts.out.object("schedule", r)
 			}
-			opts.out.text("%s is %s; next run %s", oneLine(r.V.Name), enabledText(r.V.IsEnabled), opts.out.when(r.V.NextRunAt))
+			opts.out.text("%s is %s; next run %s", oneLine(r.V.Name), enabledText(r.V.IsEnabled), opts.out.relative(r.V.NextRunAt))
 			return nil
 		},
 	}

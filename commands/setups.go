@@ -252,7 +252,7 @@ func (o *options) makerText(s shape.Setup) string {
 	}
 	line := verb + " by " + s.By.Who()
 	if l := s.LastChangedBy; l != nil {
-		line += ", last changed by " + l.Who() + " " + o.out.when(&l.At)
+		line += ", last changed by " + l.Who() + " " + o.out.relative(&l.At)
 	}
 	return line
 }

@@ -219,7 +219,7 @@ func TestCompletionAsksTheServer(t *testing.T) {
 	}
 }
 
-func TestTimesAreRelativeOnATerminalOnly(t *testing.T) {
+func TestTimesInSentencesAreRelativeOnATerminalOnly(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	for _, tt := range []struct {
@@ -237,11 +237,11 @@ func TestTimesAreRelativeOnATerminalOnly(t *testing.T) {
 	} {
 		opts := newOptions(Stdio{IsTerminal: tt.terminal}, Assets{})
 		opts.now = func() time.Time { return at.Add(tt.after) }
-		if got := opts.out.when((*shape.Time)(&at)); got != tt.want {
+		if got := opts.out.relative((*shape.Time)(&at)); got != tt.want {
 			t.Errorf("terminal %t, %s later: %q, want %q", tt.terminal, tt.after, got, tt.want)
 		}
 	}
-	if got := newOptions(Stdio{}, Assets{}).out.when(nil); got != "-" {
+	if got := newOptions(Stdio{}, Assets{}).out.relative(nil); got != "-" {
 		t.Errorf("no time is %q, want -", got)
 	}
 }

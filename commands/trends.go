@@ -115,7 +115,7 @@ func (o *options) showTrendPoints(t *shape.Trend) error {
 	rows := make([][]string, min(len(p.Finished), len(p.Failed), len(p.Retried), len(p.P50MS), len(p.P95MS), len(p.Depth)))
 	for i := range rows {
 		from := t.From.Std().Add(time.Duration(int64(i)*t.StepSeconds) * time.Second)
-		rows[i] = []string{from.Format(time.RFC3339), itoa(p.Finished[i]), itoa(p.Failed[i]), itoa(p.Retried[i]),
+		rows[i] = []string{o.out.localOr(from, time.RFC3339), itoa(p.Finished[i]), itoa(p.Failed[i]), itoa(p.Retried[i]),
 			runtimeText(p.P50MS[i]), runtimeText(p.P95MS[i]), number(p.Depth[i])}
 	}
 	return o.out.table([]string{"FROM", "FINISHED", "FAILED", "RETRIED", "P50", "P95", "MAX DEPTH"}, rows)
