@@ -97,8 +97,8 @@ func TestRollbackStopsWhatTheOldVersionWouldRepeat(t *testing.T) {
 	t.Run("upgraded", func(t *testing.T) { serveAgain(t, r.dir) })
 	printed(t, r, ExitOK, `cannot hold it.*overdue-once[^\n]*skipped\n.*celery:open +times out`, "restore", "--before-upgrade", "--yes")
 	var due int
-	inDatabase(t, database, `SELECT (SELECT human.Plural(*) FROM schedules WHERE decided_at < next_run_at AND next_run_at < unixepoch() * 1000000) +
-		(SELECT human.Plural(*) FROM pending_fires) + (SELECT human.Plural(*) FROM commands WHERE completed_at IS NULL AND timeout_at > unixepoch() * 1000000)`, &due)
+	inDatabase(t, database, `SELECT (SELECT count(*) FROM schedules WHERE decided_at < next_run_at AND next_run_at < unixepoch() * 1000000) +
+		(SELECT count(*) FROM pending_fires) + (SELECT count(*) FROM commands WHERE completed_at IS NULL AND timeout_at > unixepoch() * 1000000)`, &due)
 	if due != 0 {
 		t.Errorf("%d things are still due", due)
 	}

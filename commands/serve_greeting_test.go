@@ -148,7 +148,7 @@ func TestALogGetsNoConsoleLink(t *testing.T) {
 	var out bytes.Buffer
 	s := appliancetest.Start(t)
 	newOptions(Stdio{Out: &out}, Assets{}).offerConsole(t.Context(), s.Appliance(), "signalbox console link")
-	if got := out.String(); !strings.Contains(got, "run: signalbox console link") || s.Count("SELECT human.Plural(*) FROM sign_in_links") != 0 {
+	if got := out.String(); !strings.Contains(got, "run: signalbox console link") || s.Count("SELECT count(*) FROM sign_in_links") != 0 {
 		t.Errorf("told %s", got)
 	}
 }

@@ -40,7 +40,7 @@ func TestInteropFirstClientAnswersWhatWaited(t *testing.T) {
 			return string(cursor) == run, string(cursor)
 		})
 		client.stop()
-		if n := s.Count(`SELECT human.Plural(*) FROM room_items WHERE body = 'Build 214 is green.'`); n != i+1 {
+		if n := s.Count(`SELECT count(*) FROM room_items WHERE body = 'Build 214 is green.'`); n != i+1 {
 			t.Fatalf("%d answers to %s questions", n, run)
 		}
 		if log, err := os.ReadFile(client.log); err != nil || i > 0 && strings.Contains(string(log), "question 1") {

@@ -156,7 +156,7 @@ func countUnbroken(t *testing.T, path string) int64 {
 	defer db.Close()
 	var verdict string
 	var rows, distinct, last int64
-	err = db.QueryRow(`SELECT (SELECT * FROM pragma_integrity_check), human.Plural(*), human.Plural(DISTINCT task_id),
+	err = db.QueryRow(`SELECT (SELECT * FROM pragma_integrity_check), count(*), count(DISTINCT task_id),
 		coalesce(max(CAST(task_id AS INTEGER)), 0) FROM events`).Scan(&verdict, &rows, &distinct, &last)
 	if err != nil || verdict != "ok" || rows != last || distinct != last {
 		t.Fatalf("%s: %q, %v; %d events of %d tasks up to number %d", path, verdict, err, rows, distinct, last)

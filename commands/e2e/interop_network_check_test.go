@@ -254,7 +254,7 @@ func (l *netLoop) machineOnce(d *daemonProcess) (leases int) {
 	defer db.Close()
 	var steps, again int
 	// 1 is a lease of a step.
-	err = db.QueryRow(`SELECT human.Plural(*), human.Plural(DISTINCT step), human.Plural(*) FILTER (WHERE attempt <> 1 OR started <> 1) FROM leases
+	err = db.QueryRow(`SELECT count(*), count(DISTINCT step), count(*) FILTER (WHERE attempt <> 1 OR started <> 1) FROM leases
 		WHERE kind = 1`).Scan(&leases, &steps, &again)
 	if err != nil {
 		l.t.Fatal(err)
@@ -263,8 +263,8 @@ func (l *netLoop) machineOnce(d *daemonProcess) (leases int) {
 		l.t.Errorf("%s: %d leases of %d steps, %d not begun or not the first", d.name, leases, steps, again)
 	}
 	var twice int
-	err = db.QueryRow(`SELECT human.Plural(*) FROM (SELECT 1 FROM journal WHERE state = 'published' AND idx >= 0 GROUP BY step, idx
-		HAVING human.Plural(*) > 1)`).Scan(&twice)
+	err = db.QueryRow(`SELECT count(*) FROM (SELECT 1 FROM journal WHERE state = 'published' AND idx >= 0 GROUP BY step, idx
+		HAVING count(*) > 1)`).Scan(&twice)
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func checkCommands(t *testing.T, db *sql.DB, led *ledger) {
 		ended      int64 // microseconds
 	}
 	stored := map[string]row{}
-	rows, err := db.Query(`SELECT c.id, c.status, (SELECT human.Plural(*) FROM deliveries d WHERE d.command_no = c.command_no),
+	rows, err := db.Query(`SELECT c.id, c.status, (SELECT count(*) FROM deliveries d WHERE d.command_no = c.command_no),
 coalesce(c.completed_at, 0) FROM commands c`)
 	if err != nil {
 		t.Fatal(err)

@@ -151,27 +151,27 @@ func checkFires(t *testing.T, path string, led *fireLedger, schedules int) {
 		}
 		return n
 	}
-	fires := number(`SELECT human.Plural(*) FROM fires`)
+	fires := number(`SELECT count(*) FROM fires`)
 	t.Logf("%d fires, %d came to an agent; %d acked, %d delivered", fires, len(led.commands),
-		number(`SELECT human.Plural(*) FROM fires WHERE status = 'acked_success'`), number(`SELECT human.Plural(*) FROM fires WHERE status = 'delivered'`))
+		number(`SELECT count(*) FROM fires WHERE status = 'acked_success'`), number(`SELECT count(*) FROM fires WHERE status = 'delivered'`))
 	if fires == 0 || len(led.commands) == 0 {
 		t.Fatal("the loop tested nothing")
 	}
 	for what, n := range map[string]int{
-		"slots that were fired twice": fires - number(`SELECT human.Plural(*) FROM (SELECT DISTINCT schedule_no, slot_at FROM fires)`),
-		"schedules without a fire":    schedules - number(`SELECT human.Plural(DISTINCT schedule_no) FROM fires`),
-		"slots that are missing": number(`SELECT sum(n) FROM (SELECT (max(slot_at) - min(slot_at)) / 1000000 + 1 - human.Plural(*) AS n
+		"slots that were fired twice": fires - number(`SELECT count(*) FROM (SELECT DISTINCT schedule_no, slot_at FROM fires)`),
+		"schedules without a fire":    schedules - number(`SELECT count(DISTINCT schedule_no) FROM fires`),
+		"slots that are missing": number(`SELECT sum(n) FROM (SELECT (max(slot_at) - min(slot_at)) / 1000000 + 1 - count(*) AS n
 			FROM fires GROUP BY schedule_no)`),
-		"slots that were passed over": number(`SELECT human.Plural(*) FROM schedule_misfires`),
-		"first slots that are missing": number(`SELECT human.Plural(*) FROM schedules s WHERE s.anchor_at + 1000000 <>
+		"slots that were passed over": number(`SELECT count(*) FROM schedule_misfires`),
+		"first slots that are missing": number(`SELECT count(*) FROM schedules s WHERE s.anchor_at + 1000000 <>
 			(SELECT min(slot_at) FROM fires f WHERE f.schedule_no = s.schedule_no)`),
-		"fires that are neither handed over nor done": number(`SELECT human.Plural(*) FROM fires WHERE status NOT IN ('delivered', 'acked_success')`),
-		"fires that are left in the buffer":           number(`SELECT human.Plural(*) FROM pending_fires`),
-		"fires that have no command": number(`SELECT human.Plural(*) FROM fires f WHERE NOT EXISTS
+		"fires that are neither handed over nor done": number(`SELECT count(*) FROM fires WHERE status NOT IN ('delivered', 'acked_success')`),
+		"fires that are left in the buffer":           number(`SELECT count(*) FROM pending_fires`),
+		"fires that have no command": number(`SELECT count(*) FROM fires f WHERE NOT EXISTS
 			(SELECT 1 FROM commands c WHERE c.command_no = f.command_no AND c.action = 'schedule.fire')`),
-		"commands that are of no fire": number(`SELECT human.Plural(*) FROM commands c WHERE c.action = 'schedule.fire' AND NOT EXISTS
+		"commands that are of no fire": number(`SELECT count(*) FROM commands c WHERE c.action = 'schedule.fire' AND NOT EXISTS
 			(SELECT 1 FROM fires f WHERE f.command_no = c.command_no)`),
-		"fires of completed commands that are not acked": number(`SELECT human.Plural(*) FROM fires f JOIN commands c ON c.command_no = f.command_no
+		"fires of completed commands that are not acked": number(`SELECT count(*) FROM fires f JOIN commands c ON c.command_no = f.command_no
 			WHERE c.status = 'completed' AND f.status <> 'acked_success'`),
 		"runs that are not counted": fires - number(`SELECT sum(total_runs) FROM schedules`),
 	} {

@@ -208,7 +208,7 @@ func (in *inbox) check(t *testing.T, path string, sent []string) {
 	}
 	defer db.Close()
 	var rows, delivered int
-	if err := db.QueryRow(`SELECT human.Plural(*), human.Plural(*) FILTER (WHERE state = 'delivered') FROM notifications`).Scan(&rows, &delivered); err != nil {
+	if err := db.QueryRow(`SELECT count(*), count(*) FILTER (WHERE state = 'delivered') FROM notifications`).Scan(&rows, &delivered); err != nil {
 		t.Fatal(err)
 	}
 	calls := 0

@@ -237,7 +237,7 @@ func (l *retryLedger) check(t *testing.T, path string, total, lost int) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	rows, err := db.Query(`SELECT 'celery:' || t.task_id, t.status, (SELECT human.Plural(*) FROM commands c WHERE c.action = 'retry_task' AND
+	rows, err := db.Query(`SELECT 'celery:' || t.task_id, t.status, (SELECT count(*) FROM commands c WHERE c.action = 'retry_task' AND
 		c.target_id = 'celery:' || t.task_id AND c.dispatched_at IS NOT NULL) FROM bulk_retry_tasks t`)
 	if err != nil {
 		t.Fatal(err)
@@ -270,7 +270,7 @@ func (l *retryLedger) check(t *testing.T, path string, total, lost int) {
 	}
 	var bulkRetries, counted int
 	var verdict string
-	if err := db.QueryRow(`SELECT human.Plural(*), sum(completed + failed + timed_out) FROM bulk_retries`).Scan(&bulkRetries, &counted); err != nil ||
+	if err := db.QueryRow(`SELECT count(*), sum(completed + failed + timed_out) FROM bulk_retries`).Scan(&bulkRetries, &counted); err != nil ||
 		bulkRetries != 1 || counted != total {
 		t.Errorf("%d bulk retries with %d tasks that have ended, %v", bulkRetries, counted, err)
 	}

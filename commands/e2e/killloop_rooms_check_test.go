@@ -133,7 +133,7 @@ func (l *roomLedger) check(t *testing.T, db *ledgerDB) {
 	}
 	// Every item is queued for everybody who was in the room, and for its sender not.
 	var missing int
-	if err := db.QueryRow(`SELECT human.Plural(*) FROM (SELECT m.room_agent_no, i.item_no FROM room_items i
+	if err := db.QueryRow(`SELECT count(*) FROM (SELECT m.room_agent_no, i.item_no FROM room_items i
 JOIN room_members m ON m.room_no = i.room_no AND m.joined_position < i.position
 WHERE NOT (i.sender_kind = 'agent' AND i.sender_no = m.room_agent_no)
 EXCEPT SELECT room_agent_no, item_no FROM room_events_unrolled)`).Scan(&missing); err != nil {

@@ -45,9 +45,9 @@ func (l *retryLedger) checkRuns(t *testing.T, path string, failures int) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	rows, err := db.Query(`SELECT 'celery:' || u.target, u.state, u.acted_at IS NOT NULL, human.Plural(c.command_no), human.Plural(c.dispatched_at), coalesce(a.n, 0)
+	rows, err := db.Query(`SELECT 'celery:' || u.target, u.state, u.acted_at IS NOT NULL, count(c.command_no), count(c.dispatched_at), coalesce(a.n, 0)
 		FROM automation_runs u LEFT JOIN commands c ON c.project_no = u.project_no AND c.action = 'retry_task' AND c.target_id = 'celery:' || u.target
-		LEFT JOIN (SELECT unhex(metadata ->> 'run_id', '-') AS id, metadata ->> 'reason' AS reason, human.Plural(*) AS n FROM audit_log
+		LEFT JOIN (SELECT unhex(metadata ->> 'run_id', '-') AS id, metadata ->> 'reason' AS reason, count(*) AS n FROM audit_log
 		WHERE action = 'rule.run.acted' GROUP BY 1, 2) a ON a.id = u.id AND a.reason = u.reason GROUP BY u.run_no`)
 	if err != nil {
 		t.Fatal(err)
