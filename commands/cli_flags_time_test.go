@@ -8,8 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"signalbox/appliance/kit/human"
 )
 
 func TestDurationsAreRead(t *testing.T) {
@@ -32,16 +30,6 @@ func TestDurationsAreRead(t *testing.T) {
 		"2026-01-01T00:00:00+01:00": time.Date(2025, 12, 31, 23, 0, 0, 0, time.UTC)} {
 		if got, err := timeBound("--since", text, now); got != want.Format(time.RFC3339) || err != nil {
 			t.Errorf("--since %q is %v, %v; want %v", text, got, err, want)
-		}
-	}
-}
-
-func TestDurationsAreWrittenShort(t *testing.T) {
-	t.Parallel()
-	for d, want := range map[time.Duration]string{5 * time.Minute: "5m", time.Hour: "1h", 90 * time.Minute: "1h30m", 10 * time.Second: "10s",
-		70 * time.Second: "1m10s", 20 * time.Minute: "20m", 48 * time.Hour: "48h", 10 * time.Hour: "10h", time.Millisecond: "1ms", 0: "0s"} {
-		if got := human.Duration(d); got != want {
-			t.Errorf("%v is written %q, want %q", d, got, want)
 		}
 	}
 }

@@ -29,3 +29,13 @@ func TestRelative(t *testing.T) {
 		}
 	}
 }
+
+func TestDurationsAreWrittenShort(t *testing.T) {
+	t.Parallel()
+	for d, want := range map[time.Duration]string{5 * time.Minute: "5m", time.Hour: "1h", 90 * time.Minute: "1h30m", 10 * time.Second: "10s",
+		70 * time.Second: "1m10s", 20 * time.Minute: "20m", 48 * time.Hour: "48h", 10 * time.Hour: "10h", time.Millisecond: "1ms", 0: "0s"} {
+		if got := Duration(d); got != want {
+			t.Errorf("%v is written %q, want %q", d, got, want)
+		}
+	}
+}
