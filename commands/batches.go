@@ -134,7 +134,8 @@ func newBatchesItemsCommand(opts *options) *cobra.Command {
 				},
 				header: []string{"ITEM", "NAME", "OPERATION", "SIZE", "STATE", "JOB", "WHY"},
 				row: func(it shape.BatchItem) []string {
-					return []string{itoa(it.Number), truncate.FitRunes(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State, dash(text(it.JobID)), dash(text(it.Why))}
+					return []string{itoa(it.Number), truncate.FitRunes(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State,
+						dash(text(it.JobID)), dash(text(it.Why))}
 				},
 			})(nil, nil)
 		})

@@ -64,7 +64,8 @@ func (o *options) showBatch(b *shape.Batch) error {
 	}
 	for _, s := range v.Space {
 		if s.Short > 0 {
-			o.out.text("warning: root %s of %s is %s short; %s will wait for room", oneLine(s.Root), oneLine(s.Daemon), sizeText(s.Short), human.Count(uint64(s.Unfit), "item"))
+			o.out.text("warning: root %s of %s is %s short; %s will wait for room", oneLine(s.Root), oneLine(s.Daemon),
+				sizeText(s.Short), human.Count(uint64(s.Unfit), "item"))
 		}
 	}
 	o.remarks("warning", v.Warnings)

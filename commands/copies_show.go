@@ -97,7 +97,8 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		return o.out.object("content", r)
 	}
 	c := &r.V
-	if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key}, [2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
+	if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
+		[2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
 		[2]string{"verdict", c.Verdict + ": " + c.Reason}); err != nil {
 		return err
 	}

@@ -61,7 +61,8 @@ func (o *options) fetchHeld(ctx context.Context, kind string) (*client, []shape.
 func (o *options) showHeld(items []shape.HeldItem) error {
 	var rows [][]string
 	for _, it := range items {
-		rows = append(rows, []string{it.ID, it.Kind, dash(text(it.Project)), truncate.FitRunes(it.Name, 60), o.out.when(&it.DueAt), truncate.FitRunes(it.Detail, 120)})
+		rows = append(rows, []string{it.ID, it.Kind, dash(text(it.Project)), truncate.FitRunes(it.Name, 60), o.out.when(&it.DueAt),
+			truncate.FitRunes(it.Detail, 120)})
 	}
 	return o.out.table([]string{"HELD", "KIND", "PROJECT", "NAME", "DUE", "DETAIL"}, rows)
 }

@@ -78,7 +78,8 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 	if err := writeTable(o.stdio.Err, changeColumns, changeRows(refused.ID, named)); err != nil {
 		return v, err
 	}
-	if err := p.confirm.ask(o, fmt.Sprintf("Go on without %s? What is left out stays at %s.", human.Count(uint64(len(named)), "file"), r.source.Name)); err != nil {
+	if err := p.confirm.ask(o, fmt.Sprintf("Go on without %s? What is left out stays at %s.",
+		human.Count(uint64(len(named)), "file"), r.source.Name)); err != nil {
 		return v, err
 	}
 	r.body["leave_out"] = true

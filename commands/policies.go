@@ -235,8 +235,9 @@ func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 	facts := [][2]string{{"policy", p.Name}, {"is", policyState(p)}, {"rule", p.Text}, {"hours", p.Rule.Hours},
 		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
 	for _, w := range v.Work {
-		facts = append(facts, [2]string{"to " + w.Operation, fmt.Sprintf("%s, %s, at %s", human.Count(uint64(w.Items), "resource"), sizeText(w.Bytes),
-			strings.TrimSuffix(w.Daemon+":"+text(w.Root), ":"))})
+		facts = append(facts, [2]string{"to " + w.Operation,
+			fmt.Sprintf("%s, %s, at %s", human.Count(uint64(w.Items), "resource"), sizeText(w.Bytes),
+				strings.TrimSuffix(w.Daemon+":"+text(w.Root), ":"))})
 	}
 	if err := o.out.facts(facts...); err != nil {
 		return err

@@ -56,7 +56,8 @@ func (w dueWork) outcome(d held.Due) string {
 func (o *options) sayDue(w dueWork, heading string) error {
 	var rows [][]string
 	for _, d := range w.Due {
-		rows = append(rows, []string{string(d.Kind), truncate.FitRunes(d.Name, 60), o.out.when(new(shape.Time(d.At))), truncate.FitRunes(d.Detail, 120), w.outcome(d)})
+		rows = append(rows, []string{string(d.Kind), truncate.FitRunes(d.Name, 60), o.out.when(new(shape.Time(d.At))),
+			truncate.FitRunes(d.Detail, 120), w.outcome(d)})
 	}
 	o.out.say("%s", heading)
 	return writeTable(o.stdio.Err, []string{"KIND", "NAME", "DUE", "DETAIL", "OUTCOME"}, rows)

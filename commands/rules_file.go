@@ -123,7 +123,8 @@ func confirmPruning(o *options, confirm *confirmation, changes []shape.RuleChang
 	if len(names) == 0 {
 		return nil
 	}
-	return confirm.ask(o, fmt.Sprintf("Delete %s: %s?", human.Plural(len(names), "automation rule", "automation rules"), strings.Join(names, ", ")))
+	return confirm.ask(o, fmt.Sprintf("Delete %s: %s?", human.Plural(len(names), "automation rule", "automation rules"),
+		strings.Join(names, ", ")))
 }
 
 func (o *options) showRuleChanges(changes []shape.RuleChange, dry bool) error {

@@ -109,7 +109,8 @@ func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err 
 		}
 	}
 	if n := len(bad.ids); n > 0 {
-		return nil, fault.Field("filter.task_ids", "%s cannot be retried; the first, %q, %s", human.Count(n, "task"), truncate.Runes(bad.ids[0], 64), bad.reason).
+		return nil, fault.Field("filter.task_ids", "%s cannot be retried; the first, %q, %s", human.Count(n, "task"),
+			truncate.Runes(bad.ids[0], 64), bad.reason).
 			With("error", "unresolved_task_ids").With("count", n).With("task_ids", bad.ids[:min(n, planShown)])
 	}
 	return tasks, nil

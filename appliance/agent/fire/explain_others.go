@@ -175,7 +175,8 @@ func (f *Fires) AgentNotes(ctx context.Context, projectNo int64, agentID uuid.UU
 	if a.State == agent.Online {
 		for _, b := range buffers {
 			if !slices.Contains(d.Engines, b.Engine) {
-				notes = append(notes, fmt.Sprintf("%s of the engine %s buffered for want of an agent that lists it.", human.Count(b.Fires, "fire"), b.Engine))
+				notes = append(notes, fmt.Sprintf("%s of the engine %s buffered for want of an agent that lists it.",
+					human.Count(b.Fires, "fire"), b.Engine))
 			}
 		}
 	}

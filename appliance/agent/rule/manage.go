@@ -101,7 +101,8 @@ func warnings(tx store.Reader, r *Rule) ([]string, error) {
 	case !slices.ContainsFunc(queues, func(q queue) bool { return q.measured }):
 		text = "No agent has reported the depth of such a queue, and the rule cannot fire until one does."
 	case len(blind) > 0:
-		text = "No agent has reported the depth of " + truncate.Runes(strings.Join(blind, ", "), maxText) + ", and the rule cannot fire there until one does."
+		text = "No agent has reported the depth of " + truncate.Runes(strings.Join(blind, ", "), maxText) +
+			", and the rule cannot fire there until one does."
 	default:
 		return nil, nil
 	}

@@ -67,7 +67,8 @@ func (d *Definition) whyFailed(f *failed) string {
 	case d.Action == RestartWorker:
 		return fmt.Sprintf("%d tasks failed on worker %s within %s, the last%s", d.Failures, f.worker, d.Within, cmp.Or(with, " now"))
 	}
-	return fmt.Sprintf("task %s failed %d times within %s, the last%s", truncate.Runes(f.name, maxText), d.Failures, d.Within, cmp.Or(with, " now"))
+	return fmt.Sprintf("task %s failed %d times within %s, the last%s", truncate.Runes(f.name, maxText), d.Failures, d.Within,
+		cmp.Or(with, " now"))
 }
 
 func (d *Definition) fitsQueue(engine, queue string) bool {
