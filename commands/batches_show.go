@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -104,7 +106,7 @@ func (o *options) awaitBatch(ctx context.Context, c *client, b *record[shape.Bat
 		line := batchCounts(&b.V)
 		if state == "previewing" {
 			line = fmt.Sprintf("batch %s: checked %d of %d", shortID(b.V.ID), b.V.Items-b.V.Counts["new"].Items, b.V.Items)
-		} else if why, _, _ := strings.Cut(text(b.V.Waits), "; it is tried again"); why != "" && b.V.Counts["running"].Items == 0 {
+		} else if why := cmp.Or(b.V.Reason, term.WaitReason(text(b.V.Waits))); why != "" && b.V.Counts["running"].Items == 0 {
 			line += ": " + why
 		}
 		if line != told && b.V.Items > 0 {

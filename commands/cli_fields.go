@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 
+	"signalbox/appliance/kit/fault"
+
 	"github.com/spf13/cobra"
 )
 
@@ -129,12 +131,11 @@ func nameFlags(cmd *cobra.Command, err error) {
 	if cmd == nil || !errors.As(err, &api) {
 		return
 	}
-	field, ok := api.fault.Details["field"].(string)
-	if !ok {
+	field, rest := fault.FieldOf(api.fault)
+	if rest == api.fault.Msg {
 		return
 	}
-	rest, ok := strings.CutPrefix(api.fault.Msg, field+": ")
-	if typed := typedAs(cmd, field); ok && typed != "" {
+	if typed := typedAs(cmd, field); typed != "" {
 		api.fault.Msg = typed + ": " + rest
 	}
 }

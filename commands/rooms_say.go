@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -52,7 +53,7 @@ func (s speaker) say(ctx context.Context, text, thread, requestID string) (recor
 // blameArchive words the refusal of an archived room: named as the user named it, with the next step.
 func blameArchive(err error, called string) error {
 	var refused *apiError
-	if fault.Is(err, fault.Conflict) && errors.As(err, &refused) && strings.Contains(refused.fault.Msg, "is archived") {
+	if fault.Is(err, fault.Conflict) && errors.As(err, &refused) && term.RoomArchived(refused.fault.Msg) {
 		refused.fault.Msg = "room " + oneLine(called) + " is archived"
 		refused.hint = "open it again with `signalbox rooms unarchive " + shellQuote(oneLine(called)) + "`"
 	}

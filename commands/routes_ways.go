@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -112,7 +113,7 @@ func (o *options) hoursText(r shape.Route) string {
 // whyNot puts the names of the daemons into a reason. It is the target's, which knows the source only by its ID.
 func whyNot(r shape.Route, reason string) string {
 	source, target := r.Source.Daemon, r.Target.Daemon
-	named := strings.NewReplacer("this daemon", target, "the target", target, "the source", source).Replace(reason)
+	named := term.NameDaemons(reason, source, target)
 	if reason != "" && named == reason {
 		return target + ": " + reason
 	}

@@ -199,9 +199,9 @@ func checkScopes(scopes []string) error {
 
 // mayGrant decides whether a principal may give a role with these scopes: nobody gives more than they have.
 func mayGrant(who Principal, role Role, scopes []string, project *uuid.UUID) error {
-	var refusal error = fault.New(fault.Forbidden, "project_id: must be a project that you are a member of")
+	var refusal error = fault.New(fault.Forbidden, "must be a project that you are a member of").At("project_id")
 	if who.ProjectID != nil {
-		refusal = fault.New(fault.Forbidden, "project_id: a key bound to one project makes keys for that project only")
+		refusal = fault.New(fault.Forbidden, "a key bound to one project makes keys for that project only").At("project_id")
 	}
 	for _, g := range who.grants() {
 		if !g.reaches(project) {
@@ -216,11 +216,11 @@ func mayGrant(who Principal, role Role, scopes []string, project *uuid.UUID) err
 
 func (g Grant) covers(role Role, scopes []string) error {
 	if !g.Role.atLeast(role) {
-		return fault.New(fault.Forbidden, "role: you cannot give more than your own role %s", g.Role)
+		return fault.New(fault.Forbidden, "you cannot give more than your own role %s", g.Role).At("role")
 	}
 	for _, s := range scopes {
 		if !implies(g.Scopes, s) {
-			return fault.New(fault.Forbidden, "scopes: you cannot give %s, which you do not have", s)
+			return fault.New(fault.Forbidden, "you cannot give %s, which you do not have", s).At("scopes")
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ func MayGiveMembership(who Principal, role Role, project *uuid.UUID) error {
 		return err
 	}
 	if mayGrant(who, role, DefaultScopes(role), project) != nil {
-		return fault.New(fault.Forbidden, "role: to give or take the role %s you need all of its scopes", role)
+		return fault.New(fault.Forbidden, "to give or take the role %s you need all of its scopes", role).At("role")
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (d *Directory) MintAgent(ctx context.Context, who access.Principal, slug, n
 		if taken, err := agentNameTaken(tx, p.No, name); err != nil {
 			return err
 		} else if taken {
-			return fault.New(fault.Conflict, "name: a live agent of this project has it").With("name", name)
+			return fault.New(fault.Conflict, "a live agent of this project has it").At("name").With("name", name)
 		}
 		m.Agent = mintedAgent(p, id, name)
 		m.Agent.CreatedAt = tx.Now()
@@ -79,7 +79,7 @@ func (d *Directory) AgentSecret(ctx context.Context, who access.Principal, slug 
 			return fault.Named(err, "agent")
 		}
 		if a.RevokedAt != nil {
-			return fault.New(fault.NotFound, "agent: is revoked")
+			return fault.New(fault.NotFound, "is revoked").At("agent")
 		}
 		text = secret.HMACSecretText(secret.ProjectSecret(d.secrets.Current.Reveal(), p.ID))
 		return access.Record(tx, d.log, who, "agent.secret.shown", p.No, "agent", id.String(), map[string]any{"name": a.Name})

@@ -25,7 +25,7 @@ const (
 func ParsePolicy(b []byte) (*Policy, error) {
 	doc, err := rawjson.ParseAtMost(b, maxPolicyBytes)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "policy: must be JSON of at most %d bytes", maxPolicyBytes)
+		return nil, fault.Wrap(fault.Invalid, err, "must be JSON of at most %d bytes", maxPolicyBytes).At("policy")
 	}
 	defer doc.Release()
 	root := doc.Root()

@@ -24,7 +24,7 @@ func batchRoutes() []route {
 		write("POST", "/batches", (*API).previewBatch, doc{body: "`operation` transfer, move, refresh, adopt or evict; `source` and `target` daemon ids (adopt: no target; evict: " +
 			"optional, the daemon that keeps the copies); `select: {all, labels, categories, paths, names}` (≤10,000 names); optional `route` id, " +
 			"`destination: {root, dir, category, labels}`, `hours`, and as for one job `policies`, `max_verify_age_seconds`, `allow_library_links`, `leave_out`, `accept_drop`, `allow_unchecked`",
-			answer: "202 Batch, whose preview is being made: `{id, operation, title, state: previewing|previewed|failed|started|finished|cancelled, paused, place, waits, hours, " +
+			answer: "202 Batch, whose preview is being made: `{id, operation, title, state: previewing|previewed|failed|started|finished|cancelled, paused, place, waits, wait_reason?, hours, " +
 				"items, counts: {STATE: {items, bytes}}, preview: {files, carried_bytes, trashed_bytes, space: [{daemon, root, stays_bytes, passing_bytes, queued_bytes, " +
 				"keep_free_bytes, free_bytes, short_bytes, unfit_items}], conflicts, warnings: [{items, first, text, code?}]}, error, …}`; 503 while a daemon is offline"}),
 		read("/batches", (*API).listBatches, doc{query: archivePage, answer: "200 list of Batch, newest first"}),
@@ -324,7 +324,8 @@ func showMachine(m *batch.Machine) *shape.JobPeer {
 
 func showBatch(v *batch.View) shape.Batch {
 	out := shape.Batch{ID: v.ID.String(), Operation: string(v.Operation), Title: v.Title, State: string(v.State), Paused: v.Paused, Place: optional.Of(v.Place),
-		Waits: optional.Of(v.Waits), Hours: optional.Of(v.Hours), Counts: map[string]shape.BatchCount{}, Preview: v.Sums, Error: optional.Of(v.Error),
+		Waits: optional.Of(v.Waits), Reason: v.Reason,
+		Hours: optional.Of(v.Hours), Counts: map[string]shape.BatchCount{}, Preview: v.Sums, Error: optional.Of(v.Error),
 		CreatedBy: v.CreatedBy, StartedBy: optional.Of(v.StartedBy), CreatedAt: shape.Time(v.CreatedAt), StartedAt: instant(v.StartedAt), EndedAt: instant(v.EndedAt)}
 	for _, state := range batch.ItemStates {
 		out.Counts[string(state)] = shape.BatchCount(v.Counts[state])

@@ -17,7 +17,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
@@ -313,7 +312,7 @@ func (b *body) methods(name string) []pb.MaterializeMethod {
 
 func showPreview(p *preflight.Preview) shape.Preview {
 	return shape.Preview{ID: p.ID.String(), Operation: enumText(p.Operation), State: string(p.State), Summary: p.Summary, Warnings: texts(p.Warnings),
-		WarningCodes: each(p.Warnings, func(w *string) string { return term.WarningCode(*w) }),
+		WarningCodes: texts(p.WarningCodes),
 		Error:        showArchiveError(p.Error), Started: p.JobNo != 0, JobID: idOrNull(p.Job), CreatedAt: shape.Time(p.CreatedAt),
 		FinishedAt: instant(p.FinishedAt), Request: showPreviewRequest(p.Request)}
 }

@@ -24,8 +24,9 @@ func (a *API) explainCommand(w http.ResponseWriter, c *call) error {
 			return err
 		}
 		return reply(w, c, http.StatusOK, shape.CommandExplanation{Command: showCommand(&e.Command), Summary: e.Summary,
-			Sentences: texts(e.Sentences), WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showCandidate),
-			Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}, Deliveries: each(e.Deliveries, showDelivery),
+			Sentences: e.Sentences.Texts(), Codes: e.Sentences.Codes(),
+			WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showCandidate),
+			Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}, Deliveries: each(e.Deliveries, showDelivery),
 			Timeline: each(e.Timeline, showTransition)})
 	})
 }

@@ -25,12 +25,12 @@ func fireRoutes() []route {
 		{method: "GET", path: base + "/{id}", resource: "schedules", role: access.Viewer, handle: (*API).getFire,
 			doc: doc{group: groupFires, answer: "200 Fire; `{id}` is its `id` or its `fire_id`"}},
 		{method: "GET", path: base + "/{id}/explain", resource: "schedules", role: access.Viewer, handle: (*API).explainFire,
-			doc: doc{group: groupFires, answer: "200 `{fire, summary, sentences, waiting_for, candidates, next, expires_at}`; candidates are agents: " +
+			doc: doc{group: groupFires, answer: "200 `{fire, summary, sentences, sentence_codes, waiting_for, candidates, next, expires_at}`; candidates are agents: " +
 				"`{agent_id, name, state, engines, declared, eligible, reason}`"}},
 		{method: "GET", path: "/projects/{slug}/schedules/{id}/fires", resource: "schedules", role: access.Viewer, handle: (*API).scheduleFires,
 			doc: doc{group: groupFires, query: "`limit` 1..1000, default 100", answer: "200 array of Fire, newest first"}},
 		{method: "GET", path: "/projects/{slug}/schedules/{id}/explain", resource: "schedules", role: access.Viewer, handle: (*API).explainSchedule,
-			doc: doc{group: groupFires, answer: "200 `{schedule_id, name, summary, sentences, buffered, held?, expires_at, next}`: when it fires next, how its last " +
+			doc: doc{group: groupFires, answer: "200 `{schedule_id, name, summary, sentences, sentence_codes, buffered, held?, expires_at, next}`: when it fires next, how its last " +
 				"fires ended, what its buffered fires wait for"}},
 		{method: "GET", path: "/projects/{slug}/schedules/runs", resource: "schedules", role: access.Viewer, handle: (*API).scheduleRuns,
 			doc: doc{group: groupFires, query: "`limit` 1..500 of each schedule, default 10", answer: "200 array of Fire, newest first, at most 5000"}},
@@ -149,8 +149,9 @@ func (a *API) explainFire(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, shape.FireExplanation{Fire: showFire(&e.Fire), Summary: e.Summary,
-		Sentences: texts(e.Sentences), WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
-		Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)})
+		Sentences: e.Sentences.Texts(), Codes: e.Sentences.Codes(),
+		WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
+		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)})
 }
 
 func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
@@ -163,8 +164,9 @@ func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, shape.ScheduleExplanation{ScheduleID: e.Schedule.ID.String(), Name: e.Schedule.Name,
-		Summary: e.Summary, Sentences: texts(e.Sentences), Buffered: e.Buffered, Held: e.Held, ExpiresAt: maybe(e.ExpiresAt),
-		Next: shape.NextStep{What: e.Next.What, At: maybe(e.Next.At)}})
+		Summary: e.Summary, Sentences: e.Sentences.Texts(), Codes: e.Sentences.Codes(),
+		Buffered: e.Buffered, Held: e.Held, ExpiresAt: maybe(e.ExpiresAt),
+		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}})
 }
 
 func showDeclared(id uuid.UUID, d *fire.Declaration) shape.DeclaredEngines {

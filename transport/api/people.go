@@ -175,7 +175,7 @@ func (a *API) setDisabled(w http.ResponseWriter, c *call, disabled bool) error {
 	var p room.Person
 	if disabled && q.values.Has("hand_over_to") {
 		if access.MayMakeRoomAdmin(c.who) != nil { // the agents keep their rooms, and get the rights of the heir
-			return fault.New(fault.Forbidden, "hand_over_to: only an admin of rooms may give somebody's agents away")
+			return fault.New(fault.Forbidden, "only an admin of rooms may give somebody's agents away").At("hand_over_to")
 		}
 		p, err = a.Rooms.Identity.DisableAndHandOver(ctx, by, id, heir)
 	} else {

@@ -223,7 +223,7 @@ func (a *API) registerRoomAgent(w http.ResponseWriter, c *call) error {
 		ownerID = *n.owner
 	}
 	if ownerID != by.ID && !by.Admin {
-		return fault.New(fault.Forbidden, "owner_id: only an admin of rooms registers an agent for somebody else")
+		return fault.New(fault.Forbidden, "only an admin of rooms registers an agent for somebody else").At("owner_id")
 	}
 	owner, err := a.Rooms.Identity.Person(ctx, ownerID)
 	if fault.Is(err, fault.NotFound) {
@@ -350,7 +350,7 @@ func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
 	owner := ownedBy(by)
 	if q.values.Has("person_id") {
 		if personID != by.ID && !by.Admin {
-			return fault.New(fault.Forbidden, "person_id: only an admin of rooms lists somebody else's registration keys")
+			return fault.New(fault.Forbidden, "only an admin of rooms lists somebody else's registration keys").At("person_id")
 		}
 		p, err := a.Rooms.Identity.Person(ctx, personID)
 		if err != nil {

@@ -158,14 +158,14 @@ func (a *API) speaker(c *call, as string) (context.Context, room.Actor, error) {
 		return ctx, by, err
 	}
 	if c.who.Personal() {
-		return ctx, by, fault.New(fault.Forbidden, "as: people and their keys speak only for themselves")
+		return ctx, by, fault.New(fault.Forbidden, "people and their keys speak only for themselves").At("as")
 	}
 	if err := mayInRooms(c.who, true, access.Admin); err != nil {
-		return ctx, by, fault.Wrap(fault.Forbidden, err, "as: only an admin speaks for others")
+		return ctx, by, fault.Wrap(fault.Forbidden, err, "only an admin speaks for others").At("as")
 	}
 	p, err := a.personNamed(ctx, as)
 	if err == nil && p.DisabledAt != nil {
-		err = fault.New(fault.Conflict, "as: %s is disabled", p.Email)
+		err = fault.New(fault.Conflict, "%s is disabled", p.Email).At("as")
 	}
 	return ctx, p.Actor(), err
 }

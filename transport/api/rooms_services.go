@@ -46,13 +46,14 @@ func inOurWords(err error, pairs ...string) error {
 		return err
 	}
 	field, _ := e.Details["field"].(string)
+	_, rule := fault.FieldOf(e)
 	for i := 0; i+1 < len(pairs); i += 2 {
 		rest, ok := strings.CutPrefix(field, pairs[i])
 		if !ok || rest != "" && rest[0] != '[' && rest[0] != '.' {
 			continue
 		}
 		out := *e.With("field", pairs[i+1]+rest)
-		out.Msg = pairs[i+1] + strings.TrimPrefix(e.Msg, pairs[i])
+		out.Msg = pairs[i+1] + rest + ": " + rule
 		return &out
 	}
 	return err

@@ -39,7 +39,7 @@ func scheduleRoutes() []route {
 			doc: doc{group: groupSchedules, answer: "200 Schedule, `notes` and `misfires`, at most 20, newest first: `{at, first_slot, last_slot, slots, reason}`"}},
 		{method: "GET", path: schedulesBase + ":preview", resource: "schedules", role: access.Viewer, handle: (*API).previewSchedule,
 			doc: doc{group: groupSchedules, query: "`kind`, `expression`, `timezone`, `day_rule`; `schedule_id` supplies those left out; `limit` 1..100 (5)",
-				answer: "200 `{timezone, runs, notes}`: the next runs if this timing were saved now; 422 as of POST; 409 for another scheduler's"}},
+				answer: "200 `{timezone, runs, notes, marked_notes?}`: the next runs if this timing were saved now; 422 as of POST; 409 for another scheduler's"}},
 		write("POST", "", fields+", `scheduler`", "201 Schedule, `notes` on how its cron expression is read, and `warnings`, such as "+
 			"that no agent of the project lists its engine or scheduler; 409 for a taken name", (*API).createSchedule),
 		write("PATCH", "/{id}", "any of the fields of POST but `scheduler`; null clears `queue`, `external_id`, `source_hash`",
@@ -144,6 +144,6 @@ func (a *API) getSchedule(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: texts(s.Notes(s.At)),
+	return reply(w, c, http.StatusOK, shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: s.Notes(s.At).Texts(),
 		Misfires: each(misfires, showMisfire)})
 }

@@ -38,6 +38,6 @@ func (a *API) previewSchedule(w http.ResponseWriter, c *call) error {
 	if err != nil {
 		return err
 	}
-	return reply(w, c, http.StatusOK, shape.SchedulePreview{Timezone: p.Timezone, Notes: texts(p.Notes),
+	return reply(w, c, http.StatusOK, shape.SchedulePreview{Timezone: p.Timezone, Notes: p.Notes.Texts(), MarkedNotes: p.Notes,
 		Runs: each(p.Runs, func(at *time.Time) shape.Time { return shape.Time(*at) })})
 }

@@ -73,7 +73,7 @@ func (a *API) replyWarned(w http.ResponseWriter, c *call, status int, s *schedul
 	if err != nil {
 		return err
 	}
-	out := shape.WrittenSchedule{Notes: texts(s.Notes(s.At)), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
+	out := shape.WrittenSchedule{Notes: s.Notes(s.At).Texts(), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
 		Asked: showAsked(s.Asked, status), WaitingRuns: s.OpenRuns.Waiting, SentRuns: s.OpenRuns.Sent}
 	out.Warnings = append(out.Warnings, out.RunWarnings()...)
 	if s.Asked != nil {

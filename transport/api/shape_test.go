@@ -98,7 +98,7 @@ func TestShapes(t *testing.T) {
 		"/projects/one/commands/" + id.String():                 commandKeys,
 		"/projects/one/commands/" + id.String() + "/deliveries": "attempt transport session_id worker_id claimed_at sent_at acked_at finished_at outcome reason",
 		"/projects/one/commands/" + id.String() + "/timeline":   "seq at status event detail",
-		"/projects/one/commands/" + id.String() + "/explain":    "command summary sentences waiting_for candidates next deliveries timeline",
+		"/projects/one/commands/" + id.String() + "/explain":    "command summary sentences sentence_codes waiting_for candidates next deliveries timeline",
 		"/projects/one/events":                                  "id project_id agent_id engine task_id kind occurred_at payload",
 		"/projects/one/tasks":                                   taskKeys,
 		"/projects/one/tasks/celery/t-1":                        taskKeys,

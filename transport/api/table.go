@@ -210,7 +210,7 @@ func commandRoutes() []route {
 		{method: "GET", path: base + "/{id}/timeline", resource: "commands", role: access.Viewer, handle: (*API).commandTimeline,
 			doc: doc{group: groupCommands, answer: "200 array of `{seq, at, status, event, detail}`, oldest first"}},
 		{method: "GET", path: base + "/{id}/explain", resource: "commands", role: access.Viewer, handle: (*API).explainCommand,
-			doc: doc{group: groupCommands, answer: "200 `{command, summary, sentences, waiting_for, candidates, next, " +
+			doc: doc{group: groupCommands, answer: "200 `{command, summary, sentences, sentence_codes, waiting_for, candidates, next, " +
 				"deliveries, timeline}`"}},
 	}
 }

@@ -37,6 +37,8 @@ func TestSentencesOfTheArchiveInThePagesTerms(t *testing.T) {
 	}
 }
 
+var stringLiteral = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
 // literalsIn are the quoted texts of the product's files that match.
 func literalsIn(t *testing.T, pattern string) (texts []string) {
 	t.Helper()
@@ -50,7 +52,7 @@ func literalsIn(t *testing.T, pattern string) (texts []string) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(source)) {
-			for _, literal := range quotedName.FindAllString(line, -1) {
+			for _, literal := range stringLiteral.FindAllString(line, -1) {
 				text, _ := strconv.Unquote(literal)
 				texts = append(texts, text)
 			}
@@ -71,7 +73,7 @@ func TestNoPreviewNamesAFlagOrACommand(t *testing.T) {
 			t.Errorf("%q must take its flag or command from package term", text)
 		}
 	}
-	for _, text := range literalsIn(t, "term/term.go") {
+	for _, text := range literalsIn(t, "../term/released.go") {
 		if forTerminal.MatchString(inPageTerms(text)) {
 			t.Errorf("pageTerms lacks %q", text)
 		}
@@ -85,7 +87,7 @@ func TestNoJobSpeaksOfControl(t *testing.T) {
 	for _, part := range []string{"job", "decide", "preflight", "inventory", "command"} {
 		for _, text := range literalsIn(t, "control/"+part+"/*.go") {
 			if strings.Contains(text, " ") && !strings.Contains(text, "control char") && control.MatchString(inPageTerms(text)) {
-				t.Errorf("%s: namesControl does not find it in %q", part, text)
+				t.Errorf("%s: ParseStored does not find it in %q", part, text)
 			}
 		}
 	}

@@ -99,7 +99,7 @@ func (v *visit) dryRun(typed url.Values) (dryRun, error) {
 	if !fault.Is(err, fault.Invalid) && !fault.Is(err, fault.Forbidden) {
 		return d, err
 	}
-	name, broken, _ := strings.Cut(fault.Message(err), ": ")
+	name, broken := fault.FieldOf(err)
 	switch d.Instead = sentence(fault.Message(err)); {
 	case name == "channels" && len(typed[name]) == 0:
 		d.Instead = "Choose a channel to see what the rule would have done."

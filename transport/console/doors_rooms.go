@@ -82,7 +82,10 @@ func (v *visit) registerRoomAgent(authority *shape.Authority, rooms []shape.Name
 		if left := v.call(http.MethodDelete, path("room-agents", made.Agent.ID), nil, nil); left != nil || fault.CodeOf(err) == fault.Internal {
 			return nil, errors.Join(left, err)
 		}
-		return nil, fault.Field("room", "%s", strings.TrimPrefix(fault.Message(err), "name: "))
+		if field, rule := fault.FieldOf(err); field == "name" {
+			return nil, fault.Field("room", "%s", rule)
+		}
+		return nil, fault.Field("room", "%s", fault.Message(err))
 	}
 	d := roomAgentSetup{RoomAgentDetail: made.Agent, Room: &shape.AgentRoom{ID: room.ID, Name: room.Name}, Told: true,
 		Reach: r, Key: made.APIKey}

@@ -172,15 +172,14 @@ func (f *form) refill(v *visit) {
 
 // blame shows an error at the field that it names, else above the form.
 func (f *form) blame(err error) {
-	message := fault.Message(err)
+	name, rule := fault.FieldOf(err)
 	for i, field := range f.Fields {
-		rule, named := strings.CutPrefix(message, field.Name+": ")
-		if field.Kind != "hidden" && (named || fault.Details(err)["field"] == field.Name) {
+		if field.Kind != "hidden" && name != "" && field.Name == name {
 			f.Fields[i].Error = sentence(rule)
 			return
 		}
 	}
-	f.Error = sentence(message)
+	f.Error = sentence(fault.Message(err))
 }
 
 func (f *form) page() *page {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 

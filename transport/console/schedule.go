@@ -55,11 +55,8 @@ func schedulePage(v *visit) (*page, error) {
 		Crumbs: []link{{Label: "Schedules", URL: v.projectURL("schedules")}}, CLI: v.cli("schedules", "show", short(id)), Live: true}, nil
 }
 
-// trimWhy leaves out of the explanation what the lists of runs show better. A schedule that simply works needs none.
+// trimWhy fits the explanation to the schedule's state. A schedule that simply works needs none.
 func (s *scheduleView) trimWhy() {
-	s.Why.Story = slices.DeleteFunc(s.Why.Story, func(line string) bool {
-		return line == "It has not fired yet." || strings.HasPrefix(line, "Of its last ") || strings.Contains(line, " Next runs: ")
-	})
 	switch state := s.State(); {
 	case s.Why.Held:
 		s.Why.Summary, s.Why.Next = "It has runs that are held after a restore.", shape.NextStep{}

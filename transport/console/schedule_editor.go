@@ -17,6 +17,7 @@ import (
 
 var (
 	timingFields = []string{"kind", "expression", "timezone", "day_rule"}
+	timingLabels = map[string]string{"kind": "Repeat", "expression": "Timing", "timezone": "Time zone"}
 	kindOptions  = []option{{Value: "cron", Label: "By cron expression"}, {Value: "interval", Label: "At a fixed interval"},
 		{Value: "clocked", Label: "Only once"}}
 	catchUpOptions = []option{{Value: "fire_one_missed", Label: "Run once to catch up"},
@@ -29,6 +30,8 @@ type nextRuns struct {
 	Notes   []string
 	Instead string
 	Invalid bool
+
+	atExpression string // why it is invalid, as shown beside that field
 }
 
 type nextRun struct {
@@ -41,8 +44,18 @@ func (v *visit) nextRuns(timing url.Values) (nextRuns, error) {
 	var p shape.SchedulePreview
 	switch err := v.get(withQuery(v.api("schedules:preview"), timing), &p); {
 	case fault.Is(err, fault.Invalid):
-		named := strings.NewReplacer("expression: of ", "The timing of ", "expression: ", "Timing: ", "timezone: ", "Time zone: ", "kind: ", "Repeat: ")
-		return nextRuns{Instead: sentence(named.Replace(fault.Message(err))), Invalid: true}, nil
+		field, rule := fault.FieldOf(err)
+		text := fault.Message(err)
+		if fault.HasReason(err, schedule.ReasonMalformed) {
+			rule = "The timing " + rule
+			text = rule
+		} else if label, ok := timingLabels[field]; ok {
+			text = label + ": " + rule
+		}
+		if field != "expression" {
+			rule = text
+		}
+		return nextRuns{Instead: sentence(text), Invalid: true, atExpression: rule}, nil
 	case fault.Is(err, fault.Conflict):
 		return nextRuns{Instead: sentence(fault.Message(err))}, nil
 	case err != nil:
@@ -52,9 +65,8 @@ func (v *visit) nextRuns(timing url.Values) (nextRuns, error) {
 	for _, at := range p.Runs {
 		out.Runs = append(out.Runs, nextRun{zone.text(at.Std()), at})
 	}
-	for _, note := range p.Notes {
-		note, _, _ = strings.Cut(note, " Next runs: ")
-		out.Notes = append(out.Notes, strings.NewReplacer(" (day_rule either)", "", " (day_rule both)", "").Replace(note))
+	for _, note := range p.MarkedNotes {
+		out.Notes = append(out.Notes, note.Brief())
 	}
 	return out, nil
 }
@@ -81,7 +93,8 @@ func (v *visit) typedRuns(id string) (nextRuns, error) {
 	for _, kind := range kindOptions {
 		timing.Set("kind", kind.Value)
 		if other, err := v.nextRuns(timing); err != nil || len(other.Runs) > 0 {
-			runs.Instead = "For this timing, set Repeat to “" + kind.Label + "”."
+			runs.atExpression = "For this timing, set Repeat to “" + kind.Label + "”"
+			runs.Instead = runs.atExpression + "."
 			return runs, err
 		}
 	}
@@ -183,8 +196,9 @@ func (v *visit) saveSchedule(method, at string, f *form, chosen func(name string
 	}
 	var s shape.WrittenSchedule
 	if err := v.call(method, at, body, &s); err != nil {
-		if next := f.Data.(scheduleEditor).Next; next.Invalid && strings.HasPrefix(fault.Message(err), "expression: ") {
-			return nil, fault.Field("expression", "%s", strings.TrimSuffix(strings.TrimPrefix(next.Instead, "Timing: "), "."))
+		field, _ := fault.FieldOf(err)
+		if next := f.Data.(scheduleEditor).Next; next.Invalid && field == "expression" {
+			return nil, fault.Field("expression", "%s", next.atExpression)
 		}
 		return nil, err
 	}

@@ -43,13 +43,14 @@ func readingLinks(rt route) route {
 
 // signInCard is what view/in.html shows around a form.
 type signInCard struct {
-	Command string // to run first
-	Ways    []link // other ways in
+	Command    string // to run first
+	Ways       []link // other ways in
+	TakesLinks bool   // one-time links lead here, and need JavaScript
 }
 
 // card makes a form a step of signing in.
 func (f *form) card(command string, ways ...link) *form {
-	f.View, f.Bare, f.Data = "in", true, signInCard{command, ways}
+	f.View, f.Bare, f.Data = "in", true, signInCard{Command: command, Ways: ways}
 	return f
 }
 
@@ -142,7 +143,8 @@ func signInForm(v *visit) (*form, error) {
 	} else if _, err := v.Cookie(v.c.Accounts.CookieName()); err == nil && v.Method == http.MethodGet {
 		f.Text = []string{"Your session has ended. Sign in again to continue."}
 	}
-	return f.card("", ways...), nil
+	f.card("").Data = signInCard{Ways: ways, TakesLinks: true}
+	return f, nil
 }
 
 func keySignInForm(v *visit) (*form, error) {

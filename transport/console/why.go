@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -36,18 +37,30 @@ type whyAttempt struct {
 }
 
 func newWhy(tone, summary string, sentences []string, next shape.NextStep) *why {
-	if strings.HasPrefix(next.What, "nothing") {
+	if next.Code == term.CodeNothing {
 		next = shape.NextStep{}
 	}
-	// The summary and the deadline stand at the top, so the story need not repeat them.
-	story := slices.DeleteFunc(slices.Clone(sentences), func(s string) bool {
-		return s == summary || next.At != nil && strings.HasPrefix(s, "Without ") && strings.Contains(s, next.What)
-	})
-	next.What = plainEnds.Replace(next.What)
+	next.What = cmp.Or(nextStepLabels[next.Code], next.What)
+	story := slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == summary })
 	return &why{Tone: tone, Summary: summary, Next: next, Story: story}
 }
 
-var plainEnds = strings.NewReplacer("ends as timeout", "times out", "ends as buffer_expired", "expires")
+var nextStepLabels = map[string]string{
+	term.CodeTimeout:     "it times out",
+	term.CodeOverdue:     "it times out: its deadline has passed",
+	term.CodeBulkTimeout: "it times out unless one of its children ends before",
+	term.CodeExpiry:      "it expires",
+}
+
+// withoutCodes drops the sentences that the page shows elsewhere. codes has one entry for each sentence.
+func withoutCodes(sentences, codes []string, shown ...string) (rest []string) {
+	for i, code := range codes {
+		if code == "" || !slices.Contains(shown, code) {
+			rest = append(rest, sentences[i])
+		}
+	}
+	return rest
+}
 
 // Icon goes with the tone.
 func (w *why) Icon() string {
@@ -59,10 +72,7 @@ func (w *why) offer(label, url string) {
 }
 
 func (v *visit) whyCommand(e shape.CommandExplanation, c commandRow) *why {
-	w := newWhy(tone(c.Status), e.Summary, e.Sentences, e.Next)
-	if c.IssuedBy != nil && c.IssuedByName != nil && len(w.Story) > 0 {
-		w.Story[0] = strings.Replace(w.Story[0], "by "+*c.IssuedBy, "by "+*c.IssuedByName, 1)
-	}
+	w := newWhy(tone(c.Status), e.Summary, withoutCodes(e.Sentences, e.Codes, e.Next.Code), e.Next)
 	switch waits := plain(e.WaitingFor); {
 	case waits == "agent" && len(e.Candidates) == 0 && c.Agent != "":
 		w.Advice = "Start the worker with the environment file of agent " + c.Agent + "."
@@ -92,7 +102,7 @@ func sessionLabel(worker *string, session string) string {
 }
 
 func (v *visit) whyFire(e shape.FireExplanation) *why {
-	w := newWhy(scheduleRun{e.Fire}.State().Tone(), e.Summary, e.Sentences, e.Next)
+	w := newWhy(scheduleRun{e.Fire}.State().Tone(), e.Summary, withoutCodes(e.Sentences, e.Codes, e.Next.Code), e.Next)
 	for _, c := range e.Candidates {
 		w.Candidates = append(w.Candidates, whyCandidate{c.Name, v.projectURL("agents", c.AgentID), c.Reason, c.Eligible})
 	}
@@ -114,7 +124,7 @@ func (v *visit) whySchedule(slug, id string) (*why, error) {
 	if err := v.get(path("projects", slug, "schedules", id, "explain"), &e); err != nil {
 		return nil, err
 	}
-	w := newWhy("", e.Summary, e.Sentences, e.Next)
+	w := newWhy("", e.Summary, withoutCodes(e.Sentences, e.Codes, term.CodePastRuns, term.CodeNextRuns), e.Next)
 	if e.Buffered > 0 {
 		w.Tone, w.Advice = "waits", "Start a worker for the schedule's engine."
 		w.offer("View "+count(e.Buffered, "waiting run"), query(v.url("p", slug, "fires"), "status", "buffered", "schedule_id", id))

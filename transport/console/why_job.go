@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 

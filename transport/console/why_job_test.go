@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // The sentences are none that the server says: only their codes and parts may count.

@@ -3,7 +3,6 @@ package gateway
 import (
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -94,7 +93,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 // hidePassword keeps what the decoder quotes of a broken body out of answers and logs.
 func hidePassword(err error) error {
 	var shape *roomhttp.ShapeError
-	if errors.As(err, &shape) && !strings.HasPrefix(shape.Msg, "body.") {
+	if errors.As(err, &shape) && shape.QuotesBody {
 		return &roomhttp.ShapeError{Msg: "body: must be a JSON object of the fields of this route"}
 	}
 	return err

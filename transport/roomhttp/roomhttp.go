@@ -18,7 +18,10 @@ import (
 )
 
 // ShapeError is a body that does not have the shape the route asks for: status 422.
-type ShapeError struct{ Msg string }
+type ShapeError struct {
+	Msg        string
+	QuotesBody bool // Msg includes a parser's error, which may quote the body
+}
 
 // Error names the field and the rule.
 func (e *ShapeError) Error() string { return e.Msg }
@@ -109,7 +112,7 @@ func ReadJSON(r *http.Request) ([]byte, error) {
 		return []byte("{}"), nil
 	}
 	if body, err = input.JSON(body); err != nil {
-		return nil, &ShapeError{"body: must be a JSON object; it " + err.Error()}
+		return nil, &ShapeError{Msg: "body: must be a JSON object; it " + err.Error(), QuotesBody: true}
 	}
 	return bytes.TrimSpace(body), nil
 }
@@ -123,9 +126,9 @@ func Decode(r *http.Request, v any) error {
 	if err := json.Unmarshal(body, v); err != nil {
 		var typed *json.UnmarshalTypeError
 		if errors.As(err, &typed) && typed.Field != "" {
-			return &ShapeError{"body." + typed.Field + ": must be " + typed.Type.String() + ", got a JSON " + typed.Value}
+			return &ShapeError{Msg: "body." + typed.Field + ": must be " + typed.Type.String() + ", got a JSON " + typed.Value}
 		}
-		return &ShapeError{"body: must be a JSON object of the fields of this route: " + err.Error()}
+		return &ShapeError{Msg: "body: must be a JSON object of the fields of this route: " + err.Error(), QuotesBody: true}
 	}
 	return nil
 }

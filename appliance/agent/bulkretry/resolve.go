@@ -2,7 +2,6 @@ package bulkretry
 
 import (
 	"context"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -120,7 +119,8 @@ func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err 
 func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, err error) {
 	ref, err := task.Resolve(tx, r.ProjectNo, r.Filter.Engine, id)
 	if fault.Is(err, fault.Invalid) {
-		return t, strings.TrimPrefix(fault.Message(err), "task_id: "), nil
+		_, reason = fault.FieldOf(err)
+		return t, reason, nil
 	}
 	if err != nil {
 		return t, "", err

@@ -196,8 +196,8 @@ func TestCancelOfAnEndedBulkRetry(t *testing.T) {
 		t.Errorf("refused with %v", err)
 	}
 	e, err := r.cmds.Explain(context.Background(), r.project.No, b.Parent.ID)
-	if err != nil || strings.Contains(strings.Join(e.Sentences, "\n"), "agent acked") { // no agent ever sees it
-		t.Errorf("explained as %q, %v", e.Sentences, err)
+	if err != nil || strings.Contains(strings.Join(e.Sentences.Texts(), "\n"), "agent acked") { // no agent ever sees it
+		t.Errorf("explained as %q, %v", e.Sentences.Texts(), err)
 	}
 }
 

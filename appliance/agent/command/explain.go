@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -39,6 +40,7 @@ type Candidate struct {
 
 // NextStep is what happens to a command without anybody's doing.
 type NextStep struct {
+	Code string // from package term; empty for most
 	What string
 	At   *time.Time // nil: at once, or nothing will
 }
@@ -48,7 +50,7 @@ type NextStep struct {
 type Explanation struct {
 	Command    Command
 	Summary    string
-	Sentences  []string
+	Sentences  term.Sentences
 	WaitingFor string
 	Candidates []Candidate
 	Next       NextStep
@@ -110,7 +112,7 @@ type explanation struct {
 // explain is pure: the same input gives the same sentences.
 func explain(in explainInput) Explanation {
 	e := explanation{explainInput: in, out: Explanation{Command: in.cmd, Deliveries: in.deliveries, Timeline: in.timeline,
-		Sentences: []string{}, Candidates: []Candidate{}}}
+		Candidates: []Candidate{}}}
 	e.issued()
 	switch {
 	case in.cmd.OnHold && !in.cmd.Status.Terminal():
@@ -134,13 +136,13 @@ func explain(in explainInput) Explanation {
 		e.ended()
 	}
 	if !in.cmd.Status.Terminal() || in.cmd.Status == TimedOut {
-		e.out.Sentences = append(e.out.Sentences, in.refused...)
+		e.out.Sentences.Add(in.refused...)
 	}
 	return e.out
 }
 
 func (e *explanation) say(format string, args ...any) {
-	e.out.Sentences = append(e.out.Sentences, fmt.Sprintf(format, args...))
+	e.out.Sentences.Add(fmt.Sprintf(format, args...))
 }
 
 // issued says what was asked for, and what happened before the newest attempt.
@@ -266,14 +268,14 @@ func (e *explanation) redispatch() (due, until time.Time, ok bool) {
 func (e *explanation) deadline() {
 	at := e.cmd.TimeoutAt
 	if at.Before(e.now) {
-		e.out.Next = NextStep{What: "it ends as timeout: its deadline has passed"}
+		e.out.Next = NextStep{Code: term.CodeOverdue, What: "it ends as timeout: its deadline has passed"}
 		e.say("Its deadline passed at %s: the next sweep ends it as timeout.", e.when(at))
 		return
 	}
 	if e.out.Next.What == "" {
-		e.out.Next = NextStep{What: "it ends as timeout", At: &at}
+		e.out.Next = NextStep{Code: term.CodeTimeout, What: "it ends as timeout", At: &at}
 	}
-	e.say("Without %s it ends as timeout at %s.", e.missing(), e.when(at))
+	e.out.Sentences.AddAs(term.CodeTimeout, fmt.Sprintf("Without %s it ends as timeout at %s.", e.missing(), e.when(at)))
 }
 
 // missing names what the deadline cuts short.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // parent explains the parent of a bulk retry, which is handed to nobody: its children are.
@@ -19,7 +20,7 @@ func (e *explanation) parent() {
 	}
 	if b.Paused {
 		e.out.WaitingFor, e.out.Summary = WaitsForResume, "It is paused until somebody resumes or cancels it."
-		e.out.Next = NextStep{What: "nothing, while it is paused"}
+		e.out.Next = NextStep{Code: term.CodeNothing, What: "nothing, while it is paused"}
 		e.say("%s", e.out.Summary)
 		e.counts()
 		return
@@ -39,7 +40,7 @@ func (e *explanation) parent() {
 	e.say("%s", e.out.Summary)
 	e.counts()
 	at := e.cmd.TimeoutAt
-	e.out.Next = NextStep{What: "it ends as timeout unless one of its children ends before", At: &at}
+	e.out.Next = NextStep{Code: term.CodeBulkTimeout, What: "it ends as timeout unless one of its children ends before", At: &at}
 	e.say("Unless one of its children ends before, it ends as timeout at %s.", e.when(at))
 }
 

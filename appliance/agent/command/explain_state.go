@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/term"
 )
 
 // pending explains a command that nobody has taken.
@@ -198,7 +199,7 @@ func (e *explanation) ended() {
 		e.say("Caveat: %s.", caveat)
 	}
 	e.afterwards(d)
-	e.out.Next = NextStep{What: "nothing: it has ended"}
+	e.out.Next = NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
 }
 
 // whyTimeout says what had not happened at the deadline.

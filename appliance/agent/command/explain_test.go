@@ -196,7 +196,7 @@ func TestExplain(t *testing.T) {
 
 func checkExplanation(t *testing.T, tc explained, got Explanation) {
 	t.Helper()
-	text := strings.Join(got.Sentences, "\n")
+	text := strings.Join(got.Sentences.Texts(), "\n")
 	for _, c := range got.Candidates {
 		text += "\n" + c.Reason
 	}
@@ -209,7 +209,7 @@ func checkExplanation(t *testing.T, tc explained, got Explanation) {
 	if got.Summary == "" || !strings.Contains(text, got.Summary) {
 		t.Errorf("summary %q is not among the sentences", got.Summary)
 	}
-	for _, s := range got.Sentences {
+	for _, s := range got.Sentences.Texts() {
 		if !strings.HasSuffix(s, ".") || strings.Contains(s, "%!") {
 			t.Errorf("not a sentence: %q", s)
 		}

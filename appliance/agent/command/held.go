@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -55,6 +56,6 @@ const HeldSummary = "It is held because the database was restored and it may hav
 // onHold explains a held command.
 func (e *explanation) onHold() {
 	e.out.WaitingFor, e.out.Summary = WaitsForDecision, HeldSummary
-	e.out.Next = NextStep{What: "nothing, while it is held"}
+	e.out.Next = NextStep{Code: term.CodeNothing, What: "nothing, while it is held"}
 	e.say("%s", e.out.Summary)
 }

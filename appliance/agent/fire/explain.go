@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -42,7 +43,7 @@ type Candidate struct {
 type Explanation struct {
 	Fire       Fire
 	Summary    string
-	Sentences  []string
+	Sentences  term.Sentences
 	WaitingFor string
 	Candidates []Candidate
 	Next       command.NextStep
@@ -155,7 +156,7 @@ type explanation struct {
 }
 
 func (e *explanation) say(format string, args ...any) {
-	e.out.Sentences = append(e.out.Sentences, fmt.Sprintf(format, args...))
+	e.out.Sentences.Add(fmt.Sprintf(format, args...))
 }
 
 func (e *explanation) begin() {
@@ -176,7 +177,7 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	p := e.pending
 	if p.OnHold {
 		e.out.WaitingFor, e.out.Summary = command.WaitsForDecision, command.HeldSummary
-		e.out.Next = command.NextStep{What: "nothing, while it is held"}
+		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing, while it is held"}
 		e.say("%s", e.out.Summary)
 		return e.out
 	}
@@ -188,10 +189,10 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 		e.out.Summary = "Agent " + w.ready + " is online and can take it: it is handed over as soon as that agent has room."
 		e.out.Next = command.NextStep{What: "it is handed to agent " + w.ready}
 	} else {
-		e.out.Next = command.NextStep{What: "it ends as buffer_expired", At: &p.ExpiresAt}
+		e.out.Next = command.NextStep{Code: term.CodeExpiry, What: "it ends as buffer_expired", At: &p.ExpiresAt}
 	}
 	e.say("%s", e.out.Summary)
-	e.out.Sentences = append(e.out.Sentences, w.hints...)
+	e.out.Sentences.Add(w.hints...)
 	if p.Approved {
 		e.say("A user chose to run it after a restore: it is handed over whatever catch_up says.")
 	} else if p.Held {
@@ -199,7 +200,7 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	} else {
 		e.say("What its schedule's catch_up leaves out is dropped when an agent comes.")
 	}
-	e.say("Without one it ends as buffer_expired at %s.", when(e.now, p.ExpiresAt))
+	e.out.Sentences.AddAs(term.CodeExpiry, fmt.Sprintf("Without one it ends as buffer_expired at %s.", when(e.now, p.ExpiresAt)))
 	e.out.Candidates = w.candidates
 	return e.out
 }
@@ -222,7 +223,7 @@ func (e *explanation) settled() Explanation {
 		e.out.Next = command.NextStep{What: "it ends with the agent's result"}
 		if e.untaken() {
 			e.out.Summary = "No agent took " + id + " in time: no task was submitted."
-			e.out.Next = command.NextStep{What: "nothing: it stays delivered"}
+			e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it stays delivered"}
 		}
 	case AckedSuccess:
 		e.out.Summary = fmt.Sprintf("The agent submitted the task at %s, %s after it was fired.", when(e.now, end), latency(e.fire))
@@ -254,7 +255,7 @@ func (e *explanation) settled() Explanation {
 		e.say("Retention has removed %s.", id)
 	}
 	if e.fire.Status.Finished() {
-		e.out.Next = command.NextStep{What: "nothing: it has ended"}
+		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
 	}
 	return e.out
 }

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -20,7 +21,7 @@ import (
 type ScheduleExplanation struct {
 	Schedule  schedule.Schedule
 	Summary   string
-	Sentences []string
+	Sentences term.Sentences
 	Buffered  int
 	Held      int        // after a restore; they are not among the buffered
 	ExpiresAt *time.Time // when the first of the buffered fires expires
@@ -61,7 +62,6 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		return ScheduleExplanation{}, err
 	}
 	f.attach(agents)
-	e.Sentences = []string{}
 	s := &e.Schedule
 	switch {
 	case !s.IsEnabled && s.DisabledReason != nil:
@@ -79,12 +79,12 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	e.say("%s", e.Summary)
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
 	if w := unowned(s.Scheduler, agents); !s.Ours() && w != "" {
-		e.Sentences = append(e.Sentences, w)
+		e.Sentences.Add(w)
 	}
 	if n := len(last); n > 0 {
-		e.say("Of its last %s: %s.", human.Count(n, "fire"), tally(last))
+		e.Sentences.AddAs(term.CodePastRuns, fmt.Sprintf("Of its last %s: %s.", human.Count(n, "fire"), tally(last)))
 	} else {
-		e.say("It has not fired yet.")
+		e.Sentences.AddAs(term.CodePastRuns, "It has not fired yet.")
 	}
 	if e.Held > 0 {
 		e.say("%s held after a restore, until a user runs or skips it: `signalbox held list`.", human.Count(e.Held, "fire"))
@@ -107,18 +107,18 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		}
 		e.say("%s buffered, waiting for an online agent that lists the engine %s: %s. The first expires at %s.",
 			human.Count(b.Fires, "fire"), b.Engine, w.why, when(now, b.Expiry))
-		e.Sentences = append(e.Sentences, w.hints...)
+		e.Sentences.Add(w.hints...)
 	}
 	if !told {
 		if w := unrouted(s.Engine, agents, f.opts.Retention); w != "" {
-			e.Sentences = append(e.Sentences, w)
+			e.Sentences.Add(w)
 		}
 	}
 	return e, nil
 }
 
 func (e *ScheduleExplanation) say(format string, args ...any) {
-	e.Sentences = append(e.Sentences, fmt.Sprintf(format, args...))
+	e.Sentences.Add(fmt.Sprintf(format, args...))
 }
 
 // tally counts fires by status, in the order of a fire's life.

@@ -258,7 +258,7 @@ func TestExplainOfEveryStatus(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		all := strings.Join(e.Sentences, "\n")
+		all := strings.Join(e.Sentences.Texts(), "\n")
 		for _, w := range words {
 			if !strings.Contains(all, w) {
 				t.Errorf("%s: %q is not in\n%s", status, w, all)

@@ -50,9 +50,9 @@ func TestWarningsOfEnginesThatNoAgentLists(t *testing.T) {
 				t.Errorf("%v\ngot  %q\nwant %q", err, got, want)
 			}
 			e, err := r.fires.ExplainSchedule(context.Background(), r.project.No, r.schedule("s", "rq", schedule.Skip).ID)
-			if err != nil || (c.want != "" && e.Sentences[len(e.Sentences)-1] != c.want) ||
-				(c.want == "" && strings.Contains(strings.Join(e.Sentences, " "), "No agent")) {
-				t.Errorf("%v: explained as %q", err, e.Sentences)
+			if err != nil || (c.want != "" && e.Sentences.Texts()[len(e.Sentences)-1] != c.want) ||
+				(c.want == "" && strings.Contains(strings.Join(e.Sentences.Texts(), " "), "No agent")) {
+				t.Errorf("%v: explained as %q", err, e.Sentences.Texts())
 			}
 		})
 	}
@@ -67,7 +67,7 @@ func TestExplainWarnsOnceOfAnEngine(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Join(e.Sentences, "\n")
+		return strings.Join(e.Sentences.Texts(), "\n")
 	}
 	r.slot(s, start)
 	if text := explained(); !strings.Contains(text, "1 fire buffered, waiting for") || strings.Contains(text, "No agent of the project lists") {

@@ -190,7 +190,7 @@ func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
 	r.expect("helped: retry 1 of 3, task t1, succeeded")
 
 	const reason = "task mail.send (t0) failed with smtplib.SMTPError"
-	said := strings.Join(must(r.o.Commands.Explain(t.Context(), r.project.No, c.ID)).Sentences, " ")
+	said := strings.Join(must(r.o.Commands.Explain(t.Context(), r.project.No, c.ID)).Sentences.Texts(), " ")
 	if !strings.Contains(said, "issued by automation rule r, with the rights of local,") || !strings.Contains(said, reason) {
 		t.Errorf("explain says: %s", said)
 	}

@@ -52,7 +52,7 @@ var shortNames = strings.NewReplacer("monday", "mon", "tuesday", "tue", "wednesd
 func parseCron(expression string, days DayRule, loc *time.Location) (Timing, error) {
 	// Lower case: the library takes the H of THU for a hash.
 	text := shortNames.Replace(strings.ToLower(strings.TrimSpace(expression)))
-	bad := fault.Field("expression", "of a cron schedule must have the five fields of crontab, six with seconds first, or be one of "+
+	bad := malformed("a cron schedule", "must have the five fields of crontab, six with seconds first, or be one of "+
 		"@hourly, @daily, @midnight, @weekly, @monthly, @yearly, @annually; the time zone is not part of it: timezone names it")
 	if strings.Contains(text, "tz=") || strings.HasPrefix(text, "@every") {
 		return nil, bad

@@ -1,10 +1,11 @@
 package schedule
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"signalbox/appliance/term"
 )
 
 // DayRule says when a day matches a cron expression that restricts both the day of the month and the day of the week.
@@ -37,7 +38,7 @@ const (
 
 // Notes says how a cron expression is read where it could be read another way, with its next three runs after now. It is
 // empty for every other schedule.
-func (s *Schedule) Notes(now time.Time) (notes []string) {
+func (s *Schedule) Notes(now time.Time) (notes term.Sentences) {
 	if !s.Ours() && s.Scheduler != celeryBeat { // others may number the days of the week from Monday
 		return nil
 	}
@@ -48,10 +49,11 @@ func (s *Schedule) Notes(now time.Time) (notes []string) {
 	}
 	fields := strings.Fields(s.Expression)
 	if checkLists(s.Expression) != nil {
-		notes = append(notes, fmt.Sprintf("The expression has a list with an empty entry and is read as %d fields; "+
-			"write it without that entry.%s", len(fields), w.nextRuns(now)))
+		notes = append(notes, w.withNextRuns(now, term.Say("The expression has a list with an empty entry and is read as %d fields; "+
+			"write it without that entry.", len(fields))))
 	}
 	const restricted = "Day of month and day of week are both restricted. "
+	either, both := term.Aside(" (day_rule either)"), term.Aside(" (day_rule both)")
 	switch dom, dow := w.spec.Dom, w.spec.Dow; {
 	case (dom|dow)&starBit != 0:
 	case s.DayRule != BothDays:
@@ -59,24 +61,24 @@ func (s *Schedule) Notes(now time.Time) (notes []string) {
 		if n := len(fields); n >= 5 && (fields[n-3][0] == '*' || fields[n-1][0] == '*') {
 			others = "Vixie cron, where a field starts with *, and Celery need"
 		}
-		notes = append(notes, restricted+"It runs when either matches, as in crontab (day_rule either); "+others+" both (day_rule both)."+
-			w.nextRuns(now))
+		notes = append(notes, w.withNextRuns(now,
+			term.Say(restricted+"It runs when either matches, as in crontab%s; %s both%s.", either, others, both)))
 	case dom&allMonthDays != allMonthDays && dow&allWeekDays != allWeekDays:
-		notes = append(notes, restricted+"It runs when both match, as in Celery (day_rule both); crontab takes either (day_rule either)."+
-			w.nextRuns(now))
+		notes = append(notes, w.withNextRuns(now,
+			term.Say(restricted+"It runs when both match, as in Celery%s; crontab takes either%s.", both, either)))
 	}
 	return notes
 }
 
-// nextRuns is a sentence with the next three slots, in local time.
-func (w wallClock) nextRuns(now time.Time) string {
+// withNextRuns ends a note with the next three slots, in local time.
+func (w wallClock) withNextRuns(now time.Time, note term.Sentence) term.Sentence {
 	slots, _ := upTo(w, now, now.AddDate(3*searchYears, 0, 0), 3)
 	if len(slots) == 0 {
-		return " It never comes due."
+		return note.Then(term.Plain(" It never comes due."))
 	}
 	runs := make([]string, len(slots))
 	for i, at := range slots {
 		runs[i] = at.In(w.loc).Format("Mon " + time.RFC3339)
 	}
-	return " Next runs: " + strings.Join(runs, ", ") + "."
+	return note.Then(term.Say("%s", term.Aside(" Next runs: "+strings.Join(runs, ", ")+"."))).As(term.CodeNextRuns)
 }

@@ -206,7 +206,7 @@ func (in *Import) plan(tx store.Reader, p access.Project) ([]step, error) {
 		}
 		switch {
 		case err == nil:
-			st.Notes = st.Schedule.Notes(tx.Now())
+			st.Notes = st.Schedule.Notes(tx.Now()).Texts()
 		case in.Declared && (fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict)):
 			st.ImportChange = ImportChange{Action: ImportFail, Name: d.Name, Err: within(st.at, err)}
 			prune = false // it may be the successor of one that would go

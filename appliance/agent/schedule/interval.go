@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 )
 
@@ -85,6 +84,6 @@ func parseInterval(text string) (time.Duration, error) {
 }
 
 func badInterval() error {
-	return fault.Field("expression", "of an interval must be whole seconds, a duration or words, such as 30, 90s, 1h30m, 2d or "+
+	return malformed("an interval", "must be whole seconds, a duration or words, such as 30, 90s, 1h30m, 2d or "+
 		"every 15 minutes, from 1 second to 366 days")
 }

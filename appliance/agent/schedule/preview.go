@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/term"
 )
 
 // Preview is when a timing comes due.
 type Preview struct {
 	Timezone string
 	Runs     []time.Time
-	Notes    []string
+	Notes    term.Sentences
 }
 
 // PreviewTiming returns the next n slots that the timing of d would have if it were stored now, or the error that storing it

@@ -67,8 +67,8 @@ func TestWhatIsRefusedTodayGoesOnFiringWhereItIsStored(t *testing.T) {
 	if fires := r.fires(s); len(fires) != 2 || fires[1].slot.Minute() != 30 {
 		t.Errorf("fired %v", fires)
 	}
-	if got, _ := r.get(s); !strings.Contains(strings.Join(got.Notes(start), ""), "read as 6 fields") {
-		t.Errorf("the notes are %q", got.Notes(start))
+	if got, _ := r.get(s); !strings.Contains(strings.Join(got.Notes(start).Texts(), ""), "read as 6 fields") {
+		t.Errorf("the notes are %q", got.Notes(start).Texts())
 	}
 }
 
@@ -86,7 +86,7 @@ func TestNotesNameTheDayRuleAndThreeRuns(t *testing.T) {
 		{"0 9 1-31 * 5", schedule.BothDays, "", ""}, {"0 9 * * 5", schedule.EitherDay, "", ""}, {"@monthly", schedule.EitherDay, "", ""},
 	} {
 		s := schedule.Schedule{Scheduler: schedule.Own, Kind: schedule.Cron, Expression: c.expression, Timezone: "Asia/Tokyo", DayRule: c.rule}
-		note := strings.ReplaceAll(strings.Join(s.Notes(start), ""), "T09:00:00+09:00", "")
+		note := strings.ReplaceAll(strings.Join(s.Notes(start).Texts(), ""), "T09:00:00+09:00", "")
 		if (note == "") != (c.says == "") || !strings.Contains(note, c.says) || !strings.HasSuffix(note, c.runs) {
 			t.Errorf("%q, %s: %q", c.expression, c.rule, note)
 		}

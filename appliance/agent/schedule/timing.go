@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -102,7 +103,7 @@ func (m moment) Next(after time.Time) (time.Time, bool) {
 func parseClocked(text string, loc *time.Location) (time.Time, error) {
 	at, zoned, err := input.WallTime(text)
 	if err != nil {
-		return time.Time{}, fault.Field("expression", "of a clocked schedule %v", err)
+		return time.Time{}, malformed("a clocked schedule", "%v", err)
 	}
 	if zoned {
 		at = at.Truncate(time.Second)
@@ -113,4 +114,12 @@ func parseClocked(text string, loc *time.Location) (time.Time, error) {
 		return time.Time{}, fault.Field("expression", "must lie in the years 1970 to 9999")
 	}
 	return at, nil
+}
+
+// ReasonMalformed marks the error for an expression that does not fit its kind. Its rule continues the field's name: "of an
+// interval must…".
+const ReasonMalformed = "malformed_expression"
+
+func malformed(kind, format string, args ...any) *fault.Error {
+	return fault.Field("expression", "of %s %s", kind, fmt.Sprintf(format, args...)).Because(ReasonMalformed)
 }

@@ -6,8 +6,10 @@
 package fault
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -72,6 +74,9 @@ type Error struct {
 	Details map[string]any // shown to the caller; never holds a secret
 	Retry   time.Duration  // when above zero: worth coming back after this long
 	Err     error          // cause, not shown outside
+
+	// For callers in this process; never serialised.
+	field, reason string
 }
 
 // Error returns the whole chain, for logs. Use Message for what a stranger may read.
@@ -98,6 +103,36 @@ func Wrap(code Code, err error, format string, args ...any) *Error {
 // Field is an Invalid error about one field: the message reads "<field>: <rule>".
 func Field(field, format string, args ...any) *Error {
 	return &Error{Code: Invalid, Msg: field + ": " + fmt.Sprintf(format, args...), Details: map[string]any{"field": field}}
+}
+
+// At returns the error as one about a field, like [Field] but with any code and without a detail in the response.
+func (e *Error) At(field string) *Error {
+	c := *e
+	c.field, c.Msg = field, field+": "+e.Msg
+	return &c
+}
+
+// FieldOf returns the field that an error is about, if any, and the message without the field's name.
+func FieldOf(err error) (field, rule string) {
+	var e *Error
+	if errors.As(err, &e) {
+		detail, _ := e.Details["field"].(string)
+		field = cmp.Or(detail, e.field)
+	}
+	return field, strings.TrimPrefix(Message(err), field+": ")
+}
+
+// Because returns the error with a reason: a finer code, which responses do not show.
+func (e *Error) Because(reason string) *Error {
+	c := *e
+	c.reason = reason
+	return &c
+}
+
+// HasReason reports whether err carries the reason.
+func HasReason(err error, reason string) bool {
+	var e *Error
+	return errors.As(err, &e) && e.reason == reason
 }
 
 // With returns the error with one more detail.

@@ -195,13 +195,13 @@ func (r *Registry) takeRole(agentNo int64, id string, roomID uuid.UUID, role str
 	defer s.mu.Unlock()
 	held := s.byAgent[agentNo]
 	if held != nil && held.live(now) && (held.Room.No != ref.No || held.Role != role) {
-		return nil, nil, fault.New(fault.Invalid, "role: the agent already holds role %q of room %q; release it first",
-			held.Role, held.Room.Name)
+		return nil, nil, fault.New(fault.Invalid, "the agent already holds role %q of room %q; release it first",
+			held.Role, held.Room.Name).At("role")
 	}
 	if exclusive {
 		for no, l := range s.byRoom[ref.No] {
 			if no != agentNo && l.Role == role && l.live(now) {
-				return nil, nil, fault.New(fault.Invalid, "role: %q is exclusive and held by %s", role, l.AgentName)
+				return nil, nil, fault.New(fault.Invalid, "%q is exclusive and held by %s", role, l.AgentName).At("role")
 			}
 		}
 	}

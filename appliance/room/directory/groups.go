@@ -62,7 +62,7 @@ func (d *Directory) CreateGroup(ctx context.Context, by room.Actor, n NewGroup) 
 		}
 		if g.No, err = insertGroup(tx, g); err != nil {
 			if fault.Is(err, fault.Conflict) {
-				return fault.Wrap(fault.Conflict, err, "name: room group %q is there already", n.Name)
+				return fault.Wrap(fault.Conflict, err, "room group %q is there already", n.Name).At("name")
 			}
 			return err
 		}

@@ -120,7 +120,7 @@ func checkAlias(tx store.Reader, r room.Room, agent, alias string) error {
 }
 
 func aliasTaken(alias, by string) error {
-	return fault.New(fault.Conflict, "alias: %q is %s in this room", alias, by)
+	return fault.New(fault.Conflict, "%q is %s in this room", alias, by).At("alias")
 }
 
 // Invite makes agents members of a room and returns those that were not before; the others stay as they are. Write access
@@ -377,7 +377,7 @@ func fieldOf(err error, field string) error {
 	case fault.NotFound:
 		return fault.Field(field, "%s", fault.Message(err))
 	case fault.Forbidden:
-		return fault.Wrap(code, err, "%s: %s", field, fault.Message(err))
+		return fault.Wrap(code, err, "%s", fault.Message(err)).At(field)
 	}
 	return err
 }

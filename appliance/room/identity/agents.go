@@ -90,7 +90,7 @@ func (d *Identity) register(ctx context.Context, tx *store.Tx, by Registrant, n 
 	case err != nil:
 		return Registered{}, err
 	case !n.Overwrite || out.Agent.OwnerNo != by.Owner.No:
-		return Registered{}, fault.New(fault.Conflict, "name: an agent called %s exists already", n.Name).With("name", n.Name)
+		return Registered{}, fault.New(fault.Conflict, "an agent called %s exists already", n.Name).At("name").With("name", n.Name)
 	}
 	out.Rotated = true
 	n.replace(&out.Agent, parent)

@@ -127,7 +127,7 @@ func parseOptions(field string, b json.RawMessage) (o KnownOptions, err error) {
 		return o, nil
 	}
 	if err := json.Unmarshal(b, &o); err != nil {
-		return o, fault.Wrap(fault.Invalid, err, "%s: must be an object of channels_enabled and auto_session", field)
+		return o, fault.Wrap(fault.Invalid, err, "must be an object of channels_enabled and auto_session").At(field)
 	}
 	return o, nil
 }

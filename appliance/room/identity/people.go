@@ -118,7 +118,7 @@ func (d *Identity) insertPerson(ctx context.Context, tx *store.Tx, by room.Actor
 	s.SessionsAfter, p.HasPassword = tx.Now(), s.PasswordHash != ""
 	var err error
 	if p.No, err = insertPerson(tx, *p, s); fault.Is(err, fault.Conflict) {
-		return fault.Wrap(fault.Conflict, err, "email: a person with this address exists already")
+		return fault.Wrap(fault.Conflict, err, "a person with this address exists already").At("email")
 	}
 	if err != nil {
 		return err

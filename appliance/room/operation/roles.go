@@ -207,7 +207,7 @@ func (r *request) assumeRole() (any, error) {
 	// A role that went between the two looks would be held although it is not there.
 	now, err := r.svc.Directory.Role(r.ctx, r.room.ID, name)
 	if err == nil && now.Name != d.Name {
-		err = fault.New(fault.Invalid, "role: %q was renamed meanwhile; call list_roles and try again", d.Name)
+		err = fault.New(fault.Invalid, "%q was renamed meanwhile; call list_roles and try again", d.Name).At("role")
 	}
 	if err != nil {
 		_, _, _ = r.svc.Connections.ReleaseRole(r.Agent.No) // the first error is the answer

@@ -71,7 +71,7 @@ func threadOf(tx store.Reader, roomNo int64, id uuid.UUID) (int64, error) {
 	}
 	item, err := selectItem(tx, id)
 	if fault.Is(err, fault.NotFound) || err == nil && item.RoomNo != roomNo {
-		return 0, fault.New(fault.NotFound, "thread: this room has no message %s", id)
+		return 0, fault.New(fault.NotFound, "this room has no message %s", id).At("thread")
 	}
 	return cmp.Or(item.ThreadNo, item.No), err
 }

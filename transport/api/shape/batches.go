@@ -15,8 +15,9 @@ type Batch struct {
 	Title     string                `json:"title"`
 	State     string                `json:"state"`
 	Paused    bool                  `json:"paused"`
-	Place     *int                  `json:"place"` // in the queue, from 1
-	Waits     *string               `json:"waits"` // why its first queued item does not start
+	Place     *int                  `json:"place"`                 // in the queue, from 1
+	Waits     *string               `json:"waits"`                 // why its first queued item does not start
+	Reason    string                `json:"wait_reason,omitempty"` // waits, without the time of the next attempt
 	Hours     *string               `json:"hours"`
 	Items     int                   `json:"items"`
 	Counts    map[string]BatchCount `json:"counts"` // by the state of items; all states are there

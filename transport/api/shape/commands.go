@@ -147,6 +147,7 @@ type CommandExplanation struct {
 	Command    Command      `json:"command"`
 	Summary    string       `json:"summary"`
 	Sentences  []string     `json:"sentences"`
+	Codes      []string     `json:"sentence_codes"` // one for each sentence; most are empty
 	WaitingFor *string      `json:"waiting_for"`
 	Candidates []Candidate  `json:"candidates"`
 	Next       NextStep     `json:"next"`
@@ -165,6 +166,7 @@ type Candidate struct {
 
 // NextStep is what happens next if nobody acts.
 type NextStep struct {
+	Code string `json:"code,omitempty"` // nothing, timeout, overdue, bulk_timeout or expiry
 	What string `json:"what"`
 	At   *Time  `json:"at"`
 }

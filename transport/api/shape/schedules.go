@@ -3,6 +3,8 @@ package shape
 import (
 	"encoding/json"
 	"strconv"
+
+	"signalbox/appliance/term"
 )
 
 // Fire is a fire (agents H.6) and what we know beside it.
@@ -63,6 +65,7 @@ type FireExplanation struct {
 	Fire       Fire            `json:"fire"`
 	Summary    string          `json:"summary"`
 	Sentences  []string        `json:"sentences"`
+	Codes      []string        `json:"sentence_codes"` // one for each sentence; most are empty
 	WaitingFor *string         `json:"waiting_for"`
 	Candidates []FireCandidate `json:"candidates"`
 	Next       NextStep        `json:"next"`
@@ -75,6 +78,7 @@ type ScheduleExplanation struct {
 	Name       string   `json:"name"`
 	Summary    string   `json:"summary"`
 	Sentences  []string `json:"sentences"`
+	Codes      []string `json:"sentence_codes"` // one for each sentence; most are empty
 	Buffered   int      `json:"buffered"`
 	Held       int      `json:"held,omitempty"` // after a restore; not among the buffered
 	ExpiresAt  *Time    `json:"expires_at"`
@@ -216,7 +220,8 @@ type Resync struct {
 
 // SchedulePreview is when a timing comes due next.
 type SchedulePreview struct {
-	Timezone string   `json:"timezone"`
-	Runs     []Time   `json:"runs"`
-	Notes    []string `json:"notes"`
+	Timezone    string          `json:"timezone"`
+	Runs        []Time          `json:"runs"`
+	Notes       []string        `json:"notes"`
+	MarkedNotes []term.Sentence `json:"marked_notes,omitempty"` // the notes in parts
 }

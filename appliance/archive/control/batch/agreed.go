@@ -8,8 +8,8 @@ import (
 	"unicode"
 
 	"signalbox/appliance/archive/control/preflight"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // Agreed is what the preview of a batch said of one item.
@@ -24,12 +24,14 @@ type Agreed struct {
 	Dropped   int              `json:"dropped,omitempty"` // pieces
 	Needs     []preflight.Need `json:"needs,omitempty"`
 	Warnings  []string         `json:"warnings,omitempty"`
+
+	WarningCodes []string `json:"warning_codes,omitempty"` // absent in rows of older versions
 }
 
 func agreedOf(p *preflight.Preview) Agreed {
 	s := &p.Summary
 	a := Agreed{SourceRev: p.SourceRev, TargetRev: p.TargetRev, Files: s.Requested, Carried: s.TransferBytes, LeftOut: s.LeftOut,
-		Dropped: s.DroppedPieces, Needs: s.Needs, Warnings: p.Warnings}
+		Dropped: s.DroppedPieces, Needs: s.Needs, Warnings: p.Warnings, WarningCodes: p.WarningCodes}
 	if s.Refresh != nil {
 		a.Trashed = s.Refresh.TrashBytes
 	}
@@ -115,7 +117,7 @@ type Remark struct {
 // maxRemarks bounds each list; every item has its own.
 const maxRemarks = 30
 
-func remark(list []Remark, key, name, text string) []Remark {
+func remark(list []Remark, key, name, text, code string) []Remark {
 	if i := slices.IndexFunc(list, func(r Remark) bool { return r.key == key }); i >= 0 {
 		list[i].Items++
 		return list
@@ -123,7 +125,7 @@ func remark(list []Remark, key, name, text string) []Remark {
 	if len(list) == maxRemarks {
 		return list
 	}
-	return append(list, Remark{Items: 1, First: name, Text: text, Code: term.WarningCode(text), key: key})
+	return append(list, Remark{Items: 1, First: name, Text: text, Code: code, key: key})
 }
 
 // lasting splits a need into what stays below which root, and what is free again after the job.
@@ -145,14 +147,14 @@ func sum(items []Item, queued map[string]uint64) Sums {
 	for i := range items {
 		it, a := &items[i], &items[i].Agreed
 		if it.State == Refused {
-			s.Conflicts = remark(s.Conflicts, a.Code+" "+gist(it.Detail), it.Name, it.Detail)
+			s.Conflicts = remark(s.Conflicts, a.Code+" "+gist(it.Detail), it.Name, it.Detail, "")
 		}
 		if it.State != Queued {
 			continue
 		}
 		s.Files, s.Carried, s.Trashed = s.Files+a.Files, s.Carried+a.Carried, s.Trashed+a.Trashed
-		for _, w := range a.Warnings {
-			s.Warnings = remark(s.Warnings, gist(w), it.Name, w)
+		for i, code := range term.WarningCodes(a.Warnings, a.WarningCodes) {
+			s.Warnings = remark(s.Warnings, gist(a.Warnings[i]), it.Name, a.Warnings[i], code)
 		}
 		for _, n := range a.Needs {
 			if n.Bytes == 0 {

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // Machine is a daemon as the queue sees it.
@@ -147,16 +148,16 @@ func (b *board) route(l lane, named uuid.UUID) (id uuid.UUID, why string) {
 	return id, why
 }
 
-// waits says why a queued item does not start; "" when nothing holds it back.
-func (b *board) waits(batch *Batch, it *Item) string {
+// waits says why a queued item does not start. The text is empty when nothing holds it back.
+func (b *board) waits(batch *Batch, it *Item) term.Sentence {
 	if why, _ := b.closed(batch); why != "" {
-		return why
+		return term.Plain(why)
 	}
 	switch {
 	case !it.RetryAt.After(b.now):
-		return b.blocked(batch, it.lane(), it.Request.Route)
+		return term.Plain(b.blocked(batch, it.lane(), it.Request.Route))
 	case it.Holder != uuid.Nil:
-		return it.Detail
+		return term.Plain(it.Detail)
 	}
-	return fmt.Sprintf("%s; it is tried again %s", it.Detail, archive.TimeText(it.RetryAt, b.now))
+	return term.Say("%s%s", it.Detail, term.Aside("; it is tried again "+archive.TimeText(it.RetryAt, b.now)))
 }

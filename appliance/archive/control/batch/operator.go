@@ -72,9 +72,9 @@ func (w *Wish) machines(all map[int64]*Machine) (source, target *Machine, err er
 	}
 	switch {
 	case source == nil:
-		err = fault.New(fault.NotFound, "source: there is no daemon %s", w.Job.Source)
+		err = fault.New(fault.NotFound, "there is no daemon %s", w.Job.Source).At("source")
 	case target == nil && w.Job.Target != uuid.Nil:
-		err = fault.New(fault.NotFound, "target: there is no daemon %s", w.Job.Target)
+		err = fault.New(fault.NotFound, "there is no daemon %s", w.Job.Target).At("target")
 	}
 	return source, target, err
 }

@@ -164,7 +164,7 @@ func (q *Queue) turn(ctx context.Context) (next time.Time, err error) {
 			}
 			next = Earlier(next, due)
 			for _, it := range items {
-				if _, busy := checking[it.No]; !busy && board.waits(&b, &it) == "" {
+				if _, busy := checking[it.No]; !busy && board.waits(&b, &it).String() == "" {
 					board.count(it.SourceNo, it.TargetNo, true)
 					q.beginItem(ctx, b, it, board)
 				}

@@ -17,6 +17,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -32,6 +33,7 @@ type View struct {
 	Counts map[ItemState]Count
 	Place  int    // in the queue, from 1; 0: not in it
 	Waits  string // why its first queued item does not start
+	Reason string // Waits, without the time of the next attempt
 }
 
 // ItemView is an item as people see it.
@@ -114,7 +116,8 @@ func (v *viewer) batch(b Batch) (out View, err error) {
 	}
 	first, err := selectItems(v.tx, b.No, Queued, front, 1)
 	if err == nil {
-		out.Waits = v.waits(&b, &first[0])
+		why := v.waits(&b, &first[0])
+		out.Waits, out.Reason = why.String(), why.Brief()
 	}
 	return out, err
 }
@@ -127,11 +130,14 @@ func (v *viewer) batches(list []Batch) (out []View, err error) {
 	return out, err
 }
 
-func (v *viewer) waits(b *Batch, it *Item) string {
+func (v *viewer) waits(b *Batch, it *Item) term.Sentence {
 	if _, checking := v.checking[it.No]; checking {
-		return "its fresh preview is being made"
+		return term.Plain("its fresh preview is being made")
 	}
-	return cmp.Or(v.board.waits(b, it), "it is next")
+	if why := v.board.waits(b, it); why.String() != "" {
+		return why
+	}
+	return term.Plain("it is next")
 }
 
 func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
@@ -140,7 +146,7 @@ func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
 	case Unchecked:
 		out.Why = "the preview has not come to it"
 	case Queued:
-		out.Why = v.waits(b, &it)
+		out.Why = v.waits(b, &it).String()
 	}
 	if it.JobNo == 0 {
 		return out, nil

@@ -110,7 +110,7 @@ func (q *Queue) take(tx *store.Tx, itemNo, jobNo int64, routes []route.View) err
 		return err
 	}
 	it.RetryAt = time.Time{} // another item's setback does not count against a preview that passed
-	if board.waits(&b, &it) != "" {
+	if board.waits(&b, &it).String() != "" {
 		return errNotNow
 	}
 	if b.Operation == OfPolicy {

@@ -70,7 +70,7 @@ func sources(rotten *Copy, others []*Copy, from uuid.UUID) (list []Mend, err err
 	err = fault.New(fault.Conflict, "no other daemon is known to have a copy to mend from; one that was moved may still be in the trash: "+
 		"`signalbox jobs list --open --operation evict` shows those, and `signalbox jobs restore JOB` puts one back")
 	if from != uuid.Nil {
-		err = fault.New(fault.Conflict, "from: must be another daemon that has a copy")
+		err = fault.New(fault.Conflict, "must be another daemon that has a copy").At("from")
 	}
 	for _, x := range others {
 		switch {

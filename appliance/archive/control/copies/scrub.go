@@ -107,7 +107,7 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 			return err
 		}
 		ordered = nil
-		var refusal error = fault.New(fault.NotFound, "daemon: %s has no copy of this content", daemon)
+		var refusal error = fault.New(fault.NotFound, "%s has no copy of this content", daemon).At("daemon")
 		for _, x := range c.Copies {
 			switch {
 			case daemon != uuid.Nil && x.DaemonID != daemon:
@@ -164,7 +164,7 @@ func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (
 			return err
 		}
 		sweeps = nil
-		var refusal error = fault.New(fault.NotFound, "daemon: there is none to scrub")
+		var refusal error = fault.New(fault.NotFound, "there is none to scrub").At("daemon")
 		for _, m := range machines {
 			sweep := Sweep{Machine: m}
 			switch {

@@ -7,7 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // advice names the one next action of a person for a job, with a command line that works as it stands, but
@@ -56,9 +56,12 @@ func (jt *jobTx) does(sentence, command string, about ...string) term.Sentence {
 // adviceHeld is for a step whose command is not sent.
 func (jt *jobTx) adviceHeld(d Detail, c *Sent) (term.Sentence, error) {
 	if j := &jt.row; j.RouteNo != 0 {
-		ready, why, err := jt.e.routes.Ready(jt.rtx, j.RouteNo)
-		if err != nil || !ready {
-			return jt.adviceRoute(d, why), err
+		ready, _, err := jt.e.routes.Ready(jt.rtx, j.RouteNo)
+		if err != nil {
+			return term.Sentence{}, err
+		}
+		if !ready {
+			return jt.adviceRoute(d)
 		}
 	}
 	if p := jt.peers[c.Daemon.No]; p.Paused {
@@ -68,11 +71,17 @@ func (jt *jobTx) adviceHeld(d Detail, c *Sent) (term.Sentence, error) {
 }
 
 // adviceRoute is for a job whose route is not ready.
-func (jt *jobTx) adviceRoute(d Detail, why string) term.Sentence {
-	if strings.Contains(why, "create the route again") {
-		return jt.does("Cancel it: %s. Then remove the route, create it again and make the job anew: the route will not be ready again.", "jobs cancel")
+func (jt *jobTx) adviceRoute(d Detail) (term.Sentence, error) {
+	broken, err := jt.e.routes.Broken(jt.rtx, jt.row.RouteNo)
+	if err != nil {
+		return term.Sentence{}, err
 	}
-	return jt.does("Have the route probed anew: %s. It says what is wrong, and the job goes on when the route is ready.", "routes test", jt.routeID(d))
+	if broken {
+		return jt.does("Cancel it: %s. Then remove the route, create it again and make the job anew: the route will not be ready again.",
+			"jobs cancel"), nil
+	}
+	return jt.does("Have the route probed anew: %s. It says what is wrong, and the job goes on when the route is ready.",
+		"routes test", jt.routeID(d)), nil
 }
 
 func (jt *jobTx) routeID(d Detail) string {
@@ -96,8 +105,7 @@ func (jt *jobTx) adviceWait(d Detail) (term.Sentence, error) {
 		return jt.does("Look at the daemon, then grant more sends: %s. A late answer counts too.", "jobs retry"), nil
 	case waitRoute:
 		if j.RouteNo != 0 {
-			_, why, err := jt.e.routes.Ready(jt.rtx, j.RouteNo)
-			return jt.adviceRoute(d, why), err
+			return jt.adviceRoute(d)
 		}
 	case waitSpace:
 		return jt.does("Make room, then have it tried at once: %s. It is looked at again without that too, and finished files are not "+

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // In every state that asks for a person there is exactly one next action, with a command line; and in every other one, what
@@ -55,6 +55,9 @@ func TestEveryStateHasOneNextAction(t *testing.T) {
 		r.exec(`UPDATE archive_jobs SET wait_reason = ? WHERE id = ?`, int32(reason), id)
 		look(reason.String(), want)
 	}
+	r.routes.broken = true
+	r.exec(`UPDATE archive_jobs SET wait_reason = ? WHERE id = ?`, int32(pb.WaitReason_WAIT_REASON_ROUTE_NOT_READY), id)
+	look("a broken route", "jobs cancel "+self)
 	other := r.show(r.begin())
 	if want := "`signalbox jobs explain " + self + "`"; !strings.Contains(other.Explanation.NextAction, want) {
 		t.Errorf("%v: %q, want %q", other.Wait, other.Explanation.NextAction, want)

@@ -45,6 +45,8 @@ type Routes interface {
 	// Ready reports whether the route is ready (archive 6.3), and if not why, in one phrase. tx is the
 	// transaction that asks.
 	Ready(tx store.Reader, routeNo int64) (ready bool, why string, err error)
+	// Broken reports whether the route can never be ready again and has yet to be removed.
+	Broken(tx store.Reader, routeNo int64) (bool, error)
 	// Reconciled reports whether both daemons have their side of the route and neither is in quarantine.
 	Reconciled(tx store.Reader, routeNo int64) (bool, error)
 	// Carries returns when the route carries, and why no way of it works; noWay is empty while one does.

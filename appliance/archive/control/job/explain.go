@@ -11,8 +11,8 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // telling is an explanation in the making.

@@ -2,7 +2,7 @@ package job
 
 import (
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 

@@ -140,12 +140,19 @@ type routes struct {
 	mu         sync.Mutex
 	ready      bool
 	reconciled bool
+	broken     bool
 }
 
 func (r *routes) Ready(store.Reader, int64) (bool, string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ready, "the test says so", nil
+}
+
+func (r *routes) Broken(store.Reader, int64) (bool, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.broken, nil
 }
 
 func (r *routes) Carries(store.Reader, int64) (hours.Hours, string, error) {

@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/held"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // check is one row of the table of archive 3.3.

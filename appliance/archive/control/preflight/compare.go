@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // comparison holds a plain tree against the one that stands at its destination.

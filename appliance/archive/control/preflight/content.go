@@ -10,7 +10,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // profile is what the file system of the destination can do; nil when the root is not known.

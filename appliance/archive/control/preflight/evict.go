@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // byDigest reports whether an eviction compares the files of both sides by path and digest.

@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // These checks foresee what a daemon would refuse only when the bytes have been carried.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 )
 
 // tally gathers entries under what is to be said of them.
@@ -31,19 +31,20 @@ func (t *tally) add(s *File, format string, args ...any) {
 }
 
 // losses tells where the result of a job will differ from its source.
-func losses(f *Facts) (out []string) {
+func losses(f *Facts) (out term.Sentences) {
 	if old := f.outdated(); old != nil && f.Operation == transfer && f.SourceTree.plain() {
-		out = append(out, fmt.Sprintf("daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
+		out.Add(fmt.Sprintf("daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
 			"upgrade it to keep them", old.Name))
 	}
 	if f.unchecked() {
-		out = append(out, f.uncheckedWarning())
+		out.Add(f.uncheckedWarning())
 	}
 	if !f.WithTree {
 		return out
 	}
 	if first, text := f.omissions(); first != nil {
-		out = append(out, fmt.Sprintf("%s"+term.LeftOut+"%s: %s", entryCount(len(f.leftOut)), f.Source.Name, text))
+		out.AddAs(term.CodeLeftOut, fmt.Sprintf("%s will be left out and will stay at daemon %s: %s",
+			entryCount(len(f.leftOut)), f.Source.Name, text))
 	}
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}
@@ -64,15 +65,15 @@ func losses(f *Facts) (out []string) {
 	t.addUnkept(f)
 	t.addClosed(f)
 	for _, r := range t {
-		out = append(out, fmt.Sprintf("%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count)))
+		out.Add(fmt.Sprintf("%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count)))
 	}
 	switch e := f.Eviction; {
 	case e == nil:
 	case e.Active && !f.delta().Empty():
-		out = append(out, fmt.Sprintf("job %s rests on the copy at daemon %s as it is now: once files are added, it will not empty its trash "+
+		out.Add(fmt.Sprintf("job %s rests on the copy at daemon %s as it is now: once files are added, it will not empty its trash "+
 			"and will wait for a person", e.Job, f.Target.Name))
 	case !f.compared.retired.Empty():
-		out = append(out, fmt.Sprintf("job %s has moved files to this copy, so what is gone or changed may exist nowhere else; it stays in the "+
+		out.Add(fmt.Sprintf("job %s has moved files to this copy, so what is gone or changed may exist nowhere else; it stays in the "+
 			"trash of daemon %s. A copy adds new files and takes none away", e.Job, f.Target.Name))
 	}
 	return out

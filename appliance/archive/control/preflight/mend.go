@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/term"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 

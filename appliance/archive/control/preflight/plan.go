@@ -7,8 +7,8 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // Change is how an entry of a plan differs between source and target.
@@ -248,11 +248,10 @@ func trimPrefix(s, prefix string) string {
 }
 
 // warnings are what an operator should know of a plan that passed.
-func warnings(f *Facts) []string {
-	out := []string{}
-	add := func(format string, args ...any) { out = append(out, clip(fmt.Sprintf(format, args...))) }
-	for _, text := range losses(f) {
-		add("%s", text)
+func warnings(f *Facts) (out term.Sentences) {
+	add := func(format string, args ...any) { out.Add(clip(fmt.Sprintf(format, args...))) }
+	for _, loss := range losses(f) {
+		out.AddAs(loss.Code, clip(loss.String()))
 	}
 	unasked := func(s *File) bool { return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} }
 	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict && f.Mend == "" {
@@ -331,7 +330,7 @@ func warnings(f *Facts) []string {
 		}
 	}
 	if f.Operation != evict && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
-		add(term.ByDigests)
+		out.AddAs(term.CodeByDigests, "the content belongs to no torrent: it is verified by its digests")
 	}
 	return out
 }

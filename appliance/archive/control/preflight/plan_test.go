@@ -43,7 +43,7 @@ func TestPlanOfEveryFile(t *testing.T) {
 		Synthesized: 1, Omitted: 2, StageMethod: "HARDLINK", Materialize: "RENAME", SharesBytes: true}) {
 		t.Errorf("summary %+v", s)
 	}
-	text := strings.Join(warnings(f), "\n")
+	text := strings.Join(warnings(f).Texts(), "\n")
 	for _, want := range []string{"1 symbolic links are left out", "1 files that are selected at daemon seedbox are not requested"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no warning %q in:\n%s", want, text)
@@ -204,7 +204,7 @@ func TestPlanTellsThatBothSidesWouldShareTheirBytes(t *testing.T) {
 	} {
 		f := good()
 		tt.change(f)
-		told := slices.ContainsFunc(warnings(f), func(w string) bool {
+		told := slices.ContainsFunc(warnings(f).Texts(), func(w string) bool {
 			return strings.Contains(w, "share their bytes") && strings.Contains(w, "with --copy")
 		})
 		if s := summarize(f); s.SharesBytes != tt.want || told != tt.want {

@@ -182,7 +182,7 @@ func (p *Preflight) known(tx store.Reader, o *order) error {
 	}{{"source", o.request.Source}, {"target", o.request.Target}} {
 		if _, ok, err := selectPeer(tx, d.id, 0); err != nil || !ok {
 			if err == nil {
-				err = fault.New(fault.NotFound, "%s: there is no daemon %s", d.field, d.id)
+				err = fault.New(fault.NotFound, "there is no daemon %s", d.id).At(d.field)
 			}
 			return err
 		}
@@ -191,14 +191,14 @@ func (p *Preflight) known(tx store.Reader, o *order) error {
 	case transfer:
 		row, ok, err := route.ByID(tx, o.request.Route)
 		if err == nil && (!ok || !row.RemovedAt.IsZero()) {
-			err = fault.New(fault.NotFound, "route: there is no route %s", o.request.Route)
+			err = fault.New(fault.NotFound, "there is no route %s", o.request.Route).At("route")
 		}
 		return err
 	case evict:
 		def, commit, ok, err := selectParent(tx, o.request.Parent)
 		if err == nil && !ok {
-			err = fault.New(fault.NotFound, "parent: job %s is no completed transfer or adoption whose target has reported its commit: "+
-				"only such a copy is one that another can be given up for", o.request.Parent)
+			err = fault.New(fault.NotFound, "job %s is no completed transfer or adoption whose target has reported its commit: "+
+				"only such a copy is one that another can be given up for", o.request.Parent).At("parent")
 		}
 		o.parent, o.commit = def, commit
 		return err
@@ -255,7 +255,8 @@ func (p *Preflight) make(ctx context.Context, t task) error {
 		if err := p.storeFiles(ctx, t.no, f); err != nil {
 			return err
 		}
-		stated.Summary, stated.Warnings, stated.PlanSHA256 = summarize(f), warnings(f), planDigest(f)
+		stated.describe(f)
+		stated.PlanSHA256 = planDigest(f)
 	}
 	stated.Summary.Patterns = t.o.patterns
 	stated.SourceRev, stated.TargetRev = f.revisions()
@@ -291,7 +292,7 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 		}
 		v.FinishedAt = tx.Now()
 		v.SourceRev, v.TargetRev, v.PlanSHA256 = stated.SourceRev, stated.TargetRev, stated.PlanSHA256
-		v.Summary, v.Warnings = stated.Summary, stated.Warnings
+		v.Summary, v.Warnings, v.WarningCodes = stated.Summary, stated.Warnings, stated.WarningCodes
 		if detail != nil {
 			v.State, v.Error = Failed, detail
 		} else {
@@ -390,7 +391,7 @@ func (p *Preflight) Room(ctx context.Context, r job.RoomRequest) (bool, error) {
 func (p *Preflight) routeOf(ctx context.Context, id string) (*pb.Route, error) {
 	routeID, err := uuid.Parse(id)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "route_id: %q is no UUID", id)
+		return nil, fault.New(fault.Invalid, "%q is no UUID", id).At("route_id")
 	}
 	var m *pb.Route
 	err = p.store.View(ctx, func(tx store.Reader) error {

@@ -37,6 +37,14 @@ type Preview struct {
 	Job        uuid.UUID       // its id; uuid.Nil: none
 	CreatedAt  time.Time
 	FinishedAt time.Time
+
+	WarningCodes []string // one for each warning; most are empty
+}
+
+func (p *Preview) describe(f *Facts) {
+	p.Summary = summarize(f)
+	all := warnings(f)
+	p.Warnings, p.WarningCodes = all.Texts(), all.Codes()
 }
 
 // Name is something that a job keeps for itself at a daemon.

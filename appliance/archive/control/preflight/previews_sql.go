@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -93,6 +94,12 @@ const previewSelect = `SELECT preview_no, id, operation, request, state, created
 		(SELECT j.id FROM archive_jobs j WHERE j.job_no = archive_previews.job_no), created_at, finished_at, plan_sha256
 	FROM archive_previews WHERE `
 
+// storedSummary is the summary column. It holds the warnings' codes because older versions need plain strings in theirs.
+type storedSummary struct {
+	Summary
+	WarningCodes []string `json:"warning_codes,omitempty"`
+}
+
 func scanPreview(row *store.Row) (p Preview, err error) {
 	var (
 		draft, detail     []byte
@@ -103,12 +110,14 @@ func scanPreview(row *store.Row) (p Preview, err error) {
 		&detail, &p.JobNo, &job, &p.CreatedAt, &p.FinishedAt, &p.PlanSHA256); err != nil {
 		return p, err
 	}
-	if err := store.FromJSON(summary, &p.Summary); err != nil {
+	var stored storedSummary
+	if err := store.FromJSON(summary, &stored); err != nil {
 		return p, err
 	}
 	if err := store.FromJSON(warnings, &p.Warnings); err != nil {
 		return p, err
 	}
+	p.Summary, p.WarningCodes = stored.Summary, term.WarningCodes(p.Warnings, stored.WarningCodes)
 	if draft != nil {
 		p.Draft = &pb.JobDefinition{}
 		if _, err := archive.ReadStored(draft, p.Draft); err != nil {
@@ -171,7 +180,7 @@ func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ..
 }
 
 func insertPreview(tx *store.Tx, p *Preview) error {
-	summary, err := store.JSONText(p.Summary)
+	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
 	if err != nil {
 		return err
 	}
@@ -190,7 +199,7 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	if err != nil {
 		return err
 	}
-	summary, err := store.JSONText(p.Summary)
+	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // omission is why an entry that was asked for is left out.

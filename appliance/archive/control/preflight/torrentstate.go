@@ -13,8 +13,8 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/term"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 )
 
 // What a transfer carries of a torrent beside its bytes, and what a torrent client at the target makes of it.

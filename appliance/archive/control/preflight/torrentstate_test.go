@@ -98,7 +98,7 @@ func TestWhatAnUndoCannotBringBackIsSaidBeforehand(t *testing.T) {
 	move.EvictAfter = true
 	for f, givesUp := range map[*Facts]bool{goodEviction(): true, move: true, good(): false} {
 		said := func() bool {
-			return strings.Contains(strings.Join(warnings(f), "\n"), "ratio (1.50), its seeding time and the date")
+			return strings.Contains(strings.Join(warnings(f).Texts(), "\n"), "ratio (1.50), its seeding time and the date")
 		}
 		f.Resource.Seeding = &pb.SeedingFacts{Ratio: 1.5}
 		if said() {
@@ -106,7 +106,7 @@ func TestWhatAnUndoCannotBringBackIsSaidBeforehand(t *testing.T) {
 		}
 		f.SourceStorage = []*pb.StorageEntry{{RootId: f.Resource.GetContentRootId(), Backend: &pb.BackendTraits{Kind: "transmission"}}}
 		if said() != givesUp {
-			t.Errorf("%v, evict after: %t: %q", f.Operation, f.EvictAfter, warnings(f))
+			t.Errorf("%v, evict after: %t: %q", f.Operation, f.EvictAfter, warnings(f).Texts())
 		}
 	}
 }

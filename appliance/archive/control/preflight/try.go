@@ -41,7 +41,8 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	}
 	v := Preview{Operation: req.Operation, State: Failed, Error: detail}
 	if detail == nil {
-		v.State, v.Summary, v.Warnings = Passed, summarize(f), warnings(f)
+		v.State = Passed
+		v.describe(f)
 		v.SourceRev, v.TargetRev = f.revisions()
 	}
 	return v, nil

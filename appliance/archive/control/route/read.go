@@ -101,6 +101,12 @@ func (r *Routes) Ready(tx store.Reader, routeNo int64) (ready bool, why string, 
 	return v.Verdict.Ready, strings.Join(v.Verdict.Why, "; "), err
 }
 
+// Broken reports whether the route can never be ready again and has yet to be removed.
+func (r *Routes) Broken(tx store.Reader, routeNo int64) (bool, error) {
+	row, _, err := routeByNo(tx, routeNo)
+	return row.Broken && row.RemovedAt.IsZero(), err
+}
+
 // Reconciled reports whether both daemons have their side of the route and none is in quarantine: normal delivery of the
 // jobs that use it waits for that (archive 4.5).
 func (r *Routes) Reconciled(tx store.Reader, routeNo int64) (bool, error) {

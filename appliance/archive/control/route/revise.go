@@ -37,7 +37,7 @@ func validLimits(o *pb.RouteOptions) error {
 // keepsLimits refuses limits that the target, which carries, would take and ignore.
 func keepsLimits(t Daemon, o *pb.RouteOptions) error {
 	if (o.GetBandwidthBytesPerSecond() != 0 || o.GetSchedule() != "") && !has(t.Capabilities, archive.CapRouteLimits) {
-		return fault.New(fault.Conflict, "target: daemon %s does not keep a bandwidth or hours (UNSUPPORTED); upgrade it", t.Name)
+		return fault.New(fault.Conflict, "daemon %s does not keep a bandwidth or hours (UNSUPPORTED); upgrade it", t.Name).At("target")
 	}
 	return nil
 }

@@ -159,13 +159,13 @@ func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k 
 	case err != nil:
 		return d, err
 	case !ok:
-		return d, fault.New(fault.NotFound, "%s: there is no daemon %s", field, id)
+		return d, fault.New(fault.NotFound, "there is no daemon %s", id).At(field)
 	case d.Role == wrong:
 		return d, fault.Field(field, "daemon %s has the role %s only; %s", d.Name, trimEnum(d.Role.String(), "CLIENT_ROLE_"), archive.BothRoles)
 	}
 	for _, c := range []string{"route.provisioning", k.capability} {
 		if !has(d.Capabilities, c) {
-			return d, fault.New(fault.Conflict, "%s: daemon %s does not offer %s (UNSUPPORTED)", field, d.Name, c)
+			return d, fault.New(fault.Conflict, "daemon %s does not offer %s (UNSUPPORTED)", d.Name, c).At(field)
 		}
 	}
 	return d, nil

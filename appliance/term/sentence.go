@@ -1,3 +1,7 @@
+// Package term lets the console and the command line present the server's sentences without depending on their wording.
+//
+// A [Sentence] gets its code and parts where it is made. Text that has neither, because it was stored or came from another
+// version, is recognised by the table in released.go.
 package term
 
 import (
@@ -26,6 +30,7 @@ const (
 	KindStep          = "step"           // Value is the step
 	KindDaemonCommand = "daemon_command" // Value is the command's kind
 	KindCommandLine   = "command_line"   // Value is the command, as "jobs retry", and ID its first argument
+	KindAside         = "aside"          // a detail that a short form omits
 )
 
 // The codes of a job's sentences. That of a summary is why the job waits, or else its state.
@@ -36,6 +41,33 @@ const (
 	CodeSide       = "side"           // how far one daemon is with a held job
 	CodeNothing    = "nothing"        // of a next action: no person is needed
 )
+
+// The codes of what happens next to a command or a scheduled run, besides CodeNothing. A sentence that only repeats the next
+// step has the same code.
+const (
+	CodeTimeout     = "timeout"
+	CodeOverdue     = "overdue"      // the deadline has passed
+	CodeBulkTimeout = "bulk_timeout" // unless a child ends first
+	CodeExpiry      = "expiry"
+)
+
+// The codes of a schedule's sentences.
+const (
+	CodePastRuns = "past_runs"
+	CodeNextRuns = "next_runs" // how an ambiguous expression is read, with the resulting runs
+)
+
+// The codes of a preview's warnings.
+const (
+	CodeByDigests = "by_digests"
+	CodeLeftOut   = "left_out"
+)
+
+// Plain is a sentence without marked parts.
+func Plain(text string) Sentence { return Sentence{Parts: []Part{{Text: text}}} }
+
+// Aside marks text that [Sentence.Brief] omits.
+func Aside(text string) Part { return Part{Text: text, Kind: KindAside} }
 
 // Say is fmt.Sprintf that keeps the arguments apart that are a Part. The format has one verb of one letter for each argument.
 func Say(format string, args ...any) (s Sentence) {
@@ -75,4 +107,37 @@ func (s Sentence) String() string {
 		text.WriteString(p.Text)
 	}
 	return text.String()
+}
+
+// Brief returns the text without its asides.
+func (s Sentence) Brief() string {
+	s.Parts = slices.DeleteFunc(slices.Clone(s.Parts), func(p Part) bool { return p.Kind == KindAside })
+	return s.String()
+}
+
+// Sentences is an explanation, or a list of notes or warnings.
+type Sentences []Sentence
+
+// Add appends sentences that have no code.
+func (l *Sentences) Add(texts ...string) {
+	for _, text := range texts {
+		l.AddAs("", text)
+	}
+}
+
+// AddAs appends a sentence with a code.
+func (l *Sentences) AddAs(code, text string) { *l = append(*l, Plain(text).As(code)) }
+
+// Texts returns the text of each sentence; never nil.
+func (l Sentences) Texts() []string { return l.each(Sentence.String) }
+
+// Codes returns the code of each sentence; never nil.
+func (l Sentences) Codes() []string { return l.each(func(s Sentence) string { return s.Code }) }
+
+func (l Sentences) each(get func(Sentence) string) []string {
+	out := make([]string, len(l))
+	for i, s := range l {
+		out[i] = get(s)
+	}
+	return out
 }

@@ -1,0 +1,193 @@
+package appliance_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// mayMatchText lists the exceptions to TestNoCodeMatchesSentences, with reasons. A key is a path prefix or a quoted text.
+var mayMatchText = map[string]string{
+	"appliance/term/released.go":                "the table of released sentences",
+	"appliance/appliancetest/":                  "test tools",
+	"transport/sim/":                            "test clients check the texts that protocols specify",
+	"transport/rsync/explain.go":                "errors of rsync and ssh",
+	"appliance/config/toml.go":                  "errors of the TOML library",
+	"appliance/archive/wire/frame/violation.go": "errors of the protobuf library",
+	"appliance/archive/files/torrent/":          "keys of torrent files",
+	"transport/roomconn/query.go":               "replaces UUIDs, whatever the wording",
+	"transport/notifysend/mail.go":              "errors of the mail library and of mail servers",
+	"appliance/archive/daemon/steps.go":         "avoids repeating a cause, whatever the wording",
+	"transport/certs/authority.go":              "a file header",
+	"transport/console/doors_archive.go":        "fills in a shell script",
+	"transport/console/pin.go":                  "HTML",
+	"transport/console/views.go":                "names of states",
+	"commands/config.go":                        "names of the types of settings",
+	`"did not store the original arguments"`:    "an error of z4j's agent",
+	`"SQLite format 3\x00"`:                     "a file header",
+	`"archive-control route probe\n"`:           "a file header",
+	`"Signalbox authority "`:                    "the subject of issued certificates",
+	`"Signalbox is ready at "`:                  "the line that scripts wait for",
+}
+
+var (
+	textMatcher = regexp.MustCompile(`^(strings|bytes)\.(Contains|(Has|Cut|Trim)(Prefix|Suffix)|Cut|(Last)?Index|Split\w*|EqualFold|` +
+		`Replace(All)?|NewReplacer)$|^regexp\.(Must)?Compile$|\.(Replace|(Match|Find|Replace)(All)?String\w*)$`)
+	errorText = regexp.MustCompile(`^fault\.Message\(|\.(Error\(\)|GetMessage\(\)|Msg)$`)
+	twoWords  = regexp.MustCompile(`[A-Za-z]{2} [a-z]{2}`)
+)
+
+// textScope maps constants and local variables to their values. Constants of packages are keyed as "package.name".
+type textScope struct {
+	pkg               string
+	constants, locals map[string]ast.Expr
+}
+
+// sentence returns the prose literal or the error text that an expression is built from, or "".
+func (s textScope) sentence(e ast.Expr, depth int) string {
+	if e == nil || depth > 8 {
+		return ""
+	}
+	var sources []ast.Expr
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		if text, _ := strconv.Unquote(e.Value); twoWords.MatchString(text) {
+			return e.Value
+		}
+	case *ast.Ident:
+		sources = []ast.Expr{s.locals[e.Name], s.constants[s.pkg+"."+e.Name]}
+	case *ast.BinaryExpr:
+		sources = []ast.Expr{e.X, e.Y}
+	case *ast.SelectorExpr, *ast.CallExpr:
+		source := types.ExprString(e)
+		if errorText.MatchString(source) {
+			return source
+		}
+		sources = []ast.Expr{s.constants[source]}
+		if call, ok := e.(*ast.CallExpr); ok && slices.Contains([]string{"[]byte", "strings.ToLower"}, types.ExprString(call.Fun)) {
+			sources = call.Args
+		}
+	}
+	for _, source := range sources {
+		if found := s.sentence(source, depth+1); found != "" {
+			return found
+		}
+	}
+	return ""
+}
+
+// matchedSentences returns the sentences that a declaration searches, cuts, rewrites or compares.
+func matchedSentences(decl ast.Decl, pkg string, constants map[string]ast.Expr) (found []string) {
+	scope := textScope{pkg, constants, map[string]ast.Expr{}}
+	check := func(s textScope, operands ...ast.Expr) {
+		// Testing for an empty text or a final period does not depend on wording.
+		if len(operands) == 2 && slices.Contains([]string{`""`, `"."`}, types.ExprString(operands[1])) {
+			return
+		}
+		for _, e := range operands {
+			if text := s.sentence(e, 0); text != "" {
+				found = append(found, text)
+			}
+		}
+	}
+	ast.Inspect(decl, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.AssignStmt:
+			if len(n.Lhs) == len(n.Rhs) && n.Tok == token.DEFINE {
+				for i, name := range n.Lhs {
+					scope.locals[types.ExprString(name)] = n.Rhs[i]
+				}
+			}
+		case *ast.CallExpr:
+			if textMatcher.MatchString(types.ExprString(n.Fun)) {
+				check(scope, n.Args...)
+			}
+		case *ast.BinaryExpr: // equality with a named value survives rewording, so names are not resolved
+			_, left := n.X.(*ast.BasicLit)
+			_, right := n.Y.(*ast.BasicLit)
+			if (left || right) && (n.Op == token.EQL || n.Op == token.NEQ) {
+				check(textScope{}, n.X, n.Y)
+			}
+		case *ast.SwitchStmt:
+			for _, clause := range n.Body.List {
+				for _, value := range clause.(*ast.CaseClause).List {
+					if n.Tag != nil {
+						check(textScope{}, n.Tag, value)
+					}
+				}
+			}
+		}
+		return true
+	})
+	return found
+}
+
+// Code that depends on the wording of a message breaks silently when the message is reworded.
+func TestNoCodeMatchesSentences(t *testing.T) {
+	t.Parallel()
+	files, constants, used := goFiles(t), map[string]ast.Expr{}, map[string]bool{}
+	for _, f := range files {
+		for _, decl := range f.syntax.Decls {
+			if d, ok := decl.(*ast.GenDecl); ok && d.Tok == token.CONST {
+				for _, spec := range d.Specs {
+					spec := spec.(*ast.ValueSpec)
+					for i, value := range spec.Values {
+						constants[f.syntax.Name.Name+"."+spec.Names[i].Name] = value
+					}
+				}
+			}
+		}
+	}
+	for _, f := range files {
+		for _, decl := range f.syntax.Decls {
+			for _, text := range matchedSentences(decl, f.syntax.Name.Name, constants) {
+				allowed := false
+				for key := range mayMatchText {
+					if key == text || strings.HasPrefix(f.name, key) {
+						allowed, used[key] = true, true
+					}
+				}
+				if !allowed {
+					t.Errorf("%s matches %s; give the sentence a code where it is made (term.Sentence, fault.FieldOf)", f.name, text)
+				}
+			}
+		}
+	}
+	for key := range mayMatchText {
+		if !used[key] {
+			t.Errorf("the exception for %s is no longer needed", key)
+		}
+	}
+}
+
+func TestMatchedSentencesAreFound(t *testing.T) {
+	t.Parallel()
+	constants := map[string]ast.Expr{"term.Hint": &ast.BasicLit{Kind: token.STRING, Value: `"try again"`}}
+	for code, want := range map[string]bool{
+		`strings.Contains(why, "create the route again")`:        true,
+		`strings.HasSuffix(why, term.Hint)`:                      true,
+		`strings.Contains(strings.ToLower(err.Error()), "busy")`: true,
+		`m := fault.Message(err); strings.Cut(m, ": ")`:          true,
+		`names.Replace(e.Msg)`:                                   true,
+		`regexp.MustCompile("came back|holds")`:                  true,
+		`_ = line == "It has not fired yet."`:                    true,
+		`switch line { case "it is next": }`:                     true,
+		`strings.TrimSuffix(err.Error(), ".")`:                   false,
+		`strings.CutPrefix(header, "Bearer ")`:                   false,
+		`_ = e.Msg != ""`:                                        false,
+	} {
+		f, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f() {"+code+"}", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := matchedSentences(f.Decls[0], "p", constants); (len(got) > 0) != want {
+			t.Errorf("%s: found %q", code, got)
+		}
+	}
+}
