@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/http"
 	"os"
 
 	"signalbox/appliance/attention"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/maker"
+	"signalbox/transport"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
@@ -33,7 +35,12 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 		Clock:             b.clock,
 		Log:               b.logOf("api"),
 	})
+	table := s.api.Client()
 	return plane{
+		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
+			needed := table.BodyLimit(r)
+			return b.bodyOfAtLeast(needed, "set server.max_payload_size above that to allow more"), needed > 0
+		},
 		routes:      func(r router) { s.api.Routes(r.unguarded) },
 		adminRoutes: s.api.Routes,
 	}, nil

@@ -100,14 +100,15 @@ func (a *Appliance) isUpload(r *http.Request) bool {
 
 // bodyLimit finds the cap of a request's body, by its route.
 func (a *Appliance) bodyLimit(r *http.Request) transport.BodyLimit {
-	for _, p := range slices.Backward(a.planes) {
+	var largest transport.BodyLimit
+	for _, p := range a.planes {
 		if p.bodyLimit != nil {
-			if limit, ok := p.bodyLimit(r); ok {
-				return limit
+			if limit, ok := p.bodyLimit(r); ok && limit.Bytes > largest.Bytes {
+				largest = limit
 			}
 		}
 	}
-	return a.generalBodyLimit()
+	return cmp.Or(largest, a.generalBodyLimit())
 }
 
 func (b *base) generalBodyLimit() transport.BodyLimit {

@@ -53,7 +53,7 @@ type services struct {
 type plane struct {
 	routes      func(router)           // of the main listener
 	adminRoutes func(transport.Router) // of the admin socket
-	// bodyLimit returns the cap of a request that server.max_payload_size does not fit. A later plane's answer wins.
+	// bodyLimit returns the cap of a request that server.max_payload_size does not fit. The largest of all planes wins.
 	bodyLimit func(*http.Request) (transport.BodyLimit, bool)
 	// isUpload reports whether the handler streams the request's body.
 	isUpload func(*http.Request) bool

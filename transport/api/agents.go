@@ -5,12 +5,43 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
+
+func agentRoutes() []route {
+	return []route{
+		{method: "GET", path: "/projects/{slug}/agents", resource: "agents", role: access.Viewer, handle: (*API).listAgents,
+			doc: doc{group: groupAgents, query: "`include_revoked=true`", answer: "200 array of Agent"}},
+		{method: "POST", path: "/projects/{slug}/agents", resource: "agents", write: true, role: access.Admin,
+			handle: (*API).mintAgent,
+			doc: doc{group: groupAgents, body: "`name`", answer: "201 `{agent, token, hmac_secret}`; the token is shown this " +
+				"once; 409 for a taken name"}},
+		{method: "GET", path: "/projects/{slug}/agents/{id}", resource: "agents", role: access.Viewer, handle: (*API).getAgent,
+			doc: doc{group: groupAgents, answer: "200 Agent and `sessions` (live), `workers` (AgentWorker), " +
+				"`runtime_features`, `telemetry_loss` (what it says it lost: `buffer_id`, `runtime_id`, `first_at`, " +
+				"`updated_at`, `figures`), `declared_engines`, `notes` (sentences on why it is refused, and why fires are not routed to it), " +
+				"`refusals` (those on why it is refused)"}},
+		{method: "DELETE", path: "/projects/{slug}/agents/{id}", resource: "agents", write: true, role: access.Admin,
+			handle: (*API).revokeAgent,
+			doc:    doc{group: groupAgents, answer: "204 revoked, also when repeated"}},
+		{method: "POST", path: "/projects/{slug}/agents/{id}/hmac-secret", resource: "agents", write: true, role: access.Admin,
+			handle: (*API).agentSecret,
+			doc: doc{group: groupAgents, answer: "200 `{agent_id, hmac_secret}`, the signing secret under the present master " +
+				"secret; audited"}},
+		{method: "GET", path: "/projects/{slug}/agents/{id}/health", resource: "agents", role: access.Viewer,
+			handle: (*API).agentHealth,
+			doc: doc{group: groupAgents, answer: "200 array of the latest 100 `{captured_at, received_at, payload}`, newest " +
+				"first"}},
+		{method: "GET", path: "/projects/{slug}/agent-workers", resource: "agents", role: access.Viewer,
+			handle: (*API).listSlots,
+			doc:    doc{group: groupAgents, answer: "200 array of AgentWorker"}},
+	}
+}
 
 func (a *API) showAgent(g *agent.Agent) shape.Agent {
 	out := shape.Agent{ID: g.ID.String(), ProjectID: g.ProjectID.String(), Name: g.Name, State: string(g.State),

@@ -54,6 +54,7 @@ type Options struct {
 type API struct {
 	Services
 	lane    lane
+	openAPI func() ([]byte, error)
 	opts    Options
 	epoch   string     // as cursors carry it
 	streams *places    // of streams and exports
@@ -76,7 +77,9 @@ func New(s Services, o Options) *API {
 		o.Clock = clock.System()
 	}
 	l := newLane()
-	return &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), epochLen)], streams: newPlaces(o.MaxStreams)}
+	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), epochLen)], streams: newPlaces(o.MaxStreams)}
+	a.openAPI = a.describeOnce()
+	return a
 }
 
 // Routes adds every route to the mux.
@@ -89,6 +92,8 @@ func (a *API) Routes(mux transport.Router) {
 // call is one authenticated request.
 type call struct {
 	*http.Request
+	w       http.ResponseWriter
+	status  int // of a success, if not the route's usual one
 	route   route
 	who     access.Principal
 	project access.Project // of routes inside a project
@@ -138,7 +143,11 @@ func (a *API) handle(w http.ResponseWriter, c *call) error {
 			return err
 		}
 	}
-	return c.route.handle(a, w, c)
+	c.w = w
+	if c.route.handle != nil {
+		return c.route.handle(a, w, c)
+	}
+	return c.route.op.run(a, c)
 }
 
 // fail answers with an error.

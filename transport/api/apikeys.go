@@ -1,12 +1,24 @@
 package api
 
 import (
-	"net/http"
-
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
+
+func keyRoutes() []route {
+	return section{title: "API keys", where: own, resource: "auth", readers: access.Admin, writers: access.Admin}.of(
+		route{at: "GET /api-keys", id: "listAPIKeys", op: withQuery[shape.APIKeysQuery, []shape.APIKey]((*API).listKeys),
+			about: "List API keys."},
+		route{at: "POST /api-keys", id: "createAPIKey", op: withBody[deferred[shape.NewAPIKey], shape.MintedAPIKey]((*API).createKey),
+			status: 201, lenient: true,
+			about: "Create an API key. Its `token` is shown only once. Nobody can grant more than they have (403)."},
+		route{at: "GET /api-keys/scopes", id: "listScopes", op: noInput[[]string]((*API).listScopes), about: "List all scopes."},
+		route{at: "DELETE /api-keys/{id:uuid}", id: "revokeAPIKey", op: withQuery[shape.RevokeKeyQuery, none]((*API).revokeKey),
+			about: "Revoke an API key. Idempotent. The API keys and registration keys that it created are revoked too, " +
+				"recursively, except the caller's own."},
+	)
+}
 
 func showKey(k *access.APIKey) shape.APIKey {
 	out := shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
@@ -18,17 +30,14 @@ func showKey(k *access.APIKey) shape.APIKey {
 	return out
 }
 
-func (a *API) listKeys(w http.ResponseWriter, c *call) error {
-	q, list := c.query(), a.Access.ListAPIKeys
-	if q.flag("revoked", false) {
+func (a *API) listKeys(c *call, q shape.APIKeysQuery) ([]shape.APIKey, error) {
+	list := a.Access.ListAPIKeys
+	if q.Revoked {
 		list = a.Access.ListRevokedAPIKeys
-	}
-	if err := q.err(); err != nil {
-		return err
 	}
 	keys, err := list(c.Context(), c.who)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var ids []string
 	for i := range keys {
@@ -36,63 +45,38 @@ func (a *API) listKeys(w http.ResponseWriter, c *call) error {
 	}
 	names, err := a.Access.Names(c.Context(), ids...)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return reply(w, c, http.StatusOK, each(keys, func(k *access.APIKey) shape.APIKey {
+	return each(keys, func(k *access.APIKey) shape.APIKey {
 		out := showKey(k)
 		out.CreatedByName, out.Person = names[k.CreatedBy], showNamed(k.PersonID, optional.Value(names[k.PersonID.String()]))
 		return out
-	}))
+	}), nil
 }
 
-// maxScopes bounds what is read of scopes; the Directory has the rule.
-const maxScopes = 1000
-
-// createKey answers with the key itself, this once.
-func (a *API) createKey(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	n := access.NewAPIKey{Name: b.required("name"), Role: access.Role(optional.Value(b.text("role"))),
-		Scopes: b.texts("scopes", maxScopes), ProjectID: b.id("project_id"), ExpiresInDays: b.int("expires_in_days")}
-	if !b.has("role") { // as agents H.7 has it: the key acts as its maker, held to its scopes
+func (a *API) createKey(c *call, body deferred[shape.NewAPIKey]) (out shape.MintedAPIKey, err error) {
+	in, checks := body.decode()
+	n := access.NewAPIKey{Name: in.Name, Role: access.Role(in.Role), Scopes: in.Scopes, ProjectID: in.ProjectID.Ptr(),
+		ExpiresInDays: in.ExpiresInDays}
+	if !checks.Has("role") { // agents H.7: the key acts as its creator, limited by its scopes
 		n.Role = c.who.In(n.ProjectID).Role
 		if len(n.Scopes) == 0 {
-			b.bad("role", "is required without scopes")
+			checks.Bad("role", "is required without scopes")
 		}
 	}
-	if err := b.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	k, text, err := a.Access.CreateAPIKey(c.Context(), c.who, n)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, shape.MintedAPIKey{APIKey: showKey(&k), Token: text.Reveal()})
+	k, token, err := a.Access.CreateAPIKey(c.Context(), c.who, n)
+	return shape.MintedAPIKey{APIKey: showKey(&k), Token: token.Reveal()}, err
 }
 
-func (a *API) listScopes(w http.ResponseWriter, c *call) error {
-	return reply(w, c, http.StatusOK, access.AllScopes())
-}
+func (a *API) listScopes(*call) ([]string, error) { return access.AllScopes(), nil }
 
-func (a *API) revokeKey(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	q := c.query()
+func (a *API) revokeKey(c *call, q shape.RevokeKeyQuery) (none, error) {
 	revoke := a.Access.RevokeAPIKey
-	if q.flag("hand_over", false) {
+	if q.HandOver {
 		revoke = a.Access.RevokeAPIKeyAndHandOver
 	}
-	if err := q.err(); err != nil {
-		return err
-	}
-	if err := revoke(c.Context(), c.who, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, revoke(c.Context(), c.who, c.id("id"))
 }

@@ -114,9 +114,6 @@ func (a *API) dismissAlert(w http.ResponseWriter, c *call) error {
 	return nil
 }
 
-// maxQueryWait is how long a request for inventory may wait for the answer.
-const maxQueryWait = 120
-
 // queryInventory asks a daemon, and waits as long as the caller wants for the answer.
 func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 	id, err := c.pathID("id")

@@ -18,7 +18,6 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 
@@ -60,15 +59,6 @@ func (a *API) getPreview(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return a.onJob(c, func(s *Archive, id uuid.UUID) error { return a.replyPreview(w, c, s, id, wait) })
-}
-
-// wait is how long the caller waits for an answer of daemons.
-func (q *query) wait() time.Duration {
-	n := q.count("wait", 0, 0)
-	if n > maxQueryWait {
-		q.bad("wait", "must be 0 to %d seconds", maxQueryWait)
-	}
-	return time.Duration(n) * time.Second
 }
 
 // replyPreview answers 202 while the preview runs.
@@ -210,13 +200,6 @@ func policies(b *body) *pb.JobPolicies {
 	return out
 }
 
-func orNilID(id *uuid.UUID) uuid.UUID {
-	if id == nil {
-		return uuid.Nil
-	}
-	return *id
-}
-
 // parseIndices reads a set of file indices such as 0-3,7.
 func parseIndices(text string) (*pb.IndexSet, error) {
 	bad := errors.New("must be indices and ranges in ascending order, such as 0-3,7")
@@ -246,43 +229,6 @@ func parseIndices(text string) (*pb.IndexSet, error) {
 }
 
 // The members of bodies that these requests have and others do not.
-
-// is is an optional truth value that is false when absent.
-func (b *body) is(name string) bool {
-	v := b.flag(name)
-	return v != nil && *v
-}
-
-// long is an optional integer of at least low.
-func (b *body) long(name string, low int64) *int64 {
-	v := b.root.Get(name)
-	if v.IsAbsent() {
-		return nil
-	}
-	n, ok := v.Int64()
-	if !ok || n < low {
-		b.bad(name, "must be an integer of at least %d", low)
-		return nil
-	}
-	return &n
-}
-
-// within is an optional object with these members; nil when it is absent. take gives its mistakes to the body around it.
-func (b *body) within(name string, members ...string) *body {
-	v := b.root.Get(name)
-	if v.IsAbsent() {
-		return nil
-	}
-	if v.Kind() != rawjson.Object {
-		b.bad(name, "must be an object")
-		return nil
-	}
-	in := &body{doc: b.doc, root: v, prefix: name + "."}
-	in.only(members...)
-	return in
-}
-
-func (b *body) take(in *body) { b.items = append(b.items, in.items...) }
 
 // enum is an optional value of an enum; 0 when it is absent.
 func (b *body) enum(name string, of protoreflect.Enum) int32 {

@@ -6,12 +6,28 @@ import (
 	"net/http"
 	"time"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
+
+func auditRoutes() []route {
+	const q = "`action_prefix` ≤80, `outcome` ≤20, `user_id`, `since`, " + pageQuery + "; for an export `format` csv or " +
+		"json and `fields`"
+	return []route{
+		{method: "GET", path: "/projects/{slug}/audit", resource: "audit", role: access.Auditor, handle: (*API).listAudit,
+			doc: doc{group: groupAudit, query: q, answer: "200 list of AuditRow of this project, or all rows without pages"}},
+		{method: "GET", path: "/audit", where: everywhere, resource: "audit", role: access.Auditor, handle: (*API).listAudit,
+			doc: doc{group: groupAudit, query: q, answer: "the same of every project and of none"}},
+		{method: "POST", path: "/audit/verify", where: everywhere, resource: "audit", role: access.Auditor,
+			handle: (*API).verifyAudit,
+			doc: doc{group: groupAudit, answer: "200 `{ok, checked, first_seq, last_seq, broken: null | {seq, reason}}`; " +
+				"changes nothing, so the scope is `audit:read`"}},
+	}
+}
 
 func showAudit(r *audit.Record) shape.AuditEntry {
 	out := shape.AuditEntry{ID: r.ID().String(), UserID: r.UserID, Action: r.Action, TargetType: r.TargetType,

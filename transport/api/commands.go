@@ -2,10 +2,12 @@ package api
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
@@ -14,6 +16,51 @@ import (
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
+
+func commandRoutes() []route {
+	const base = "/projects/{slug}/commands"
+	return []route{
+		{method: "GET", path: base, resource: "commands", role: access.Viewer, handle: (*API).listCommands,
+			doc: doc{group: groupCommands, query: "`status`, `agent_id`, `action`, `since`, `partial=true`, " + pageQuery,
+				answer: "200 list of Command"}},
+		{method: "POST", path: base, resource: "commands", write: true, role: access.Operator, handle: (*API).issueAny,
+			doc: doc{group: groupCommands, body: "`agent_id`, `action`; optional `target_type`, `target_id`, `payload`, " +
+				"`idempotency_key` 1..200, `timeout_seconds` 1..86400. Any action of the table below; bulk actions count in the bulk bucket",
+				answer: "202 Command"}},
+		{method: "GET", path: base + "/stream", resource: "commands", role: access.Viewer, handle: (*API).streamCommands,
+			doc: doc{group: groupCommands, query: "`cursor`, `follow` (true), `command_id`, `status`, `agent_id`, `action`",
+				answer: "200 NDJSON, see Streams"}},
+		{method: "GET", path: base + "/{id}", resource: "commands", role: access.Viewer, handle: (*API).getCommand,
+			doc: doc{group: groupCommands, answer: "200 Command"}},
+		{method: "POST", path: base + "/{id}/cancel", resource: "commands", write: true, role: access.Operator,
+			handle: (*API).cancelCommand,
+			doc:    doc{group: groupCommands, answer: "200 Command; 409 when it has ended"}},
+		{method: "GET", path: base + "/{id}/deliveries", resource: "commands", role: access.Viewer,
+			handle: (*API).commandDeliveries,
+			doc: doc{group: groupCommands, answer: "200 array of `{attempt, transport, session_id, worker_id, claimed_at, " +
+				"sent_at, acked_at, finished_at, outcome, reason}`, oldest first"}},
+		{method: "GET", path: base + "/{id}/timeline", resource: "commands", role: access.Viewer, handle: (*API).commandTimeline,
+			doc: doc{group: groupCommands, answer: "200 array of `{seq, at, status, event, detail}`, oldest first"}},
+		{method: "GET", path: base + "/{id}/explain", resource: "commands", role: access.Viewer, handle: (*API).explainCommand,
+			doc: doc{group: groupCommands, answer: "200 `{command, summary, sentences, waiting_for, candidates, next, " +
+				"deliveries, timeline}`"}},
+	}
+}
+
+// issueRoutes are the routes of agents E.9, from the table of actions.
+func issueRoutes() []route {
+	var out []route
+	for _, spec := range command.Actions() {
+		path := "/projects/{slug}/commands/" + spec.Route
+		if spec.Route == "" || slices.ContainsFunc(out, func(rt route) bool { return rt.path == path }) {
+			continue
+		}
+		out = append(out, route{method: "POST", path: path, resource: "commands", write: true, role: spec.Role,
+			bulk: spec.Bulk, handle: issueRoute(spec.Route), doc: doc{group: groupCommands, body: issueBody(spec),
+				answer: "202 Command"}})
+	}
+	return out
+}
 
 func showCommand(c *command.Command) shape.Command {
 	return shape.Command{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: idOrNull(c.AgentID),

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
+	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/transport/api/bind"
 )
 
 func (g *rig) adminKeyPath() string {
@@ -50,7 +52,7 @@ func TestWaitEndsWithItsKey(t *testing.T) {
 
 func TestRoutesThatWaitAreHeld(t *testing.T) {
 	for _, rt := range routes() {
-		if strings.Contains(rt.doc.query+rt.doc.body, "`wait`") && !rt.held() {
+		if (takesWait(rt.op.query) || takesWait(rt.op.body)) && !rt.held() {
 			t.Errorf("%s %s waits and is not among waitingWrites", rt.method, rt.path)
 		}
 	}
@@ -64,4 +66,8 @@ func TestStreamThatLostItsProjectIsCutOff(t *testing.T) {
 	if _, err := f.read.ReadString('\n'); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("the stream ended with %v", err)
 	}
+}
+
+func takesWait(t reflect.Type) bool {
+	return t != nil && slices.ContainsFunc(bind.Fields(t), func(f bind.Field) bool { return f.Name == "wait" })
 }

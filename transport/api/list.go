@@ -2,10 +2,10 @@ package api
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
-	"net/http"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/optional"
@@ -62,22 +62,39 @@ func (l lister[R, T]) fill(page agent.Page, r *reach) (rows []R, err error) {
 	}
 }
 
-// serveList answers with a page. A large one is read and written in chunks.
-func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page, l lister[R, T]) error {
-	q, r := c.query(), whole()
-	above := whole()
-	if l.search != nil && q.flag("partial", false) {
+// paged is the response of a list.
+type paged[T any] = written[page[T]]
+
+// page describes what lister.write sends.
+type page[T any] struct {
+	shape.Page[T]
+	Pin       string `json:"pin,omitempty" doc:"Only if the request had a pin"`
+	Newer     int    `json:"newer,omitempty"`
+	MoreNewer bool   `json:"more_newer,omitempty"`
+}
+
+// pageOf applies the server's page sizes to a query.
+func (a *API) pageOf(q shape.PageQuery) agent.Page {
+	return agent.Page{Limit: min(cmp.Or(q.Limit, a.opts.DefaultPage), a.opts.MaxPage), Among: a.opts.Stretch, After: decodeCursor(q.Cursor)}
+}
+
+// serve responds with the page that the query asks for.
+func (l lister[R, T]) serve(a *API, c *call, q shape.Paging) (paged[T], error) {
+	return paged[T]{}, l.write(a, c, q.Paging())
+}
+
+// write reads and writes a large page in chunks.
+func (l lister[R, T]) write(a *API, c *call, q shape.SearchQuery) error {
+	w, page := c.w, a.pageOf(q.PageQuery)
+	r, above := whole(), whole()
+	if q.Partial {
 		r.stretches, above.stretches = partialStretches, newerStretches
-	}
-	if err := q.err(); err != nil {
-		return err
 	}
 	first := page
 	first.Limit = min(page.Limit, listChunk)
-	pin := q.values.Get("pin")
-	pinned := pin != "" && l.fixed && page.After.IsZero()
+	pinned := q.Pin != "" && l.fixed && page.After.IsZero()
 	if pinned {
-		first.After, first.Inclusive = decodeCursor(pin), true
+		first.After, first.Inclusive = decodeCursor(q.Pin), true
 	}
 	rows, err := l.fill(first, r)
 	if err != nil {
@@ -91,7 +108,8 @@ func serveList[R, T any](a *API, w http.ResponseWriter, c *call, page agent.Page
 	} else if page.Limit <= listChunk || len(rows) < listChunk {
 		p := shape.Page[T]{Items: each(rows, l.show)}
 		p.NextCursor, p.SearchedBackTo = l.next(rows, len(rows) >= page.Limit, r)
-		return reply(w, c, http.StatusOK, p)
+		c.respond(p)
+		return nil
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json")

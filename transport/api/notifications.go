@@ -311,20 +311,6 @@ func (a *API) listRules(w http.ResponseWriter, c *call) error {
 
 var ruleFields = []string{"name", "trigger", "pattern", "group_seconds", "is_enabled", "channels"}
 
-// seconds is an optional number of seconds.
-func (b *body) seconds(name string) *time.Duration {
-	n := b.int(name)
-	if n == nil {
-		return nil
-	}
-	if *n < 1 {
-		b.bad(name, "must be at least 1")
-		return nil
-	}
-	d := time.Duration(*n) * time.Second
-	return &d
-}
-
 func (a *API) createRule(w http.ResponseWriter, c *call) error {
 	b, err := c.body()
 	if err != nil {

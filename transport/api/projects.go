@@ -10,6 +10,28 @@ import (
 	"signalbox/transport/api/shape"
 )
 
+func projectRoutes() []route {
+	return []route{
+		{method: "GET", path: "/projects", where: own, resource: "projects", role: access.Viewer, handle: (*API).listProjects,
+			doc: doc{group: groupProjects, query: "`include_archived=true` (admin of all projects)",
+				answer: "200 array of Project: those that the caller has a role in"}},
+		{method: "POST", path: "/projects", where: everywhere, resource: "projects", write: true, role: access.Admin,
+			handle: (*API).createProject,
+			doc: doc{group: groupProjects, body: "`slug`, `name`; optional `description`, `environment`, `timezone`, " +
+				"`retention_days`, `default_scheduler_owner`, `allowed_schedulers`",
+				answer: "201 Project; 409 for a bad or taken slug"}},
+		{method: "GET", path: "/projects/{slug}", resource: "projects", role: access.Viewer, handle: (*API).getProject,
+			doc: doc{group: groupProjects, answer: "200 Project"}},
+		{method: "PATCH", path: "/projects/{slug}", resource: "projects", write: true, role: access.Admin, archived: true,
+			handle: (*API).patchProject,
+			doc: doc{group: groupProjects, body: "any of the fields of POST; or `is_active: true` alone (admin of all " +
+				"projects), which brings an archived project back", answer: "200 Project"}},
+		{method: "DELETE", path: "/projects/{slug}", where: everywhere, resource: "projects", write: true, role: access.Admin,
+			handle: (*API).archiveProject,
+			doc:    doc{group: groupProjects, answer: "204 archived, also when repeated; 409 for the last active project"}},
+	}
+}
+
 func showProject(p *access.Project) shape.Project {
 	return shape.Project{ID: p.ID.String(), Slug: p.Slug, Name: p.Name, Description: p.Description,
 		Environment: p.Environment, Timezone: p.Timezone, RetentionDays: p.RetentionDays, IsActive: p.IsActive,
@@ -103,13 +125,6 @@ func (a *API) patchProject(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, showProject(&updated))
-}
-
-// change sets the field when the body has it. A null leaves what is there.
-func change[T any](_ *body, name string, read func(string) *T, field *access.Change[T]) {
-	if v := read(name); v != nil {
-		*field = access.SetTo(*v)
-	}
 }
 
 // activateProject brings a project back. It stands alone, so that a refused field cannot leave half of a request done.

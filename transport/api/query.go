@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport"
+	"signalbox/transport/api/shape"
 )
 
 // maxLimit is the largest limit a request may name (agents H.3).
@@ -143,4 +145,14 @@ func (a *API) page(q *query) agent.Page {
 	}
 	p.Limit = min(p.Limit, a.opts.MaxPage)
 	return p
+}
+
+func serveList[R, T any](a *API, _ http.ResponseWriter, c *call, page agent.Page, l lister[R, T]) error {
+	q := c.query()
+	s := shape.SearchQuery{Partial: l.search != nil && q.flag("partial", false)}
+	s.Pin, s.Cursor, s.Limit = q.values.Get("pin"), q.values.Get("cursor"), page.Limit
+	if err := q.err(); err != nil {
+		return err
+	}
+	return l.write(a, c, s)
 }

@@ -6,10 +6,61 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/transport/api/shape"
 )
+
+func recordRoutes() []route {
+	const exports = "; for an export `format` csv, json or xlsx and `fields`, a list of columns"
+	return []route{
+		{method: "GET", path: "/projects/{slug}/events", resource: "events", role: access.Viewer, handle: (*API).listEvents,
+			doc: doc{group: groupRecords, query: "`engine`, `task_id`, `kind`, `agent_id`, `since`, `partial=true`, " + pageQuery,
+				answer: "200 list of Event"}},
+		{method: "GET", path: "/projects/{slug}/events/stream", resource: "events", role: access.Viewer,
+			handle: (*API).streamEvents,
+			doc: doc{group: groupRecords, query: "`cursor`, `follow` (true), `engine`, `task_id`, `kind`, `agent_id`, `since`",
+				answer: "200 NDJSON, see Streams"}},
+		{method: "GET", path: "/projects/{slug}/tasks", resource: "tasks", role: access.Viewer, handle: (*API).listTasks,
+			doc: doc{group: groupRecords, query: "`state`, `priority`, `name`, `search`, `queue`, `worker`, `failure` (id of a group), `since`, `until`, " +
+				"`brief=true`, `partial=true`, " + pageQuery + exports, answer: "200 list of Task, or all rows without pages. Brief: `{id, engine, task_id, name, " +
+				"queue, state, worker_name, exception, runtime_ms, received_at, created_at, retry}`, with one line of the exception and the " +
+				"newest Retry of a failed task"}},
+		{method: "GET", path: "/projects/{slug}/task-names", resource: "tasks", role: access.Viewer, handle: (*API).taskNames,
+			doc: doc{group: groupRecords, answer: "200 array of at most 200 names: of the newest 1,000 tasks and of failure groups"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/related", resource: "tasks", role: access.Viewer, handle: (*API).taskRelated,
+			doc: doc{group: groupRecords, answer: "200 `{exception, failure_id, retry_of, retries}`. A Retry is `{command_id, task_id, status, error, " +
+				"issued_by_name, issued_at, new_task_id, new_task_state}`, and is shown only to callers who may read commands"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{task_id}", resource: "tasks", role: access.Viewer, handle: (*API).getTask,
+			doc: doc{group: groupRecords, answer: "200 Task; `{task_id}` is `ENGINE:TASK_ID`, a bare `task_id` that only one engine has, or the " +
+				"task's `id`. Every route that takes a task takes these three, and then needs no `engine`"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{task_id}/tree", resource: "tasks", role: access.Viewer, handle: (*API).taskTree,
+			doc: doc{group: groupRecords, answer: "200, as with the engine in the path"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}", resource: "tasks", role: access.Viewer,
+			handle: (*API).getTask,
+			doc:    doc{group: groupRecords, answer: "200 Task"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/tree", resource: "tasks", role: access.Viewer,
+			handle: (*API).taskTree,
+			doc:    doc{group: groupRecords, answer: "200 `{root_task_id, node_count, truncated, nodes}`, at most 500 nodes"}},
+		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/explain", resource: "tasks", role: access.Viewer,
+			handle: (*API).explainTask,
+			doc: doc{group: groupRecords, answer: "200 `{task, summary, sentences, waiting_for, advice, due_at, candidates: [{worker_id, " +
+				"worker, eligible, reason}]}`; no candidates without `workers:read`"}},
+		{method: "POST", path: "/projects/{slug}/tasks/bulk-delete", resource: "tasks", write: true, role: access.Operator,
+			bulk:   true,
+			handle: (*API).bulkDelete,
+			doc: doc{group: groupRecords, body: "`task_ids` (≤1000, each as `GET …/tasks/{task_id}` takes it), or any of `filter_state`, `filter_name`, " +
+				"`filter_queue`, `filter_since`, `filter_until`. Unknown fields are refused", answer: "200 `{deleted_count}`"}},
+		{method: "GET", path: "/projects/{slug}/workers", resource: "workers", role: access.Viewer, handle: (*API).listWorkers,
+			doc: doc{group: groupRecords, answer: "200 array of Worker, with `last_finished_at` and `last_finished_task_id`"}},
+		{method: "GET", path: "/projects/{slug}/workers/{id}", resource: "workers", role: access.Viewer,
+			handle: (*API).getWorker,
+			doc:    doc{group: groupRecords, answer: "200 Worker and `metadata`"}},
+		{method: "GET", path: "/projects/{slug}/queues", resource: "queues", role: access.Viewer, handle: (*API).listQueues,
+			doc: doc{group: groupRecords, answer: "200 array of Queue"}},
+	}
+}
 
 // Bounds of the names that lists are filtered by (agents H.5).
 const (
@@ -204,46 +255,4 @@ func (a *API) listQueues(w http.ResponseWriter, c *call) error {
 		return err
 	}
 	return reply(w, c, http.StatusOK, each(rows, showQueue))
-}
-
-// ids is an optional list of UUIDs.
-func (b *body) ids(name string, most int) []uuid.UUID {
-	var out []uuid.UUID
-	for _, s := range b.texts(name, most) {
-		id, err := uuid.Parse(s)
-		if err != nil {
-			b.bad(name, "must be a list of UUIDs")
-			return nil
-		}
-		out = append(out, id)
-	}
-	return out
-}
-
-// word is an optional text of a list.
-func (b *body) word(name string, words []string) string {
-	s := b.text(name)
-	if s == nil {
-		return ""
-	}
-	for _, w := range words {
-		if *s == w {
-			return w
-		}
-	}
-	b.bad(name, "must be one of %v", words)
-	return ""
-}
-
-// short is an optional text of 1 to limit characters.
-func (b *body) short(name string, limit int) string {
-	s := b.text(name)
-	if s == nil {
-		return ""
-	}
-	if !between(*s, 1, limit) {
-		b.bad(name, "must have 1 to %d characters", limit)
-		return ""
-	}
-	return *s
 }

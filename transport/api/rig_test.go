@@ -136,7 +136,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		Notifications: g.buildNotify(log), Accounts: accounts}, o)
 	mux := http.NewServeMux()
 	g.api.Routes(mux)
-	g.handler = transport.Front{Log: zerolog.Nop()}.Wrap(transport.Mux(mux))
+	g.handler = validated(t, transport.Front{Log: zerolog.Nop()}.Wrap(transport.Mux(mux)))
 	g.seed()
 	return g
 }

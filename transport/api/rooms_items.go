@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/google/uuid"
@@ -23,19 +22,6 @@ import (
 
 // allRooms selects every room.
 var allRooms = directory.Filter{IncludeArchived: true}
-
-// count is an optional number of at least low.
-func (q *query) count(name string, low, absent int64) int64 {
-	if !q.values.Has(name) {
-		return absent
-	}
-	n, err := strconv.ParseInt(q.values.Get(name), 10, 64)
-	if err != nil || n < low {
-		q.bad(name, "must be an integer of at least %d", low)
-		return absent
-	}
-	return n
-}
 
 // maxItemPage is the most items of one page.
 const maxItemPage = 200

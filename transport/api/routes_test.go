@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/transport/api/bind"
 )
 
 // url fills the placeholders of a route: an existing project, and ids that do not exist, so that no request of the
@@ -114,8 +115,17 @@ func TestTable(t *testing.T) {
 			t.Errorf("%s is there twice", name)
 		}
 		seen[name] = true
-		if rt.doc.group == "" || rt.doc.answer == "" || rt.role == "" {
-			t.Errorf("%s lacks group, answer or role", name)
+		if rt.handle != nil {
+			continue
+		}
+		if rt.section.title == "" || rt.about == "" || rt.role == "" || rt.id == "" || seen[rt.id] {
+			t.Errorf("%s lacks a section, a description, a role or an id of its own", name)
+		}
+		seen[rt.id] = true
+		if rt.op.body != nil && !rt.multipart {
+			if _, err := bind.MaxSize(rt.op.body); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 		if rt.where == inProject != strings.HasPrefix(rt.path, "/projects/{slug}") && rt.method != "DELETE" {
 			t.Errorf("%s: the project of the path is not the one of the right", name)

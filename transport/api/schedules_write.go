@@ -23,16 +23,6 @@ import (
 var scheduleFields = []string{"name", "engine", "kind", "expression", "task_name", "timezone", "queue", "priority", "args", "kwargs",
 	"catch_up", "is_enabled", "external_id", "source", "source_hash", "day_rule"}
 
-// json is an optional value, as it came; nil when it is absent.
-func (b *body) json(name string) *[]byte {
-	v := b.root.Get(name)
-	if v.IsAbsent() {
-		return nil
-	}
-	text := append([]byte(nil), v.Raw()...)
-	return &text
-}
-
 // definition reads a schedule from an object.
 func (b *body) definition() schedule.Definition {
 	d := schedule.Definition{Name: b.required("name"), Engine: b.required("engine"), Kind: schedule.Kind(b.required("kind")),
@@ -250,8 +240,6 @@ func (a *API) triggerSchedule(w http.ResponseWriter, c *call) error {
 	}
 	return reply(w, c, status, out)
 }
-
-func isTrue(flag *bool) bool { return flag != nil && *flag }
 
 func (a *API) resyncSchedules(w http.ResponseWriter, c *call) error {
 	done, err := a.Schedules.Resync(c.Context(), c.who, c.project.No)

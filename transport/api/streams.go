@@ -10,15 +10,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// streamQuery reads what every stream is asked with.
-func (a *API) streamQuery(q *query) (at position, follow bool) {
-	at, err := a.parseStreamCursor(q.values.Get("cursor"))
-	if err != nil {
-		q.bad("cursor", "must be a cursor of a stream, 0 for the oldest record, or absent for new records only")
-	}
-	return at, q.flag("follow", true)
-}
-
 func (a *API) streamCommands(w http.ResponseWriter, c *call) error {
 	q := c.query()
 	at, follow := a.streamQuery(q)

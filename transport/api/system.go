@@ -9,6 +9,45 @@ import (
 	"signalbox/transport/api/shape"
 )
 
+func systemRoutes() []route {
+	return []route{
+		{method: "GET", path: "/whoami", where: anywhere, role: access.Viewer, handle: (*API).whoami,
+			doc: doc{group: groupSystem, answer: "200 `{principal, kind: local|api_key, name, role, scopes, project_id}`"}},
+		{method: "GET", path: "/address", where: anywhere, role: access.Viewer, handle: (*API).address,
+			doc: doc{group: groupSystem, answer: "200 `{url, is_public}`: `server.public_url`, or else the address of the main listener. " +
+				"With `server.tls = \"internal\"` also `authority: {pem, sha256, names, url, trust_dir?}`"}},
+		{method: "GET", path: "/status", where: everywhere, resource: "home", role: access.Viewer, handle: (*API).status,
+			doc: doc{group: groupSystem, answer: "200 `{version, started_at, epoch, store: {path, size_bytes, wal_bytes, " +
+				"disk_bytes, disk_free_bytes, schema_version}, sessions: {ws, longpoll}, agents: {online, total}, commands: {pending, dispatched}, rooms: " +
+				"{agents: {connected, total}, rooms, attached: {transport: number}, detached, media_bytes}, degraded: [reasons], " +
+				"certificates?: [{source, names, expires_at, trouble?}], " +
+				"backup: {every_seconds, last_at, next_at, drilled_at} or null without a schedule, " +
+				"attention, attention_truncated}`; the last two are the answer of `GET /attention`"}},
+		{method: "GET", path: "/attention", where: anywhere, role: access.Viewer, handle: (*API).listAttention,
+			doc: doc{group: groupSystem, query: "`project`: a slug, for only what concerns that project",
+				answer: "200 `{items: [{trigger, id, name, title, next, key, level, project, of, room_id, detail, count, since, last_at, " +
+					"until}], truncated}`: [what needs a person](attention.md), as far as the caller may read it"}},
+		{method: "GET", path: "/projects/{slug}/resolve", where: inProject, role: access.Viewer, handle: (*API).resolve,
+			doc: doc{group: groupSystem, query: "`kind` agent, command, failure, schedule, fire or apikey; `prefix`: at least " +
+				"4 hex digits of the id, " +
+				"hyphens ignored, or the whole name of an agent or a schedule. Needs the right to read that kind",
+				answer: "200 `{ids}`, at most 10"}},
+		{method: "POST", path: "/backup", where: everywhere, resource: "home", write: true, role: access.Admin, local: true,
+			handle: (*API).backup,
+			doc: doc{group: groupSystem, body: "`path` of the copy on the server's machine: absolute, in a directory that is " +
+				"there",
+				answer: "200 `{path, size_bytes, seconds}`; 409 when there is such a file; 503 when the copy failed (nothing is " +
+					"left of it) or other upkeep is at work"}},
+		{method: "POST", path: "/db/check", where: everywhere, resource: "home", write: true, role: access.Admin, local: true,
+			handle: (*API).checkDatabase,
+			doc: doc{group: groupSystem, query: "`quick=true` leaves out the comparison of indexes with tables",
+				answer: "200 `{ok, quick, schema_version, seconds, problems}`"}},
+		{method: "POST", path: "/db/vacuum", where: everywhere, resource: "home", write: true, role: access.Admin, local: true,
+			handle: (*API).vacuumDatabase,
+			doc:    doc{group: groupSystem, answer: "200 `{bytes_before, bytes_after, seconds}`"}},
+	}
+}
+
 func (a *API) whoami(w http.ResponseWriter, c *call) error {
 	return reply(w, c, http.StatusOK, shape.Who{Principal: c.who.ID, Kind: c.who.Kind, Name: c.who.Name,
 		Role: string(c.who.Role), Scopes: texts(c.who.Scopes), ProjectID: c.who.ProjectID})

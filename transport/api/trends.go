@@ -8,7 +8,6 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/trend"
-	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 
@@ -35,18 +34,6 @@ func trendRoutes() []route {
 			doc: doc{group: groupTrends, query: when + "; `id` of a failure group, up to 500 times",
 				answer: "200 `{from, until, step_seconds, counted_since, groups: {id: [failures in each step]}}`"}},
 	}
-}
-
-// span is an optional positive duration.
-func (q *query) span(name string) time.Duration {
-	if !q.values.Has(name) {
-		return 0
-	}
-	d, err := input.Duration(q.values.Get(name))
-	if err != nil || d <= 0 {
-		q.bad(name, "must be a positive duration such as 10m, 6h or 7d")
-	}
-	return d
 }
 
 func trendRange(q *query) trend.Range {

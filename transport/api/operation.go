@@ -1,0 +1,128 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"reflect"
+
+	"github.com/google/uuid"
+
+	"signalbox/transport"
+)
+
+// operation is a handler with the types of its query, body and response. A nil type means that there is none.
+type operation struct {
+	query, body, response reflect.Type
+	run                   func(*API, *call) error
+}
+
+// none stands for an absent query, body or response.
+type none struct{}
+
+func (none) describes() reflect.Type { return nil }
+
+// written is the result of a handler that has written its response to call.w. T describes its JSON form, or is none.
+type written[T any] struct{}
+
+func (written[T]) describes() reflect.Type { return typeOf[T]() }
+func (written[T]) wasWritten()             {}
+
+// typeOf is the type that T stands for on the wire.
+func typeOf[T any]() reflect.Type {
+	var zero T
+	if d, ok := any(zero).(interface{ describes() reflect.Type }); ok {
+		return d.describes()
+	}
+	return reflect.TypeFor[T]()
+}
+
+// noInput is an operation that reads only its path.
+func noInput[R any](h func(*API, *call) (R, error)) operation {
+	return withBoth(func(a *API, c *call, _, _ none) (R, error) { return h(a, c) })
+}
+
+// withQuery is an operation that reads a query.
+func withQuery[Q, R any](h func(*API, *call, Q) (R, error)) operation {
+	return withBoth(func(a *API, c *call, q Q, _ none) (R, error) { return h(a, c, q) })
+}
+
+// withBody is an operation that reads a body.
+func withBody[B, R any](h func(*API, *call, B) (R, error)) operation {
+	return withBoth(func(a *API, c *call, _ none, b B) (R, error) { return h(a, c, b) })
+}
+
+// withBoth is an operation that reads a query and then a body. Either may be deferred.
+func withBoth[Q, B, R any](h func(*API, *call, Q, B) (R, error)) operation {
+	return operation{query: typeOf[Q](), body: typeOf[B](), response: typeOf[R](), run: func(a *API, c *call) error {
+		var q Q
+		var b B
+		if err := c.bindInputs(a, &q, &b); err != nil {
+			return err
+		}
+		out, err := h(a, c, q, b)
+		if err == nil {
+			c.respond(out)
+		}
+		return err
+	}}
+}
+
+// bindInputs checks a request in the order that decides which error a client gets: path, the row's find, query, body.
+func (c *call) bindInputs(a *API, query, body any) error {
+	if enabled := c.route.section.enabled; enabled != nil {
+		if err := enabled(a); err != nil {
+			return err
+		}
+	}
+	for _, name := range c.route.uuids {
+		if _, err := c.pathID(name); err != nil {
+			return err
+		}
+	}
+	if c.route.find != nil {
+		if err := c.route.find(a, c); err != nil {
+			return err
+		}
+	}
+	if err := c.bind(inQuery, query); err != nil || c.route.op.body == nil {
+		return err
+	}
+	return c.bind(inBody, body)
+}
+
+// id is a path parameter that the row declares as {name:uuid}.
+func (c *call) id(name string) uuid.UUID { return uuid.MustParse(c.PathValue(name)) }
+
+func (c *call) respond(out any) {
+	if _, done := out.(interface{ wasWritten() }); done {
+		return
+	}
+	status := cmp.Or(c.status, c.route.status, http.StatusOK)
+	if status == http.StatusNoContent || out == (none{}) {
+		c.w.WriteHeader(status)
+		return
+	}
+	transport.WriteJSON(c.w, c.Request, status, out)
+}
+
+// content is a form that a response can take besides the JSON of its operation's type.
+type content struct {
+	mediaType string
+	of        []reflect.Type // JSON values, any one of them; empty for a file
+}
+
+const (
+	mediaJSON   = "application/json"
+	mediaNDJSON = "application/x-ndjson"
+)
+
+// asFile describes a download.
+func asFile(mediaType string) content { return content{mediaType: mediaType} }
+
+// asJSON describes another JSON form, which the query selects.
+func asJSON[T any]() content { return content{mediaJSON, []reflect.Type{reflect.TypeFor[T]()}} }
+
+// asStream describes a stream by a zero value of each kind of record.
+func asStream(records ...any) content {
+	return content{mediaNDJSON, each(records, func(r *any) reflect.Type { return reflect.TypeOf(*r) })}
+}

@@ -1,0 +1,20 @@
+package shape
+
+// APIKeysQuery filters the list of API keys.
+type APIKeysQuery struct {
+	Revoked bool `json:"revoked" doc:"List the revoked keys instead"`
+}
+
+// NewAPIKey creates an API key.
+type NewAPIKey struct {
+	Name          string   `json:"name" check:"required" limit:"min=1,max=200"`
+	Role          string   `json:"role,omitzero" limit:"enum=viewer|operator|admin|auditor" doc:"Required without scopes; default: the caller's"`
+	Scopes        []string `json:"scopes,omitzero" check:"max=1000" limit:"max=64" doc:"Default: those of the role"`
+	ProjectID     UUID     `json:"project_id,omitzero" doc:"Binds the key to one project"`
+	ExpiresInDays *int     `json:"expires_in_days,omitzero" limit:"min=1,max=3650" doc:"Default: never"`
+}
+
+// RevokeKeyQuery says what happens to the keys that a revoked key created.
+type RevokeKeyQuery struct {
+	HandOver bool `json:"hand_over" doc:"Keep them, as if the caller had created them"`
+}
