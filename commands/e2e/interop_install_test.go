@@ -203,7 +203,7 @@ func firstRelease(t *testing.T) string {
 func firstReleasePacked(t *testing.T, manual string) string {
 	t.Helper()
 	binary := firstRelease(t)
-	packing := onHost(t, "sh", "-ec", "cd ..; find deploy Makefile -type f -exec sha256sum {} + | sort | sha256sum")
+	packing := onHost(t, "sh", "-ec", "cd ../..; find deploy Makefile -type f -exec sha256sum {} + | sort | sha256sum")
 	dir, err := inUserCache("deb-"+firstReleaseCommit+"-"+packing[:16], func(dir string) error {
 		dist := t.TempDir()
 		old := dist + "/signalbox-linux-" + runtime.GOARCH
