@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -59,7 +60,7 @@ func TestFailureScripts(t *testing.T) {
 			Execute(t.Context(), args[1:], Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + ts.Getenv("SIGNALBOX_DATA_DIR")}}, Assets{})
 			return want.MatchString(out.String())
 		}
-		if !appliancetest.Within(appliancetest.Wait, printed) {
+		if !testkit.Within(appliancetest.Wait, printed) {
 			ts.Fatalf("never printed %s, but:\n%s", want, &out)
 		}
 	}

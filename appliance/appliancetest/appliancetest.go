@@ -20,6 +20,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/store/storetest"
@@ -27,7 +28,7 @@ import (
 )
 
 // Wait bounds every wait of a test for something that must happen.
-const Wait = 2 * time.Minute
+const Wait = testkit.Timeout
 
 // Option changes what Start starts.
 type Option func(*Server)

@@ -15,6 +15,7 @@ import (
 
 	_ "modernc.org/sqlite" // the driver
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport"
 )
 
@@ -180,28 +181,7 @@ func (s *Server) Unchanged(before State, without ...string) {
 // Eventually fails the test unless the condition comes true. It is for what follows an answer without being part of it.
 func (s *Server) Eventually(what string, condition func() bool) {
 	s.t.Helper()
-	s.Pump(0, what, func(<-chan time.Time) bool { return LookOnce(condition) })
-}
-
-// Within reports whether the condition comes true in that time.
-func Within(limit time.Duration, condition func() bool) bool {
-	for end := time.Now().Add(limit); !LookOnce(condition); {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
-
-// LookOnce asks the condition once, and pauses when it does not hold: the longer, the more the asking took, so that a test that
-// waits leaves the processors to what it waits for.
-func LookOnce(condition func() bool) bool {
-	begun := time.Now()
-	if condition() {
-		return true
-	}
-	time.Sleep(min(pumpEvery+8*time.Since(begun), 100*time.Millisecond))
-	return false
+	s.Pump(0, what, func(<-chan time.Time) bool { return testkit.LookOnce(condition) })
 }
 
 // Metric scrapes the appliance and returns the value of the sample written exactly so, such as

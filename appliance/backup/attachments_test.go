@@ -12,16 +12,12 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 // attach puts a file where the server would, and returns its name below dir.
 func attach(t *testing.T, dir, content string) string {

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/transport/agentwire"
@@ -91,15 +92,8 @@ func (w *watched) get(path, token string, headers ...string) {
 		req.Header.Set(pair[0], pair[1])
 	}
 	resp, err := w.Client().Do(req)
-	noError(w.t, err)
+	testkit.NoError(w.t, err)
 	_ = resp.Body.Close()
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestServerNoticesAProxyOnlyByProvenRequests(t *testing.T) {
@@ -136,7 +130,7 @@ func TestServerNoticesConnectionsThatAreCut(t *testing.T) {
 	for i := range 3 {
 		w.saysNothing("before the third")
 		ws, err := agentclient.DialWS(t.Context(), m.Config)
-		noError(t, err)
+		testkit.NoError(t, err)
 		w.Clock.Advance(30 * time.Second)
 		_ = ws.Abort()
 		w.Eventually("the end of the session", func() bool { return w.logged("peer_gone") > i })
@@ -150,9 +144,9 @@ func TestServerNoticesAnAgentsClockUntilItIsSet(t *testing.T) {
 	m := w.Mint("web")
 	beat := func(off time.Duration) {
 		ws, err := agentclient.DialWS(t.Context(), w.With(m, func(c *agentclient.Config) { c.Now = func() time.Time { return w.Now().Add(off) } }))
-		noError(t, err)
+		testkit.NoError(t, err)
 		t.Cleanup(func() { _ = ws.Abort() })
-		noError(t, ws.SendJSON(agentwire.TypeHeartbeat, "hb_1", agentclient.Heartbeat))
+		testkit.NoError(t, ws.SendJSON(agentwire.TypeHeartbeat, "hb_1", agentclient.Heartbeat))
 	}
 	beat(-74 * time.Second)
 	w.says("its clock is 74 s behind the server's")
@@ -164,12 +158,12 @@ func TestServerNoticesAnotherWriterAndKnowsLitestream(t *testing.T) {
 	t.Parallel()
 	w := watch(t)
 	db, err := sql.Open("sqlite", "file:"+w.DatabasePath()+"?_pragma=busy_timeout(120000)")
-	noError(t, err)
+	testkit.NoError(t, err)
 	defer db.Close()
 	writeUntil := func(table, logged string) {
 		w.Pump(5*time.Second, logged, func(wait <-chan time.Time) bool {
 			_, err := db.Exec("CREATE TABLE IF NOT EXISTS " + table + " (n); INSERT INTO " + table + " VALUES (1)")
-			noError(t, err)
+			testkit.NoError(t, err)
 			<-wait
 			return w.logged(logged) > 0
 		})
@@ -187,7 +181,7 @@ func TestServerNoticesASyncedFolderAtItsStart(t *testing.T) {
 	t.Parallel()
 	w := watch(t)
 	w.saysNothing("in a plain directory")
-	noError(t, os.Mkdir(filepath.Join(w.Config.DataDir, ".stfolder"), 0o700))
+	testkit.NoError(t, os.Mkdir(filepath.Join(w.Config.DataDir, ".stfolder"), 0o700))
 	w.Restart()
 	w.Clock.Advance(time.Hour)
 	w.says("Syncthing copies the data directory")
@@ -201,7 +195,7 @@ func TestLookingAtAStoppedServerChangesNothing(t *testing.T) {
 	w.Stop()
 	w.Server.Write("CREATE TABLE _litestream_seq (n)")
 	files := func() (all []string) {
-		noError(t, filepath.Walk(w.Config.DataDir, func(path string, info fs.FileInfo, err error) error {
+		testkit.NoError(t, filepath.Walk(w.Config.DataDir, func(path string, info fs.FileInfo, err error) error {
 			if err == nil && path != w.Config.DataDir { // where O_TMPFILE is missing, a name comes and goes
 				all = append(all, fmt.Sprint(path, info.Size(), info.Mode(), info.ModTime()))
 			}
@@ -265,10 +259,10 @@ func TestMasterSecretOfAServerThatIsDown(t *testing.T) {
 	want("the right one", doctor.OK)
 	file, another := filepath.Join(w.Config.DataDir, appliance.SecretFile), strings.Repeat("another ", 5)
 	right, err := os.ReadFile(file)
-	noError(t, err)
-	noError(t, os.WriteFile(file, []byte(another), 0o600))
+	testkit.NoError(t, err)
+	testkit.NoError(t, os.WriteFile(file, []byte(another), 0o600))
 	want("another in the file", doctor.Problem)
-	noError(t, os.Remove(file))
+	testkit.NoError(t, os.Remove(file))
 	want("none to be seen", doctor.Skipped)
 	w.Config.Secret.Secret = config.NewSecret(another)
 	want("another is configured", doctor.Problem)
@@ -285,19 +279,19 @@ func TestAuthorityAndDirectoryOfAServerThatIsDown(t *testing.T) {
 	if got := look(); !strings.Contains(got, "The data directory is not there") || strings.Contains(got, "authority") {
 		t.Errorf("before the first start: %s", got)
 	}
-	noError(t, os.Mkdir(c.DataDir, 0o700))
+	testkit.NoError(t, os.Mkdir(c.DataDir, 0o700))
 	place := appliance.AuthorityPlace(c)
 	_, err := place.Open(time.Now(), false)
-	noError(t, err)
+	testkit.NoError(t, err)
 	if got := look(); !strings.Contains(got, "can write to the data directory") || strings.Contains(got, "authority") {
 		t.Errorf("with the key: %s", got)
 	}
 	chain, err := doctor.ReadChain(place.Path(certs.CAFile))
-	noError(t, err)
+	testkit.NoError(t, err)
 	if r := doctor.Certificate(chain, "", x509.NewCertPool(), time.Now()); !strings.Contains(r.Remedy, "signalbox tls bundle") {
 		t.Errorf("for an agent that does not trust it: %v", r)
 	}
-	noError(t, os.Remove(place.Path(certs.KeyFile)))
+	testkit.NoError(t, os.Remove(place.Path(certs.KeyFile)))
 	if got := look(); !strings.Contains(got, "cannot start") || !strings.Contains(got, "authority.key is missing") {
 		t.Errorf("without the key: %s", got)
 	}

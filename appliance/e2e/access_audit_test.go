@@ -59,10 +59,10 @@ func TestNoChangeWithoutItsAuditRow(t *testing.T) {
 	agents, archive := auditedAgents(t), auditedArchive(t)
 	for _, r := range []*accessRig{agents, archive} {
 		db, err := sql.Open("sqlite", "file:"+r.DatabasePath()+"?_pragma=busy_timeout(120000)")
-		noError(t, err)
+		must(t, err)
 		_, err = db.Exec(`CREATE TRIGGER no_audit BEFORE INSERT ON audit_log BEGIN SELECT RAISE(ABORT, 'no audit'); END`)
-		noError(t, err)
-		noError(t, db.Close())
+		must(t, err)
+		must(t, db.Close())
 	}
 	for _, c := range []struct {
 		*accessRig
@@ -130,11 +130,11 @@ func auditedAgents(t *testing.T) *accessRig {
 	worker.Capabilities["celery"] = append(worker.Capabilities["celery"], "requeue_dead_letter", "bulk_retry")
 	r.ids["worker"] = worker.ID.String()
 	var hello map[string]any
-	noError(t, json.Unmarshal(worker.HelloFrame(), &hello))
+	must(t, json.Unmarshal(worker.HelloFrame(), &hello))
 	hello["payload"].(map[string]any)["schedulers"] = []string{"celery-beat"} // somebody to resync
 	ws := open(t, worker.Config)
-	noError(t, ws.Conn().WriteJSON(hello))
-	noError(t, ws.AwaitAck())
+	must(t, ws.Conn().WriteJSON(hello))
+	must(t, ws.AwaitAck())
 	send(t, ws, batchID(), agentclient.AppendEventBatch(nil, []agentclient.Event{{ID: uuid.New(),
 		Kind: "task.failed", Engine: "celery", TaskID: "t", OccurredAt: r.Now(), Data: `{"exception":"Oops","task_name":"add"}`}}))
 	r.create("failure", "key", "GET $p/failures")
@@ -149,7 +149,7 @@ func auditedArchive(t *testing.T) *accessRig {
 	r := newAccessRig(t, a.Server)
 	r.apiKey("key", "local", `"role":"admin"`)
 	transfer, err := json.Marshal(a.transfer("films", nil))
-	noError(t, err)
+	must(t, err)
 	r.ids["route"], r.ids["transfer"] = a.route, string(transfer)
 	r.ids["content"] = a.content("films", "known", func(shape.Content) bool { return true }).Key
 	r.ids["nas"], r.ids["vault"] = a.nas.ID.String(), a.vault.ID.String()

@@ -143,12 +143,12 @@ func TestReloadEndsWhatItShutsOut(t *testing.T) {
 	parked := park(t, r.Server, openLP(t, r.Mint("poll").Config), 30*time.Second, 1)
 	daemon, _, err := (&websocket.Dialer{Subprotocols: []string{archiveconn.Subprotocol}}).
 		Dial("ws"+strings.TrimPrefix(r.URL(), "http")+archiveconn.Path, nil)
-	noError(t, err)
+	must(t, err)
 	defer daemon.Close()
 	c := *r.Config
 	reload := func() {
 		_, err := r.Appliance().Reload(&c)
-		noError(t, err)
+		must(t, err)
 	}
 
 	c.Server.AgentIPAllowlist, c.Server.DashboardIPAllowlist = networks("127.0.0.0/8"), networks("192.0.2.0/24")
@@ -204,18 +204,18 @@ func TestAgentsStreamsEndWithTheirOwner(t *testing.T) {
 func (r *accessRig) begin(caller, line, body string) (first *http.Response, finish func() *http.Response) {
 	r.t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL(), "http://"))
-	noError(r.t, err)
+	must(r.t, err)
 	r.t.Cleanup(func() { _ = conn.Close() })
-	noError(r.t, conn.SetDeadline(time.Now().Add(appliancetest.Wait)))
-	noError(r.t, conn.(*net.TCPConn).SetReadBuffer(256<<10))
+	must(r.t, conn.SetDeadline(time.Now().Add(appliancetest.Wait)))
+	must(r.t, conn.(*net.TCPConn).SetReadBuffer(256<<10))
 	var head strings.Builder
-	noError(r.t, r.headers[caller].Write(&head))
+	must(r.t, r.headers[caller].Write(&head))
 	answers := bufio.NewReader(conn)
 	exchange := func(text string) *http.Response {
 		_, err := io.WriteString(conn, text)
-		noError(r.t, err)
+		must(r.t, err)
 		resp, err := http.ReadResponse(answers, nil)
-		noError(r.t, err)
+		must(r.t, err)
 		return resp
 	}
 	first = exchange(fmt.Sprintf("%s HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: %d\r\n"+

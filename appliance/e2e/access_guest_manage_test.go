@@ -19,7 +19,7 @@ func TestGuestWhoIsAdminOfProjectsShutsOutOnlyGuests(t *testing.T) {
 	r.create("enrol", "local", `POST /api/v1/registration-keys {"person_id":"$ann"}`)
 
 	var sessions []struct{ ID, Name string }
-	noError(t, json.Unmarshal([]byte(r.want(200, "local", "GET /api/v1/sessions")), &sessions))
+	must(t, json.Unmarshal([]byte(r.want(200, "local", "GET /api/v1/sessions")), &sessions))
 	for _, s := range sessions {
 		r.ids[s.Name+"_session"] = s.ID
 	}
@@ -62,10 +62,10 @@ func TestAGuestsInvitationSaysThatItCreatesAGuest(t *testing.T) {
 	for maker, want := range map[string]bool{"guest_key": true, "local": false} {
 		form := url.Values{"code": {r.invite(maker, "by"+maker, `"role":"viewer"`)}}
 		response, err := r.Client().PostForm(r.URL()+"/console/in/link", form)
-		noError(t, err)
+		must(t, err)
 		page, err := io.ReadAll(response.Body)
 		response.Body.Close()
-		noError(t, err)
+		must(t, err)
 		if !strings.Contains(string(page), "Accept invitation") || strings.Contains(string(page), "a guest") != want {
 			t.Errorf("invitation by %s: %s", maker, page)
 		}

@@ -43,11 +43,11 @@ func (r *accessRig) submit(caller, path string, pairs ...string) *http.Response 
 		form.Set(pair[0], r.fill(pair[1]))
 	}
 	req, err := http.NewRequest("POST", r.URL()+"/console"+r.fill(path), strings.NewReader(form.Encode()))
-	noError(r.t, err)
+	must(r.t, err)
 	req.Header = r.headers[caller].Clone()
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	answer, err := r.Client().Transport.RoundTrip(req)
-	noError(r.t, err)
+	must(r.t, err)
 	answer.Body.Close()
 	return answer
 }
@@ -120,7 +120,7 @@ func TestGuestOnEveryRoute(t *testing.T) {
 	for _, line := range decisions(t, "guest.txt") {
 		part := append(strings.SplitN(line, " ", 4), "{}")
 		status, err := strconv.Atoi(part[0])
-		noError(t, err)
+		must(t, err)
 		pattern := part[1] + " " + part[2]
 		decided[pattern] = true
 		if strings.HasSuffix(pattern, "logout") && r.want(200, "ann", "GET /gateway/rooms/$plaza") != before {
@@ -262,9 +262,9 @@ func TestUpgradeMakesNobodyAGuestAndMarksWhoCameByARoom(t *testing.T) {
 	r.accept("colleague", r.invite("local", "colleague", `"role":"viewer"`))
 	open := r.invite("local", "early", `"room_id":"$plaza"`)
 	scripts, err := filepath.Glob("../../store/migrations/*_guests.sql")
-	noError(t, err)
+	must(t, err)
 	script, err := os.ReadFile(scripts[0])
-	noError(t, err)
+	must(t, err)
 	r.Stop()
 	r.Write(`ALTER TABLE people DROP COLUMN guest; ALTER TABLE people DROP COLUMN by_room_invitation;
 		ALTER TABLE sign_in_links DROP COLUMN guest;` + string(script))

@@ -108,10 +108,10 @@ func (r *accessRig) knock(pattern string, h http.Header) int {
 		body = `{"connection_id":"c","cursor":0,"room_id":"` + absentID + `","placements":{}}`
 	}
 	req, err := http.NewRequestWithContext(r.t.Context(), strings.TrimSpace(method), url, strings.NewReader(body))
-	noError(r.t, err)
+	must(r.t, err)
 	req.Header = h
 	resp, err := r.Client().Do(req)
-	noError(r.t, err)
+	must(r.t, err)
 	defer resp.Body.Close()
 	if resp.Header.Get("Content-Type") != "text/event-stream" {
 		_, _ = io.Copy(io.Discard, resp.Body) // keeps the connection
@@ -125,7 +125,7 @@ func (r *accessRig) knockAtSocket(url string, h http.Header) int {
 	if resp != nil && err != nil && (strings.Contains(url, archiveconn.Path) || strings.Contains(url, "/doctor/")) { // agents are refused on the socket only
 		return resp.StatusCode
 	}
-	noError(r.t, err)
+	must(r.t, err)
 	defer conn.Close()
 	_ = conn.WriteMessage(websocket.TextMessage, []byte("no hello"))
 	return socketEnd(r.t, conn) - 4000
@@ -217,10 +217,10 @@ func TestDocsNameTheScopesThatExist(t *testing.T) {
 	t.Parallel()
 	scope := regexp.MustCompile(`[a-z-]+:(read\b|write\b|\*)`)
 	pages, err := filepath.Glob("../../docs/*.md")
-	noError(t, err)
+	must(t, err)
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)
-		noError(t, err)
+		must(t, err)
 		for _, named := range scope.FindAllString(strings.ReplaceAll(string(text), "**", ""), -1) {
 			if !slices.Contains(access.AllScopes(), named) {
 				t.Errorf("%s names the scope %s, which no key can have", page, named)
@@ -228,7 +228,7 @@ func TestDocsNameTheScopesThatExist(t *testing.T) {
 		}
 	}
 	manual, err := os.ReadFile("../../docs/security.md")
-	noError(t, err)
+	must(t, err)
 	for _, exists := range access.AllScopes() {
 		if !strings.Contains(string(manual), "`"+exists+"`") {
 			t.Errorf("security.md does not name the scope %s", exists)

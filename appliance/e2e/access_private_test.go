@@ -108,7 +108,7 @@ func (r *accessRig) privateInOperations() {
 			args[arg] = "$it"
 			maps.DeleteFunc(args, func(k string, _ any) bool { return op.Input.Properties[k] == nil })
 			text, err := json.Marshal(args)
-			noError(r.t, err)
+			must(r.t, err)
 			calls++
 			for _, line := range []string{"POST /agents/$bob_bot/ops/" + name + " " + string(text),
 				rpc + `"method":"tools/call","params":{"name":"` + name + `","arguments":` + string(text) + `}}`} {
@@ -152,10 +152,10 @@ func (r *accessRig) alsoInTheConsole(caller string) {
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	key := strings.TrimPrefix(r.headers[caller].Get("Authorization"), "Bearer ")
 	answer, err := client.PostForm(r.URL()+"/console/in/key", url.Values{"key": {key}})
-	noError(r.t, err)
+	must(r.t, err)
 	answer.Body.Close()
 	cookie, err := http.ParseSetCookie(answer.Header.Get("Set-Cookie"))
-	noError(r.t, err)
+	must(r.t, err)
 	r.headers[caller].Set("Cookie", cookie.Name+"="+cookie.Value)
 }
 

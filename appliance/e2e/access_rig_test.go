@@ -118,7 +118,7 @@ func (r *accessRig) connect(agent, room string) *liveBody {
 func (r *accessRig) operations(agent string) map[string]operationSchema {
 	r.t.Helper()
 	var all struct{ Operations map[string]operationSchema }
-	noError(r.t, json.Unmarshal([]byte(r.want(200, agent, "GET /agents/$"+agent+"/ops")), &all))
+	must(r.t, json.Unmarshal([]byte(r.want(200, agent, "GET /agents/$"+agent+"/ops")), &all))
 	return all.Operations
 }
 
@@ -130,7 +130,7 @@ type operationSchema struct {
 func decisions(t *testing.T, file string) (lines []string) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/rights/" + file)
-	noError(t, err)
+	must(t, err)
 	for line := range strings.SplitSeq(string(text), "\n") {
 		if line != "" && line[0] != '#' {
 			lines = append(lines, line)

@@ -12,6 +12,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
@@ -185,12 +186,7 @@ func TestUnlistedAddressIsRefusedBeforeTheToken(t *testing.T) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 // Over WebSocket: what the database did not take is not acknowledged, and is stored once when it comes again.
 func TestDatabaseTroubleOverWebSocket(t *testing.T) {

@@ -138,7 +138,7 @@ func TestLateCancelOfAMove(t *testing.T) {
 		"with the target down": func(r *stopRig, id string, g *gate) {
 			r.vault.Signal()
 			g.release()
-			noError(r.t, r.vault.Ended())
+			must(r.t, r.vault.Ended())
 			r.cancel(id, 200, "the source is not evicted")
 			r.restartWith(func() {})
 			r.vault.Start()

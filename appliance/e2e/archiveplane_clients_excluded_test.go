@@ -16,7 +16,7 @@ func excluding(t *testing.T) (r *clientRig, to *holder, p pack) {
 	r, from, to := twoQBittorrents(t)
 	to.program.Prefer(t, map[string]any{"excluded_file_names_enabled": true, "excluded_file_names": "c", "use_unwanted_folder": true})
 	p = r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
-	noError(t, os.Chtimes(from.Path("content", "pack/c"), time.Time{}, excludedMtime))
+	must(t, os.Chtimes(from.Path("content", "pack/c"), time.Time{}, excludedMtime))
 	return r, to, p
 }
 
@@ -97,7 +97,7 @@ func TestExcludedFileThatWasEditedStaysAndIsNamed(t *testing.T) {
 			t.Parallel()
 			r, to, p := excluding(t)
 			edited := strings.Repeat("x", len(p.entries[2].Data))
-			edit := func() { noError(t, os.WriteFile(to.Path("content", "pack/c"), []byte(edited), 0o644)) }
+			edit := func() { must(t, os.WriteFile(to.Path("content", "pack/c"), []byte(edited), 0o644)) }
 			var job string
 			if restart {
 				var release func()
@@ -111,7 +111,7 @@ func TestExcludedFileThatWasEditedStaysAndIsNamed(t *testing.T) {
 				job = r.startJob(r.copying("pack", nil)).ID
 				g.await()
 				edit()
-				noError(t, os.Chtimes(to.Path("content", "pack/c"), time.Time{}, excludedMtime))
+				must(t, os.Chtimes(to.Path("content", "pack/c"), time.Time{}, excludedMtime))
 				g.release()
 			}
 			r.await(job, "failed")

@@ -35,7 +35,7 @@ func TestMoveIntoADeletingCategoryWithExcludedNames(t *testing.T) {
 	to.program.Prefer(t, map[string]any{"excluded_file_names_enabled": true, "excluded_file_names": "*.mkv", "use_unwanted_folder": true})
 	p := r.seed(from, "pack", torrenttest.V1, inHD)
 	for _, name := range []string{"pack/" + p.entries[0].Path, "pack"} { // old enough for a new mtime at the target to show
-		noError(t, os.Chtimes(from.Path("content", name), time.Time{}, time.Unix(1_500_000_000, 0)))
+		must(t, os.Chtimes(from.Path("content", name), time.Time{}, time.Unix(1_500_000_000, 0)))
 	}
 	preview := r.copying("pack", nil)
 	r.warns(preview, `deletes files when a share limit is reached in the category "tv"`, true)
@@ -104,7 +104,7 @@ func TestCommitComparesTheClientWithThePlan(t *testing.T) {
 			h.program.Do(t, "torrents/setLocation", map[string]any{"hashes": p.hash, "location": "/downloads/elsewhere"})
 		}, nil},
 		{"deleted", "commit: active", "manual", "pack/c, which the job has delivered, is no longer", func(t *testing.T, h *holder, _ pack) {
-			noError(t, os.Remove(h.Path("content", "pack/c")))
+			must(t, os.Remove(h.Path("content", "pack/c")))
 		}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

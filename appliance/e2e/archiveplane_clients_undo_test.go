@@ -21,7 +21,7 @@ func TestCancelLeavesFilesThatAnotherTorrentSeeds(t *testing.T) {
 	g := to.hold("register: effect")
 	j := r.startJob(r.copying("pack", nil))
 	g.await()
-	noError(t, os.Symlink("pack", to.Path("content", "for another tracker")))
+	must(t, os.Symlink("pack", to.Path("content", "for another tracker")))
 	to.program.Mock.Fill(clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "for another tracker"}, p.entries))
 	r.askToCancel(j.ID)
 	g.release()

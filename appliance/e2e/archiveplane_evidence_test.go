@@ -77,9 +77,9 @@ func TestDisksThatConfigurationsNameDecideTheVerdict(t *testing.T) {
 		text := daemonconfig.Render(daemonconfig.Example{Control: c.Control, ClientID: c.ClientID, Name: c.Name, DataDir: c.DataDir,
 			TokenFile: c.TokenFile, Roots: c.Roots})
 		file := m.Path("", "daemon.toml")
-		noError(t, os.WriteFile(file, bytes.Replace(text, []byte(`disk = ""`), []byte(`disk = "`+disk+`"`), 1), 0o600))
+		must(t, os.WriteFile(file, bytes.Replace(text, []byte(`disk = ""`), []byte(`disk = "`+disk+`"`), 1), 0o600))
 		loaded, err := daemonconfig.Load(file)
-		noError(t, err)
+		must(t, err)
 		c.Roots = loaded.Roots
 	}
 	configure(r.nas, "tower")
@@ -114,7 +114,7 @@ func TestAClientsWordIsHeldAgainstTheDisk(t *testing.T) {
 		is(true, "as seeded")
 		h.Put("content", p.name+"/unpacked", noise(1, 100_000))
 		is(true, "beside another file")
-		noError(t, os.Remove(h.Path("content", p.name+"/c")))
+		must(t, os.Remove(h.Path("content", p.name+"/c")))
 		is(false, "without a file")
 		is(false, "still without it")
 	}
@@ -131,7 +131,7 @@ func TestStatusTellsOfATorrentClientThatCannotBeUsed(t *testing.T) {
 	r := newClientRig(t)
 	down, locked := r.mocked("down", "transmission 4.0.6"), r.mocked("locked", "qbittorrent 5.0.4")
 	away := r.switched(down)
-	noError(t, os.WriteFile(locked.Config.Backend.PasswordFile, []byte("not the one\n"), 0o600))
+	must(t, os.WriteFile(locked.Config.Backend.PasswordFile, []byte("not the one\n"), 0o600))
 	r.startAll()
 	says := func(h *holder, words string, want bool) {
 		t.Helper()
@@ -149,9 +149,9 @@ func TestStatusTellsOfATorrentClientThatCannotBeUsed(t *testing.T) {
 	says(down, title, false)
 
 	unmounted := down.ID.String()[:8] + " has a content root that is missing or not mounted"
-	noError(t, os.Rename(down.Path("content", ""), down.Path("content", "")+".away"))
+	must(t, os.Rename(down.Path("content", ""), down.Path("content", "")+".away"))
 	says(down, unmounted, true)
 	says(down, title, false)
-	noError(t, os.Rename(down.Path("content", "")+".away", down.Path("content", "")))
+	must(t, os.Rename(down.Path("content", "")+".away", down.Path("content", "")))
 	says(down, unmounted, false)
 }

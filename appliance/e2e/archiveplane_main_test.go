@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 )
 
@@ -304,7 +305,7 @@ const lookEvery = 25 * time.Millisecond
 // Eventually is that of the server with more patience, and the story of a failure.
 func (r *archiveRig) Eventually(what string, condition func() bool) {
 	r.t.Helper()
-	if !appliancetest.Within(2*appliancetest.Wait, condition) {
+	if !testkit.Within(2*appliancetest.Wait, condition) {
 		_, jobs := r.Admin("GET", "/jobs", nil)
 		r.t.Fatalf("%s: did not come within %v: %s\n%+v %+v\n%s", what, 2*appliancetest.Wait, jobs, r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
 	}
@@ -327,7 +328,7 @@ func (r *archiveRig) awaitJob(id, what string, as func(archiveJob) bool) archive
 	r.t.Helper()
 	var j archiveJob
 	reached := false
-	appliancetest.Within(2*appliancetest.Wait, func() bool {
+	testkit.Within(2*appliancetest.Wait, func() bool {
 		j = r.job(id)
 		reached = as(j)
 		return reached || slices.Contains([]string{"completed", "failed", "cancelled", "manual"}, j.State)

@@ -84,7 +84,7 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 	r.await(r.startJob(r.copying("pack", nil)).ID, "completed")
 	r.rest()
 	file, away := third.Path("content", "pack/c"), third.Path("content", "away")
-	noError(t, os.Rename(file, away))
+	must(t, os.Rename(file, away))
 
 	const path = "/archive/policies/keep"
 	r.Do("POST", "/archive/policies", map[string]any{"name": "keep", "rule": map[string]any{"source": from.ID, "select": map[string]any{"all": true}, "copies": 1,
@@ -101,7 +101,7 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 
 	// A file that was seen missing counts again once it was read.
 	bringBack := func() {
-		noError(t, os.Rename(away, file))
+		must(t, os.Rename(away, file))
 		c := r.content("pack", "listed", func(shape.Content) bool { return true })
 		r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": third.ID}, 202, nil)
 		r.content("pack", "read again", func(c shape.Content) bool {
@@ -120,7 +120,7 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 	})
 	id := r.awaitWait(jobs.Items[0].ID, "retention").ID
 
-	noError(t, os.Rename(file, away))
+	must(t, os.Rename(file, away))
 	from.clock.By(2 * time.Minute)
 	r.clock.By(2 * time.Minute)
 	r.awaitWait(id, "retry_backoff")

@@ -102,7 +102,7 @@ func (r *safeRig) now() (state, reason string) {
 		}
 	}
 	_, body := r.Admin("GET", "/copies", nil)
-	noError(r.t, json.Unmarshal(body, &page))
+	must(r.t, json.Unmarshal(body, &page))
 	if len(page.Items) != 1 {
 		return fmt.Sprint(len(page.Items), " pieces of content"), ""
 	}
@@ -151,19 +151,19 @@ func (r *safeRig) scrubsBegin() {
 // overwrite writes into a file in place, and keeps its size.
 func (r *safeRig) overwrite(h *holder) {
 	f, err := os.OpenFile(h.Path("content", "pack/c"), os.O_WRONLY, 0)
-	noError(r.t, err)
+	must(r.t, err)
 	_, err = f.WriteAt([]byte("tagged at "+h.Name), 20_000)
-	noError(r.t, err)
-	noError(r.t, f.Close())
+	must(r.t, err)
+	must(r.t, f.Close())
 }
 
 func (r *safeRig) link(h *holder, name string) {
-	noError(r.t, os.Link(h.Path("content", "pack/c"), h.Path("", name)))
+	must(r.t, os.Link(h.Path("content", "pack/c"), h.Path("", name)))
 }
 
 func (r *safeRig) removeTorrent(h *holder) {
 	torrent, _ := h.program.Torrent(r.t, r.pack.hash)
-	noError(r.t, h.program.Driver.Remove(r.t.Context(), torrent.Handle))
+	must(r.t, h.program.Driver.Remove(r.t.Context(), torrent.Handle))
 	r.Eventually("the client to remove it", func() bool {
 		_, there := h.program.Torrent(r.t, r.pack.hash)
 		return !there
@@ -206,7 +206,7 @@ func torrentAddedAgain(t *testing.T, kind holding) {
 			if r.removeTorrent(r.to); seenMissing {
 				r.is("single []")
 			} else {
-				noError(t, os.RemoveAll(r.to.Path("content", "pack")))
+				must(t, os.RemoveAll(r.to.Path("content", "pack")))
 				for _, e := range r.pack.entries {
 					r.to.Put("content", "pack/"+e.Path, make([]byte, len(e.Data)))
 				}
@@ -236,10 +236,10 @@ func TestANewMtimeEndsAVerificationAndANewLinkDoesNot(t *testing.T) {
 
 			file := r.to.Path("content", "pack/c")
 			was, err := os.Stat(file)
-			noError(t, err)
-			noError(t, os.Chtimes(file, time.Time{}, was.ModTime().Add(-time.Hour)))
+			must(t, err)
+			must(t, os.Chtimes(file, time.Time{}, was.ModTime().Add(-time.Hour)))
 			r.becomes("unread [ changed]")
-			noError(t, os.Chtimes(file, time.Time{}, was.ModTime()))
+			must(t, os.Chtimes(file, time.Time{}, was.ModTime()))
 			r.becomes("unread [ changed]") // only a new reading undoes it
 			r.scrubsBegin()
 			r.content("pack", "safe without a refresh", func(c shape.Content) bool { return c.Verdict == "safe" })
@@ -351,15 +351,15 @@ func TestATouchedCopyJustifiesNoEvict(t *testing.T) {
 func (r *safeRig) forgetReadings(h *holder) {
 	h.Stop()
 	db, err := daemon.OpenDatabase(r.t.Context(), h.ID, store.Options{Path: h.database(), Clock: h.clock})
-	noError(r.t, err)
-	noError(r.t, db.Update(r.t.Context(), "test", func(tx *store.Tx) error {
+	must(r.t, err)
+	must(r.t, db.Update(r.t.Context(), "test", func(tx *store.Tx) error {
 		res, err := tx.Exec(`DELETE FROM readings`)
 		if err == nil && res.RowsAffected() == 0 {
 			r.t.Errorf("daemon %s had no reading", h.Name)
 		}
 		return err
 	}))
-	noError(r.t, db.Close())
+	must(r.t, db.Close())
 	h.Start()
 	r.online(h.machine)
 }

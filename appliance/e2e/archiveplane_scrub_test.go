@@ -41,12 +41,12 @@ func (r *archiveRig) rot(m *machine, name string) string {
 	r.t.Helper()
 	file := m.Path("content", name)
 	was, err := os.Stat(file)
-	noError(r.t, err)
+	must(r.t, err)
 	data, err := os.ReadFile(file)
-	noError(r.t, err)
+	must(r.t, err)
 	data[0] ^= 1
-	noError(r.t, os.WriteFile(file, data, 0o644))
-	noError(r.t, os.Chtimes(file, time.Time{}, was.ModTime()))
+	must(r.t, os.WriteFile(file, data, 0o644))
+	must(r.t, os.Chtimes(file, time.Time{}, was.ModTime()))
 	return string(data)
 }
 
@@ -149,7 +149,7 @@ func TestRotIsMendedInTorrentClients(t *testing.T) {
 		file := name + "/" + p.entries[0].Path
 		r.rot(to.machine, file)
 		if i == 1 || i == 2 { // somebody has written into it
-			noError(t, os.Chtimes(to.Path("content", file), time.Time{}, time.Now().Add(-time.Minute)))
+			must(t, os.Chtimes(to.Path("content", file), time.Time{}, time.Now().Add(-time.Minute)))
 		}
 		r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": to.ID}, 202, nil)
 		r.content(name, "rotten", func(c shape.Content) bool { return c.Verdict == "rotten" && resting(c) })
@@ -181,13 +181,13 @@ func TestArchiveMendChangesNothingElse(t *testing.T) {
 
 	file := r.vault.Path("content", "films/a")
 	was, err := os.Stat(file)
-	noError(t, err)
+	must(t, err)
 	r.vault.Put("content", "films/a", noise(3, 1001))
 	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found rotten")
 	r.vault.Put("content", "films/a", noise(3, 1000))
-	noError(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour)))
+	must(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour)))
 	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found rotten")
-	noError(t, os.Chtimes(file, time.Time{}, was.ModTime()))
+	must(t, os.Chtimes(file, time.Time{}, was.ModTime()))
 
 	r.await(r.startJob(r.mendPreview(c)).ID, "completed")
 	sameListing(t, listing(t, r.vault.Path("content", "films")), map[string]string{"a": string(noise(1, 1000)), "b": "edited", "new": "added"})

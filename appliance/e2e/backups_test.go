@@ -26,11 +26,11 @@ func withAttachment(t *testing.T, s *appliancetest.Server) string {
 	url := s.URL() + "/agents/" + a.AgentID.String() + "/rooms/" + s.Room("plaza", a).String() + "/media"
 	req, err := http.NewRequestWithContext(t.Context(), "POST", url,
 		strings.NewReader("--b\r\nContent-Disposition: form-data; name=files; filename=a.txt\r\n\r\nhello\r\n--b--\r\n"))
-	noError(t, err)
+	must(t, err)
 	req.Header = http.Header{"Authorization": {"Bearer " + a.Token.Reveal()}, "Content-Type": {"multipart/form-data; boundary=b"}}
 	resp, err := s.Client().Do(req)
-	noError(t, err)
-	if noError(t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
+	must(t, err)
+	if must(t, resp.Body.Close()); resp.StatusCode != http.StatusOK {
 		t.Fatalf("upload: %s", resp.Status)
 	}
 	return "2c/f24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
@@ -85,16 +85,16 @@ func TestServerBacksUpDrillsAndTellsOfABadBackup(t *testing.T) {
 		return d
 	}
 	kept := filepath.Join(strings.TrimSuffix(listed.Items[0].Path, ".db")+".media", name)
-	noError(t, os.Remove(kept))
+	must(t, os.Remove(kept))
 	verify("is missing")
-	noError(t, os.WriteFile(kept, []byte("hell0"), 0o600))
+	must(t, os.WriteFile(kept, []byte("hell0"), 0o600))
 	verify("is damaged")
 	if c := statusOf(s).Attention; len(c) == 0 || c[0].Key != "trouble-drill" || c[0].Level != "at_risk" {
 		t.Errorf("attention: %+v", c)
 	}
 	advanceUntil(s, time.Second, "the notification", func() bool { return len(h.accepted()) > 0 })
 
-	noError(t, os.WriteFile(kept, []byte("hello"), 0o600))
+	must(t, os.WriteFile(kept, []byte("hello"), 0o600))
 	if d := verify(""); d.Agents != 1 || d.Rooms != 1 || d.RoomAgents != 1 || d.Attachments != 1 || d.AuditRows == 0 {
 		t.Errorf("%+v", d)
 	}
@@ -153,13 +153,13 @@ func TestBackupIsCheckedBeforeItGetsItsName(t *testing.T) {
 			t.Fatalf("%d %s; left %v", status, answer, left)
 		}
 	}
-	noError(t, behindItsBack(`CREATE VIEW stray AS SELECT 1`))
+	must(t, behindItsBack(`CREATE VIEW stray AS SELECT 1`))
 	refused("view stray")
 
 	// A chain that is broken in the database too is no reason to go without backups. One that is broken in the copy alone is.
-	noError(t, behindItsBack(`DROP VIEW stray; UPDATE audit_log SET action = action || '!'`))
+	must(t, behindItsBack(`DROP VIEW stray; UPDATE audit_log SET action = action || '!'`))
 	s.Do("POST", "/backups", nil, 201, nil)
-	noError(t, behindItsBack(`UPDATE audit_log SET action = rtrim(action, '!')`))
+	must(t, behindItsBack(`UPDATE audit_log SET action = rtrim(action, '!')`))
 	var d shape.Drill
 	if s.Do("POST", "/backups/verify", nil, 200, &d); d.OK || !strings.Contains(*d.Problem, "audit chain breaks at row 1") {
 		t.Errorf("%+v", d)
@@ -177,7 +177,7 @@ func TestStoppedServersDrillExcusesAChainThatIsBrokenInTheDatabaseToo(t *testing
 	s.Stop()
 	problem := func() string {
 		found, err := appliance.Drill(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}, "")
-		noError(t, err)
+		must(t, err)
 		return found.Problem
 	}
 	if got := problem(); got != "" {

@@ -30,10 +30,10 @@ func TestEveryConsoleRouteIsGuarded(t *testing.T) {
 		url := s.URL() + wildcard.ReplaceAllString(strings.NewReplacer("{slug}", "default", "{$}", "").Replace(path), absentID)
 		knock := func(header, value string) (status int, location string) {
 			req, err := http.NewRequestWithContext(t.Context(), method, url, nil)
-			noError(t, err)
+			must(t, err)
 			req.Header.Set(header, value)
 			resp, err := s.Client().Transport.RoundTrip(req)
-			noError(t, err)
+			must(t, err)
 			resp.Body.Close()
 			return resp.StatusCode, resp.Header.Get("Location")
 		}

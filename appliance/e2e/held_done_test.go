@@ -103,7 +103,7 @@ func TestHeldEvictionOfAPolicyIsListedWhileItsSourceIsThere(t *testing.T) {
 	file := backUpServer(t, r.Server)
 	onDatabase(t, file, `UPDATE archive_policies SET enabled = 1`)
 	r.Stop()
-	noError(t, os.RemoveAll(r.nas.Path("content", "films")))
+	must(t, os.RemoveAll(r.nas.Path("content", "films")))
 	restoreFile(t, r.Server, file)
 	r.Restart()
 	wantHeld(t, r.Server, "eviction films")

@@ -35,7 +35,7 @@ func backUpServer(t *testing.T, s *appliancetest.Server) string {
 func restoreFile(t *testing.T, s *appliancetest.Server, file string) {
 	t.Helper()
 	_, err := store.Restore(context.Background(), file, s.DatabasePath(), s.Now())
-	noError(t, err)
+	must(t, err)
 }
 
 func restoreServer(t *testing.T, s *appliancetest.Server, file string) {
@@ -69,7 +69,7 @@ func wantForecast(t *testing.T, file string, now time.Time, want, wantLeft strin
 	copyDatabase(t, file, stopped)
 	var f held.Forecast
 	kinds := func() string {
-		noError(t, store.ReadCopy(context.Background(), stopped, func(tx store.Reader) (err error) {
+		must(t, store.ReadCopy(context.Background(), stopped, func(tx store.Reader) (err error) {
 			f, err = held.ForecastOf(tx, now)
 			return err
 		}))
@@ -90,9 +90,9 @@ func wantForecast(t *testing.T, file string, now time.Time, want, wantLeft strin
 func onDatabase(t *testing.T, path, statements string) {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+path)
-	noError(t, err)
+	must(t, err)
 	_, err = db.Exec(statements)
-	noError(t, errors.Join(err, db.Close()))
+	must(t, errors.Join(err, db.Close()))
 }
 
 func decideHeld(t *testing.T, s *appliancetest.Server, path string, want int, ids ...string) {

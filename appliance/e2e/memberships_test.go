@@ -50,10 +50,10 @@ func TestPasswordIsNoWayToAMembership(t *testing.T) {
 		t.Helper()
 		for what, method := range map[string]string{"password": "PUT", "password-link": "POST", "enable": "POST"} {
 			req, err := http.NewRequest(method, r.URL()+r.path("/api/v1/people/{person}/"+what), strings.NewReader(`{"password":"long enough"}`))
-			noError(t, err)
+			must(t, err)
 			req.Header = keyHeader(key)
 			resp, err := r.Client().Do(req)
-			noError(t, err)
+			must(t, err)
 			_ = resp.Body.Close()
 			if allowed && resp.StatusCode/100 != 2 || !allowed && resp.StatusCode != http.StatusForbidden {
 				t.Errorf("%s: %d, want allowed %v", what, resp.StatusCode, allowed)

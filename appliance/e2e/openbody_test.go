@@ -10,13 +10,6 @@ import (
 	"signalbox/appliance/appliancetest"
 )
 
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func keyHeader(key string) http.Header { return http.Header{"Authorization": {"Bearer " + key}} }
 
 // liveBody is an answer that is read line by line while it comes.
@@ -32,11 +25,11 @@ func openBody(t *testing.T, c *http.Client, method, url string, h http.Header, b
 	ctx, cancel := context.WithTimeout(t.Context(), appliancetest.Wait)
 	t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
-	noError(t, err)
+	must(t, err)
 	req.Header = h.Clone()
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.Do(req)
-	noError(t, err)
+	must(t, err)
 	t.Cleanup(func() { _ = resp.Body.Close() })
 	b := &liveBody{resp, t, bufio.NewReader(resp.Body)}
 	if resp.StatusCode/100 != 2 {

@@ -13,9 +13,9 @@ import (
 func TestListOfPlainTestsNamesTests(t *testing.T) {
 	t.Parallel()
 	list, err := os.ReadFile("../../.ci/plain-tests")
-	noError(t, err)
+	must(t, err)
 	declared, names := regexp.MustCompile(`\nfunc Test(\w+)\(`), map[string]int{}
-	noError(t, filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
+	must(t, filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}

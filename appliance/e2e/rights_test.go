@@ -279,7 +279,7 @@ func TestStreamEndsWhenItsAddressIsShutOut(t *testing.T) {
 	next := *r.Config
 	next.Server.APIIPAllowlist = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	_, err := r.Appliance().Reload(&next)
-	noError(t, err)
+	must(t, err)
 	b.endsWith("")
 }
 

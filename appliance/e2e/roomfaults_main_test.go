@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -127,7 +128,7 @@ func settled(t *testing.T, s *appliancetest.Server) func() {
 			}
 			return err != nil || n[0]+n[1] == 0
 		}
-		if !appliancetest.Within(appliancetest.Wait, gone) {
+		if !testkit.Within(appliancetest.Wait, gone) {
 			t.Error("the server has not seen the end of a stream")
 		}
 	}

@@ -24,11 +24,11 @@ func TestMediaHandlesAndLowerCaseBearer(t *testing.T) {
 	send := func(method, path, kind, body string) string {
 		t.Helper()
 		req, err := http.NewRequestWithContext(limit(t), method, s.URL()+path, strings.NewReader(body))
-		noError(t, err)
+		must(t, err)
 		req.Header = http.Header{"Authorization": {"bearer " + sender.Token.Reveal()}, "Content-Type": {kind},
 			"Accept": {"application/json, text/event-stream"}}
 		resp, err := sender.HTTP.Do(req)
-		noError(t, err)
+		must(t, err)
 		defer resp.Body.Close()
 		answer, err := io.ReadAll(resp.Body)
 		if err != nil || resp.StatusCode != http.StatusOK {
@@ -46,7 +46,7 @@ func TestMediaHandlesAndLowerCaseBearer(t *testing.T) {
 		t.Fatalf("no handle in %s", answer)
 	}
 	var history json.RawMessage
-	noError(t, reader.Op(limit(t), roomclient.Caller{}, "read_context", object{"room_id": roomID}, &history))
+	must(t, reader.Op(limit(t), roomclient.Caller{}, "read_context", object{"room_id": roomID}, &history))
 	replay, _ := join(t, "sse", reader, opening(covering, resuming(0)))
 	for _, told := range [][]byte{history, next(t, live, "message", nil).Data, next(t, replay, "message", nil).Data} {
 		if !strings.Contains(string(told), found[0]) {
@@ -80,7 +80,7 @@ func TestTransactionIDMakesOneMessage(t *testing.T) {
 	first := map[string]string{}
 	for path, body := range posts {
 		id, err := post(bot, path, path, body, plaza)
-		noError(t, err)
+		must(t, err)
 		first[path] = id
 	}
 	s.Restart()

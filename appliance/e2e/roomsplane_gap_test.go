@@ -59,11 +59,11 @@ func rawFrames(t *testing.T, via string, cfg *roomclient.Config, query string) f
 	switch via {
 	case "websocket":
 		ws, _, err := websocket.DefaultDialer.DialContext(limit(t), "ws"+strings.TrimPrefix(base, "http")+"/connection/ws?"+query, h)
-		noError(t, err)
+		must(t, err)
 		t.Cleanup(func() { _ = ws.Close() })
-		noError(t, ws.SetReadDeadline(time.Now().Add(appliancetest.Wait)))
+		must(t, ws.SetReadDeadline(time.Now().Add(appliancetest.Wait)))
 		return func() (f roomclient.Frame) {
-			noError(t, ws.ReadJSON(&f))
+			must(t, ws.ReadJSON(&f))
 			return f
 		}
 	case "sse":
@@ -75,7 +75,7 @@ func rawFrames(t *testing.T, via string, cfg *roomclient.Config, query string) f
 				case "event":
 					f.Event = value
 				case "id":
-					noError(t, json.Unmarshal([]byte(value), &f.ID))
+					must(t, json.Unmarshal([]byte(value), &f.ID))
 				case "data":
 					f.Data = []byte(value)
 				}
@@ -84,7 +84,7 @@ func rawFrames(t *testing.T, via string, cfg *roomclient.Config, query string) f
 		}
 	}
 	var answer struct{ Events []roomclient.Frame }
-	noError(t, json.NewDecoder(openBody(t, cfg.HTTP, http.MethodGet, base+"/events?"+query, h, "").lines).Decode(&answer))
+	must(t, json.NewDecoder(openBody(t, cfg.HTTP, http.MethodGet, base+"/events?"+query, h, "").lines).Decode(&answer))
 	return func() (f roomclient.Frame) {
 		f, answer.Events = answer.Events[0], answer.Events[1:]
 		return f

@@ -22,12 +22,12 @@ type mcpHost struct {
 func (h *mcpHost) request(method, body string) *http.Response {
 	h.t.Helper()
 	q, err := http.NewRequestWithContext(limit(h.t), method, h.s.URL()+"/mcp", strings.NewReader(body))
-	noError(h.t, err)
+	must(h.t, err)
 	q.Close = true
 	q.Header = http.Header{"Authorization": {"bearer " + h.key}, "Content-Type": {"application/json"},
 		"Accept": {"application/json, text/event-stream"}, "Mcp-Session-Id": {h.session}}
 	resp, err := http.DefaultClient.Do(q)
-	noError(h.t, err)
+	must(h.t, err)
 	h.t.Cleanup(func() { _ = resp.Body.Close() })
 	if id := resp.Header.Get("Mcp-Session-Id"); h.session == "" {
 		h.session = id
@@ -58,7 +58,7 @@ func TestAnMCPSessionOverARestart(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	cfg := enlist(s, "bot")
 	room := seats(s, "plaza", cfg)
-	noError(t, s.Try("POST", "/rooms/"+room+"/roles", map[string]any{"name": "chair", "exclusive": true}, nil))
+	must(t, s.Try("POST", "/rooms/"+room+"/roles", map[string]any{"name": "chair", "exclusive": true}, nil))
 	h := &mcpHost{t: t, s: s, key: cfg.Token.Reveal()}
 	h.gets("initialize", `{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"host","version":"1"}}`, "serverInfo")
 	s.Faults.FailCommits(fault.New(fault.Unavailable, "disk full"))

@@ -36,10 +36,10 @@ func roleHolders(t *testing.T, s *appliancetest.Server) map[string]*roleHolder {
 		h := &roleHolder{cfg: enlist(s, via), open: opening(func(o *roomclient.Open) { o.Filter = "addressed" })}
 		h.room = seats(s, via, h.cfg)
 		speak(t, s, h.room, "@"+via+" before it connected")
-		noError(t, s.Try("POST", "/rooms/"+h.room+"/roles", map[string]any{"name": "chair", "exclusive": true}, nil))
+		must(t, s.Try("POST", "/rooms/"+h.room+"/roles", map[string]any{"name": "chair", "exclusive": true}, nil))
 		h.stream, h.state = join(t, via, h.cfg, h.open)
-		noError(t, h.cfg.Op(limit(t), h.caller(), "connect_to_room", map[string]string{"room_id": h.room}, nil))
-		noError(t, h.cfg.Op(limit(t), h.caller(), "assume_role", map[string]string{"role": "chair"}, nil))
+		must(t, h.cfg.Op(limit(t), h.caller(), "connect_to_room", map[string]string{"room_id": h.room}, nil))
+		must(t, h.cfg.Op(limit(t), h.caller(), "assume_role", map[string]string{"role": "chair"}, nil))
 		next(t, h.stream, roomclient.FrameChanged, nil)
 		all[via] = h
 	}
@@ -75,12 +75,12 @@ func TestRoomsOverARestart(t *testing.T) {
 			if h.stream, h.state = join(t, via, h.cfg, o); !slices.Equal(h.state.Rooms, []string{h.room}) {
 				t.Fatalf("%+v: %s is back with %+v", c, via, h.state)
 			}
-			noError(t, h.cfg.Op(limit(t), h.caller(), "post_message", map[string]string{"body": "still placed"}, nil))
+			must(t, h.cfg.Op(limit(t), h.caller(), "post_message", map[string]string{"body": "still placed"}, nil))
 			speak(t, s, h.room, "@chair 3")
 			last := hears(t, h.stream, "@chair 1", "@chair 2", "@chair 3")
 			if via != "sse" { // the test's clock leaves a socket no time to answer the close frame
 				_, err := h.cfg.Beat(limit(t), roomclient.BeatRequest{ConnectionID: o.ConnectionID, Cursor: last, Generation: &h.state.Generation})
-				noError(t, err)
+				must(t, err)
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func TestARecreatedAgentGivesOldCursorsAGap(t *testing.T) {
 	cfg, last := recreate(t, s, "sse", 0)
 	for via := range carriers {
 		for _, old := range []int64{last, 1, 0} {
-			noError(t, s.Try(http.MethodDelete, "/room-agents/"+cfg.AgentID.String(), nil, nil))
+			must(t, s.Try(http.MethodDelete, "/room-agents/"+cfg.AgentID.String(), nil, nil))
 			cfg, last = recreate(t, s, via, old)
 		}
 	}
@@ -160,7 +160,7 @@ func TestStreamsOfBothTransportsBoundWhatLiesUnsent(t *testing.T) {
 	s := appliancetest.Start(t, frozen())
 	roleHolders(t, s)
 	files, err := os.ReadDir("/proc/self/fd")
-	noError(t, err)
+	must(t, err)
 	bounded := 0
 	for _, f := range files {
 		fd, _ := strconv.Atoi(f.Name())

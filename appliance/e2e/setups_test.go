@@ -15,7 +15,7 @@ import (
 
 func (r *accessRig) setups(caller, line string) (out shape.Setups) {
 	r.t.Helper()
-	noError(r.t, json.Unmarshal([]byte(r.want(200, caller, line)), &out))
+	must(r.t, json.Unmarshal([]byte(r.want(200, caller, line)), &out))
 	return out
 }
 
@@ -59,9 +59,9 @@ func (r *accessRig) recoverMakers(before ...string) {
 func makersScript(t *testing.T) string {
 	t.Helper()
 	names, err := fs.Glob(migrations.FS, "*_makers.sql")
-	noError(t, err)
+	must(t, err)
 	script, err := migrations.FS.ReadFile(names[0])
-	noError(t, err)
+	must(t, err)
 	return string(script)
 }
 
@@ -221,8 +221,8 @@ func TestACommandThatWaitsForItsWorkerIsASetup(t *testing.T) {
 	r.apiKey("leaked", "local", `"role":"admin"`)
 	worker := r.Mint("worker")
 	ws := open(t, worker.Config)
-	noError(t, ws.Conn().WriteJSON(json.RawMessage(worker.HelloFrame())))
-	noError(t, ws.AwaitAck())
+	must(t, ws.Conn().WriteJSON(json.RawMessage(worker.HelloFrame())))
+	must(t, ws.AwaitAck())
 	r.rewrite() // the restart leaves the worker offline
 	r.try("leaked", `POST /api/v1/projects/default/commands/purge-queue {"agent_id":"`+worker.ID.String()+`","queue":"q","force":true}`)
 	r.want(204, "local", "DELETE /api/v1/api-keys/$leaked")
@@ -306,7 +306,7 @@ func TestARevokedKeysPolicyIsNamedAndStopped(t *testing.T) {
 	a.Eventually("the preview", func() bool { return a.Count("SELECT count(*) FROM archive_batches WHERE state = 'previewed'") == 1 })
 	r.want(200, "leaked", "POST /api/v1/batches/$batch/start")
 	transfer, err := json.Marshal(a.transfer("books", nil))
-	noError(t, err)
+	must(t, err)
 	r.create("it", "leaked", "POST /api/v1/job-previews?wait=120 "+string(transfer))
 	r.create("back", "leaked", `POST /api/v1/routes {"name":"back","source":"$vault","target":"$nas","source_root":"vault-outbox","target_root":"nas-receive"}`)
 	a.vault.Stop() // so that the next job stays open

@@ -156,7 +156,7 @@ func TestOldSnapshotGoesAfterAScheduledBackup(t *testing.T) {
 	s := appliancetest.Start(t, frozen(), configure(backedUpDaily))
 	snapshot := func(version, days int) (exists func() bool) {
 		file, ended := fmt.Sprintf("%s.pre-v%d-20260101T000000.000000Z.bak", s.DatabasePath(), version), s.Now().AddDate(0, 0, -days)
-		noError(t, errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, ended, ended)))
+		must(t, errors.Join(os.WriteFile(file, nil, 0o600), os.Chtimes(file, ended, ended)))
 		return func() bool {
 			_, err := os.Stat(file)
 			return err == nil

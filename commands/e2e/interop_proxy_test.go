@@ -28,6 +28,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/sim/roomclient"
 )
@@ -217,7 +218,7 @@ func (p *proxied) run(program string, args ...string) {
 		}
 		return err == nil
 	}
-	if !appliancetest.Within(patience, listens) {
+	if !testkit.Within(patience, listens) {
 		p.t.Fatalf("%s does not listen: %v", program, err)
 	}
 }

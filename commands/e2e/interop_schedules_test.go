@@ -13,8 +13,8 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/sweep"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport/api/shape"
 )
 
@@ -291,7 +291,7 @@ func TestInteropBulkRetry(t *testing.T) {
 	}
 	get := func() { r.rest("GET", path+"/"+b.ID, nil, &b) }
 	// Looks must follow each other closely, lest all be over between two.
-	if !appliancetest.Within(patience, func() bool { get(); return b.Completed > many/5 }) {
+	if !testkit.Within(patience, func() bool { get(); return b.Completed > many/5 }) {
 		t.Fatalf("a fifth is not retried within %v: %+v", patience, b)
 	}
 	if b.Completed >= many*4/5 {

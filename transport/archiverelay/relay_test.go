@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -34,12 +35,7 @@ type rig struct {
 	removed atomic.Bool
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 func newRig(t *testing.T) *rig {
 	group, err := session.NewGroup(clock.System(), zerolog.Nop(), prometheus.NewRegistry())

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon/work"
@@ -26,12 +27,7 @@ const (
 	jobDir = jobID + "-1"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 // rig is a source and a target on a network in memory, in which "source" and "target" are their addresses.
 type rig struct {

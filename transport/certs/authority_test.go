@@ -14,15 +14,11 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/clock"
 )
 
 var begin = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
-
-func must[T any](v T, err error) T {
-	check(err)
-	return v
-}
 
 func check(err error) {
 	if err != nil {
@@ -43,7 +39,7 @@ func picture(dir string) map[string]file {
 	check(fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
 		check(err)
 		text, _ := os.ReadFile(filepath.Join(dir, name))
-		all[name] = file{string(text), must(d.Info()).Mode()}
+		all[name] = file{string(text), testkit.Must(d.Info()).Mode()}
 		return nil
 	}))
 	return all
@@ -62,7 +58,7 @@ func restore(t *testing.T, all map[string]file) string {
 
 // start does what a server's start does.
 func start(p Place, names ...string) *Own {
-	return must(NewOwn(p, must(p.Open(begin, false)), names, clock.NewFake(begin), zerolog.Nop()))
+	return testkit.Must(NewOwn(p, testkit.Must(p.Open(begin, false)), names, clock.NewFake(begin), zerolog.Nop()))
 }
 
 func TestKeysArePrivateAndTrustIsPublic(t *testing.T) {
@@ -90,7 +86,7 @@ func TestKilledAtEveryStep(t *testing.T) {
 	afterStep = func() { kills = append(kills, picture(dir)) }
 	first := start(placeIn(dir), "nas").Authority
 	firstKey := picture(dir)["tls/authority.key"].text
-	must(placeIn(dir).Replace(begin))
+	testkit.Must(placeIn(dir).Replace(begin))
 	start(placeIn(dir), "nas")
 	afterStep = func() {}
 	if len(kills) < 40 {
@@ -118,7 +114,7 @@ func TestKilledAtEveryStep(t *testing.T) {
 			t.Errorf("step %d: what clients are given does not fit: %v", i, err)
 		}
 	}
-	if bytes.Equal(must(placeIn(dir).Read()).PEM(), first.PEM()) {
+	if bytes.Equal(testkit.Must(placeIn(dir).Read()).PEM(), first.PEM()) {
 		t.Error("Replace kept the authority")
 	}
 }
@@ -163,7 +159,7 @@ func TestAnAuthorityIsNeverReplacedSilently(t *testing.T) {
 		if _, err := p.Replace(begin); (err == nil) != c.replace || err != nil && !maps.Equal(before, picture(dir)) {
 			t.Errorf("%s: Replace: %v", c.want, err)
 		} else if err == nil {
-			must(p.Open(begin, true))
+			testkit.Must(p.Open(begin, true))
 		}
 	}
 }
@@ -180,7 +176,7 @@ func TestOtherNamesOrADamagedFileReissue(t *testing.T) {
 	}
 	check(os.WriteFile(p.Path(serverFile), []byte("junk"), 0o600))
 	last := start(p, "nas")
-	if !must(readPair(p.Path(serverFile))).Leaf.Equal(last.pair.Leaf) || last.Authority.Fingerprint() != first.Authority.Fingerprint() {
+	if !testkit.Must(readPair(p.Path(serverFile))).Leaf.Equal(last.pair.Leaf) || last.Authority.Fingerprint() != first.Authority.Fingerprint() {
 		t.Error("not stored, or by another authority")
 	}
 }

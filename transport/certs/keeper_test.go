@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/crypto/acme"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/clock"
 )
 
@@ -66,19 +67,19 @@ func ownKeeper(t *testing.T) *Keeper {
 func TestOwnCertificateRenewsItself(t *testing.T) {
 	k := ownKeeper(t)
 	a, pass := k.Own.Authority, run(t, k, 1)
-	first := must(visit(k, a, "nas"))
-	must(visit(k, a, "192.0.2.7"))
-	if pass(59 * day); !must(visit(k, a, "box.lan")).Equal(first) {
+	first := testkit.Must(visit(k, a, "nas"))
+	testkit.Must(visit(k, a, "192.0.2.7"))
+	if pass(59 * day); !testkit.Must(visit(k, a, "box.lan")).Equal(first) {
 		t.Error("renewed early")
 	}
 	pass(2 * day)
-	if stored := must(readPair(k.Own.place.Path(serverFile))).Leaf; !stored.NotAfter.Equal(begin.Add(151 * day)) {
+	if stored := testkit.Must(readPair(k.Own.place.Path(serverFile))).Leaf; !stored.NotAfter.Equal(begin.Add(151 * day)) {
 		t.Errorf("without a handshake, the stored one ends %v", stored.NotAfter)
 	}
 	check(os.RemoveAll(k.Own.place.Path(""))) // nothing can be stored any more
 	pass(10 * 365 * day)
-	must(visit(k, a, "nas"))
-	must(visit(k, a, "192.0.2.7"))
+	testkit.Must(visit(k, a, "nas"))
+	testkit.Must(visit(k, a, "192.0.2.7"))
 	if k.Trouble() != "" {
 		t.Error(k.Trouble())
 	}
@@ -91,18 +92,18 @@ func TestAHandshakeFollowsAClockThatWasSet(t *testing.T) {
 	k := ownKeeper(t)
 	for _, jump := range []time.Duration{400 * day, -200 * day} {
 		k.Clock.(*clock.Fake).Advance(jump)
-		must(visit(k, k.Own.Authority, "nas"))
+		testkit.Must(visit(k, k.Own.Authority, "nas"))
 	}
 }
 
 func TestClientsComeByAnyAddressButNotByAnyName(t *testing.T) {
 	k := ownKeeper(t)
 	a := k.Own.Authority
-	if !must(visit(k, a, "2001:db8::7")).Equal(must(visit(k, a, "2001:db8::7"))) {
+	if !testkit.Must(visit(k, a, "2001:db8::7")).Equal(testkit.Must(visit(k, a, "2001:db8::7"))) {
 		t.Error("each handshake has a certificate of its own")
 	}
 	for i := range maxAddresses + 2 {
-		must(k.Own.get(&tls.ClientHelloInfo{Conn: reached{ip: net.IPv4(127, 0, 1, byte(i))}}))
+		testkit.Must(k.Own.get(&tls.ClientHelloInfo{Conn: reached{ip: net.IPv4(127, 0, 1, byte(i))}}))
 	}
 	if n := len(k.Own.byAddress); n > maxAddresses {
 		t.Errorf("%d certificates are kept", n)
@@ -120,7 +121,7 @@ type publicAuthority struct {
 }
 
 func (p *publicAuthority) serve(dir, directory string, c clock.Clock) *ACME {
-	a := must(NewACME(ACMEOptions{DataDir: dir, Hosts: []string{"box.example"}, Directory: directory, Clock: c, Log: zerolog.Nop()}))
+	a := testkit.Must(NewACME(ACMEOptions{DataDir: dir, Hosts: []string{"box.example"}, Directory: directory, Clock: c, Log: zerolog.Nop()}))
 	a.order = func(_ context.Context, host string) (*tls.Certificate, error) {
 		p.orders.Add(1)
 		if err := p.fails.Load(); err != nil {
@@ -132,7 +133,7 @@ func (p *publicAuthority) serve(dir, directory string, c clock.Clock) *ACME {
 }
 
 func newPublicAuthority(t *testing.T) *publicAuthority {
-	return &publicAuthority{Authority: must(Place{DataDir: t.TempDir()}.Open(begin, false))}
+	return &publicAuthority{Authority: testkit.Must(Place{DataDir: t.TempDir()}.Open(begin, false))}
 }
 
 func TestOrdersAreRepeatedAndRenewed(t *testing.T) {
@@ -157,7 +158,7 @@ func TestOrdersAreRepeatedAndRenewed(t *testing.T) {
 	p.fails.Store(nil)
 	pass(2 * time.Minute)
 	is(1, "")
-	first := must(visit(k, p.Authority, "BOX.example"))
+	first := testkit.Must(visit(k, p.Authority, "BOX.example"))
 	pass(59 * day)
 	is(0, "")
 
@@ -171,7 +172,7 @@ func TestOrdersAreRepeatedAndRenewed(t *testing.T) {
 	p.fails.Store(nil)
 	pass(time.Hour)
 	is(1, "")
-	second := must(visit(k, p.Authority, "box.example"))
+	second := testkit.Must(visit(k, p.Authority, "box.example"))
 	if second.Equal(first) || !p.serve(dir, "https://one", c).name("box.example").pair.Leaf.Equal(second) {
 		t.Error("the new certificate is not served, or not found by the next start")
 	}
@@ -184,9 +185,9 @@ func TestEachNameHasItsSource(t *testing.T) {
 	p, k := newPublicAuthority(t), ownKeeper(t)
 	k.ACME = p.serve(t.TempDir(), "https://one", k.Clock)
 	run(t, k, 2)
-	public := must(visit(k, p.Authority, "box.example"))
-	must(visit(k, k.Own.Authority, "nas"))
-	must(visit(k, k.Own.Authority, "192.0.2.7"))
+	public := testkit.Must(visit(k, p.Authority, "box.example"))
+	testkit.Must(visit(k, k.Own.Authority, "nas"))
+	testkit.Must(visit(k, k.Own.Authority, "192.0.2.7"))
 
 	alone := &Keeper{ACME: k.ACME, Clock: k.Clock}
 	if leaf, _ := visit(alone, p.Authority, "192.0.2.7"); !public.Equal(leaf) {
@@ -231,7 +232,7 @@ func TestAnOrderSaysWhyItFailed(t *testing.T) {
 	trusted := x509.NewCertPool()
 	trusted.AddCert(server.Certificate())
 	order := func(ctx context.Context, path string, roots *x509.CertPool) string {
-		a := must(NewACME(ACMEOptions{DataDir: t.TempDir(), Hosts: []string{"box.example"}, Directory: server.URL + path, Roots: roots,
+		a := testkit.Must(NewACME(ACMEOptions{DataDir: t.TempDir(), Hosts: []string{"box.example"}, Directory: server.URL + path, Roots: roots,
 			Clock: clock.NewFake(begin), Log: zerolog.Nop()}))
 		_, _ = a.renew(ctx, "box.example")
 		return a.states()[0].Trouble

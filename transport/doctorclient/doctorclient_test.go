@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
@@ -206,7 +207,7 @@ func (r *rig) holdBack(resp *http.Response) error {
 	pumped := make(chan struct{})
 	go func() {
 		defer close(pumped)
-		for !appliancetest.LookOnce(read.Load) {
+		for !testkit.LookOnce(read.Load) {
 			r.Clock.Advance(streamHold)
 		}
 	}()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/sim/roomclient"
 )
@@ -65,7 +66,7 @@ func TestClientResumesDropsRoomsAndStops(t *testing.T) {
 	if f := <-k.events; f.ID != 1 {
 		t.Fatalf("%+v", f)
 	}
-	r.until("handled", func() bool { return k.Cursor() == 1 })
+	testkit.Eventually(r.t, "handled", func() bool { return k.Cursor() == 1 })
 	k.Stream().Drop()
 	for _, body := range []string{"two", "three"} {
 		r.say(x, body)
@@ -124,7 +125,7 @@ func TestProxyThatStripsUpgrade(t *testing.T) {
 	if f := <-k.events; f.ID != 1 {
 		t.Errorf("%+v", f)
 	}
-	r.until("a beat", func() bool { i, _ := r.reg.Get("c"); return i.Beats > 0 })
+	testkit.Eventually(r.t, "a beat", func() bool { i, _ := r.reg.Get("c"); return i.Beats > 0 })
 }
 
 func TestClientGoesBackToTheSocketWhenSSEIsRemoved(t *testing.T) {

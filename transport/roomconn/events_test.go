@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/room"
 	"signalbox/transport/sim/roomclient"
 )
@@ -166,7 +167,7 @@ func TestStreamBeatsAndLapse(t *testing.T) {
 	r := newRig(t)
 	a := r.agent("bot")
 	s, _ := r.sse(a, asks("c"))
-	r.until("the first beat", func() bool { return r.beats(s) == 1 })
+	testkit.Eventually(r.t, "the first beat", func() bool { return r.beats(s) == 1 })
 	r.pass(20*time.Second, s)
 	s.Silence(true)
 	for range 3 {
@@ -187,7 +188,7 @@ func TestBeatRefusals(t *testing.T) {
 	r.ws(b, asks("theirs"))
 	gone, _ := r.ws(a, asks("gone"))
 	gone.Drop()
-	r.until("detached", func() bool { i, _ := r.reg.Get("gone"); return !i.Attached })
+	testkit.Eventually(r.t, "detached", func() bool { i, _ := r.reg.Get("gone"); return !i.Attached })
 	i, _ := r.reg.Get("gone")
 	for _, tc := range []struct {
 		body   string
@@ -453,7 +454,7 @@ func TestStalledStreamIsCutOff(t *testing.T) {
 	defer func() { _ = conn.Close() }()
 	_ = conn.(*net.TCPConn).SetReadBuffer(4 << 10)
 	_, _ = fmt.Fprintf(conn, "GET /agents/%s/events?connection_id=c&scope=all HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer bot\r\nAccept: text/event-stream\r\n\r\n", a.ID)
-	r.until("attached", func() bool { return r.live("c") })
+	testkit.Eventually(r.t, "attached", func() bool { return r.live("c") })
 	r.sayMany(60, x, strings.Repeat("x", 256<<10))
-	r.until("detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
+	testkit.Eventually(r.t, "detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
 }

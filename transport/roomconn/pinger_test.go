@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/transport/sim/roomclient"
 )
@@ -57,14 +58,14 @@ func TestPingsGoOnWhenTheClockIsSetBack(t *testing.T) {
 	r.clock.Step(-time.Hour)
 	r.clock.Advance(2 * time.Second)
 	r.server.pings.wake <- struct{}{} // the step may have come just as the timer was set
-	r.until("the first ping", func() bool { return s.Pings() == 1 })
+	testkit.Eventually(r.t, "the first ping", func() bool { return s.Pings() == 1 })
 }
 
 func TestOnePingAfterAStall(t *testing.T) {
 	r := newRig(t)
 	s, _ := r.ws(r.agent("bot"), asks("c"))
 	r.clock.Advance(10 * time.Minute)
-	r.until("the first ping", func() bool { return s.Pings() == 1 && r.beats(s) == 1 })
+	testkit.Eventually(r.t, "the first ping", func() bool { return s.Pings() == 1 && r.beats(s) == 1 })
 	r.reg.Sweep()
 	r.pass(2*time.Second, s)
 	if n := s.Pings(); n != 2 {

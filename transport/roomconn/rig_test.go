@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"signalbox/appliance/access/right"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
@@ -309,7 +309,7 @@ func (r *rig) ws(a room.Agent, o roomclient.Open) (*roomclient.Stream, roomclien
 func (r *rig) pinged(generation int64) {
 	r.t.Helper()
 	p := r.server.pings
-	r.until("pings", func() bool {
+	testkit.Eventually(r.t, "pings", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for _, slot := range p.slots {
@@ -425,17 +425,6 @@ func ids(rooms ...uuid.UUID) []string {
 	return out
 }
 
-// until waits for a state that nothing reports.
-func (r *rig) until(what string, reached func() bool) {
-	r.t.Helper()
-	for !reached() {
-		if r.ctx.Err() != nil {
-			r.t.Fatal("never: " + what)
-		}
-		runtime.Gosched()
-	}
-}
-
 // pass moves the clock on in steps of the sweep, which it runs. The streams named answer every ping meanwhile.
 func (r *rig) pass(d time.Duration, alive ...*roomclient.Stream) {
 	r.t.Helper()
@@ -453,7 +442,7 @@ func (r *rig) pass(d time.Duration, alive ...*roomclient.Stream) {
 		}
 		r.clock.Advance(min(d, connection.SweepEvery))
 		for i, s := range alive {
-			r.until("a beat", func() bool { return r.beats(s) > before[i] })
+			testkit.Eventually(r.t, "a beat", func() bool { return r.beats(s) > before[i] })
 		}
 		r.reg.Sweep()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/gorilla/websocket"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
@@ -205,7 +206,7 @@ func TestWhatIsNoPongIsIgnored(t *testing.T) {
 	}
 	_ = ws.WriteMessage(websocket.BinaryMessage, []byte(`{"type":"pong","cursor":0}`))
 	_ = ws.WriteMessage(websocket.TextMessage, []byte(`{"type":"pong","cursor":-4,"generation":1}`))
-	r.until("one beat", func() bool { i, _ := r.reg.Get("c"); return i.Beats == 1 })
+	testkit.Eventually(r.t, "one beat", func() bool { i, _ := r.reg.Get("c"); return i.Beats == 1 })
 	_ = ws.WriteMessage(websocket.TextMessage, []byte(`{"pad":"`+strings.Repeat("x", maxFrame)+`"}`))
 	for err == nil {
 		_, _, err = ws.ReadMessage()
@@ -213,7 +214,7 @@ func TestWhatIsNoPongIsIgnored(t *testing.T) {
 	if !websocket.IsCloseError(err, 1009) {
 		t.Errorf("a frame of 64 KiB: %v", err)
 	}
-	r.until("detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
+	testkit.Eventually(r.t, "detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
 }
 
 func TestPongsCarryWhatWasHandled(t *testing.T) {
@@ -248,7 +249,7 @@ func TestResumeAfterADrop(t *testing.T) {
 	r.say(x, "one")
 	last := r.hears(s, "one")
 	s.Drop()
-	r.until("detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
+	testkit.Eventually(r.t, "detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
 	for _, body := range []string{"two", "three", "four"} {
 		r.say(x, body)
 	}
@@ -277,7 +278,7 @@ func TestTakeover(t *testing.T) {
 	}
 	r.say(x, "hi")
 	r.hears(second, "hi")
-	r.until("the first to unwind", func() bool { return r.server.plane.Count() == 1 })
+	testkit.Eventually(r.t, "the first to unwind", func() bool { return r.server.plane.Count() == 1 })
 	if i, _ := r.reg.Get("c"); !i.Attached {
 		t.Error("the old stream detached the new one")
 	}
@@ -316,7 +317,7 @@ func TestSingleHasOneRoomAtATime(t *testing.T) {
 	x, y := r.room("x", a), r.room("y", a)
 	s, st := r.ws(a, asks("c", in(x)))
 	r.say(y, "in y")
-	r.until("passed over", func() bool { i, _ := r.reg.Get("c"); return i.Cursor == 1 })
+	testkit.Eventually(r.t, "passed over", func() bool { i, _ := r.reg.Get("c"); return i.Cursor == 1 })
 	got, err := r.config(a).Subscribe(r.ctx, roomclient.ClaimRequest{ConnectionID: "c", RoomID: y.String(), Generation: &st.Generation})
 	if err != nil || !slices.Equal(got.Rooms, ids(y)) || got.Evicted != nil || got.Warning != nil {
 		t.Fatalf("%+v, %v", got, err)
@@ -341,7 +342,7 @@ func TestAllYieldsToASingle(t *testing.T) {
 	r.changed(wide)
 	r.say(x, "one")
 	r.hears(narrow, "one")
-	r.until("passed over", func() bool { i, _ := r.reg.Get("wide"); return i.Cursor == 1 })
+	testkit.Eventually(r.t, "passed over", func() bool { i, _ := r.reg.Get("wide"); return i.Cursor == 1 })
 	narrow.Silence(true)
 	r.pass(6*time.Second, wide)
 	r.ended(narrow)
@@ -501,7 +502,7 @@ func TestFailedReadSays1011AndLeavesTheConnection(t *testing.T) {
 	if c := r.ended(s); c.Code != 1011 || c.Evicted != nil {
 		t.Errorf("ended %+v", c)
 	}
-	r.until("detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
+	testkit.Eventually(r.t, "detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
 	if c := r.refused(roomclient.Dial, r.config(a), asks("d")); c.Code != 1011 || c.Refused != nil {
 		t.Errorf("open: %+v", c)
 	}
@@ -553,8 +554,8 @@ func TestStalledReaderDelaysNobody(t *testing.T) {
 
 func (r *rig) session(connectionID string) (s *session.Session) {
 	r.t.Helper()
-	r.until("the connection", func() bool { i, ok := r.reg.Get(connectionID); return ok && i.Attached })
-	r.until("the session", func() bool { return len(r.group.Sessions()) == 1 })
+	testkit.Eventually(r.t, "the connection", func() bool { i, ok := r.reg.Get(connectionID); return ok && i.Attached })
+	testkit.Eventually(r.t, "the session", func() bool { return len(r.group.Sessions()) == 1 })
 	return r.group.Sessions()[0]
 }
 

@@ -262,16 +262,6 @@ func (r *rig) only(a room.Agent) connection.Info {
 	return list[0]
 }
 
-// eventually looks again until the condition holds.
-func (r *rig) eventually(what string, holds func() bool) {
-	r.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			r.t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 // rotate gives an agent a new key.
 func (r *rig) rotate(name string) {
 	r.t.Helper()

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/room/connection"
 	"signalbox/transport/roommcp"
 )
@@ -77,7 +78,7 @@ func TestCallsRunOnTheSessionsConnection(t *testing.T) {
 		t.Error("an unknown tool was called")
 	}
 	r.ok("close", h.Close())
-	r.eventually("connection closed", func() bool { return len(r.conns.List(r.fox.No)) == 0 && r.server.Sessions() == 0 })
+	testkit.Eventually(r.t, "connection closed", func() bool { return len(r.conns.List(r.fox.No)) == 0 && r.server.Sessions() == 0 })
 }
 
 func TestWaitHandsOverWhatConcernsTheAgentOnce(t *testing.T) {
@@ -126,7 +127,7 @@ func TestWaitIsWokenByAMessage(t *testing.T) {
 	h.enter(r.room)
 	done := make(chan waited, 1)
 	go func() { done <- h.wait(map[string]any{"timeout_seconds": 50}) }()
-	r.eventually("waiting", func() bool { return waiters(r) >= 2 }) // the beat's timer and the wait's
+	testkit.Eventually(r.t, "waiting", func() bool { return waiters(r) >= 2 }) // the beat's timer and the wait's
 	if res, text := h.call("wait_for_messages", nil); !res.IsError || !strings.Contains(text, "under way") {
 		t.Errorf("a second wait: %s", text)
 	}
@@ -278,7 +279,7 @@ func (r *rig) tick(n int) {
 // client: then the silence begins.
 func (r *rig) silence() {
 	r.t.Helper()
-	r.eventually("gone", func() bool {
+	testkit.Eventually(r.t, "gone", func() bool {
 		r.tick(1)
 		return len(r.conns.List(r.fox.No)) == 0
 	})
@@ -288,7 +289,7 @@ func TestIdleSessionIsClosed(t *testing.T) {
 	r := newRig(t, func(o *roommcp.Options) { o.Presence, o.Idle = time.Second, 3*time.Second })
 	h := r.host("fox", false)
 	r.silence()
-	r.eventually("closed", func() bool {
+	testkit.Eventually(r.t, "closed", func() bool {
 		r.clk.Advance(2 * time.Second)
 		return r.server.Sessions() == 0
 	})
@@ -303,7 +304,7 @@ func TestSettingTheClockNeitherEndsNorSparesAHost(t *testing.T) {
 	r.tick(1)
 	r.clk.Step(24 * time.Hour)
 	r.clk.Advance(connection.BeatEvery)
-	r.eventually("a beat or the end", func() bool {
+	testkit.Eventually(r.t, "a beat or the end", func() bool {
 		list := r.conns.List(r.fox.No)
 		return len(list) == 0 || list[0].Beats > 1
 	})
@@ -323,7 +324,7 @@ func TestEvictionEndsTheSession(t *testing.T) {
 	r := newRig(t)
 	h := r.host("fox", false)
 	r.conns.Evict(r.only(r.fox).ConnectionID, "by the operator")
-	r.eventually("closed", func() bool { return r.server.Sessions() == 0 })
+	testkit.Eventually(r.t, "closed", func() bool { return r.server.Sessions() == 0 })
 	if _, err := h.ListTools(r.ctx, nil); err == nil {
 		t.Error("the session still answers")
 	}
@@ -333,7 +334,7 @@ func TestDeletedAgentLosesItsSession(t *testing.T) {
 	r := newRig(t)
 	h := r.host("fox", false)
 	r.ok("delete", r.people.DeleteAgent(r.ctx, r.operator, r.fox.ID))
-	r.eventually("closed", func() bool { return r.server.Sessions() == 0 })
+	testkit.Eventually(r.t, "closed", func() bool { return r.server.Sessions() == 0 })
 	if _, err := h.ListTools(r.ctx, nil); err == nil {
 		t.Error("the key still works")
 	}
@@ -368,14 +369,14 @@ func TestSessionsAreBounded(t *testing.T) {
 	r.clk.Advance(time.Second)
 	r.host("fox", true)
 	r.clk.Advance(time.Second)
-	r.eventually("a third in place of the idle one", func() bool {
+	testkit.Eventually(r.t, "a third in place of the idle one", func() bool {
 		h, err := r.connect("/mcp", r.keys["fox"], true)
 		if err == nil {
 			t.Cleanup(func() { _ = h.Close() })
 		}
 		return err == nil
 	})
-	r.eventually("the idle one made way", func() bool { return r.server.Sessions() == 2 })
+	testkit.Eventually(r.t, "the idle one made way", func() bool { return r.server.Sessions() == 2 })
 	if _, err := first.ListTools(r.ctx, nil); err == nil {
 		t.Error("the oldest session still answers")
 	}
@@ -492,7 +493,7 @@ func TestWaitIsAnsweredWhenItsSessionEnds(t *testing.T) {
 			if text := res.Content[0].(*mcp.TextContent).Text; !res.IsError || !regexp.MustCompile(want).MatchString(text) {
 				t.Errorf("the wait answered %q", text)
 			}
-			r.eventually("closed", func() bool { return r.server.Sessions() == 0 })
+			testkit.Eventually(r.t, "closed", func() bool { return r.server.Sessions() == 0 })
 		})
 	}
 }

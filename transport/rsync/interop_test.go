@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon/work"
@@ -45,29 +46,22 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
+	testkit.NoError(t, err)
 	r := &rig{Server: rsynctest.Serve(t, l), t: t, outbox: t.TempDir(), home: filepath.Join(t.TempDir(), `it's "%h" $HOME: *`)}
 	r.here, r.key = filepath.Join(r.home, "job"), rsync.Key{Name: "seedbox", File: filepath.Join(r.home, "-a key")}
-	check(t, os.MkdirAll(r.here, 0o700))
-	check(t, r.key.Generate(t.Context()))
+	testkit.NoError(t, os.MkdirAll(r.here, 0o700))
+	testkit.NoError(t, r.key.Generate(t.Context()))
 	r.line, err = r.key.AuthorizedLine(t.Context())
-	check(t, err)
+	testkit.NoError(t, err)
 	r.line = strings.Replace(r.line, "OUTBOX", r.outbox, 1)
 	r.Authorize(r.line)
 	return r
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func (r *rig) put(name string, content []byte) string {
 	file := filepath.Join(r.outbox, "jobs/j", name)
-	check(r.t, os.MkdirAll(filepath.Dir(file), 0o700))
-	check(r.t, os.WriteFile(file, content, 0o444))
+	testkit.NoError(r.t, os.MkdirAll(filepath.Dir(file), 0o700))
+	testkit.NoError(r.t, os.WriteFile(file, content, 0o444))
 	return file
 }
 
@@ -80,7 +74,7 @@ func (r *rig) pull(ctx context.Context, p rsync.Pull) error {
 
 func (r *rig) got(name string) []byte {
 	content, err := os.ReadFile(filepath.Join(r.here, name))
-	check(r.t, err)
+	testkit.NoError(r.t, err)
 	return content
 }
 
@@ -103,7 +97,7 @@ func TestInteropRsyncGoesOnWhereItBrokeOff(t *testing.T) {
 	}
 	before, told := r.Sent.Load(), map[string]bool{}
 	p.Progress = func(name string) { told[name] = true }
-	check(t, r.pull(t.Context(), p))
+	testkit.NoError(t, r.pull(t.Context(), p))
 	for name, content := range files {
 		if !bytes.Equal(r.got(name), content) {
 			t.Errorf("%q differs", name)
@@ -124,22 +118,22 @@ func TestInteropRsyncKeepsHolesAndDoesNotSendThem(t *testing.T) {
 	r := newRig(t)
 	want := make([]byte, 48*mib)
 	f, err := os.OpenFile(r.put("payload/1", nil)+"0", os.O_CREATE|os.O_WRONLY, 0o600)
-	check(t, err)
+	testkit.NoError(t, err)
 	for _, at := range []int{8 * mib, 24 * mib} {
 		copy(want[at:], torrenttest.Bytes(byte(at/mib), mib))
 		_, err = f.WriteAt(want[at:at+mib], int64(at))
-		check(t, err)
+		testkit.NoError(t, err)
 	}
-	check(t, errors.Join(f.Truncate(48*mib), f.Close()))
+	testkit.NoError(t, errors.Join(f.Truncate(48*mib), f.Close()))
 	p := rsync.Pull{Names: []string{"payload/10"}, Sparse: true}
 	r.Limit.Store(mib + mib/2)
 	if r.pull(t.Context(), p) == nil || len(r.got("payload/10")) == len(want) || !bytes.HasPrefix(want, r.got("payload/10")) {
 		t.Fatal("a cut does not leave the file's beginning")
 	}
 	before, missing := r.Sent.Load(), int64(len(want)-len(r.got("payload/10")))
-	check(t, r.pull(t.Context(), p))
+	testkit.NoError(t, r.pull(t.Context(), p))
 	st, err := os.Stat(filepath.Join(r.here, "payload/10"))
-	check(t, err)
+	testkit.NoError(t, err)
 	used, sent := st.Sys().(*syscall.Stat_t).Blocks*512, r.Sent.Load()-before
 	if !bytes.Equal(r.got("payload/10"), want) || used > 2*mib+mib/4 || sent > 2*mib+mib/4 {
 		t.Errorf("2 MiB of data differ, or take %d bytes on the disk, and %d on the wire for the last %d", used, sent, missing)
@@ -150,7 +144,7 @@ func TestInteropRsyncWithAFreeKeyAndALimit(t *testing.T) {
 	r := newRig(t)
 	r.key.Outbox = r.outbox
 	line, err := r.key.AuthorizedLine(t.Context())
-	check(t, err)
+	testkit.NoError(t, err)
 	r.Authorize(line)
 	content, limit, begun := torrenttest.Bytes(4, mib/2), copyfile.NewBucket(clock.System(), mib/2), time.Now()
 	c := rsync.New(filepath.Join(r.home, "ssh"), []rsync.Key{r.key})
@@ -183,7 +177,7 @@ func TestInteropRsyncSaysWhatToDo(t *testing.T) {
 	}{
 		"host key":   {func(r *rig) { r.Login.HostKey = rsynctest.NewKey(r.t, filepath.Join(r.home, "other")) }, "HOST_KEY_MISMATCH", "--ssh-host-key"},
 		"not let in": {func(r *rig) { r.Authorize("") }, "PERMISSION_DENIED", "authorized_keys"},
-		"open key":   {func(r *rig) { check(r.t, os.Chmod(r.key.File, 0o644)) }, "PERMISSION_DENIED", "cannot use the key seedbox"},
+		"open key":   {func(r *rig) { testkit.NoError(r.t, os.Chmod(r.key.File, 0o644)) }, "PERMISSION_DENIED", "cannot use the key seedbox"},
 		"no key":     {func(r *rig) { r.Login.KeyRef = "other" }, "NOT_FOUND", "only seedbox"},
 		"hangs up":   {func(r *rig) { r.Limit.Store(1) }, "TRANSFER_INTERRUPTED", "Connection closed"},
 		"elsewhere":  {func(r *rig) { command("rrsync -ro " + r.t.TempDir())(r) }, "UNAVAILABLE", "does not lead to the source's outbox"},
@@ -208,7 +202,7 @@ func TestInteropRsyncEndsWithItsCaller(t *testing.T) {
 	if home := os.Getenv("SIGNALBOX_TEST_PULL_HOME"); home != "" {
 		r := &rig{Server: &rsynctest.Server{Login: &pb.RsyncEndpoint{}}, t: t, home: home, here: filepath.Join(home, "job"), key: rsync.Key{File: filepath.Join(home, "-a key")}}
 		_, err := fmt.Sscanf(os.Getenv("SIGNALBOX_TEST_PULL_LOGIN"), "%q %d %q %q", &r.Login.Host, &r.Login.Port, &r.Login.User, &r.Login.HostKey)
-		check(t, err)
+		testkit.NoError(t, err)
 		t.Fatal(r.pull(t.Context(), rsync.Pull{Names: []string{"payload/1"}}))
 	}
 	t.Parallel()
@@ -241,7 +235,7 @@ func TestInteropRsyncEndsWithItsCaller(t *testing.T) {
 			cancel()
 			<-ended
 			r.put("payload/2", nil)
-			check(t, r.pull(t.Context(), rsync.Pull{Names: []string{"payload/2"}}))
+			testkit.NoError(t, r.pull(t.Context(), rsync.Pull{Names: []string{"payload/2"}}))
 			if n := workingIn(r.here); n > 0 {
 				t.Errorf("%d programs could still write when the next one began", n)
 			}
@@ -273,15 +267,15 @@ func TestInteropRsyncTrustsOnlyWhatIsKnown(t *testing.T) {
 	r := newRig(t)
 	right, wrong := torrenttest.Bytes(6, mib), torrenttest.Bytes(7, mib)
 	left := [][]byte{right, wrong, wrong[:1000], nil, append(wrong[:mib:mib], 0)}
-	check(t, os.Mkdir(filepath.Join(r.here, "payload"), 0o700))
+	testkit.NoError(t, os.Mkdir(filepath.Join(r.here, "payload"), 0o700))
 	var files []arrival.File
 	for i, content := range left {
 		files = append(files, arrival.File{Name: "payload/" + strconv.Itoa(i), Bytes: mib, Data: mib, SHA256: fmt.Sprintf("%x", sha256.Sum256(right))})
 		r.put(files[i].Name, right)
-		check(t, os.WriteFile(filepath.Join(r.here, files[i].Name), content, 0o600))
+		testkit.NoError(t, os.WriteFile(filepath.Join(r.here, files[i].Name), content, 0o600))
 	}
 	root, err := beneath.Open(r.home, beneath.Options{})
-	check(t, err)
+	testkit.NoError(t, err)
 	defer root.Close()
 	var whole int
 	var bytesDone int64
@@ -293,7 +287,7 @@ func TestInteropRsyncTrustsOnlyWhatIsKnown(t *testing.T) {
 				had[n] = logical
 			}
 		}})
-	check(t, err)
+	testkit.NoError(t, err)
 	defer dir.Close()
 	c := rsync.New(filepath.Join(r.home, "ssh"), []rsync.Key{r.key})
 	defer c.Close()
@@ -301,7 +295,7 @@ func TestInteropRsyncTrustsOnlyWhatIsKnown(t *testing.T) {
 	r.Limit.Store(cut)
 	_, err = c.Carry(t.Context(), &work.Delivery{JobDir: "j", Begin: func(work.ReadFunc) (*arrival.Dir, error) { return dir, nil },
 		Route: &pb.Route{Source: &pb.RouteEndpoint{Endpoint: &pb.RouteEndpoint_Rsync{Rsync: r.Login}}}})
-	check(t, err)
+	testkit.NoError(t, err)
 	for _, f := range files {
 		if !bytes.Equal(r.got(f.Name), right) {
 			t.Errorf("%s differs", f.Name)

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -43,7 +44,7 @@ func TestEveryWriteOfAFireIsWholeOrNothing(t *testing.T) {
 	r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No)
 	commit.Arm(broken, 1) // the replay
 	r.run()
-	r.awaitThat(func() bool { return commit.Hits() > 0 && r.count(`SELECT count(*) FROM pending_fires`) == 1 }, func() fire.Fire { return fire.Fire{} })
+	testkit.Eventually(t, "pending fires", func() bool { return commit.Hits() > 0 && r.count(`SELECT count(*) FROM pending_fires`) == 1 })
 	r.clock.BlockUntil(1)
 	r.clock.Advance(r.opts.ReplayInterval)
 	f := r.await(n.FireID, fire.Delivered)

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 // issuedOf are the slots of a schedule that have a command, in the order of issue.
@@ -98,7 +99,7 @@ func TestSlotsKeepTheirOrder(t *testing.T) {
 	r.run()
 	r.online(a)
 	issued := func() int { return len(r.issuedOf(s)) }
-	r.awaitThat(func() bool { return issued() == 200 }, func() fire.Fire { return fire.Fire{} })
+	testkit.Eventually(t, "issued commands", func() bool { return issued() == 200 })
 	next := r.slot(s, start.Add(201*time.Minute))
 	if f := r.want(next.FireID, fire.Buffered); !next.Buffered || f.CommandID != nil {
 		t.Errorf("%+v", next)

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/store"
 )
 
@@ -37,7 +38,7 @@ func TestReplayByCatchUp(t *testing.T) {
 			}
 			r.run()
 			r.online(a)
-			r.awaitThat(func() bool { return r.count(`SELECT count(*) FROM pending_fires`) == 0 }, func() fire.Fire { return fire.Fire{} })
+			testkit.Eventually(t, "pending fires", func() bool { return r.count(`SELECT count(*) FROM pending_fires`) == 0 })
 			for i, id := range ids {
 				if slices.Contains(tc.want, i) {
 					if f := r.want(id, fire.Delivered); f.CommandID == nil || f.ErrorCode != nil {
@@ -107,7 +108,7 @@ func TestTheNewestFireIsThatOfTheWholeBuffer(t *testing.T) { // and not of one b
 	r.slot(all, start.Add(90*time.Minute+30*time.Second))
 	r.run()
 	r.online(a)
-	r.awaitThat(func() bool { return r.count(`SELECT count(*) FROM pending_fires`) == 0 }, func() fire.Fire { return fire.Fire{} })
+	testkit.Eventually(t, "pending fires", func() bool { return r.count(`SELECT count(*) FROM pending_fires`) == 0 })
 	got := r.commands()
 	if len(got) != 2 || got[0].ScheduleID != all.ID || got[1].ScheduleID != one.ID || !got[1].ScheduledFor.Equal(start.Add(259*time.Minute)) {
 		t.Errorf("%+v", got)
@@ -123,14 +124,14 @@ func TestReplayKeepsToTheWindow(t *testing.T) {
 	r.run()
 	r.online(a)
 	issued := func() int { return r.count(`SELECT count(*) FROM fires WHERE command_no IS NOT NULL`) }
-	r.awaitThat(func() bool { return issued() >= 200 }, func() fire.Fire { return fire.Fire{} })
+	testkit.Eventually(t, "issued commands", func() bool { return issued() >= 200 })
 	if n := r.count(`SELECT count(*) FROM pending_fires`); n != 3 {
 		t.Fatalf("%d left, want 3", n)
 	}
 	// Each command that ends makes room for the next, without waiting for the interval.
 	for i, f := range r.commands()[:3] {
 		r.answer(*f.CommandID, `{"status":"success"}`)
-		r.awaitThat(func() bool { return issued() == 201+i }, func() fire.Fire { return fire.Fire{} })
+		testkit.Eventually(t, "issued commands", func() bool { return issued() == 201+i })
 	}
 }
 
@@ -193,7 +194,7 @@ func TestNothingBufferedCostsNothing(t *testing.T) {
 	s := r.schedule("report", "celery", schedule.FireAll)
 	r.run()
 	views := func() int { v, _ := r.st.both(); return v }
-	r.awaitThat(func() bool { return views() >= 3 }, func() fire.Fire { return fire.Fire{} }) // the look at the start
+	testkit.Eventually(t, "a scan", func() bool { return views() >= 3 }) // the look at the start
 	before := views()
 	for i := range 5 {
 		r.answer(*r.slot(s, start.Add(time.Duration(i)*time.Minute)).CommandID, `{"status":"success"}`)
@@ -219,7 +220,7 @@ func TestNewsDoesNotHoldUpTheSweep(t *testing.T) {
 		r.clock.Advance(4 * time.Second)
 		before := views()
 		r.slot(r.schedule(fmt.Sprint("s", i), fmt.Sprint("engine", i), schedule.FireAll), start)
-		r.awaitThat(func() bool { return views() > before }, func() fire.Fire { return fire.Fire{} })
+		testkit.Eventually(t, "a scan", func() bool { return views() > before })
 		r.clock.BlockUntil(1) // the turn is over
 	}
 	r.await(got.FireID, fire.Delivered)

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/rawjson"
@@ -269,21 +270,6 @@ func (r *rig) run() {
 // await waits until a fire has a status.
 func (r *rig) await(id uuid.UUID, s fire.Status) fire.Fire {
 	r.t.Helper()
-	return r.awaitThat(func() bool { return r.get(id).Status == s }, func() fire.Fire { return r.get(id) })
-}
-
-func (r *rig) awaitThat(ok func() bool, then func() fire.Fire) fire.Fire {
-	r.t.Helper()
-	w := r.hub.Watch(agent.ProjectCommands(r.project.No))
-	defer w.Stop()
-	deadline := time.After(2 * time.Minute)
-	for !ok() {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-w.C():
-		case <-deadline:
-			r.t.Fatal("it did not come to that")
-		}
-	}
-	return then()
+	testkit.Eventually(r.t, "status "+string(s), func() bool { return r.get(id).Status == s })
+	return r.get(id)
 }

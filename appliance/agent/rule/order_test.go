@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -34,7 +35,7 @@ func TestAnEchoOfAFailureDoesNotStopItsRetry(t *testing.T) {
 			t.Errorf("skew %v: a person's retry after the rule's: %v", skew, err)
 		}
 		r.fail("new")
-		started := must(r.bulk.Start(t.Context(), admin, bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10,
+		started := testkit.Must(r.bulk.Start(t.Context(), admin, bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10,
 			Filter: bulkretry.Filter{Engine: "celery", State: task.Failure, TaskIDs: []string{"t1", "new"}}}))
 		if n := started.BulkRetry.Total; n != 1 {
 			t.Errorf("skew %v: a bulk retry takes %d tasks, want the new one alone", skew, n)

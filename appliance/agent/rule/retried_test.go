@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/fault"
@@ -33,7 +34,7 @@ func failedFor(t *testing.T, retrier, ref string) *rig {
 
 func (r *rig) issueRetry(ref string) {
 	engine, id, _ := strings.Cut(ref, ":")
-	must(r.o.Commands.Issue(r.t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
+	testkit.Must(r.o.Commands.Issue(r.t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
 		Payload: fmt.Appendf(nil, `{"engine":%q,"task_id":%q}`, engine, id)}))
 }
 
@@ -44,7 +45,7 @@ func (r *rig) bulkRequest(ref string) bulkretry.Request {
 }
 
 func (r *rig) startBulk(ref string) bulkretry.BulkRetry {
-	return must(r.bulk.Start(r.t.Context(), admin, r.bulkRequest(ref))).BulkRetry
+	return testkit.Must(r.bulk.Start(r.t.Context(), admin, r.bulkRequest(ref))).BulkRetry
 }
 
 func (r *rig) supply() { r.bulk.Supply(r.t.Context(), r.peer(), []string{"celery", "rq"}) }
@@ -54,7 +55,7 @@ func (r *rig) expectRetried(ref string, want bool, when string) {
 	r.t.Helper()
 	q := r.bulkRequest(ref)
 	q.DryRun = true
-	if p := must(r.bulk.Start(r.t.Context(), admin, q)).Plan; p.Count+p.LeftOut != 1 || p.LeftOut == 1 != want {
+	if p := testkit.Must(r.bulk.Start(r.t.Context(), admin, q)).Plan; p.Count+p.LeftOut != 1 || p.LeftOut == 1 != want {
 		r.t.Errorf("%s: a bulk retry takes %d and leaves out %d, want retried = %v", when, p.Count, p.LeftOut, want)
 	}
 }
@@ -120,13 +121,13 @@ func TestARetryThatIsConfirmedAfterItsTimeoutCounts(t *testing.T) {
 			retry(r, ref)
 			taken := r.claim(1)[0]
 			r.clock.Advance(2 * time.Minute)
-			must(r.o.Commands.SweepTimeouts(t.Context()))
+			testkit.Must(r.o.Commands.SweepTimeouts(t.Context()))
 			r.expectRetried(ref, false, "without an answer")
 			q := r.bulkRequest(ref)
 			q.DryRun = true
-			warned := must(r.bulk.Start(t.Context(), admin, q)).Plan
+			warned := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan
 			q.SkipUnconfirmed = true
-			if careful := must(r.bulk.Start(t.Context(), admin, q)).Plan; warned.Unconfirmed != 1 || careful.Count != 0 {
+			if careful := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan; warned.Unconfirmed != 1 || careful.Count != 0 {
 				t.Errorf("without an answer: %+v; skipping such tasks: %+v", warned, careful)
 			}
 			r.answer(taken, "t2")
@@ -150,7 +151,7 @@ func TestABulkRetrySkipsWhatWasSettledWhileItWaited(t *testing.T) {
 			meanwhile(r)
 			r.supply()
 			r.claim(0)
-			if b = must(r.bulk.Get(t.Context(), r.project.No, b.Parent.ID)); b.Refused != 1 {
+			if b = testkit.Must(r.bulk.Get(t.Context(), r.project.No, b.Parent.ID)); b.Refused != 1 {
 				t.Errorf("the bulk retry: %+v", b)
 			}
 		})
@@ -183,7 +184,7 @@ func TestARetryThatIsHeldOrSkippedAfterARestoreCounts(t *testing.T) {
 			if err != nil || len(items) != 1 {
 				t.Fatalf("held: %+v, %v", items, err)
 			}
-			if refused := must(work.Decide(t.Context(), items, held.Decision{By: audit.Entry{Result: audit.Success, Outcome: audit.Allow}})); len(refused) > 0 {
+			if refused := testkit.Must(work.Decide(t.Context(), items, held.Decision{By: audit.Entry{Result: audit.Success, Outcome: audit.Allow}})); len(refused) > 0 {
 				t.Fatalf("not skipped: %+v", refused)
 			}
 			r.expectRetried(ref, true, "skipped")

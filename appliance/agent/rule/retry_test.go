@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store/storetest"
 )
@@ -97,7 +98,7 @@ func TestJobWithAFixedIDIsCountedAnewEachTimeItIsQueued(t *testing.T) {
 	r.pass(time.Hour)
 	retried()
 	leftAlone()
-	must(r.o.Commands.Issue(t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
+	testkit.Must(r.o.Commands.Issue(t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
 		Payload: []byte(`{"engine":"rq","task_id":"j"}`)}))
 	r.answer(r.claim(1)[0], "j")
 	r.pass(time.Second)
@@ -105,7 +106,7 @@ func TestJobWithAFixedIDIsCountedAnewEachTimeItIsQueued(t *testing.T) {
 	retried()
 	const spent = "skipped: rules have retried it 1 time already"
 	r.expect("helped: retry 1 of 1 succeeded", "no_help: retry 1 of 1 failed", spent, spent, "acting: retry 1 of 1 is queued")
-	if got, n := strings.Join(slices.Sorted(slices.Values(r.ended)), ", "), must(r.Counts(t.Context())); got != "retry helped, retry no_help, retry skipped, retry skipped" || n != (Counts{Open: 1}) {
+	if got, n := strings.Join(slices.Sorted(slices.Values(r.ended)), ", "), testkit.Must(r.Counts(t.Context())); got != "retry helped, retry no_help, retry skipped, retry skipped" || n != (Counts{Open: 1}) {
 		t.Errorf("counted %s, %+v", got, n)
 	}
 }
@@ -150,7 +151,7 @@ func TestRetryWithoutAnAnswerStillCounts(t *testing.T) {
 	r.fail("t1")
 	r.pass(2 * time.Minute)
 	r.claim(0)
-	must(r.o.Commands.SweepTimeouts(t.Context()))
+	testkit.Must(r.o.Commands.SweepTimeouts(t.Context()))
 	r.pass(time.Minute)
 	r.expect("failed: the agent did not answer its command in time", "skipped: rules have retried it 1 time already")
 }
@@ -190,7 +191,7 @@ func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
 	r.expect("helped: retry 1 of 3, task t1, succeeded")
 
 	const reason = "task mail.send (t0) failed with smtplib.SMTPError"
-	said := strings.Join(must(r.o.Commands.Explain(t.Context(), r.project.No, c.ID)).Sentences.Texts(), " ")
+	said := strings.Join(testkit.Must(r.o.Commands.Explain(t.Context(), r.project.No, c.ID)).Sentences.Texts(), " ")
 	if !strings.Contains(said, "issued by automation rule r, with the rights of local,") || !strings.Contains(said, reason) {
 		t.Errorf("explain says: %s", said)
 	}
@@ -217,7 +218,7 @@ func TestOneFailureIsRetriedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.answer(r.claim(1)[0], "p2")
-	must(bulk("bulk"))
+	testkit.Must(bulk("bulk"))
 	r.report(r.event("task.started", "rq:engine", object{}), r.event("task.succeeded", "recovered", object{}))
 	r.pass(time.Minute)
 	r.expect("skipped: somebody else has retried it", "skipped: somebody else has retried it", "skipped: its engine is running it again",
@@ -228,7 +229,7 @@ func TestOneFailureIsRetriedOnce(t *testing.T) {
 		t.Errorf("a person's retry after the rule's: %v", err)
 	}
 	r.fail("new")
-	if b := must(bulk("rule", "new")).BulkRetry; b.Total != 1 {
+	if b := testkit.Must(bulk("rule", "new")).BulkRetry; b.Total != 1 {
 		t.Errorf("a bulk retry takes %d tasks, want the new one alone", b.Total)
 	}
 

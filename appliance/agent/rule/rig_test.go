@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -51,13 +52,6 @@ type rig struct {
 	ended   []string // action and state of runs
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func newRig(t testing.TB, options ...storetest.Option) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: clock.NewFake(start)}
@@ -66,7 +60,7 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 	r.project = access.Project{ID: uuid.New(), Slug: "plant", Name: "plant", Environment: "production", Timezone: "Europe/Berlin",
 		RetentionDays: 30, IsActive: true, DefaultSchedulerOwner: "z4j-scheduler", CreatedAt: start, UpdatedAt: start}
 	r.update(func(tx *store.Tx) (err error) {
-		r.project.No = must(access.InsertProject(tx, r.project))
+		r.project.No = testkit.Must(access.InsertProject(tx, r.project))
 		r.worker = agent.Agent{ID: uuid.New(), ProjectNo: r.project.No, ProjectID: r.project.ID, Name: "web-1", ProtocolVersion: "0",
 			FrameworkAdapter: "unknown", State: agent.Unknown, Host: []byte("{}"), CreatedAt: start}
 		r.worker.No, err = agent.InsertAgent(tx, r.worker, secret.TokenHash([]byte("x"), "web-1"))
@@ -83,11 +77,11 @@ func (r *rig) build() {
 	cmds := command.New(r.db, r, log, hub, command.Options{Timeout: time.Minute, RedispatchWindow: time.Minute,
 		RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
 	r.bulk = bulkretry.New(r.db, cmds, hub, bulkretry.Options{MaxInFlight: 2, ParentTimeout: time.Hour, ScanBatch: 10, ConfirmAbove: 100, Clock: r.clock})
-	r.Service = must(New(r.t.Context(), Options{Store: r.db, Commands: cmds, Trends: trend.New(r.db), Teller: r, Audit: log, Hub: hub,
+	r.Service = testkit.Must(New(r.t.Context(), Options{Store: r.db, Commands: cmds, Trends: trend.New(r.db), Teller: r, Audit: log, Hub: hub,
 		Clock: r.clock, Trouble: func(op string, err error) { r.t.Errorf("%s: %v", op, err) },
 		Ended: func(_ uuid.UUID, action, state string) { r.ended = append(r.ended, action+" "+state) }}))
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
-	r.router = must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
+	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
 		OnNamedLate: func(tx *store.Tx, again []task.FailedTask) error {
 			failed, groups, err := failure.Recall(tx, again)
 			if err != nil || len(failed) == 0 {
@@ -180,7 +174,7 @@ func (r *rig) peer() agent.Peer {
 // send gives the server a frame until it has taken it, as an agent does.
 func (r *rig) send(kind, id string, payload any) {
 	r.t.Helper()
-	doc := must(rawjson.Parse(must(json.Marshal(payload))))
+	doc := testkit.Must(rawjson.Parse(testkit.Must(json.Marshal(payload))))
 	defer doc.Release()
 	for range 3 {
 		out := r.router.Dispatch(r.t.Context(), r.peer(), []agent.Frame{{Type: kind, ID: id, At: r.clock.Now(), Payload: doc.Root()}})
@@ -233,15 +227,15 @@ func (r *rig) pass(d time.Duration) {
 	r.t.Helper()
 	for _, d := range []time.Duration{0, d} {
 		r.clock.Advance(d)
-		must(r.lookForAgents(r.t.Context()))
-		must(r.carryOn(r.t.Context()))
+		testkit.Must(r.lookForAgents(r.t.Context()))
+		testkit.Must(r.carryOn(r.t.Context()))
 	}
 }
 
 // claim takes the commands that wait for the agent.
 func (r *rig) claim(want int) (taken []command.Command) {
 	r.t.Helper()
-	for _, c := range must(r.o.Commands.ClaimPending(r.t.Context(), r.peer(), command.ClaimRequest{Limit: 50, RetryEngines: []string{"celery", "rq"}})).Claimed {
+	for _, c := range testkit.Must(r.o.Commands.ClaimPending(r.t.Context(), r.peer(), command.ClaimRequest{Limit: 50, RetryEngines: []string{"celery", "rq"}})).Claimed {
 		taken = append(taken, c.Command)
 	}
 	if len(taken) != want {
@@ -262,7 +256,7 @@ func (r *rig) refuse(c command.Command, why string) {
 
 // runs are "state: outcome", oldest first.
 func (r *rig) runs() (lines []string) {
-	for _, u := range slices.Backward(must(r.Runs(r.t.Context(), r.project.No, RunFilter{}, agent.Page{Limit: 100}))) {
+	for _, u := range slices.Backward(testkit.Must(r.Runs(r.t.Context(), r.project.No, RunFilter{}, agent.Page{Limit: 100}))) {
 		lines = append(lines, u.State+": "+u.Outcome)
 	}
 	return lines

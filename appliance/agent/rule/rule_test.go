@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/storetest"
@@ -54,7 +55,7 @@ func TestBadDefinitionsNameTheirField(t *testing.T) {
 	if want := "When a task like mail.* fails, retry it up to 3 times, after 1h30m and then twice as long each time."; made.Sentence() != want {
 		t.Errorf("the sentence is %q", made.Sentence())
 	}
-	changed := must(r.Update(t.Context(), admin, r.project.No, made.ID, Change{"action": Tell, "channels": toOps}))
+	changed := testkit.Must(r.Update(t.Context(), admin, r.project.No, made.ID, Change{"action": Tell, "channels": toOps}))
 	if want := "When a task like mail.* fails, tell ops, at most once in 10m."; changed.Sentence() != want || changed.Times != 0 {
 		t.Errorf("after another action: %+v", changed.Definition)
 	}
@@ -83,12 +84,12 @@ func TestConditionsAndDryRunAgree(t *testing.T) {
 	r.pass(time.Second)
 	for i, c := range cases {
 		live := r.count(`SELECT count(*) FROM automation_runs WHERE rule_no = ? AND state = 'done'`, rules[i].No)
-		dry := must(r.DryRun(t.Context(), admin, r.project, change(append([]any{"action", Tell, "channels", toOps}, c.pairs...)...)))
+		dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(append([]any{"action", Tell, "channels", toOps}, c.pairs...)...)))
 		if live != c.fired || dry.Fired != c.fired || len(dry.Examples) != c.fired {
 			t.Errorf("%v: fired %d times, and %d in a dry run; want %d", c.pairs, live, dry.Fired, c.fired)
 		}
 	}
-	dry := must(r.DryRun(t.Context(), admin, r.project, change("budget_per_hour", 3)))
+	dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change("budget_per_hour", 3)))
 	if dry.Summary != "It would have fired 3 times in the last week; its budget of 3 an hour would have held back 1 more." ||
 		!slices.Contains(dry.Notes, "The project's events go back only to 2026-03-02 12:00 UTC.") {
 		t.Errorf("%+v", dry)
@@ -110,7 +111,7 @@ func TestBudget(t *testing.T) {
 
 	// Admitted an hour after the first two, it would act 31 minutes after them.
 	r.pass(31 * time.Minute)
-	must(r.Update(t.Context(), admin, r.project.No, must(r.List(t.Context(), r.project.No))[0].ID, Change{"backoff": "1s"}))
+	testkit.Must(r.Update(t.Context(), admin, r.project.No, testkit.Must(r.List(t.Context(), r.project.No))[0].ID, Change{"backoff": "1s"}))
 	r.fail("f")
 	r.pass(28 * time.Minute)
 	r.claim(0)
@@ -147,12 +148,12 @@ func TestCircuitBreaker(t *testing.T) {
 	r.fail("e")
 	r.pass(time.Minute)
 	r.claim(0)
-	if got := must(r.Get(t.Context(), r.project.No, made.ID)); !slices.Equal(r.stopped, []string{"r"}) ||
+	if got := testkit.Must(r.Get(t.Context(), r.project.No, made.ID)); !slices.Equal(r.stopped, []string{"r"}) ||
 		got.StoppedWhy != "2 runs in a row failed or did not help; the last: retry 1 of 1, task d', failed" ||
 		!slices.Contains(r.runs(), "skipped: the rule was stopped") {
 		t.Fatalf("stopped %v because %q; runs %q", r.stopped, got.StoppedWhy, r.runs())
 	}
-	must(r.Reset(t.Context(), admin, r.project.No, made.ID))
+	testkit.Must(r.Reset(t.Context(), admin, r.project.No, made.ID))
 	play("f", "refused")
 	if _, err := r.Reset(t.Context(), admin, r.project.No, made.ID); !fault.Is(err, fault.Conflict) {
 		t.Errorf("after a reset and one failed run, another reset: %v", err)
@@ -170,14 +171,14 @@ func TestRuleHasItsMakersPresentRights(t *testing.T) {
 	if _, err := r.Create(t.Context(), key, r.project, change("channels", toOps)); !fault.Is(err, fault.Forbidden) {
 		t.Errorf("a rule that tells, by a key that may not: %v", err)
 	}
-	made := must(r.Create(t.Context(), key, r.project, change()))
+	made := testkit.Must(r.Create(t.Context(), key, r.project, change()))
 	r.fail("a")
 	r.pass(time.Second)
 	r.exec(`UPDATE api_keys SET role = 'viewer'`)
 	r.pass(time.Minute)
 	r.claim(0)
 	r.expect("failed: its maker deploy may no longer do this (this needs the role operator)")
-	if got := must(r.Reset(t.Context(), admin, r.project.No, made.ID)); got.MadeBy != admin.ID || len(r.stopped) != 1 {
+	if got := testkit.Must(r.Reset(t.Context(), admin, r.project.No, made.ID)); got.MadeBy != admin.ID || len(r.stopped) != 1 {
 		t.Errorf("after a reset it acts as %s; stopped %v", got.MadeBy, r.stopped)
 	}
 }
@@ -200,11 +201,11 @@ func TestDeepQueue(t *testing.T) {
 	r.depth(900)
 	r.pass(0)
 	r.expectTold("queue mail has been deeper than 100 for 2m, and holds 201", "queue mail has been deeper than 100 for 2m, and holds 402")
-	if dry := must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 2 {
+	if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 2 {
 		t.Errorf("%+v", dry)
 	}
 	r.clock.Advance(3 * 24 * time.Hour) // in steps of ten minutes the dips are lost
-	if dry := must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 1 {
+	if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 1 {
 		t.Errorf("%+v", dry)
 	}
 }
@@ -275,7 +276,7 @@ func TestAbsentAgentIsToldOncePerAbsence(t *testing.T) {
 	r.rule("name", "other", "trigger", AgentAway, "action", Tell, "channels", toOps, "agent", "db-*")
 	leave := func() { r.exec(`UPDATE agents SET state = 'offline', offline_since = ?`, r.clock.Now()) }
 	leave()
-	if next := must(r.lookForAgents(t.Context())); !next.Equal(start.Add(10 * time.Minute)) {
+	if next := testkit.Must(r.lookForAgents(t.Context())); !next.Equal(start.Add(10 * time.Minute)) {
 		t.Errorf("it sleeps until %s", next)
 	}
 	r.pass(9 * time.Minute)
@@ -309,7 +310,7 @@ func TestDryRunReplaysAbsencesAsTheRuleSawThem(t *testing.T) {
 	}
 	agree := func(want int) {
 		t.Helper()
-		if dry := must(r.DryRun(t.Context(), admin, r.project, change(away...))); dry.Fired != want || len(r.told) != want ||
+		if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(away...))); dry.Fired != want || len(r.told) != want ||
 			want > 0 && dry.Examples[0].Reason != r.told[want-1] {
 			t.Fatalf("want %d; told %q, and the dry run says %+v", want, r.told, dry)
 		}
@@ -336,7 +337,7 @@ func TestDryRunReplaysAbsencesAsTheRuleSawThem(t *testing.T) {
 	leave(10 * time.Minute)
 	agree(3)
 	for _, other := range [][]any{{"agent", "db-*"}, {"hours", "sun 08:00-09:00"}} {
-		if dry := must(r.DryRun(t.Context(), admin, r.project, change(append(other, away...)...))); dry.Fired != 0 {
+		if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(append(other, away...)...))); dry.Fired != 0 {
 			t.Errorf("with %v: %+v", other, dry)
 		}
 	}
@@ -368,7 +369,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 	for i, want := range []string{"delete unchanged update create", "delete unchanged update create", "unchanged unchanged unchanged"} {
 		in.DryRun = i == 0
 		var got []string
-		for _, step := range must(r.Import(t.Context(), admin, r.project, in)) {
+		for _, step := range testkit.Must(r.Import(t.Context(), admin, r.project, in)) {
 			got = append(got, step.Action)
 		}
 		if strings.Join(got, " ") != want {

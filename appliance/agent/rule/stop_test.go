@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 // TestStoppedRuleRetriesNothing stops a rule that has one retry with the agent, one issued and not taken, and one in its back-off.
@@ -30,7 +31,7 @@ func TestStoppedRuleRetriesNothing(t *testing.T) {
 			r.pass(5 * time.Second)
 			r.fail("waiting")
 			r.pass(5 * time.Second)
-			taken := must(r.o.Commands.ClaimPending(t.Context(), r.peer(), command.ClaimRequest{Limit: 1, RetryEngines: []string{"celery"}})).Claimed[0].Command
+			taken := testkit.Must(r.o.Commands.ClaimPending(t.Context(), r.peer(), command.ClaimRequest{Limit: 1, RetryEngines: []string{"celery"}})).Claimed[0].Command
 			if err := stop(r, made); err != nil {
 				t.Fatal(err)
 			}
@@ -58,7 +59,7 @@ func TestChangedRuleDoesNotFollowUpARefusedRetry(t *testing.T) {
 	r.fail("t")
 	r.pass(10 * time.Second)
 	taken := r.claim(1)[0]
-	must(r.Update(t.Context(), admin, r.project.No, made.ID, Change{"queue": "other"}))
+	testkit.Must(r.Update(t.Context(), admin, r.project.No, made.ID, Change{"queue": "other"}))
 	r.refuse(taken, "the Celery result backend did not store the original arguments")
 	r.pass(time.Second)
 	r.claim(0)

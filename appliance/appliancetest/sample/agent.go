@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
@@ -128,7 +129,7 @@ func (a *agent) obey(c agentclient.Command) {
 func (a *agent) report(events []object) {
 	a.shop.t.Helper()
 	payload := encode(object{"events": events})
-	a.shop.until("the events are acknowledged", func() bool {
+	testkit.Eventually(a.shop.t, "the events are acknowledged", func() bool {
 		for len(a.acks) > 0 {
 			<-a.acks
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/daemonhost"
 	"signalbox/transport/api/shape"
 )
@@ -94,7 +95,7 @@ func (s *Shop) Connect(source *appliancetest.Machine, folders int, targets ...*a
 // lists asks a machine until it has read so many folders.
 func (s *Shop) lists(m *appliancetest.Machine, folders int) (held shape.ResourcePage) {
 	s.t.Helper()
-	s.until(m.Name+" has read its folders", func() bool {
+	testkit.Eventually(s.t, m.Name+" has read its folders", func() bool {
 		s.Call("POST", "/daemons/"+m.ID.String()+"/inventory", object{"scope": "resources"}, nil)
 		s.Call("GET", "/daemons/"+m.ID.String()+"/resources", nil, &held)
 		return len(held.Items) == folders
@@ -116,7 +117,7 @@ func (s *Shop) holder(target *appliancetest.Machine) func(start object, away ...
 	return func(start object, away ...*appliancetest.Machine) {
 		s.t.Helper()
 		job := "/jobs/" + s.create("/jobs", start)
-		s.until("the copy is being verified", reading.Load)
+		testkit.Eventually(s.t, "the copy is being verified", reading.Load)
 		for _, m := range away {
 			m.Stop()
 		}
@@ -142,7 +143,7 @@ func (s *Shop) rollBack(target *appliancetest.Machine, job string, sourceHears b
 		older[end] = text
 	}
 	reaches := func(state string) {
-		s.until("the job is "+state, func() bool {
+		testkit.Eventually(s.t, "the job is "+state, func() bool {
 			var j shape.Job
 			s.Call("GET", job, nil, &j)
 			return j.State == state
@@ -150,7 +151,7 @@ func (s *Shop) rollBack(target *appliancetest.Machine, job string, sourceHears b
 	}
 	target.Start()
 	reaches("completed")
-	s.until("the source has closed the job", func() bool {
+	testkit.Eventually(s.t, "the source has closed the job", func() bool {
 		var j shape.JobDetail
 		s.Call("GET", job, nil, &j)
 		return !sourceHears || slices.ContainsFunc(j.Participants, func(p shape.Participant) bool { return p.Role == "source" && p.Closed })

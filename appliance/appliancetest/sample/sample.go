@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 )
 
@@ -173,17 +174,10 @@ func (s *Shop) create(path string, body object) string {
 // await reads the path until its answer holds the text.
 func (s *Shop) await(path, text string) {
 	s.t.Helper()
-	s.until(path+" holds "+text, func() bool {
+	testkit.Eventually(s.t, path+" holds "+text, func() bool {
 		_, answer := s.request("GET", path, nil)
 		return bytes.Contains(answer, []byte(text))
 	})
-}
-
-func (s *Shop) until(what string, condition func() bool) {
-	s.t.Helper()
-	if !appliancetest.Within(appliancetest.Wait, condition) {
-		s.t.Fatalf("waited in vain until %s", what)
-	}
 }
 
 // background runs the work until the test ends.

@@ -17,14 +17,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
+	"signalbox/appliance/appliancetest/testkit"
+)
 
 // written makes the archives of three binaries, each of which holds the name of its architecture.
 func written(t *testing.T) (dir string) {
@@ -49,14 +44,14 @@ func unpack(archive []byte) (files map[string][]byte, listing []string) {
 		if err == io.EOF {
 			return files, listing
 		}
-		files[must(h, err).Name] = must(io.ReadAll(r))
+		files[testkit.Must(h, err).Name] = testkit.Must(io.ReadAll(r))
 		listing = append(listing, fmt.Sprintf("%v %d:%d %s", h.FileInfo().Mode(), h.Uid, h.Gid, h.Name))
 	}
 }
 
 func decode[T any](text []byte) (value T) {
 	err := json.Unmarshal(text, &value)
-	return must(value, err)
+	return testkit.Must(value, err)
 }
 
 func sum(content []byte) string {
@@ -66,7 +61,7 @@ func sum(content []byte) string {
 
 func TestEveryDescriptorLeadsToItsContent(t *testing.T) {
 	dir := written(t)
-	files, _ := unpack(must(os.ReadFile(dir + "/signalbox_1.2.3_all.oci.tar")))
+	files, _ := unpack(testkit.Must(os.ReadFile(dir + "/signalbox_1.2.3_all.oci.tar")))
 	follow := func(b blob) []byte {
 		content := files["blobs/sha256/"+strings.TrimPrefix(b.Digest, "sha256:")]
 		if len(content) != b.Size || "sha256:"+sum(content) != b.Digest {
@@ -81,7 +76,7 @@ func TestEveryDescriptorLeadsToItsContent(t *testing.T) {
 	found := map[string]string{}
 	for _, m := range decode[manifest](follow(decode[manifest](files["index.json"]).Manifests[0])).Manifests {
 		img := decode[manifest](follow(m))
-		layer := must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(follow(img.Layers[0]))))))
+		layer := testkit.Must(io.ReadAll(testkit.Must(gzip.NewReader(bytes.NewReader(follow(img.Layers[0]))))))
 		config := follow(img.Config)
 		if !bytes.Contains(config, []byte(`"diff_ids":["sha256:`+sum(layer)+`"]`)) || decode[platform](config) != *m.Platform {
 			t.Errorf("the configuration does not fit its layer and platform: %s", config)
@@ -94,7 +89,7 @@ func TestEveryDescriptorLeadsToItsContent(t *testing.T) {
 		arch := string(content["signalbox"])
 		found[arch] = m.Platform.Architecture + m.Platform.Variant
 
-		single, _ := unpack(must(os.ReadFile(dir + "/signalbox_1.2.3_" + arch + ".image.tar")))
+		single, _ := unpack(testkit.Must(os.ReadFile(dir + "/signalbox_1.2.3_" + arch + ".image.tar")))
 		load := decode[[]struct {
 			Config           string
 			Layers, RepoTags []string
@@ -111,7 +106,7 @@ func TestEveryDescriptorLeadsToItsContent(t *testing.T) {
 
 func TestTheSameBinariesGiveTheSameBytes(t *testing.T) {
 	const name = "/signalbox_1.2.3_all.oci.tar"
-	if !bytes.Equal(must(os.ReadFile(written(t)+name)), must(os.ReadFile(written(t)+name))) {
+	if !bytes.Equal(testkit.Must(os.ReadFile(written(t)+name)), testkit.Must(os.ReadFile(written(t)+name))) {
 		t.Error("two runs differ")
 	}
 }
@@ -124,7 +119,7 @@ func TestAnUnknownArchitectureIsRefused(t *testing.T) {
 }
 
 func TestTheDockerfileMakesTheSameImage(t *testing.T) {
-	text := strings.ReplaceAll(string(must(os.ReadFile("../../../deploy/Dockerfile"))), "\\\n", "")
+	text := strings.ReplaceAll(string(testkit.Must(os.ReadFile("../../../deploy/Dockerfile"))), "\\\n", "")
 	_, stage, _ := strings.Cut(text, "FROM scratch\n")
 	var got [][]string
 	for line := range strings.Lines(strings.ReplaceAll(stage, `", "`, `","`)) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/sweep"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/backendtest"
@@ -55,14 +56,7 @@ type rig struct {
 	options client.Options
 }
 
-func must(t testing.TB, errs ...error) {
-	t.Helper()
-	for _, err := range errs {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-}
+var must = testkit.NoError
 
 func newRig(t *testing.T, start starter, o clienttest.Options) *rig {
 	t.Helper()

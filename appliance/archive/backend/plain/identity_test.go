@@ -6,17 +6,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/backend"
 )
 
-func must(t testing.TB, errs ...error) {
-	t.Helper()
-	for _, err := range errs {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-}
+var must = testkit.NoError
 
 func (d *dirs) read(t testing.TB, name string) *backend.Tree {
 	t.Helper()

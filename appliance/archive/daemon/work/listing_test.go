@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 )
 
@@ -124,9 +125,4 @@ func (r *rig) noLeftovers() {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	_ "signalbox/appliance/appliancetest/ondisk"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
@@ -30,12 +31,7 @@ func mustCode(t *testing.T, what string, err error, want beneath.Code) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 func TestNamesAreHandledBeneathTheRoot(t *testing.T) {
 	resolvers(t, func(t *testing.T, hooks ...beneath.Hook) {

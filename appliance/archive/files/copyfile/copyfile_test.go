@@ -13,6 +13,7 @@ import (
 	"time"
 
 	_ "signalbox/appliance/appliancetest/ondisk"
+	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -39,12 +40,7 @@ func mustCode(t *testing.T, what string, err error, want beneath.Code) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 func random(n int) []byte {
 	b := make([]byte, n)

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -45,12 +46,7 @@ func mustCode(t *testing.T, what string, err error, want beneath.Code) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 func indices(list ...uint32) *pb.IndexSet {
 	s := &pb.IndexSet{}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -63,12 +64,7 @@ const (
 	password = "correct-horse-7"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.NoError
 
 // NewDriver makes another driver, which signs in with that password.
 func (p *Program) NewDriver(t testing.TB, password string) client.Driver {
