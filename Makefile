@@ -45,9 +45,6 @@ AT_ONCE  := -p $(shell expr $(CORES) + 1) -parallel $(shell expr $(CORES) + $(CO
 GOTEST := $(GO) test -vet=off
 REPORT := $(GO) run ./appliance/appliancetest/report
 
-# The tests that `make race` leaves out.
-PLAIN = $(shell grep '^[A-Z0-9]' .ci/plain-tests | paste -sd '|' -)
-
 # The detector has nothing to find in a package that neither starts a goroutine, nor locks, nor uses the store.
 # Packages that the caller names in PKG are run anyway.
 CONCURRENT = $(if $(filter file,$(origin PKG)),$(sort $(dir $(shell grep -rlE --include='*.go' '^\s*go |"sync|"signalbox/store' .))),$(PKG))
@@ -159,8 +156,8 @@ test:
 ## race: the tests under the race detector, sweeps as samples; needs a C compiler
 race:
 	@packages=$$($(GO) list $(PKG) | grep -xF "$$($(GO) list $(CONCURRENT))") && \
-	  $(IN_MEMORY) $(REPORT) env $(RACETEST) -json $(AT_ONCE) -timeout 60m -skip '^Test(KillLoop.*|$(PLAIN))\b' $$packages
-	@[ '$(PLAIN)' = None ] || echo 'Left to make release-check: the tests in .ci/plain-tests, packages without goroutines, and whole sweeps.'
+	  $(IN_MEMORY) $(REPORT) env $(RACETEST) -json $(AT_ONCE) -timeout 60m $(if $(PLAIN),,-short) -skip ^TestKillLoop $$packages
+	@[ '$(PLAIN)' = None ] || echo 'Left to make release-check: the slow tests, packages without goroutines, and whole sweeps.'
 
 ## check: what a change must pass
 check: static test race kill fuzz

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // An arrow forbids packages to import others. Its fields are lists of patterns, separated by spaces: "./x" is a package of this
@@ -128,6 +130,7 @@ func goFiles(t *testing.T) (files []goFile) {
 }
 
 func TestImportsPointOneWay(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	files := goFiles(t)
 	var known []string
@@ -157,6 +160,7 @@ func TestImportsPointOneWay(t *testing.T) {
 var sqlWords = regexp.MustCompile(`\b(SELECT\s|(INSERT|REPLACE|IGNORE) INTO|UPDATE \w+ SET|DELETE FROM|WHERE\s|ORDER BY|PRAGMA\s|(CREATE|ALTER|DROP) (TABLE|INDEX))|\w = \?`)
 
 func TestSQLStandsInSQLFiles(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for _, f := range goFiles(t) {
 		if matchesPackage("./store/... ./appliance/appliancetest", f.pkg) {

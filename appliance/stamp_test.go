@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
@@ -229,6 +230,7 @@ func TestAKillBetweenTheCountAndTheFileJumpsNothing(t *testing.T) {
 }
 
 func TestRestoresAreNoticed(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	ctx := context.Background()
 	stamp := func(n *numbered) string { return filepath.Join(n.dir, StampFile) }

@@ -14,11 +14,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
 
 // TestContentScripts runs testdata/content: trees as people have them are copied, refreshed, moved and restored.
 func TestContentScripts(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	runContentScripts(t, treeDifferences)
 }

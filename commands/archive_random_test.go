@@ -16,11 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // TestRandomTreesAreRefreshed edits a tree and its copy at random and refreshes the copy, again and again, and moves the tree at
 // last. Odd seeds copy the bytes, even ones link them. SIGNALBOX_TEST_TREES asks for more seeds.
 func TestRandomTreesAreRefreshed(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	dir := t.TempDir()
 	seeds, _ := strconv.Atoi(os.Getenv("SIGNALBOX_TEST_TREES"))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -133,6 +134,7 @@ func exampleLines() (lines []string) {
 // TestEveryFieldIsTypedSomewhere runs the examples of all help against a server that refuses them, and finds for each field that they
 // sent where it was typed.
 func TestEveryFieldIsTypedSomewhere(t *testing.T) {
+	needs.Time(t)
 	a := &asked{}
 	server := httptest.NewServer(a)
 	defer server.Close()

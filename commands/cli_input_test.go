@@ -11,6 +11,8 @@ import (
 	"signalbox/appliance/appliancetest"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // typist runs command lines in which DIR stands for a directory of files.
@@ -44,6 +46,7 @@ func (p typist) run(line, stdin string, code int, texts ...string) string {
 }
 
 func TestWhatIsTypedAndPipedArrivesOrIsRefused(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	data := appliancetest.ShortDir(t)
 	url := serveForTest(t, data)

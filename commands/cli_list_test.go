@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
 // TestListsSearchTheWholeHistory has one rare row of each list beyond what a request looks at.
 func TestListsSearchTheWholeHistory(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t)
 	s.WriteHistory(15_004)

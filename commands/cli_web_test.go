@@ -18,6 +18,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
@@ -71,6 +72,7 @@ func (l *linked) open(link string) string {
 }
 
 func TestEveryLinkLeadsToAPage(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.PublicURL = linkedURL }))
 	shop := sample.Open(t, s.URL(), s.Config.DataDir)

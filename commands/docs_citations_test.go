@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 const (
@@ -45,6 +47,7 @@ func labelList(label, afterPlace string) string {
 
 // Comments cite docs/protocol in one form: "agents B.2", "rooms F.6, F.7", "archive 3.2 to 3.4".
 func TestCitationsNameHeadings(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	headings := map[string]bool{}
 	for _, plane := range []string{"agents", "rooms", "archive"} {

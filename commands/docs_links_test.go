@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 var (
@@ -83,6 +85,7 @@ func brokenLinks(t *testing.T, tree fs.FS) []string {
 }
 
 func TestManualLinksResolve(t *testing.T) {
+	needs.Time(t)
 	for _, link := range brokenLinks(t, os.DirFS("..")) {
 		t.Errorf("%s leads nowhere", link)
 	}
@@ -101,6 +104,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 }
 
 func TestReadmeListsEveryPage(t *testing.T) {
+	needs.Time(t)
 	pages := manualPages(t, os.DirFS(".."))
 	for name := range pages {
 		if name != "README.md" && !strings.Contains(pages["README.md"], "]("+name+") |") {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 var (
@@ -63,6 +65,7 @@ func docArgs(line string) []string {
 
 // Command lines in the documents must name commands and flags that exist, with as many arguments as they take.
 func TestDocumentedCommandsExist(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	files, err := filepath.Glob("../docs/*.md")
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 var (
@@ -22,6 +24,7 @@ var (
 // Command lines that explanations, alerts, errors and hints name must be ones that exist, with as many arguments as they take:
 // a next action that is refused helps nobody.
 func TestToldCommandsExist(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	found := 0
 	for _, root := range []string{"../appliance", "../transport", "."} {

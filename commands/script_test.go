@@ -18,6 +18,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -31,6 +33,7 @@ func TestScripts(t *testing.T) {
 
 // TestScriptsAgainstTheAppliance runs the same scripts against the real one: it keeps the fake honest.
 func TestScriptsAgainstTheAppliance(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	runScripts(t, "testdata/script", startAppliance)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
@@ -63,6 +64,7 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 
 // Examples must parse: a flag that was renamed has to be renamed there too.
 func TestExamplesParse(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	walk(newRootCommand(newOptions(Stdio{}, Assets{})), func(cmd *cobra.Command) {
 		text := strings.ReplaceAll(cmd.Example, "\\\n", " ")

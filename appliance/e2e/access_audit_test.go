@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
 )
@@ -55,6 +56,7 @@ func TestEveryChangeLeavesAnAuditRow(t *testing.T) {
 }
 
 func TestNoChangeWithoutItsAuditRow(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	agents, archive := auditedAgents(t), auditedArchive(t)
 	for _, r := range []*accessRig{agents, archive} {

@@ -13,6 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/archiveconn"
 	"signalbox/transport/sim/roomclient"
@@ -72,6 +73,7 @@ func TestRevokingAKeyEndsTheKeysItMade(t *testing.T) {
 }
 
 func TestDisablingAPersonEndsItsAgentsUnlessHandedOver(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newAccessRig(t, appliancetest.Start(t, frozen()))
 	r.person("ann", "admin")

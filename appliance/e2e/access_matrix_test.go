@@ -17,6 +17,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/archiveconn"
 )
@@ -147,6 +148,7 @@ func socketEnd(t *testing.T, conn *websocket.Conn) int {
 
 // TestEveryRouteAndCaller holds each route of each door to testdata/rights/routes.txt.
 func TestEveryRouteAndCaller(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newAccessRig(t, appliancetest.Start(t, frozen(), configure(everyDoor)))
 	has := r.everyCaller()

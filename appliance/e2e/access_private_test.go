@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 var requestIDField = regexp.MustCompile(`"request_id":"[^"]*"|name="request_id" value="[^"]*"`)
@@ -32,6 +33,7 @@ func (r *accessRig) alike(caller, line, hidden string) (status int) {
 
 // Ann has a private room with a document, and a private reference. Bob and his agent share only the plaza with her.
 func TestWhatIsPrivateIsNotThere(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newAccessRig(t, appliancetest.Start(t, frozen(), configure(unlimited)))
 	r.person("ann", "user")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
@@ -57,6 +58,7 @@ func TestUploadOfTinyValues(t *testing.T) {
 
 // An upload whose parsed form would not fit into what one may hold goes to the router in parts, in its order.
 func TestUploadInParts(t *testing.T) {
+	needs.Time(t)
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")
 	lp := openLP(t, m.Config)

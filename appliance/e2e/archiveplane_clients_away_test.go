@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -38,6 +39,7 @@ func (r *clientRig) switched(h *holder) *atomic.Bool {
 
 // TestJobWaitsForAClientThatIsAway has the target's client away when its daemon starts, and again for more attempts than a step has.
 func TestJobWaitsForAClientThatIsAway(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	from, to := r.mocked("from", "transmission 4.0.6"), r.mocked("to", "qbittorrent 5.0.4")

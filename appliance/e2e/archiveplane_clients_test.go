@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/backend"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/daemon"
@@ -19,6 +20,7 @@ import (
 
 // TestTorrentGoesThroughEveryPairOfBackends moves one torrent with a selection on a way that has each of the nine pairs once.
 func TestTorrentGoesThroughEveryPairOfBackends(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	q1, q2 := r.mocked("q1", "qbittorrent 5.3.0"), r.mocked("q2", "qbittorrent 4.5.2")
@@ -50,6 +52,7 @@ func TestTorrentGoesThroughEveryPairOfBackends(t *testing.T) {
 
 // TestTorrentsOfEveryVersionTowardsClients has whole torrents, which a client need not read again, and one that is stopped.
 func TestTorrentsOfEveryVersionTowardsClients(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	q, t3, t4 := r.mocked("q", "qbittorrent 5.1.0"), r.mocked("t3", "transmission 3.00"), r.mocked("t4", "transmission 4.0.6")
@@ -109,6 +112,7 @@ func TestTorrentsOfEveryVersionTowardsClients(t *testing.T) {
 
 // TestEmptyFileThatAClientNeverMade moves a torrent from Transmission 3.00, which has it complete without that file.
 func TestEmptyFileThatAClientNeverMade(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	from, to := r.mocked("from", "transmission 3.00"), r.mocked("to", "qbittorrent 4.4.5")
@@ -164,6 +168,7 @@ func (r *clientRig) askToCancel(id string) {
 
 // TestRunningSourceRunsAgain stops a seeding torrent for STAGE and RELEASE, and lets each of them end badly.
 func TestRunningSourceRunsAgain(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	from, to := r.mocked("from", "qbittorrent 5.2.3"), r.mocked("to", "transmission 4.1.4")

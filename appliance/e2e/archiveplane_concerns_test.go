@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // listed waits until the status has the concern, or has it no more.
@@ -22,6 +24,7 @@ func (r *archiveRig) listed(trigger, id string, want bool) {
 
 // TestArchiveConcerns: what needs a person is told when it begins, and is in the status while it lasts.
 func TestArchiveConcerns(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r, h := newArchiveRig(t), newHook(t)
 	const base = "/projects/default/notifications"

@@ -11,11 +11,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
 // TestArchiveContent has others change manifests, payload and source while jobs are at work.
 func TestArchiveContent(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
@@ -25,6 +27,7 @@ func TestArchiveContent(t *testing.T) {
 
 // TestArchiveDestination has names at the destination that jobs must not touch.
 func TestArchiveDestination(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

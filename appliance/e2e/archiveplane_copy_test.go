@@ -2,10 +2,13 @@ package e2e
 
 import (
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // TestArchiveCopy moves a tree from one machine to another: the copy is equal, the source untouched, and nothing is left.
 func TestArchiveCopy(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.nas.Put("content", "shows/one.mkv", noise(1, 3<<20))

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -305,6 +306,7 @@ func TestArchiveControlRestarts(t *testing.T) {
 
 // TestArchiveDaemonRestarts restarts the daemon at work in the middle of each step.
 func TestArchiveDaemonRestarts(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

@@ -34,6 +34,7 @@ func TestArchiveSmallDisks(t *testing.T) {
 
 // TestArchiveFilesThatFail has calls to the operating system fail.
 func TestArchiveFilesThatFail(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

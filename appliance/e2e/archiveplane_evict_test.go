@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
@@ -33,6 +34,7 @@ func (r *archiveRig) evict(parent, name string, more map[string]any) map[string]
 
 // TestArchiveEvictions gives up what was copied, and what must not be given up.
 func TestArchiveEvictions(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

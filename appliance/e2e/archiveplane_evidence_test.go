@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -97,6 +98,7 @@ func TestDisksThatConfigurationsNameDecideTheVerdict(t *testing.T) {
 }
 
 func TestAClientsWordIsHeldAgainstTheDisk(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	from, to := r.mocked("from", "transmission 4.0.6"), r.mocked("to", "qbittorrent 5.0.4")

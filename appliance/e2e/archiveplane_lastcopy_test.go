@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // givenUp copies the films to vault and gives them up at nas for an hour. It returns the eviction and what nas had.
@@ -67,6 +69,7 @@ func (r *archiveRig) listens() func(words ...string) {
 }
 
 func TestArchiveKeepsTheLastCopy(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for name, lose := range map[string]func(dir string) error{
 		"all gone":      os.RemoveAll,
@@ -138,6 +141,7 @@ func TestArchiveRestoresWithoutItsTarget(t *testing.T) {
 
 // TestArchivePurgeThatWaitedIsProvenAgain: the source's clock is behind, and the target loses its copy while the PURGE waits.
 func TestArchivePurgeThatWaitedIsProvenAgain(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
@@ -165,6 +169,7 @@ func TestArchivePurgeStopsWithItsTargetsSocket(t *testing.T) {
 }
 
 func TestArchiveForgottenTrash(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for _, database := range []string{"lost", "older"} {
 		t.Run(database, func(t *testing.T) {

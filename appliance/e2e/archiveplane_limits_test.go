@@ -104,6 +104,7 @@ func immutable(t *testing.T, dir string) {
 // TestArchiveReleaseTooLate: archive 9 row 41 at the source. A RELEASE that has waited there for longer than its verification counts
 // gives nothing up, although by control's clock all is well.
 func TestArchiveReleaseTooLate(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.nas.Put("content", "films/a", noise(1, 1000))

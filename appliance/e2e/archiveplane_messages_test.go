@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
@@ -22,6 +23,7 @@ import (
 )
 
 func TestArchiveContentAsPeopleHaveIt(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := torrentRig(t, true)
 	r.scenes(sceneFileDates, sceneTorrentKnownAtTarget, scenePartOfATorrent, sceneDamagedNeighbour, sceneGrowingFile, sceneShareAway, sceneOlderPeers)

@@ -8,12 +8,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 )
 
 // TestArchiveDecisions has a job held, and each of the three decisions made about it. Each is in the audit log.
 func TestArchiveDecisions(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
@@ -85,6 +87,7 @@ func (c *heldConn) command(id string, change func(*pb.Command)) *pb.Command {
 
 // TestArchiveWaits has jobs wait for what is not shown elsewhere, and reads what operators are told.
 func TestArchiveWaits(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

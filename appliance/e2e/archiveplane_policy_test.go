@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
@@ -73,6 +74,7 @@ func TestPolicyBetweenTorrentClients(t *testing.T) {
 // TestPolicyDoesNotBelieveAClient takes a file from a copy that the eviction does not rest on, and whose client goes on saying
 // 100 %: before the source is given up, and again before its trash is emptied.
 func TestPolicyDoesNotBelieveAClient(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	from, to, third := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "qbittorrent 5.0.4"), r.mocked("third", "qbittorrent 5.0.4")

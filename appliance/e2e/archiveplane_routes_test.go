@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonhost"
 )
 
 func TestRouteFindsItsWay(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		nas, vault, share bool // who listens, and whether vault sees the outbox

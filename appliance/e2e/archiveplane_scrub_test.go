@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -71,6 +72,7 @@ func (r *archiveRig) mendPreview(c shape.Content) (p archivePreview) {
 }
 
 func TestArchiveRotIsToldAndMended(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := torrentRig(t, true)
 	told := r.listens()
@@ -164,6 +166,7 @@ func TestRotIsMendedInTorrentClients(t *testing.T) {
 }
 
 func TestArchiveMendChangesNothingElse(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
@@ -194,6 +197,7 @@ func TestArchiveMendChangesNothingElse(t *testing.T) {
 }
 
 func TestArchiveRottenCopyStopsThePurge(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

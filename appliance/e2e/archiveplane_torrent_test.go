@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
@@ -40,6 +41,7 @@ func (r *archiveRig) torrent(o torrenttest.Options, entries ...torrenttest.Entry
 
 // TestArchiveTorrents copies torrents of every version; what activates them is the torrent file in the library.
 func TestArchiveTorrents(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := torrentRig(t, true)
 	for i, version := range []torrenttest.Version{torrenttest.V1, torrenttest.V2, torrenttest.Hybrid} {

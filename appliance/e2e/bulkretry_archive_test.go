@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/sim/agentclient"
 )
@@ -13,6 +14,7 @@ import (
 // An archived project takes no commands though its agents still have sessions for a moment: its bulk retries wait, say why
 // and do not spin; once it is active again they go on.
 func TestBulkRetryWaitsForAnArchivedProject(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	clock := appliancetest.NewJump(0)
 	s := appliancetest.Start(t, appliancetest.WithClock(clock), configure(func(c *config.Config) {

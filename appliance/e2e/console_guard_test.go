@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // ofConsole reports whether a route is the console's. Those have no rights and no audit rows of their own: they are the API's.
@@ -18,6 +19,7 @@ var openToStrangers = regexp.MustCompile(`^/console(|/asset/.*|/in|/in/.*|/out)$
 
 // TestEveryConsoleRouteIsGuarded wants a session, the dashboard's allowlist and, for a form, the console's own origin.
 func TestEveryConsoleRouteIsGuarded(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t, configure(everyDoor))
 	checked := 0

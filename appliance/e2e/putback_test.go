@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // A copy is taken of the running database, as Litestream or the sqlite3 shell take one, and put back by hand. The room's log
 // then grows past the cursor from before, so that its number alone looks right.
 func TestEveryStreamIsToldOfADatabasePutBack(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

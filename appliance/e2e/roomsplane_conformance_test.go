@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/sim/roomclient/conformance"
 )
@@ -59,12 +60,14 @@ func TestRoomVectors(t *testing.T) {
 
 // Vector 25, and all others with the socket alone.
 func TestRoomVectorsWithoutSSE(t *testing.T) {
+	needs.Time(t)
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Room.SSE = false }))
 	conform(t, s, conformance.Options{Key: registrationKey(s)})
 }
 
 // The vectors with two agents that exist, which the operator has opened.
 func TestRoomVectorsWithKnownAgents(t *testing.T) {
+	needs.Time(t)
 	s := appliancetest.Start(t, frozen())
 	a, b := enlist(s, "first"), enlist(s, "second")
 	conform(t, s, conformance.Options{Agents: []conformance.Agent{{ID: a.AgentID, Key: a.Token}, {ID: b.AgentID, Key: b.Token}},

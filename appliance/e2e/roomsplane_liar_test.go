@@ -18,6 +18,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/sim/roomclient/conformance"
 )
 
@@ -227,6 +228,7 @@ func number(v any) int64 {
 
 // The runner must find what a server does wrong, and name the rule: otherwise what it passes means nothing.
 func TestConformanceFindsViolations(t *testing.T) {
+	needs.Time(t)
 	s := appliancetest.Start(t, frozen())
 	payload := func(data fields) fields { return data["payload"].(fields) }
 	twice := func(f, _ fields) []fields { return []fields{f, f} }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -21,6 +22,7 @@ type schemaOf struct {
 
 // rooms H.1, H.2: whatever operation is called wrongly, by its own schema, is refused before it does anything.
 func TestRoomOperationArgumentRefusals(t *testing.T) {
+	needs.Time(t)
 	r := newRefusing(t)
 	ops, err := r.bot.Operations(limit(t))
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/sim/roomclient"
@@ -194,6 +195,7 @@ type object = map[string]any
 
 // rooms B.2 and G.1: every refusal of an open, on both transports, changes nothing.
 func TestRoomOpenRefusals(t *testing.T) {
+	needs.Time(t)
 	r := newRefusing(t)
 	extra := func(name, value string) func(*roomclient.Open) {
 		return func(o *roomclient.Open) { o.Extra = map[string][]string{name: {value}} }

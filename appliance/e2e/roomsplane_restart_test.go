@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/sim/roomclient"
 )
@@ -54,6 +55,7 @@ func stopUnder(t *testing.T, s *appliancetest.Server, all map[string]*roleHolder
 }
 
 func TestRoomsOverARestart(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t, frozen())
 	all := roleHolders(t, s)

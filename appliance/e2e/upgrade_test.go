@@ -20,12 +20,14 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
 // Each attempt goes on from the files as they were in the middle of the one before, which is what kill -9 leaves.
 func TestReleasedServersSurviveAKillAtEveryCommit(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	files, _ := filepath.Glob(releasedDir + "/*/server.db.gz")
 	for _, file := range files {

@@ -10,9 +10,11 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 func TestBenchDaemonsWithAServerOfItsOwn(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	dir := appliancetest.ShortDir(t)
 	cmd := exec.Command(buildBinary(t), "bench", "daemons", "--own-server", "--dir", dir, "--daemons", "2", "--jobs", "2",

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -28,6 +29,7 @@ const restartClients = 200
 // the published library, and starts it again: each is back with the first attempt that finds the server, nobody is told
 // of a gap, nothing is lost or doubled, and coming back writes nothing.
 func TestRestartUnderManyClients(t *testing.T) {
+	needs.Time(t)
 	clients := restartClients
 	if text := os.Getenv("SIGNALBOX_CLIENTS"); text != "" {
 		n, err := strconv.Atoi(text)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // Bounds that a server under the soak's load keeps however long it runs. docs/performance.md has what the memory is made of.
@@ -31,6 +33,7 @@ const (
 // TestSoak runs the real binary under a steady load of all planes for SIGNALBOX_SOAK (`make soak` gives it an hour): nothing
 // is lost or refused, the write-ahead log stays bounded, and so does memory, which must be flat after the warm-up.
 func TestSoak(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	length := 2 * time.Second
 	if text := os.Getenv("SIGNALBOX_SOAK"); text != "" {

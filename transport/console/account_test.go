@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 )
 
@@ -33,6 +34,7 @@ func turnOnTwoFactor(v *visitor) (app func() string, recovery []string) {
 }
 
 func TestTwoFactor(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	master := config.NewSecret(strings.Repeat("a", 32))
 	s := stoppedClock(t, appliancetest.WithConfig(func(c *config.Config) { c.Secret.Secret = master }))
@@ -100,6 +102,7 @@ func TestAClockSetBackDoesNotStretchTheWaitAfterWrongCodes(t *testing.T) {
 }
 
 func TestLinksAreNoWayAroundTheSecondFactor(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := stoppedClock(t)
 	id := newAccount(s, "ada@example.org")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )
@@ -81,6 +82,7 @@ func TestMemberPages(t *testing.T) {
 }
 
 func TestPeoplePages(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t)
 	admin := signedIn(t, s, "admin")

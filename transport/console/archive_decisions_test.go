@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/archive/files/beneath"
 )
@@ -23,6 +24,7 @@ func (r *archiveRig) preview(on *appliancetest.Machine, operation string, more .
 }
 
 func TestACopyIsTriedAgainAdoptedAndRefreshed(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	var full atomic.Bool
 	r := newArchiveRig(t, func(_, attic *appliancetest.Machine) {
@@ -58,6 +60,7 @@ func TestACopyIsTriedAgainAdoptedAndRefreshed(t *testing.T) {
 }
 
 func TestAMoveWantsItsNameAndEndsInTheTrash(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {})
 	preview := r.preview(r.nas, "move", "policies.trash_retention_seconds", "2d").shows("deleted after 2 days").lacks("--allow")
@@ -72,6 +75,7 @@ func TestAMoveWantsItsNameAndEndsInTheTrash(t *testing.T) {
 }
 
 func TestAHeldJobIsResumedOrTakenAsCompleted(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for decision, want := range map[string]string{"Resume…": "video-masters waiting", "Take as completed…": "video-masters completed"} {
 		t.Run(decision, func(t *testing.T) {
@@ -87,6 +91,7 @@ func TestAHeldJobIsResumedOrTakenAsCompleted(t *testing.T) {
 }
 
 func TestWhatTheServerWouldRefuseHasNoButton(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t)
 	sample.Open(t, s.URL(), s.Config.DataDir).FillHeldJob()
@@ -100,6 +105,7 @@ func TestWhatTheServerWouldRefuseHasNoButton(t *testing.T) {
 }
 
 func TestAPolicyTriesAgainAndForgets(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	clock := appliancetest.NewJump(0)
 	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {}, appliancetest.WithClock(clock))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -60,6 +61,7 @@ func (p seen) ticked(label string) []string {
 }
 
 func TestATorrentIsStartedByItsBoxAndItsCopiesWearTheirBadges(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	commits := make(chan struct{})
 	goOn := sync.OnceFunc(func() { close(commits) })

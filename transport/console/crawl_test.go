@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/config"
@@ -14,6 +15,7 @@ import (
 
 // TestEveryPageForEveryRole follows all links that each kind of visitor is shown. browser.Faults has the rules.
 func TestEveryPageForEveryRole(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for _, c := range []struct{ data, prefix string }{{"empty", "/signalbox"}, {"full", ""}, {"hostile", "/signalbox"}} {
 		t.Run(c.data, func(t *testing.T) {

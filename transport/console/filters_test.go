@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // TestSearchSaysHowFarBackItWent has one rare task and one rare command beyond what a first page looks at.
 func TestSearchSaysHowFarBackItWent(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t)
 	v := signedIn(t, s, "operator")

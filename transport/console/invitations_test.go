@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )
 
 func TestInvitations(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := stoppedClock(t)
 	var project shape.Project

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )
 
 func TestArchivePages(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t)
 	v := signedIn(t, s, "viewer")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/transport/console"
 )
@@ -37,6 +38,7 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 }
 
 func TestNowLeadsToTheReasons(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := appliancetest.Start(t)
 	shop := sample.Open(t, s.URL(), s.Config.DataDir)

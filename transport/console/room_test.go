@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/console"
@@ -103,6 +104,7 @@ func TestTalkingInARoom(t *testing.T) {
 }
 
 func TestFilesInARoom(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newRoomRig(t)
 	content := hostile + strings.Repeat("x", 2<<20) // more than other requests may have
@@ -144,6 +146,7 @@ func TestFilesInARoom(t *testing.T) {
 }
 
 func TestInvitationIntoARoom(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newRoomRig(t)
 	den := r.mia.post("/rooms/new", "name", "den", "read_visibility", "private").shows("den private").path
@@ -179,6 +182,7 @@ func TestInvitationIntoARoom(t *testing.T) {
 }
 
 func TestInvitationsNameOnlyRoomsThatOneMayRead(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newRoomRig(t)
 	den := r.mia.post("/rooms/new", "name", "den-of-mia", "read_visibility", "private").path

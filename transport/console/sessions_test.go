@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
@@ -33,6 +34,7 @@ func TestSessionAges(t *testing.T) {
 }
 
 func TestOneSessionForConsoleAndGateway(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := stoppedClock(t)
 	ada := newAccount(s, "ada@example.org")
@@ -80,6 +82,7 @@ func TestOneSessionForConsoleAndGateway(t *testing.T) {
 }
 
 func TestOwnSessions(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := stoppedClock(t)
 	newAccount(s, "ada@example.org")

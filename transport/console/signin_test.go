@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )
@@ -104,6 +105,7 @@ func wantAudited(t *testing.T, s *appliancetest.Server, actions ...string) {
 }
 
 func TestFirstRun(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := stoppedClock(t)
 	v := stranger(t, s)
@@ -162,6 +164,7 @@ func TestFirstAdminWhoHasAnAccountKeepsIt(t *testing.T) {
 }
 
 func TestSignInRefusals(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := stoppedClock(t)
 	newAccount(s, "ada@example.org")

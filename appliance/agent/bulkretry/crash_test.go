@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -228,6 +229,7 @@ func (m *mortal) check(s scene, total int) {
 // turn: its slices, its parent, each child, each hand-over, each result, the counts, the end, a cancel and a timeout. The
 // database is opened again and it goes on by itself: no task is retried twice, and every one is accounted for.
 func TestDeathAroundEveryWriteOfABulkRetry(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	const total = 4
 	for _, s := range scenes {

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -213,6 +214,7 @@ var writes = []write{
 // database then holds what was before the transaction, or after it, and nothing between; a new process that does the same
 // again comes to what one comes to that never died: no fire twice and none lost.
 func TestDeathAroundEveryWrite(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for _, wr := range writes {
 		t.Run(wr.name, func(t *testing.T) {

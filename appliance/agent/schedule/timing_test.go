@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -95,6 +96,7 @@ func TestDaysOnWhichClocksChange(t *testing.T) {
 // Every hour is a slot of the hourly schedules, and every day has one slot of a fixed time, through two years of changes
 // and in zones with odd ones.
 func TestEveryHourAndEveryDayHasItsSlot(t *testing.T) {
+	needs.Time(t)
 	from := time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC)
 	for _, zone := range []string{"UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Asia/Kathmandu", "America/Sao_Paulo",
 		"Africa/Casablanca", "Pacific/Apia"} {

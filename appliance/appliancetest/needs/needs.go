@@ -16,3 +16,14 @@ func Root(t testing.TB) {
 		t.Skip(RootReason)
 	}
 }
+
+// TimeReason is what Time logs. The report counts these tests without listing them.
+const TimeReason = "too slow for -short"
+
+// Time skips a slow test under -short, which `make race` sets. `make release-check` runs it under the race detector too.
+func Time(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(TimeReason)
+	}
+}

@@ -28,6 +28,7 @@ func TestReport(t *testing.T) {
 		"does not compile":  {[]event{{Action: "build-output", Output: "undefined: x\n"}, ends("", "fail")}, "1", "undefined: x", "0 failed"},
 		"skipped":           {[]event{says("A", "chatter"), says("A", "  no caddy"), says("B", "b"), says("A", "--- SKIP: A"), ends("A", "skip")}, "0", "skipped p A: no caddy\n|1 skipped", "chatter"},
 		"need root":         {[]event{says("A/x", "  a.go:1: needs root"), ends("A/x", "skip"), says("A/y", "  a.go:1: needs root"), ends("A/y", "skip"), says("B", "  b.go:1: needs root"), says("B", "  log of a script"), ends("B", "skip")}, "0", "for want of root, wholly or in part: 2 of the tests\n", "skipped p"},
+		"too slow":          {[]event{says("A", "  a.go:1: too slow for -short"), ends("A", "skip")}, "0", "1 skipped", "skipped p"},
 		"slowest first":     {many, "0", "tests:\n  10.0s  p T10\n   9.0s  p T9\n", "T0"},
 		"parallel subtests": {[]event{{"pass", "p", "A/x", "", 7}, ends("A", "pass")}, "0", "7.0s  p A\n|1 passed", "A/x"},
 	} {

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // rawReader matches the calls that read text, times, zones or durations without this package.
@@ -37,6 +39,7 @@ var ownReaders = map[string][]string{
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
+	needs.Time(t)
 	allowed := map[string]bool{}
 	for _, places := range ownReaders {
 		for _, place := range places {

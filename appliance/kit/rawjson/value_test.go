@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"unsafe"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 func parse(t testing.TB, s string) Value {
@@ -223,6 +225,7 @@ func TestCanonicalObjectSetAndDrop(t *testing.T) {
 // TestHostileObject holds 50,000 keys twice: everything that looks for duplicates must stay far from quadratic, which would
 // take minutes here and run into the test timeout.
 func TestHostileObject(t *testing.T) {
+	needs.Time(t)
 	const n = 50_000
 	for _, key := range []string{`"%d"`, `"\u0061%d"`, `"same prefix, decided late %d"`} {
 		var b strings.Builder

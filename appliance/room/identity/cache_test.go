@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 )
@@ -57,6 +58,7 @@ func TestCacheKeepsNothingReadBeforeAChange(t *testing.T) {
 }
 
 func TestCacheIsBounded(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	clk := clock.NewFake(time.Unix(1_000_000, 0))
 	c := newKeyCache(clk)

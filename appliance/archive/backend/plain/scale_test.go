@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -25,6 +26,7 @@ func heap() int64 {
 }
 
 func TestTenThousandResources(t *testing.T) {
+	needs.Time(t)
 	const n = 10_000
 	d := setup(t, nil)
 	for i := range n {
@@ -69,6 +71,7 @@ func TestTenThousandResources(t *testing.T) {
 }
 
 func TestTwoHundredThousandFiles(t *testing.T) {
+	needs.Time(t)
 	const dirsOf, perDir = 200, 1000
 	d := setup(t, nil)
 	seed := func(i int) string { return filepath.Join(filepath.Dir(d.root), fmt.Sprint("seed", i)) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
@@ -396,6 +397,7 @@ func stuck(j *Job, role pb.ParticipantRole) string {
 // TestDecideEveryClass runs the decision over the combinations of the classes, in products: all of K and its leases;
 // definitions, assignments and the other participant; unacknowledged ReconcileJobs.
 func TestDecideEveryClass(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	var mu sync.Mutex
 	hits := map[Row]int{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
@@ -399,6 +400,7 @@ func (s *sim) end() []string {
 
 // TestSimulation plays fixed seeds; ARCHIVE_SEEDS=n plays more, ARCHIVE_SEED=n one with its trace.
 func TestSimulation(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	if text := os.Getenv("ARCHIVE_SEED"); text != "" {
 		seed, err := strconv.ParseUint(text, 10, 64)

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 )
@@ -51,6 +52,7 @@ func (d *daemon) sendParts(n int, part func(header bool, first, n int) *pb.Conte
 }
 
 func TestTreeOf200000Files(t *testing.T) {
+	needs.Time(t)
 	r := newRig(t)
 	d := r.daemon("nas")
 	_, wait, err := r.inv.Query(ctx, d.link.Daemon.ID, treeQuery("r"), pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)

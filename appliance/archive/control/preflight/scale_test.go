@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/preflight"
@@ -18,6 +19,7 @@ func live() float64 {
 }
 
 func TestPreviewOf200000Files(t *testing.T) {
+	needs.Time(t)
 	r := newRig(t)
 	big := tree("Show", inventory.MaxTreeFiles)
 	for i, f := range big.Files {

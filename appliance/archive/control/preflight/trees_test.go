@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
@@ -212,6 +213,7 @@ func TestJobDoesWhatItsPreviewStated(t *testing.T) {
 }
 
 func TestScatteredChangesFitADefinition(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for _, with := range []string{"", "refresh"} {
 		var source, target strings.Builder

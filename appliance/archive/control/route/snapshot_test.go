@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/route"
@@ -66,6 +67,7 @@ func TestSnapshotsThatCannotBeAdopted(t *testing.T) {
 // TestHistoriesAreBounded has a route come and go a thousand times: both sides keep the newest updates, a snapshot that begins
 // with one of them is adopted, and an update from before the cut that comes once more is acknowledged.
 func TestHistoriesAreBounded(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := made(t)
 	first := r.s.log[0]

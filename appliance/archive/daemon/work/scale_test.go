@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
@@ -38,6 +39,7 @@ func heap() uint64 {
 
 // TestManyFiles bounds the commits and the memory of a large tree: a few for every 64 files, and less than 3 KiB a file.
 func TestManyFiles(t *testing.T) {
+	needs.Time(t)
 	files := 6_000
 	if n, err := strconv.Atoi(os.Getenv("SIGNALBOX_TEST_FILES")); err == nil {
 		files = n // 200000 is the protocol's limit

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	_ "signalbox/appliance/appliancetest/ondisk"
 	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
@@ -144,6 +145,7 @@ func TestAnExistingNameIsLeftAlone(t *testing.T) {
 }
 
 func TestOneBlockInAGibibyte(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	r := beneathtest.Open(t, dir)
 	f, err := r.Create("source", 0o600)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/fault"
@@ -176,6 +177,7 @@ func changeLayer(top dict, change func([]byte) []byte) {
 }
 
 func TestTorrentOfManyFiles(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	files := make([]any, torrent.MaxFiles+1)
 	for i := range files {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid/validtest"
 )
@@ -91,6 +92,7 @@ func BenchmarkScan(b *testing.B) {
 // TestMemoryOfDecoding feeds the frames that make the most of their bytes. What a decode allocates stays below a fixed
 // multiple of the frame, whatever is in it.
 func TestMemoryOfDecoding(t *testing.T) {
+	needs.Time(t)
 	const size = 512 << 10
 	fill := func(head, element, tail string) []byte {
 		out := []byte(head)
