@@ -33,7 +33,7 @@ var ownReaders = map[string][]string{
 	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
-		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:prose",
+		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
 		"transport/console:bulkRetryForm", "transport/console:roughAge",
 		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf"},
 }
