@@ -1,12 +1,8 @@
 package api
 
-import (
-	"net/http"
+import "signalbox/transport/api/shape"
 
-	"signalbox/transport/api/shape"
-)
-
-func (a *API) address(w http.ResponseWriter, c *call) error {
+func (a *API) address(*call) (shape.Address, error) {
 	out := shape.Address{IsPublic: a.opts.URLIsPublic}
 	if a.opts.URL != nil {
 		out.URL = a.opts.URL()
@@ -14,5 +10,5 @@ func (a *API) address(w http.ResponseWriter, c *call) error {
 	if a.opts.Authority != nil {
 		out.Authority = a.opts.Authority()
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }

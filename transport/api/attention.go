@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/attention"
@@ -16,22 +15,8 @@ type Attention interface {
 	List(ctx context.Context, q attention.Query) (attention.List, error)
 }
 
-func (a *API) listAttention(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	project := q.text("project", maxPrefix)
-	if err := q.err(); err != nil {
-		return err
-	}
-	out, err := a.concerns(c, project)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, out)
-}
-
-// concerns are those that the caller may know of: of one project, or with "" all.
-func (a *API) concerns(c *call, project string) (shape.Attention, error) {
-	q := attention.Query{Who: c.who, Project: project}
+func (a *API) listAttention(c *call, in shape.AttentionQuery) (shape.Attention, error) {
+	q := attention.Query{Who: c.who, Project: in.Project}
 	switch {
 	case mayInRooms(c.who, false, access.Viewer) != nil:
 	case c.who.Personal():

@@ -3,43 +3,43 @@ package api
 import (
 	"context"
 	"errors"
-	"net/http"
 	"path/filepath"
+	"slices"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/backup"
 	"signalbox/transport/api/shape"
 )
 
-// backupRoutes send no file. Only the one that takes a path is kept to the admin socket, like POST /backup.
+// backupRoutes send no file. Those that take a path on the server's machine are kept to the admin socket.
 func backupRoutes() []route {
-	return []route{
-		{method: "GET", path: "/backups", where: everywhere, resource: "home", role: access.Admin, handle: (*API).listBackups,
-			doc: doc{group: groupSystem, answer: "200 `{directory, items: [{name, path, size_bytes, created_at, scheduled}]}`, newest first"}},
-		{method: "POST", path: "/backups", where: everywhere, resource: "home", write: true, role: access.Admin, handle: (*API).addBackup,
-			doc: doc{group: groupSystem, answer: "201 `{path, size_bytes, seconds}`, a checked copy with its attachments in `backup.dir`; " +
-				"409 when it would leave too little of the disk; 503 when it failed (nothing is left of it) or other upkeep is at work"}},
-		{method: "POST", path: "/backups/verify", where: everywhere, resource: "home", write: true, role: access.Admin, local: true,
-			handle: (*API).verifyBackup,
-			doc: doc{group: groupSystem, body: "optional `path`, absolute: a backup, or a directory to take the newest from (`backup.dir`)",
-				answer: "200 `{ok, problem, path, size_bytes, schema_version, agents, room_agents, rooms, audit_rows, attachments, " +
-					"missing_attachments, seconds}` of [the drill](backups.md#the-drill); 404 without a backup; 409 without room for it"}},
-	}
+	const unavailable = "503 if the copy fails, which leaves no file, or if other maintenance is running."
+	return section{title: "Server", where: everywhere, resource: "home", readers: access.Admin, writers: access.Admin}.of(
+		route{at: "POST /backup", id: "backUpToPath", op: withBody[shape.NewBackup, shape.Backup]((*API).backup), local: true, lenient: true,
+			about: "Copy the database to a file on the server's machine. 409 if the file exists; " + unavailable},
+		route{at: "POST /db/check", id: "checkDatabase", op: withQuery[shape.CheckDatabaseQuery, shape.Check]((*API).checkDatabase),
+			local: true, about: "Check the integrity of the database."},
+		route{at: "POST /db/vacuum", id: "vacuumDatabase", op: noInput[shape.Vacuum]((*API).vacuumDatabase), local: true,
+			about: "Return the database's free pages to the file system."},
+		route{at: "GET /backups", id: "listBackups", op: noInput[shape.Backups]((*API).listBackups),
+			about: "List the backups in `backup.dir`, newest first."},
+		route{at: "POST /backups", id: "createBackup", op: noInput[shape.Backup]((*API).addBackup), status: 201,
+			about: "Create a checked backup, with attachments, in `backup.dir`. 409 if too little disk space would remain; " + unavailable},
+		route{at: "POST /backups/verify", id: "verifyBackup", op: withBody[deferred[shape.VerifyBackup], shape.Drill]((*API).verifyBackup),
+			local: true, bodyOptional: true,
+			about: "Run a restore test. See [backups](backups.md). 404 without a backup; 409 without enough disk space."},
+	)
 }
 
-func (a *API) listBackups(w http.ResponseWriter, c *call) error {
+func (a *API) listBackups(*call) (shape.Backups, error) {
 	all, err := a.Backups.List()
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.Backups{Directory: a.Backups.Path(), Items: each(all, func(f *backup.File) shape.StoredBackup {
+	return shape.Backups{Directory: a.Backups.Path(), Items: each(all, func(f *backup.File) shape.StoredBackup {
 		return shape.StoredBackup{Name: filepath.Base(f.Path), Path: f.Path, SizeBytes: f.Size, CreatedAt: shape.Time(f.At),
 			Scheduled: f.Scheduled()}
-	})})
+	})}, err
 }
 
-func (a *API) addBackup(w http.ResponseWriter, c *call) (err error) {
-	var out shape.Backup
+func (a *API) addBackup(c *call) (out shape.Backup, err error) {
 	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) error {
 		f, err := a.Backups.Add(ctx, a.opts.Clock.Now())
 		if err != nil {
@@ -51,38 +51,27 @@ func (a *API) addBackup(w http.ResponseWriter, c *call) (err error) {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, out)
+	return out, err
 }
 
-func (a *API) verifyBackup(w http.ResponseWriter, c *call) error {
-	b, err := c.bodyOr("{}")
+func (a *API) verifyBackup(c *call, body deferred[shape.VerifyBackup]) (shape.Drill, error) {
+	in, checks := body.decode()
+	if checks.Has("path") && in.Path == nil && !slices.ContainsFunc(checks.Problems, problemOf("path")) {
+		checks.Bad("path", "is required") // a null must not select the newest backup
+	}
+	path, err := "", checks.err()
+	if err == nil && in.Path != nil {
+		path, err = cleanBackupPath(*in.Path)
+	}
 	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("path")
-	path := ""
-	if b.has("path") {
-		if path = b.required("path"); len(b.items) == 0 {
-			checkBackupPath(b, path)
-		}
-		path = filepath.Clean(path)
-	}
-	if err := b.err(); err != nil {
-		return err
+		return shape.Drill{}, err
 	}
 	var found backup.Drilled
 	seconds, err := a.doUpkeep(c, func(ctx context.Context) (err error) {
 		found, err = a.Drill(ctx, path)
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, DrillOf(found, seconds))
+	return DrillOf(found, seconds), err
 }
 
 // DrillOf is the answer about a drill, also for the command line when it has done one itself.

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -13,6 +14,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport"
+	"signalbox/transport/api/bind"
 )
 
 // refusalTimeout bounds the write of a refusal's audit row, which outlives the request.
@@ -136,8 +138,7 @@ func (a *API) noProject(rt route, c *call, missing error) error {
 		if c.mayHere("projects", false, access.Viewer) == nil {
 			return missing
 		}
-		_, _, refused := c.toResolve()
-		return cmp.Or(access.Reaches(c.who, &p.ID), refused, missing)
+		return cmp.Or(access.Reaches(c.who, &p.ID), c.resolveRefusal(), missing)
 	}
 	return cmp.Or(access.Authorize(c.who, rt.resource, rt.write, rt.role, &p.ID), missing)
 }
@@ -171,6 +172,11 @@ func invalid(where, field, rule string) *fault.Error {
 
 func problem(where, field, rule string) transport.ValidationItem {
 	return transport.ValidationItem{Type: "value_error", Loc: []any{where, field}, Msg: field + ": " + rule}
+}
+
+// problemOf matches the problems of some fields.
+func problemOf(fields ...string) func(bind.Problem) bool {
+	return func(p bind.Problem) bool { return slices.Contains(fields, p.Field) }
 }
 
 // validation is an error about the inputs; the details name the first.

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"math"
-	"net/http"
 	"slices"
 
 	"github.com/google/uuid"
@@ -18,43 +16,43 @@ import (
 )
 
 func heldRoutes() []route {
-	decide := func(path, resource string, at where, run bool, more string) route {
-		return route{method: "POST", path: path, where: at, resource: resource, write: true, role: access.Operator, archived: at == inProject,
-			handle: func(a *API, w http.ResponseWriter, c *call) error { return a.decideHeld(w, c, run) },
-			doc: doc{group: groupSystem, body: "`ids`, at most 1000, or `all: true`" + more,
-				answer: "200 `{decided, refused: [{id, name, reason}]}`; 404, and nothing is decided, if an id is not held there"}}
+	decide := func(run bool) operation {
+		return withBody(func(a *API, c *call, body deferred[shape.HeldSelection]) (shape.HeldDecided, error) {
+			return a.decideHeld(c, body, run)
+		})
 	}
-	const needs = ". A scheduled run also needs `schedules:write`, and a command the role of its action"
-	return []route{
-		{method: "GET", path: "/held", where: anywhere, role: access.Viewer, handle: (*API).listHeld,
-			doc: doc{group: groupSystem, query: "`limit`: without it, all", answer: "200 `{items: [{id, kind, project, name, detail, due_at}], total, " +
-				"restored_at, backup_at}`: [work held after a restore](backups.md#held-work), earliest first, as far as the caller may read it"}},
-		decide("/projects/{slug}/held/run", "commands", inProject, true, needs),
-		decide("/projects/{slug}/held/skip", "commands", inProject, false, needs),
-		decide("/archive/held/run", "archive", everywhere, true, ""),
-		decide("/archive/held/skip", "archive", everywhere, false, ""),
-	}
+	const (
+		which = " Give either `ids` or `all: true`. 404, and nothing changes, if an id is not held there."
+		needs = " A scheduled run also needs `schedules:write`, and a command needs the role of its action."
+	)
+	return section{title: "Server", readers: access.Viewer, writers: access.Operator}.of(
+		route{at: "GET /held", id: "listHeldWork", op: withQuery[shape.HeldQuery, shape.Held]((*API).listHeld), where: anywhere,
+			about: "List work held after a restore. It has the [held work](backups.md#held-work) that the caller may read, earliest first."},
+		route{at: "POST /projects/{slug}/held/run", id: "runHeldWork", op: decide(true), resource: "commands", archived: true,
+			about: "Run held work of a project." + which + needs},
+		route{at: "POST /projects/{slug}/held/skip", id: "skipHeldWork", op: decide(false), resource: "commands", archived: true,
+			about: "Skip held work of a project." + which + needs},
+		route{at: "POST /archive/held/run", id: "runHeldArchiveWork", op: decide(true), where: everywhere, resource: "archive",
+			about: "Run held work of the archive." + which},
+		route{at: "POST /archive/held/skip", id: "skipHeldArchiveWork", op: decide(false), where: everywhere, resource: "archive",
+			about: "Skip held work of the archive." + which},
+	)
 }
 
-func (a *API) listHeld(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	limit := q.number("limit", math.MaxInt32, math.MaxInt32)
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listHeld(c *call, q shape.HeldQuery) (out shape.Held, err error) {
 	items, restoredAt, err := a.Held.List(c.Context())
 	if err != nil {
-		return err
+		return out, err
 	}
 	projects, err := a.Access.ListProjects(c.Context(), true)
 	if err != nil {
-		return err
+		return out, err
 	}
 	backupAt, err := a.Held.BackupAt(c.Context())
 	if err != nil {
-		return err
+		return out, err
 	}
-	out := shape.Held{Items: []shape.HeldItem{}, RestoredAt: maybe(optional.Of(restoredAt)), BackupAt: maybe(optional.Of(backupAt))}
+	out = shape.Held{Items: []shape.HeldItem{}, RestoredAt: maybe(optional.Of(restoredAt)), BackupAt: maybe(optional.Of(backupAt))}
 	for _, it := range items {
 		var p access.Project // none for the archive
 		if i := slices.IndexFunc(projects, func(p access.Project) bool { return p.No == it.ProjectNo }); i >= 0 {
@@ -63,50 +61,47 @@ func (a *API) listHeld(w http.ResponseWriter, c *call) error {
 		if access.Authorize(c.who, attention.HeldResource(it), false, access.Viewer, optional.Of(p.ID)) != nil {
 			continue
 		}
-		if out.Total++; out.Total <= limit {
+		if out.Total++; q.Limit == 0 || out.Total <= q.Limit {
 			out.Items = append(out.Items, shape.HeldItem{ID: it.ID.String(), Kind: string(it.Kind), Project: optional.Of(p.Slug),
 				Name: it.Name, Detail: it.Detail, DueAt: shape.Time(it.DueAt)})
 		}
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 // heldIDs reads which items a request is about; nil means all.
-func (c *call) heldIDs() (map[uuid.UUID]bool, error) {
-	b, err := c.body()
-	if err != nil {
-		return nil, err
+func heldIDs(body deferred[shape.HeldSelection]) (map[uuid.UUID]bool, error) {
+	in, checks := body.decode()
+	if i := slices.IndexFunc(checks.Problems, problemOf("ids", "all")); i > 0 {
+		checks.Problems = slices.Concat(checks.Problems[i:], checks.Problems[:i]) // as released: unknown fields come last
 	}
-	defer b.release()
-	texts, all := b.texts("ids", shape.MaxHeldIDs), isTrue(b.flag("all"))
-	b.only("ids", "all")
-	if all == (len(texts) > 0) {
-		b.bad("ids", "give either ids or all: true")
+	if in.All == (len(in.IDs) > 0) {
+		checks.Bad("ids", "give either ids or all: true")
 	}
-	if all {
-		return nil, b.err()
+	if in.All {
+		return nil, checks.err()
 	}
 	ids := map[uuid.UUID]bool{}
-	for _, text := range texts {
+	for _, text := range in.IDs {
 		id, err := uuid.Parse(text)
 		if err != nil {
-			b.bad("ids", "each must be a UUID")
+			checks.Bad("ids", "each must be a UUID")
 			break
 		}
 		ids[id] = true
 	}
-	return ids, b.err()
+	return ids, checks.err()
 }
 
 // decideHeld runs or skips held work of the route's project, or without one of the archive.
-func (a *API) decideHeld(w http.ResponseWriter, c *call, run bool) error {
-	ids, err := c.heldIDs()
+func (a *API) decideHeld(c *call, body deferred[shape.HeldSelection], run bool) (out shape.HeldDecided, err error) {
+	ids, err := heldIDs(body)
 	if err != nil {
-		return err
+		return out, err
 	}
 	items, _, err := a.Held.List(c.Context())
 	if err != nil {
-		return err
+		return out, err
 	}
 	items = slices.DeleteFunc(items, func(it held.Item) bool { return it.ProjectNo != c.project.No || ids != nil && !ids[it.ID] })
 	for _, it := range items {
@@ -115,18 +110,18 @@ func (a *API) decideHeld(w http.ResponseWriter, c *call, run bool) error {
 			role = spec.Role
 		}
 		if err := access.Authorize(c.who, attention.HeldResource(it), true, role, optional.Of(c.project.ID)); err != nil {
-			return err
+			return out, err
 		}
 		delete(ids, it.ID)
 	}
 	for id := range ids {
-		return fault.New(fault.NotFound, "%s is not held; nothing was changed", id)
+		return out, fault.New(fault.NotFound, "%s is not held; nothing was changed", id)
 	}
 	refused, err := a.Held.Decide(c.Context(), items, held.Decision{Run: run, By: c.who.Did(audit.Entry{})})
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, shape.HeldDecided{Decided: len(items) - len(refused), Refused: each(refused, func(r *held.Refusal) shape.HeldRefusal {
+	return shape.HeldDecided{Decided: len(items) - len(refused), Refused: each(refused, func(r *held.Refusal) shape.HeldRefusal {
 		return shape.HeldRefusal{ID: r.Item.ID.String(), Name: r.Item.Name, Reason: r.Why}
-	})})
+	})}, nil
 }

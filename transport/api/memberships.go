@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
@@ -13,25 +11,22 @@ import (
 const groupMemberships = "Memberships"
 
 func membershipRoutes() []route {
-	const base = "/projects/{slug}/memberships"
-	const body = "`person`: id, email or name; `role` viewer, operator, admin or auditor"
-	line := func(method, path string, at where, handle handler, d doc) route {
-		d.group = groupMemberships
-		return route{method: method, path: path, where: at, resource: "memberships", write: method != "GET", role: access.Admin,
-			archived: method == "DELETE", handle: handle, doc: d}
-	}
-	return []route{
-		line("GET", base, inProject, (*API).listMemberships, doc{answer: "200 array of `{person_id, name, email, disabled, project_id, " +
-			"project_slug, role, created_at, updated_at}`, by name; members of all projects are among them, with a null project"}),
-		line("POST", base, inProject, (*API).setMembership, doc{body: body,
-			answer: "200 the membership, which replaces the person's earlier one here. Nobody gives or takes more than they have (403)"}),
-		line("DELETE", base+"/{person}", inProject, (*API).removeMembership, doc{answer: "204; `{person}` is an id, email or name"}),
-		line("GET", "/memberships", everywhere, (*API).listMemberships, doc{answer: "200 array of every membership"}),
-		line("POST", "/memberships", everywhere, (*API).setMembership, doc{body: body,
-			answer: "200 a membership in all projects, future ones too; 409 when their only admin steps down"}),
-		line("DELETE", "/memberships/{person}", everywhere, (*API).removeMembership,
-			doc{answer: "204; memberships in single projects stay; 409 as above"}),
-	}
+	list, remove := noInput[[]shape.Membership]((*API).listMemberships), noInput[none]((*API).removeMembership)
+	set := withBody[shape.NewMembership, shape.Membership]((*API).setMembership)
+	const lastAdmin = " 409 if the only admin of all projects steps down."
+	return section{title: "Memberships", resource: "memberships", readers: access.Admin, writers: access.Admin}.of(
+		route{at: "GET /projects/{slug}/memberships", id: "listProjectMemberships", op: list,
+			about: "List a project's members by name. Members of all projects are included, with a null project."},
+		route{at: "POST /projects/{slug}/memberships", id: "setProjectMembership", op: set, lenient: true,
+			about: "Set a user's role in a project. Nobody can grant or remove more than they have (403)."},
+		route{at: "DELETE /projects/{slug}/memberships/{person}", id: "removeProjectMembership", op: remove, archived: true,
+			about: "Remove a user from a project. `person` is an id, email or name."},
+		route{at: "GET /memberships", id: "listMemberships", op: list, where: everywhere, about: "List all memberships."},
+		route{at: "POST /memberships", id: "setGlobalMembership", op: set, where: everywhere, lenient: true,
+			about: "Set a user's role in all projects, including future ones." + lastAdmin},
+		route{at: "DELETE /memberships/{person}", id: "removeGlobalMembership", op: remove, where: everywhere,
+			about: "Remove a user's role in all projects. Memberships in single projects stay." + lastAdmin},
+	)
 }
 
 func showMembership(m *access.Membership) shape.Membership {
@@ -48,43 +43,24 @@ func (c *call) projectID() *uuid.UUID {
 	return &c.project.ID
 }
 
-func (a *API) listMemberships(w http.ResponseWriter, c *call) error {
+func (a *API) listMemberships(c *call) ([]shape.Membership, error) {
 	all, err := a.Access.Memberships(c.Context(), c.projectID())
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(all, showMembership))
+	return each(all, showMembership), err
 }
 
-func (a *API) setMembership(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
+func (a *API) setMembership(c *call, in shape.NewMembership) (shape.Membership, error) {
+	p, err := a.personNamed(c.Context(), in.Person)
 	if err != nil {
-		return err
+		return shape.Membership{}, err
 	}
-	defer b.release()
-	person, role := b.required("person"), access.Role(b.required("role"))
-	if err := b.err(); err != nil {
-		return err
-	}
-	p, err := a.personNamed(c.Context(), person)
-	if err != nil {
-		return err
-	}
-	m, err := a.Access.SetMembership(c.Context(), c.who, p.ID, role, c.projectID())
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showMembership(&m))
+	m, err := a.Access.SetMembership(c.Context(), c.who, p.ID, access.Role(in.Role), c.projectID())
+	return showMembership(&m), err
 }
 
-func (a *API) removeMembership(w http.ResponseWriter, c *call) error {
+func (a *API) removeMembership(c *call) (none, error) {
 	p, err := a.personNamed(c.Context(), c.PathValue("person"))
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Access.RemoveMembership(c.Context(), c.who, p.ID, c.projectID()); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Access.RemoveMembership(c.Context(), c.who, p.ID, c.projectID())
 }

@@ -20,32 +20,27 @@ import (
 
 const groupSetups = "What a key or user set up"
 
-// maxDisabled bounds the ids of one request.
-const maxDisabled = 10_000
-
-func setupRoutes() (out []route) {
-	list := doc{group: groupSetups, answer: "200 `{name, items, unknown, hidden}`: [what it set up](security.md#what-they-set-up) and what still acts, " +
-		"also after it was revoked or disabled. An item is `{kind, id, name, detail, project, by, last_changed_by, action, blocked}`; " +
-		"`hidden` counts those that the caller may not see"}
-	disable := doc{group: groupSetups, body: "`ids` of items, at most 10000. Each also needs the permission of its own route",
-		answer: "200 what is left, and `disabled`. An item that could not be disabled has `error`; an id that is not listed is ignored"}
-	for _, of := range []struct {
-		base, resource string
-		where          where
-		find           subjectFinder
-	}{
-		{"/api-keys", "auth", own, (*API).keyName},
-		{"/people", "users", everywhere, (*API).personName},
-		{"/registration-keys", roomsResource, everywhere, (*API).registrationKeyName},
-	} {
-		out = append(out,
-			route{method: "GET", path: of.base + "/{id}/setups", where: of.where, resource: of.resource, role: access.Admin,
-				handle: of.find.list, doc: list},
-			route{method: "POST", path: of.base + "/{id}/setups/disable", where: of.where, resource: of.resource, write: true, role: access.Admin,
-				handle: of.find.disable, doc: disable})
-		list, disable = doc{group: groupSetups, answer: "the same"}, doc{group: groupSetups, body: "the same", answer: "the same"}
-	}
-	return out
+func setupRoutes() []route {
+	list := func(find subjectFinder) operation { return noInput[shape.Setups](find.list) }
+	disable := func(find subjectFinder) operation { return withBody[shape.DisableSetups, shape.Setups](find.disable) }
+	const (
+		listed   = " It has [what is still active](security.md#what-they-set-up), also after its creator was revoked or disabled."
+		disabled = " Each item also needs the permission of its own route. The response lists what is left and what was disabled."
+	)
+	return section{title: "What a key or user set up", where: everywhere, readers: access.Admin, writers: access.Admin}.of(
+		route{at: "GET /api-keys/{id:uuid}/setups", id: "listAPIKeySetups", op: list((*API).keyName),
+			where: own, resource: "auth", about: "List what an API key set up." + listed},
+		route{at: "POST /api-keys/{id}/setups/disable", id: "disableAPIKeySetups", op: disable((*API).keyName),
+			where: own, resource: "auth", about: "Disable what an API key set up." + disabled},
+		route{at: "GET /people/{id:uuid}/setups", id: "listUserSetups", op: list((*API).personName),
+			resource: "users", about: "List what a user set up." + listed},
+		route{at: "POST /people/{id}/setups/disable", id: "disableUserSetups", op: disable((*API).personName),
+			resource: "users", about: "Disable what a user set up." + disabled},
+		route{at: "GET /registration-keys/{id:uuid}/setups", id: "listRegistrationKeySetups", op: list((*API).registrationKeyName),
+			resource: roomsResource, about: "List what a registration key set up." + listed},
+		route{at: "POST /registration-keys/{id}/setups/disable", id: "disableRegistrationKeySetups", op: disable((*API).registrationKeyName),
+			resource: roomsResource, about: "Disable what a registration key set up." + disabled},
+	)
 }
 
 // subjectFinder returns the name of the key or user that a path names. NotFound unless the caller may see it.
@@ -146,7 +141,7 @@ func showSetup(who access.Principal, it *maker.Setup) shape.Setup {
 
 // setups returns the response for the subject of the path, and the items of it.
 func (find subjectFinder) setups(a *API, c *call) (out shape.Setups, items []maker.Setup, err error) {
-	id, err := c.pathID("id")
+	id, err := c.pathID("id") // disable reports a bad body before a bad id
 	if err != nil {
 		return out, nil, err
 	}
@@ -163,32 +158,20 @@ func (find subjectFinder) setups(a *API, c *call) (out shape.Setups, items []mak
 	return out, items, err
 }
 
-func (find subjectFinder) list(a *API, w http.ResponseWriter, c *call) error {
+func (find subjectFinder) list(a *API, c *call) (shape.Setups, error) {
 	out, _, err := find.setups(a, c)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, out)
+	return out, err
 }
 
 // disable takes ids, so that nothing is disabled that the caller has not seen.
-func (find subjectFinder) disable(a *API, w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("ids")
-	ids := b.ids("ids", maxDisabled)
-	if len(ids) == 0 && b.err() == nil {
-		b.bad("ids", "must name at least one item")
-	}
-	if err := b.err(); err != nil {
-		return err
+func (find subjectFinder) disable(a *API, c *call, in shape.DisableSetups) (shape.Setups, error) {
+	ids := shape.IDs(in.IDs)
+	if len(ids) == 0 {
+		return shape.Setups{}, invalid(inBody, "ids", "must name at least one item")
 	}
 	_, items, err := find.setups(a, c)
 	if err != nil {
-		return err
+		return shape.Setups{}, err
 	}
 	items = slices.DeleteFunc(items, func(it maker.Setup) bool { return !slices.Contains(ids, it.ID) })
 	inner, failures := innerCaller{a, c, a.Client()}, map[string]string{}
@@ -199,7 +182,7 @@ func (find subjectFinder) disable(a *API, w http.ResponseWriter, c *call) error 
 	}
 	out, _, err := find.setups(a, c)
 	if err != nil {
-		return err
+		return shape.Setups{}, err
 	}
 	// A route may only have asked somebody else, such as another scheduler. So a thing is disabled when it is no longer listed,
 	// except for a room agent, which is listed until its key is rotated but may keep a connection.
@@ -219,7 +202,7 @@ func (find subjectFinder) disable(a *API, w http.ResponseWriter, c *call) error 
 			out.Disabled = append(out.Disabled, tried)
 		}
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 // innerCaller calls other routes as the caller of a request, so that each checks permissions and writes its audit row as always.

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
@@ -14,77 +12,54 @@ import (
 const groupSignIn = "Sessions, invitations and links"
 
 func signInRoutes() []route {
-	return []route{
-		{method: "POST", path: "/console-links", where: everywhere, resource: "auth", write: true, role: access.Admin, local: true,
-			handle: (*API).createConsoleLink,
-			doc: doc{group: groupSignIn, body: "optional `person_id`, and beside it `reset_two_factor`",
-				answer: "201 `{url, expires_at}`: works once within 15 minutes, and signs in as the machine's administrator or sets that person's password"}},
-		{method: "POST", path: "/people/{id}/password-link", where: everywhere, resource: "users", write: true, role: access.Admin,
-			handle: (*API).createPasswordLink,
-			doc: doc{group: groupSignIn, body: "optional `reset_two_factor`",
-				answer: "201 `{url, expires_at}`: works once within 24 hours; 403 when the person has rights that the caller lacks"}},
-		{method: "GET", path: "/sessions", where: everywhere, resource: "auth", role: access.Admin, handle: (*API).listSignIns,
-			doc: doc{group: groupSignIn, query: "`person_id`", answer: "200 array of the 1000 last used `{id, kind: person|api_key|local, " +
-				"owner_id, name, email, source_ip, user_agent, created_at, last_seen_at, expires_at}`"}},
-		{method: "DELETE", path: "/sessions/{id}", where: everywhere, resource: "auth", write: true, role: access.Admin,
-			handle: (*API).endSignIn, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
-		{method: "GET", path: "/invitations", where: own, resource: "memberships", role: access.Admin, handle: (*API).listInvitations,
-			doc: doc{group: groupSignIn, answer: "200 array of the open `{id, email, role, project_id, project_slug, room, room_role, created_by, " +
-				"created_by_name, created_at, expires_at}`. `room` is null unless the caller may read it; `room_role` (guest or user) is that of an account that it creates"}},
-		{method: "POST", path: "/invitations", where: own, resource: "memberships", write: true, role: access.Admin,
-			handle: (*API).createInvitation,
-			doc: doc{group: groupSignIn, body: "`email`; optional `role` (absent: rooms only), `project_id` (absent: all projects) and `room_id` (a room that the caller manages; a newcomer becomes a guest)",
-				answer: "201 the same and `url`, which works once within 7 days. A key also needs `users:write` in all projects, and " +
-					"the scopes of the role"}},
-		{method: "DELETE", path: "/invitations/{id}", where: own, resource: "memberships", write: true, role: access.Admin,
-			handle: (*API).revokeInvitation, doc: doc{group: groupSignIn, answer: "204; 404 when it has ended"}},
-	}
+	return section{title: "Sessions, invitations and links", where: everywhere, resource: "auth", readers: access.Admin, writers: access.Admin}.of(
+		route{at: "POST /console-links", id: "createConsoleLink", status: 201, local: true, bodyOptional: true,
+			op: withBody[deferred[shape.NewConsoleLink], shape.OneTimeLink]((*API).createConsoleLink),
+			about: "Create a sign-in link. It works once within 15 minutes, and signs in as the machine's administrator " +
+				"or sets the password of `person_id`."},
+		route{at: "POST /people/{id:uuid}/password-link", id: "createPasswordLink", resource: "users", status: 201,
+			op: withBody[shape.NewPasswordLink, shape.OneTimeLink]((*API).createPasswordLink), lenient: true, bodyOptional: true,
+			about: "Create a password reset link. It works once within 24 hours. 403 if the user has permissions that the caller lacks."},
+		route{at: "GET /sessions", id: "listSessions", op: withQuery[shape.SessionsQuery, []shape.SignIn]((*API).listSignIns),
+			about: "List the 1000 most recently used sessions."},
+		route{at: "DELETE /sessions/{id:uuid}", id: "endSession", op: noInput[none]((*API).endSignIn),
+			about: "End a session. 404 if it has already ended."},
+		route{at: "GET /invitations", id: "listInvitations", op: noInput[[]shape.Invitation]((*API).listInvitations),
+			where: own, resource: "memberships", about: "List open invitations."},
+		route{at: "POST /invitations", id: "createInvitation", op: withBody[shape.NewInvitation, shape.Invitation]((*API).createInvitation),
+			where: own, resource: "memberships", status: 201,
+			about: "Invite a user. The `url` works once within 7 days. A key also needs `users:write` in all projects, " +
+				"and the scopes of the role."},
+		route{at: "DELETE /invitations/{id:uuid}", id: "revokeInvitation", op: noInput[none]((*API).revokeInvitation),
+			where: own, resource: "memberships", about: "Revoke an invitation. 404 if it is no longer open."},
+	)
 }
 
 func (a *API) showOneTimeLink(l account.Link) shape.OneTimeLink {
 	return shape.OneTimeLink{URL: a.opts.URL() + "/console" + l.Path(), ExpiresAt: shape.Time(l.ExpiresAt)}
 }
 
-func (a *API) createConsoleLink(w http.ResponseWriter, c *call) error {
-	b, err := c.bodyOr("{}")
+func (a *API) createConsoleLink(c *call, body deferred[shape.NewConsoleLink]) (out shape.OneTimeLink, err error) {
+	in, checks := body.decode()
+	if in.PersonID.ID() == uuid.Nil && (in.ResetTwoFactor || checks.Has("person_id")) { // a null must not get the administrator's link
+		checks.Bad("person_id", "must be the id of a person")
+	}
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	l, err := a.Accounts.LocalLink(c.Context(), in.PersonID.ID(), in.ResetTwoFactor)
 	if err != nil {
-		return err
+		return out, err
 	}
-	defer b.release()
-	b.only("person_id", "reset_two_factor") // a misspelt person would get the administrator's link
-	person, drop := optional.Value(b.id("person_id")), optional.Value(b.flag("reset_two_factor"))
-	if person == uuid.Nil && (drop || b.has("person_id")) {
-		b.bad("person_id", "must be the id of a person")
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	l, err := a.Accounts.LocalLink(c.Context(), person, drop)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, a.showOneTimeLink(l))
+	return a.showOneTimeLink(l), nil
 }
 
-func (a *API) createPasswordLink(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) createPasswordLink(c *call, in shape.NewPasswordLink) (shape.OneTimeLink, error) {
+	l, err := a.Accounts.PasswordLink(c.Context(), c.who, c.id("id"), in.ResetTwoFactor)
 	if err != nil {
-		return err
+		return shape.OneTimeLink{}, err
 	}
-	b, err := c.bodyOr("{}")
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	drop := optional.Value(b.flag("reset_two_factor"))
-	if err := b.err(); err != nil {
-		return err
-	}
-	l, err := a.Accounts.PasswordLink(c.Context(), c.who, id, drop)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, a.showOneTimeLink(l))
+	return a.showOneTimeLink(l), nil
 }
 
 // ShowSignIn is the shape of a session. The console uses it for the visitor's own, which need no right.
@@ -97,29 +72,13 @@ func ShowSignIn(n *account.Session) shape.SignIn {
 	return out
 }
 
-func (a *API) listSignIns(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	person := q.id("person_id")
-	if err := q.err(); err != nil {
-		return err
-	}
-	all, err := a.Accounts.Sessions(c.Context(), person)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(all, ShowSignIn))
+func (a *API) listSignIns(c *call, q shape.SessionsQuery) ([]shape.SignIn, error) {
+	all, err := a.Accounts.Sessions(c.Context(), q.PersonID.ID())
+	return each(all, ShowSignIn), err
 }
 
-func (a *API) endSignIn(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if err := a.Accounts.EndSession(c.Context(), c.who, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) endSignIn(c *call) (none, error) {
+	return none{}, a.Accounts.EndSession(c.Context(), c.who, c.id("id"))
 }
 
 func showInvitation(l *account.Link) shape.Invitation {
@@ -134,43 +93,22 @@ func showInvitation(l *account.Link) shape.Invitation {
 	return out
 }
 
-func (a *API) listInvitations(w http.ResponseWriter, c *call) error {
+func (a *API) listInvitations(c *call) ([]shape.Invitation, error) {
 	all, err := a.Accounts.Invitations(c.Context(), c.who)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(all, showInvitation))
+	return each(all, showInvitation), err
 }
 
-func (a *API) createInvitation(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
+func (a *API) createInvitation(c *call, in shape.NewInvitation) (shape.Invitation, error) {
+	l, err := a.Accounts.Invite(c.Context(), c.who,
+		account.NewInvitation{Email: in.Email, Role: access.Role(in.Role), ProjectID: in.ProjectID.Ptr(), RoomID: in.RoomID.ID()})
 	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("email", "role", "project_id", "room_id") // a misspelt project would mean all of them
-	n := account.NewInvitation{Email: b.required("email"), Role: access.Role(optional.Value(b.text("role"))), ProjectID: b.id("project_id"),
-		RoomID: optional.Value(b.id("room_id"))}
-	if err := b.err(); err != nil {
-		return err
-	}
-	l, err := a.Accounts.Invite(c.Context(), c.who, n)
-	if err != nil {
-		return err
+		return shape.Invitation{}, err
 	}
 	out := showInvitation(&l)
 	out.URL = a.showOneTimeLink(l).URL
-	return reply(w, c, http.StatusCreated, out)
+	return out, nil
 }
 
-func (a *API) revokeInvitation(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if err := a.Accounts.RevokeInvitation(c.Context(), c.who, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) revokeInvitation(c *call) (none, error) {
+	return none{}, a.Accounts.RevokeInvitation(c.Context(), c.who, c.id("id"))
 }

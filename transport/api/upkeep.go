@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 	"errors"
-	"net/http"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -39,20 +39,11 @@ func (a *API) doUpkeep(c *call, fn func(ctx context.Context) error) (seconds flo
 }
 
 // backup copies the database to a path on this machine.
-func (a *API) backup(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
+func (a *API) backup(c *call, in shape.NewBackup) (shape.Backup, error) {
+	path, err := cleanBackupPath(in.Path)
 	if err != nil {
-		return err
+		return shape.Backup{}, err
 	}
-	defer b.release()
-	path := b.required("path")
-	if len(b.items) == 0 {
-		checkBackupPath(b, path)
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	path = filepath.Clean(path)
 	out := shape.Backup{Path: path}
 	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) error {
 		if err := a.Upkeep.Backup(ctx, path); err != nil {
@@ -71,21 +62,20 @@ func (a *API) backup(w http.ResponseWriter, c *call) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, out)
+	return out, err
 }
 
-func checkBackupPath(b *body, path string) {
+func cleanBackupPath(path string) (string, error) {
+	clean := filepath.Clean(path)
 	switch info, err := os.Stat(filepath.Dir(path)); {
 	case !filepath.IsAbs(path):
-		b.bad("path", "must be absolute")
+		return "", invalid(inBody, "path", "must be absolute")
 	case len(path) > maxPath:
-		b.bad("path", "must have at most %d bytes", maxPath)
+		return "", invalid(inBody, "path", fmt.Sprintf("must have at most %d bytes", maxPath))
 	case err != nil || !info.IsDir():
-		b.bad("path", "there is no directory %s that the server can see", filepath.Dir(filepath.Clean(path)))
+		return "", invalid(inBody, "path", "there is no directory "+filepath.Dir(clean)+" that the server can see")
 	}
+	return clean, nil
 }
 
 // recordBackup writes the audit row: a copy holds everything that was ever reported.
@@ -98,28 +88,18 @@ func (a *API) recordBackup(c *call, out shape.Backup) error {
 }
 
 // checkDatabase reads the whole database and tells what is wrong with it.
-func (a *API) checkDatabase(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	out := shape.Check{Quick: q.flag("quick", false), SchemaVersion: a.Upkeep.SchemaVersion()}
-	if err := q.err(); err != nil {
-		return err
-	}
-	var err error
-	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) (err error) {
-		out.Problems, err = a.Upkeep.IntegrityCheck(ctx, out.Quick)
+func (a *API) checkDatabase(c *call, q shape.CheckDatabaseQuery) (shape.Check, error) {
+	var problems []string
+	seconds, err := a.doUpkeep(c, func(ctx context.Context) (err error) {
+		problems, err = a.Upkeep.IntegrityCheck(ctx, q.Quick)
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	out.OK, out.Problems = len(out.Problems) == 0, texts(out.Problems)
-	return reply(w, c, http.StatusOK, out)
+	return shape.Check{OK: len(problems) == 0, Quick: q.Quick, SchemaVersion: a.Upkeep.SchemaVersion(), Seconds: seconds,
+		Problems: texts(problems)}, err
 }
 
 // vacuumDatabase gives free pages back to the file system, in slices between other writes.
-func (a *API) vacuumDatabase(w http.ResponseWriter, c *call) error {
-	var out shape.Vacuum
-	var err error
+func (a *API) vacuumDatabase(c *call) (out shape.Vacuum, err error) {
 	out.Seconds, err = a.doUpkeep(c, func(ctx context.Context) (err error) {
 		if out.BytesBefore, _, err = a.Upkeep.Space(ctx); err != nil {
 			return err
@@ -131,8 +111,8 @@ func (a *API) vacuumDatabase(w http.ResponseWriter, c *call) error {
 		return err
 	})
 	if err != nil {
-		return err
+		return out, err
 	}
 	a.recordAct(c, "database.vacuumed", "database", "signalbox", map[string]any{"bytes_before": out.BytesBefore, "bytes_after": out.BytesAfter})
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }

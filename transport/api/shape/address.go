@@ -5,5 +5,5 @@ type Address struct {
 	URL      string `json:"url"`
 	IsPublic bool   `json:"is_public"`
 
-	Authority *Authority `json:"authority,omitempty"`
+	Authority *Authority `json:"authority,omitempty" doc:"The built-in CA, if server.tls is internal"`
 }

@@ -107,7 +107,7 @@ type Project struct {
 	RetentionDays         int      `json:"retention_days"`
 	IsActive              bool     `json:"is_active"`
 	DefaultSchedulerOwner string   `json:"default_scheduler_owner"`
-	AllowedSchedulers     []string `json:"allowed_schedulers"`
+	AllowedSchedulers     []string `json:"allowed_schedulers" limit:"nullable" doc:"null: any"`
 	CreatedAt             Time     `json:"created_at"`
 	UpdatedAt             Time     `json:"updated_at"`
 }

@@ -4,7 +4,7 @@ package shape
 type HeldItem struct {
 	ID      string  `json:"id"`
 	Kind    string  `json:"kind"`
-	Project *string `json:"project"` // null: it belongs to the archive
+	Project *string `json:"project" doc:"null: it belongs to the archive"`
 	Name    string  `json:"name"`
 	Detail  string  `json:"detail"`
 	DueAt   Time    `json:"due_at"`
@@ -13,9 +13,9 @@ type HeldItem struct {
 // Held is the response of GET /held.
 type Held struct {
 	Items      []HeldItem `json:"items"`
-	Total      int        `json:"total"` // also those beyond the limit
+	Total      int        `json:"total" doc:"Also those beyond the limit"`
 	RestoredAt *Time      `json:"restored_at"`
-	BackupAt   *Time      `json:"backup_at"` // null: not known
+	BackupAt   *Time      `json:"backup_at" doc:"null: not known"`
 }
 
 // HeldDecided is the response to running or skipping held work.
@@ -36,8 +36,8 @@ const MaxHeldIDs = 1000
 
 // HeldRequest is a POST that runs or skips items.
 type HeldRequest struct {
-	Path string   `json:"-"`
-	IDs  []string `json:"ids"`
+	Path string `json:"-"`
+	HeldSelection
 }
 
 // Path is the route that decides the item. verb is run or skip.

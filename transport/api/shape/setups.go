@@ -9,8 +9,8 @@ import (
 type SetupAct struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
-	Kind    string `json:"kind"`    // user, api_key or registration_key; empty for the admin socket
-	Created bool   `json:"created"` // false: it only changed the thing
+	Kind    string `json:"kind" doc:"user, api_key or registration_key; empty for the admin socket"`
+	Created bool   `json:"created" doc:"false: it only changed the thing"`
 	At      Time   `json:"at"`
 }
 
@@ -25,12 +25,12 @@ type Setup struct {
 	ID            string    `json:"id"`
 	Name          string    `json:"name"`
 	Detail        string    `json:"detail"`
-	Project       *string   `json:"project"`         // slug
-	By            *SetupAct `json:"by"`              // null: unknown
-	LastChangedBy *SetupAct `json:"last_changed_by"` // null unless somebody else changed it afterwards
-	Action        string    `json:"action"`          // what disables it: disable, cancel, revoke, remove, rotate or restore
-	Blocked       *string   `json:"blocked"`         // why this caller cannot disable it here
-	Error         *string   `json:"error,omitempty"` // why this request did not
+	Project       *string   `json:"project" doc:"Slug"`
+	By            *SetupAct `json:"by" doc:"null: unknown"`
+	LastChangedBy *SetupAct `json:"last_changed_by" doc:"null unless somebody else changed it afterwards"`
+	Action        string    `json:"action" doc:"What disables it: disable, cancel, revoke, remove, rotate or restore"`
+	Blocked       *string   `json:"blocked" doc:"Why this caller cannot disable it here"`
+	Error         *string   `json:"error,omitempty" doc:"Why this request did not disable it"`
 }
 
 // KindText is the kind in words.
@@ -51,11 +51,11 @@ func (s Setup) Effect() string {
 
 // Setups is what a key or a user has set up and what still acts.
 type Setups struct {
-	Name     string  `json:"name"` // of the key or user
+	Name     string  `json:"name" doc:"Of the key or user"`
 	Items    []Setup `json:"items"`
-	Unknown  []Setup `json:"unknown"`  // may be theirs too: the maker is not on record
-	Hidden   int     `json:"hidden"`   // further ones of both lists, which the caller may not see
-	Disabled []Setup `json:"disabled"` // by this request
+	Unknown  []Setup `json:"unknown" doc:"Possibly theirs: the creator was not recorded"`
+	Hidden   int     `json:"hidden" doc:"Number of items that the caller may not see"`
+	Disabled []Setup `json:"disabled" doc:"By this request"`
 }
 
 // Add merges in the list of another key. What both have is listed once.

@@ -3,8 +3,8 @@ package shape
 // SignIn is the session of a browser or a gateway client.
 type SignIn struct {
 	ID         string  `json:"id"`
-	Kind       string  `json:"kind"`     // person, api_key or local
-	OwnerID    *string `json:"owner_id"` // of the person or key
+	Kind       string  `json:"kind" doc:"person, api_key or local"`
+	OwnerID    *string `json:"owner_id" doc:"Of the person or key"`
 	Name       string  `json:"name"`
 	Email      *string `json:"email"`
 	SourceIP   string  `json:"source_ip"`
@@ -24,16 +24,16 @@ type OneTimeLink struct {
 type Invitation struct {
 	ID            string  `json:"id"`
 	Email         string  `json:"email"`
-	Role          *string `json:"role"`       // null: rooms only
-	ProjectID     *string `json:"project_id"` // null: all projects
+	Role          *string `json:"role" doc:"null: rooms only"`
+	ProjectID     *string `json:"project_id" doc:"null: all projects"`
 	ProjectSlug   *string `json:"project_slug"`
-	Room          *Named  `json:"room"`      // that it leads into; null also when the caller may not read it
-	RoomRole      string  `json:"room_role"` // of an account that it creates: guest or user
+	Room          *Named  `json:"room" doc:"null also when the caller may not read it"`
+	RoomRole      string  `json:"room_role" doc:"Of an account that it creates: guest or user"`
 	CreatedBy     string  `json:"created_by"`
 	CreatedByName string  `json:"created_by_name"`
 	CreatedAt     Time    `json:"created_at"`
 	ExpiresAt     Time    `json:"expires_at"`
-	URL           string  `json:"url,omitempty"` // only when it is made
+	URL           string  `json:"url,omitempty" doc:"Only when it is created"`
 }
 
 // GuestNote tells the maker of a new invitation that it creates a guest, and why; "" if it does not.

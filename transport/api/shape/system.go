@@ -42,7 +42,7 @@ type AuditBreak struct {
 // Who is the principal that a request proves.
 type Who struct {
 	Principal string     `json:"principal"`
-	Kind      string     `json:"kind"`
+	Kind      string     `json:"kind" doc:"local or api_key"`
 	Name      string     `json:"name"`
 	Role      string     `json:"role"`
 	Scopes    []string   `json:"scopes"`
@@ -60,7 +60,7 @@ type Status struct {
 	Commands  CommandCounts `json:"commands"`
 	Rooms     *RoomCounts   `json:"rooms"`
 	Degraded  []string      `json:"degraded"`
-	Backup    *BackupStatus `json:"backup"` // nil without a schedule
+	Backup    *BackupStatus `json:"backup" doc:"null without a schedule"`
 
 	Certificates []Certificate `json:"certificates,omitempty"`
 
@@ -76,10 +76,10 @@ type Concern struct {
 	Title   string     `json:"title"`
 	Next    string     `json:"next"`
 
-	Key     string     `json:"key"` // the same for as long as the cause lasts
+	Key     string     `json:"key" doc:"The same for as long as the cause lasts"`
 	Level   string     `json:"level"`
-	Project *string    `json:"project"` // slug
-	Of      *string    `json:"of"`      // what ID names
+	Project *string    `json:"project" doc:"Slug"`
+	Of      *string    `json:"of" doc:"The kind of thing that id names"`
 	RoomID  *uuid.UUID `json:"room_id"`
 	Detail  *string    `json:"detail"`
 	Count   int64      `json:"count"`
@@ -99,7 +99,7 @@ type StoreStatus struct {
 	Path          string `json:"path"`
 	SizeBytes     int64  `json:"size_bytes"`
 	WALBytes      int64  `json:"wal_bytes"`
-	DiskBytes     int64  `json:"disk_bytes,omitempty"` // of its file system; 0: unknown
+	DiskBytes     int64  `json:"disk_bytes,omitempty" doc:"Of its file system; 0: unknown"`
 	DiskFreeBytes int64  `json:"disk_free_bytes,omitempty"`
 	SchemaVersion int    `json:"schema_version"`
 }
@@ -114,7 +114,7 @@ type SessionCounts struct {
 type RoomCounts struct {
 	Agents     RoomAgentCounts `json:"agents"`
 	Rooms      int64           `json:"rooms"`
-	Attached   map[string]int  `json:"attached"` // by what they are read over
+	Attached   map[string]int  `json:"attached" doc:"By transport"`
 	Detached   int             `json:"detached"`
 	MediaBytes int64           `json:"media_bytes"`
 }
@@ -161,15 +161,15 @@ type StoredBackup struct {
 	Path      string `json:"path"`
 	SizeBytes int64  `json:"size_bytes"`
 	CreatedAt Time   `json:"created_at"`
-	Scheduled bool   `json:"scheduled"` // it is thinned out in time
+	Scheduled bool   `json:"scheduled" doc:"Subject to retention"`
 }
 
 // BackupStatus is how the schedule of backups stands.
 type BackupStatus struct {
 	EverySeconds float64 `json:"every_seconds"`
-	LastAt       *Time   `json:"last_at"` // of the last good one
+	LastAt       *Time   `json:"last_at" doc:"Of the last good one"`
 	NextAt       *Time   `json:"next_at"`
-	DrilledAt    *Time   `json:"drilled_at"` // of the last drill that passed
+	DrilledAt    *Time   `json:"drilled_at" doc:"Of the last restore test that passed"`
 }
 
 // Drill is the result of restoring and starting a backup.

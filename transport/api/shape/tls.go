@@ -9,18 +9,18 @@ import (
 
 // Certificate is one that the main listener serves, or the own authority's.
 type Certificate struct {
-	Source    string   `json:"source"` // files, internal, acme or authority
+	Source    string   `json:"source" doc:"files, internal, acme or authority"`
 	Names     []string `json:"names"`
-	ExpiresAt *Time    `json:"expires_at"`        // null while an order has brought none
-	Trouble   string   `json:"trouble,omitempty"` // why it needs a person
+	ExpiresAt *Time    `json:"expires_at" doc:"null until a certificate is issued"`
+	Trouble   string   `json:"trouble,omitempty" doc:"Why it needs attention"`
 }
 
 // Authority is the server's own, which clients have to be given.
 type Authority struct {
 	PEM      string   `json:"pem"`
 	SHA256   string   `json:"sha256"`
-	Names    []string `json:"names"` // that it certifies
-	URL      string   `json:"url"`   // of the server, by one of them
+	Names    []string `json:"names" doc:"The names that it certifies"`
+	URL      string   `json:"url" doc:"Of the server, by one of them"`
 	TrustDir string   `json:"trust_dir,omitempty"`
 }
 
