@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -64,4 +67,29 @@ func TestEveryRouteTakesEveryFormOfATaskID(t *testing.T) {
 	expect("POST", base+"/commands/cancel-task", fields{"agent_id": one.ID, "engine": "celery", "task_id": "rq:twin"}, "of rq, not of celery")
 	expect("POST", base+"/commands/cancel-task", fields{"agent_id": one.ID, "task_id": "nobody"}, "no task nobody is known")
 	expect("POST", base+"/tasks/bulk-delete", fields{"task_ids": []string{"celery:nobody"}}, `"deleted_count":0`)
+}
+
+func TestBulkDeleteTakesAThousandIDs(t *testing.T) {
+	s := appliancetest.Start(t, configure(unlimited))
+	ws := dial(t, s.With(s.Mint("one"), retrier))
+	var ids []string
+	var events []agentclient.Event
+	for i := range 1001 {
+		id := fmt.Sprintf("%0200d", i) // the longest task id
+		ids = append(ids, "celery:"+id)
+		events = append(events, agentclient.Event{ID: uuid.New(), Kind: "task.succeeded", Engine: "celery", TaskID: id,
+			OccurredAt: s.Now(), Data: `{}`})
+	}
+	for batch := range slices.Chunk(events, 200) {
+		send(t, ws, batchID(), agentclient.AppendEventBatch(nil, batch))
+	}
+	const tasks = "/projects/default/tasks"
+	var deleted shape.DeletedTasks
+	var left shape.Page[shape.Task]
+	s.Do("POST", tasks+"/bulk-delete", shape.DeleteTasks{TaskIDs: ids}, http.StatusUnprocessableEntity, nil)
+	s.Do("POST", tasks+"/bulk-delete", shape.DeleteTasks{TaskIDs: ids[1:]}, http.StatusOK, &deleted)
+	s.Do("GET", tasks, nil, http.StatusOK, &left)
+	if deleted.DeletedCount != 1000 || len(left.Items) != 1 || left.Items[0].TaskID != events[0].TaskID {
+		t.Errorf("deleted %d tasks and left %d, want all but the first", deleted.DeletedCount, len(left.Items))
+	}
 }

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
@@ -14,33 +12,22 @@ import (
 )
 
 func agentRoutes() []route {
-	return []route{
-		{method: "GET", path: "/projects/{slug}/agents", resource: "agents", role: access.Viewer, handle: (*API).listAgents,
-			doc: doc{group: groupAgents, query: "`include_revoked=true`", answer: "200 array of Agent"}},
-		{method: "POST", path: "/projects/{slug}/agents", resource: "agents", write: true, role: access.Admin,
-			handle: (*API).mintAgent,
-			doc: doc{group: groupAgents, body: "`name`", answer: "201 `{agent, token, hmac_secret}`; the token is shown this " +
-				"once; 409 for a taken name"}},
-		{method: "GET", path: "/projects/{slug}/agents/{id}", resource: "agents", role: access.Viewer, handle: (*API).getAgent,
-			doc: doc{group: groupAgents, answer: "200 Agent and `sessions` (live), `workers` (AgentWorker), " +
-				"`runtime_features`, `telemetry_loss` (what it says it lost: `buffer_id`, `runtime_id`, `first_at`, " +
-				"`updated_at`, `figures`), `declared_engines`, `notes` (sentences on why it is refused, and why fires are not routed to it), " +
-				"`refusals` (those on why it is refused)"}},
-		{method: "DELETE", path: "/projects/{slug}/agents/{id}", resource: "agents", write: true, role: access.Admin,
-			handle: (*API).revokeAgent,
-			doc:    doc{group: groupAgents, answer: "204 revoked, also when repeated"}},
-		{method: "POST", path: "/projects/{slug}/agents/{id}/hmac-secret", resource: "agents", write: true, role: access.Admin,
-			handle: (*API).agentSecret,
-			doc: doc{group: groupAgents, answer: "200 `{agent_id, hmac_secret}`, the signing secret under the present master " +
-				"secret; audited"}},
-		{method: "GET", path: "/projects/{slug}/agents/{id}/health", resource: "agents", role: access.Viewer,
-			handle: (*API).agentHealth,
-			doc: doc{group: groupAgents, answer: "200 array of the latest 100 `{captured_at, received_at, payload}`, newest " +
-				"first"}},
-		{method: "GET", path: "/projects/{slug}/agent-workers", resource: "agents", role: access.Viewer,
-			handle: (*API).listSlots,
-			doc:    doc{group: groupAgents, answer: "200 array of AgentWorker"}},
-	}
+	const base = "/projects/{slug}/agents"
+	return section{title: "Agents", resource: "agents", readers: access.Viewer, writers: access.Admin}.of(
+		route{at: "GET " + base, id: "listAgents", op: withQuery[shape.AgentsQuery, []shape.Agent]((*API).listAgents), about: "List agents."},
+		route{at: "POST " + base, id: "createAgent", op: withBody[shape.NewAgent, shape.MintedAgent]((*API).mintAgent),
+			status: 201, lenient: true, about: "Create an agent. Its `token` is shown only once. 409 if the name is taken."},
+		route{at: "GET " + base + "/{id:uuid}", id: "getAgent", op: noInput[shape.AgentDetail]((*API).getAgent),
+			about: "Get an agent with its live sessions and processes."},
+		route{at: "DELETE " + base + "/{id:uuid}", id: "revokeAgent", op: noInput[none]((*API).revokeAgent),
+			about: "Revoke an agent. Idempotent."},
+		route{at: "POST " + base + "/{id:uuid}/hmac-secret", id: "revealAgentSecret", op: noInput[shape.AgentSecret]((*API).agentSecret),
+			about: "Get an agent's signing secret. It is derived from the current master secret. The request is audited."},
+		route{at: "GET " + base + "/{id:uuid}/health", id: "getAgentHealth", op: noInput[[]shape.AgentSample]((*API).agentHealth),
+			about: "List an agent's latest 100 health samples, newest first."},
+		route{at: "GET /projects/{slug}/agent-workers", id: "listAgentWorkers", op: noInput[[]shape.WorkerSlot]((*API).listSlots),
+			about: "List the processes of all agents."},
+	)
 }
 
 func (a *API) showAgent(g *agent.Agent) shape.Agent {
@@ -73,58 +60,23 @@ func hostName(host []byte) *string {
 	return &name
 }
 
-func (a *API) listAgents(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	revoked := q.flag("include_revoked", false)
-	if err := q.err(); err != nil {
-		return err
-	}
-	agents, err := a.Directory.ListAgents(c.Context(), c.project.No, revoked)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(agents, a.showAgent))
+func (a *API) listAgents(c *call, q shape.AgentsQuery) ([]shape.Agent, error) {
+	agents, err := a.Directory.ListAgents(c.Context(), c.project.No, q.IncludeRevoked)
+	return each(agents, a.showAgent), err
 }
 
-func (a *API) mintAgent(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	name := b.required("name")
-	if err := b.err(); err != nil {
-		return err
-	}
-	m, err := a.Directory.MintAgent(c.Context(), c.who, c.project.Slug, name)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, shape.MintedAgent{Agent: a.showAgent(&m.Agent), Token: m.Token.Reveal(), HMACSecret: m.HMACSecret.Reveal()})
+func (a *API) mintAgent(c *call, in shape.NewAgent) (shape.MintedAgent, error) {
+	m, err := a.Directory.MintAgent(c.Context(), c.who, c.project.Slug, in.Name)
+	return shape.MintedAgent{Agent: a.showAgent(&m.Agent), Token: m.Token.Reveal(), HMACSecret: m.HMACSecret.Reveal()}, err
 }
 
-func (a *API) revokeAgent(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if err := a.Directory.RevokeAgent(c.Context(), c.who, c.project.Slug, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) revokeAgent(c *call) (none, error) {
+	return none{}, a.Directory.RevokeAgent(c.Context(), c.who, c.project.Slug, c.id("id"))
 }
 
-func (a *API) agentSecret(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	text, err := a.Directory.AgentSecret(c.Context(), c.who, c.project.Slug, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.AgentSecret{AgentID: id, HMACSecret: text.Reveal()})
+func (a *API) agentSecret(c *call) (shape.AgentSecret, error) {
+	text, err := a.Directory.AgentSecret(c.Context(), c.who, c.project.Slug, c.id("id"))
+	return shape.AgentSecret{AgentID: c.id("id"), HMACSecret: text.Reveal()}, err
 }
 
 func showLoss(l *agent.AgentLoss) shape.TelemetryLoss {
@@ -148,54 +100,41 @@ func showSlot(s *agent.AgentWorker) shape.WorkerSlot {
 		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt)}
 }
 
-func (a *API) getAgent(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) getAgent(c *call) (out shape.AgentDetail, err error) {
+	id := c.id("id")
 	g, err := a.Directory.GetAgent(c.Context(), c.project.No, id)
 	if err != nil {
-		return err
+		return out, err
 	}
 	slots, err := a.Directory.AgentWorkers(c.Context(), c.project.No, id)
 	if err != nil {
-		return err
+		return out, err
 	}
 	losses, err := a.Directory.AgentLosses(c.Context(), c.project.No, id)
 	if err != nil {
-		return err
+		return out, err
 	}
 	notes, declared, err := a.Fires.AgentNotes(c.Context(), c.project.No, id)
 	if err != nil {
-		return err
+		return out, err
 	}
 	sessions := a.Presence.Sessions(id)
 	refusals := command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions)
-	return reply(w, c, http.StatusOK, shape.AgentDetail{Agent: a.showAgent(&g), Sessions: each(sessions, showSession),
+	return shape.AgentDetail{Agent: a.showAgent(&g), Sessions: each(sessions, showSession),
 		Workers: each(slots, showSlot), RuntimeFeatures: texts(g.RuntimeFeatures), TelemetryLoss: each(losses, showLoss),
-		DeclaredEngines: texts(declared.Engines), Notes: texts(append(refusals, notes...)), Refusals: texts(refusals)})
+		DeclaredEngines: texts(declared.Engines), Notes: texts(append(refusals, notes...)), Refusals: texts(refusals)}, nil
 }
 
 func showSample(s *agent.AgentSample) shape.AgentSample {
 	return shape.AgentSample{CapturedAt: shape.Time(s.CapturedAt), ReceivedAt: shape.Time(s.ReceivedAt), Payload: raw(s.Payload)}
 }
 
-func (a *API) agentHealth(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	samples, err := a.Directory.AgentHealth(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(samples, showSample))
+func (a *API) agentHealth(c *call) ([]shape.AgentSample, error) {
+	samples, err := a.Directory.AgentHealth(c.Context(), c.project.No, c.id("id"))
+	return each(samples, showSample), err
 }
 
-func (a *API) listSlots(w http.ResponseWriter, c *call) error {
+func (a *API) listSlots(c *call) ([]shape.WorkerSlot, error) {
 	slots, err := a.Directory.AgentWorkers(c.Context(), c.project.No, uuid.Nil)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(slots, showSlot))
+	return each(slots, showSlot), err
 }

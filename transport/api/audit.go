@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"time"
 
 	"signalbox/appliance/access"
@@ -15,18 +14,15 @@ import (
 )
 
 func auditRoutes() []route {
-	const q = "`action_prefix` ≤80, `outcome` ≤20, `user_id`, `since`, " + pageQuery + "; for an export `format` csv or " +
-		"json and `fields`"
-	return []route{
-		{method: "GET", path: "/projects/{slug}/audit", resource: "audit", role: access.Auditor, handle: (*API).listAudit,
-			doc: doc{group: groupAudit, query: q, answer: "200 list of AuditRow of this project, or all rows without pages"}},
-		{method: "GET", path: "/audit", where: everywhere, resource: "audit", role: access.Auditor, handle: (*API).listAudit,
-			doc: doc{group: groupAudit, query: q, answer: "the same of every project and of none"}},
-		{method: "POST", path: "/audit/verify", where: everywhere, resource: "audit", role: access.Auditor,
-			handle: (*API).verifyAudit,
-			doc: doc{group: groupAudit, answer: "200 `{ok, checked, first_seq, last_seq, broken: null | {seq, reason}}`; " +
-				"changes nothing, so the scope is `audit:read`"}},
-	}
+	list := withQuery[deferred[shape.AuditQuery], paged[shape.AuditEntry]]((*API).listAudit)
+	return section{title: "Audit", resource: "audit", readers: access.Auditor}.of(
+		route{at: "GET /projects/{slug}/audit", id: "listProjectAudit", op: list, forms: asExport(),
+			about: "List or export a project's audit log, newest first. `user_name` is exported only if `fields` names it."},
+		route{at: "GET /audit", id: "listAudit", op: list, forms: asExport(), where: everywhere,
+			about: "List or export the whole audit log, including entries without a project."},
+		route{at: "POST /audit/verify", id: "verifyAudit", op: noInput[shape.AuditVerdict]((*API).verifyAudit), where: everywhere,
+			readOnly: true, about: "Verify the audit log's hash chain."},
+	)
 }
 
 func showAudit(r *audit.Record) shape.AuditEntry {
@@ -40,22 +36,14 @@ func showAudit(r *audit.Record) shape.AuditEntry {
 	return out
 }
 
-// Bounds of the audit filter (agents H.7).
-const (
-	maxActionPrefix = 80
-	maxOutcomeLen   = 20
-	maxUserLen      = 64
-)
-
 // listAudit serves one project's rows, or on the global route all of them and those without a project.
-func (a *API) listAudit(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := audit.Filter{ProjectNo: c.project.No, ActionPrefix: q.text("action_prefix", maxActionPrefix),
-		Outcome: q.text("outcome", maxOutcomeLen), UserID: q.text("user_id", maxUserLen), Since: q.time("since")}
-	page, form := a.page(q), exportForm(q, auditColumns)
-	if err := q.err(); err != nil {
-		return err
+func (a *API) listAudit(c *call, query deferred[shape.AuditQuery]) (out paged[shape.AuditEntry], err error) {
+	q, checks := query.decode()
+	form := exportForm(q.ExportQuery, checks, auditColumns)
+	if err := checks.err(); err != nil {
+		return out, err
 	}
+	f := audit.Filter{ProjectNo: c.project.No, ActionPrefix: q.ActionPrefix, Outcome: q.Outcome, UserID: q.UserID, Since: q.Since.Time()}
 	var names map[string]*string // of the rows read last
 	rows := lister[audit.Record, shape.AuditEntry]{
 		read: func(p agent.Page) ([]audit.Record, error) {
@@ -78,32 +66,32 @@ func (a *API) listAudit(w http.ResponseWriter, c *call) error {
 		place: func(r *audit.Record) agent.Cursor { return agent.Cursor{At: r.At, ID: r.ID()} },
 	}
 	if form != nil {
-		return a.export(w, c, "audit", form, rows.pages())
+		return out, a.export(c, "audit", form, rows.pages())
 	}
-	return serveList(a, w, c, page, rows)
+	return rows.serve(a, c, q)
 }
 
 // errVerifying answers while another verification reads the log.
 var errVerifying = &fault.Error{Code: fault.Unavailable, Msg: "the audit log is being verified already",
 	Retry: 5 * time.Second}
 
-func (a *API) verifyAudit(w http.ResponseWriter, c *call) error {
+func (a *API) verifyAudit(c *call) (out shape.AuditVerdict, err error) {
 	if !a.verify.TryLock() {
-		return errVerifying
+		return out, errVerifying
 	}
 	defer a.verify.Unlock()
 	rep, err := a.Audit.Verify(c.Context())
 	if err != nil {
-		return err
+		return out, err
 	}
-	out := shape.AuditVerdict{OK: rep.OK(), Checked: rep.Checked}
+	out = shape.AuditVerdict{OK: rep.OK(), Checked: rep.Checked}
 	if rep.FirstNo != 0 {
 		out.FirstSeq, out.LastSeq = &rep.FirstNo, &rep.LastNo
 	}
 	if rep.Broken != nil {
 		out.Broken = &shape.AuditBreak{Seq: rep.Broken.No, Reason: string(rep.Broken.Reason)}
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 // auditEntry is the row of something that the caller did.

@@ -55,21 +55,21 @@ var (
 )
 
 // exportForm reads format and fields; nil when the request asks for a list.
-func exportForm(q *query, cols columns) *exportSpec {
-	if !q.values.Has("format") {
-		if q.values.Has("fields") {
-			q.bad("fields", "needs a format: csv, json or xlsx")
+func exportForm(q shape.ExportQuery, checks *checks, cols columns) *exportSpec {
+	if !checks.Has("format") {
+		if checks.Has("fields") {
+			checks.Bad("fields", "needs a format: csv, json or xlsx")
 		}
 		return nil
 	}
-	form := &exportSpec{format: q.oneOf("format", "csv", "json", "xlsx"), columns: cols.names}
-	if q.values.Get("fields") != "" {
-		form.columns = strings.Split(q.values.Get("fields"), ",")
+	form := &exportSpec{format: q.Format, columns: cols.names}
+	if q.Fields != "" {
+		form.columns = strings.Split(q.Fields, ",")
 	}
 	for i, name := range form.columns {
 		at, ok := cols.index[name]
 		if !ok || slices.Contains(form.columns[:i], name) {
-			q.bad("fields", "must be different names of %s, separated by commas", strings.Join(cols.names, ", "))
+			checks.Bad("fields", "must be different names of %s, separated by commas", strings.Join(cols.names, ", "))
 			return form
 		}
 		form.index = append(form.index, at)
@@ -79,7 +79,7 @@ func exportForm(q *query, cols columns) *exportSpec {
 
 // export writes all rows, newest first. Rows are read a page at a time, so that a slow
 // reader holds no snapshot and no more than one page.
-func (a *API) export(w http.ResponseWriter, c *call, name string, form *exportSpec, next pages) error {
+func (a *API) export(c *call, name string, form *exportSpec, next pages) error {
 	done, err := a.streams.take(c.who.ID)
 	if err != nil {
 		return err
@@ -89,12 +89,12 @@ func (a *API) export(w http.ResponseWriter, c *call, name string, form *exportSp
 	if err != nil {
 		return err
 	}
-	h := w.Header()
+	h := c.w.Header()
 	h.Set("Content-Type", exportTypes[form.format])
 	h.Set("Content-Disposition", `attachment; filename="`+name+`.`+form.format+`"`)
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	out := newExportWriter(w, form)
+	out := newExportWriter(c.w, form)
 	for len(rows) > 0 {
 		if err := writeRows(out, form, rows); err != nil {
 			a.cutOff(c, err)
@@ -114,6 +114,11 @@ var exportTypes = map[string]string{
 	"csv":  "text/csv; charset=utf-8",
 	"json": "application/json",
 	"xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
+}
+
+// asExport describes the formats. A JSON row has only the columns that the request chose.
+func asExport() []content {
+	return []content{asJSON[[]map[string]any](), asFile("text/csv"), asFile(exportTypes["xlsx"])}
 }
 
 // exportWriter writes rows in one format. Cells are JSON.

@@ -1,8 +1,7 @@
 package api
 
 import (
-	"net/http"
-	"strconv"
+	"cmp"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
@@ -15,25 +14,19 @@ const groupFailures = "Failures"
 
 func failureRoutes() []route {
 	const base = "/projects/{slug}/failures"
-	change := func(verb string, to failure.State, answer string) route {
-		return route{method: "POST", path: base + "/{id}/" + verb, resource: "failures", write: true, role: access.Operator,
-			handle: setFailureState(to), doc: doc{group: groupFailures, answer: answer}}
-	}
-	return []route{
-		{method: "GET", path: base, resource: "failures", role: access.Viewer, handle: (*API).listFailures,
-			doc: doc{group: groupFailures, query: "`state` open, resolved or ignored, `engine`, `task_name`, `since` (last seen), " + pageQuery,
-				answer: "200 list of FailureGroup, the last seen first: `id`, `project_id`, `fingerprint`, `catch_all`, `engine`, " +
-					"`task_name`, `exception_class`, `frames`, `state`, `state_by`, `state_at`, `reopened`, `failures`, " +
-					"`first_seen_at`, `last_seen_at`, `sample_task_id`, `sample_exception`"}},
-		{method: "GET", path: base + "/{id}", resource: "failures", role: access.Viewer, handle: (*API).getFailure,
-			doc: doc{group: groupFailures, query: "`latest` 0..500, default 20",
-				answer: "200 FailureGroup, `sample_traceback` and `latest`, newest first: `{event_id, engine, task_id, occurred_at, " +
-					"task_name, task_state, retry}`, the last three of the task as it is now, or null; `in_common`, of the latest 500 failures: " +
-					"`{tasks, more, retryable, workers, queues, agents}`, the last three lists of `{name, tasks}`"}},
-		change("resolve", failure.Resolved, "200 FailureGroup; a failure that happens later opens it again"),
-		change("ignore", failure.Ignored, "200 FailureGroup; failures are counted, and it stays ignored"),
-		change("reopen", failure.Open, "200 FailureGroup"),
-	}
+	const one = base + "/{id:uuid}"
+	return section{title: "Failures", resource: "failures", readers: access.Viewer, writers: access.Operator}.of(
+		route{at: "GET " + base, id: "listFailures", op: withQuery[shape.FailuresQuery, paged[shape.Failure]]((*API).listFailures),
+			about: "List failure groups, most recently seen first."},
+		route{at: "GET " + one, id: "getFailure", op: withQuery[shape.FailureQuery, shape.FailureDetail]((*API).getFailure),
+			about: "Get a failure group with its latest failures."},
+		route{at: "POST " + one + "/resolve", id: "resolveFailure", op: noInput[shape.Failure](setFailureState(failure.Resolved)),
+			about: "Resolve a failure group. A later failure reopens it."},
+		route{at: "POST " + one + "/ignore", id: "ignoreFailure", op: noInput[shape.Failure](setFailureState(failure.Ignored)),
+			about: "Ignore a failure group. Later failures are counted but do not reopen it."},
+		route{at: "POST " + one + "/reopen", id: "reopenFailure", op: noInput[shape.Failure](setFailureState(failure.Open)),
+			about: "Reopen a failure group."},
+	)
 }
 
 func showFailure(g *failure.Group) shape.Failure {
@@ -49,47 +42,28 @@ func (c *call) showFailedTask(f *failure.Failure) shape.FailedTask {
 		TaskName: optional.Of(f.TaskName), TaskState: optional.Of(f.TaskState), Retry: c.showRetry(f.Retry)}
 }
 
-func (a *API) listFailures(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := failure.Filter{State: q.oneOf("state", failure.States()...), Engine: q.text("engine", maxEngineLen),
-		TaskName: q.text("task_name", maxNameLen), Since: q.time("since")}
-	page := a.page(q)
-	if err := q.err(); err != nil {
-		return err
-	}
-	return serveList(a, w, c, page, lister[failure.Group, shape.Failure]{
+func (a *API) listFailures(c *call, q shape.FailuresQuery) (paged[shape.Failure], error) {
+	f := failure.Filter{State: q.State, Engine: q.Engine, TaskName: q.TaskName, Since: q.Since.Time()}
+	return lister[failure.Group, shape.Failure]{
 		read: func(p agent.Page) ([]failure.Group, error) { return a.Failures.List(c.Context(), c.project.No, f, p) },
 		show: showFailure, place: failure.Cursor,
-	})
+	}.serve(a, c, q)
 }
 
 // shownFailures is how many failures of a group are shown when the request does not say.
 const shownFailures = 20
 
-func (a *API) getFailure(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) getFailure(c *call, q shape.FailureQuery) (out shape.FailureDetail, err error) {
+	g, latest, err := a.Failures.Show(c.Context(), c.project.No, c.id("id"), *cmp.Or(q.Latest, new(shownFailures)))
 	if err != nil {
-		return err
-	}
-	q, n := c.query(), shownFailures
-	if q.values.Has("latest") {
-		if n, err = strconv.Atoi(q.values.Get("latest")); err != nil || n < 0 || n > failure.MaxShown {
-			q.bad("latest", "must be an integer from 0 to %d", failure.MaxShown)
-		}
-	}
-	if err := q.err(); err != nil {
-		return err
-	}
-	g, latest, err := a.Failures.Show(c.Context(), c.project.No, id, n)
-	if err != nil {
-		return err
+		return out, err
 	}
 	common, err := a.Failures.InCommon(c.Context(), &g)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
-		Latest: each(latest, c.showFailedTask), InCommon: showInCommon(&common)})
+	return shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
+		Latest: each(latest, c.showFailedTask), InCommon: showInCommon(&common)}, nil
 }
 
 func showInCommon(c *failure.Common) shape.InCommon {
@@ -98,16 +72,9 @@ func showInCommon(c *failure.Common) shape.InCommon {
 		Queues: each(c.Queues, share), Agents: each(c.Agents, share)}
 }
 
-func setFailureState(to failure.State) handler {
-	return func(a *API, w http.ResponseWriter, c *call) error {
-		id, err := c.pathID("id")
-		if err != nil {
-			return err
-		}
-		g, err := a.Failures.SetState(c.Context(), c.who, c.project.No, id, to)
-		if err != nil {
-			return err
-		}
-		return reply(w, c, http.StatusOK, showFailure(&g))
+func setFailureState(to failure.State) func(*API, *call) (shape.Failure, error) {
+	return func(a *API, c *call) (shape.Failure, error) {
+		g, err := a.Failures.SetState(c.Context(), c.who, c.project.No, c.id("id"), to)
+		return showFailure(&g), err
 	}
 }

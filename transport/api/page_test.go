@@ -60,12 +60,12 @@ func FuzzStreamCursor(f *testing.F) {
 	}
 	a := New(Services{}, Options{Epoch: "0123456789"})
 	f.Fuzz(func(t *testing.T, text string) {
-		p, err := a.parseStreamCursor(text)
-		if err != nil || p.head || p.other {
+		p := a.positionOf(shape.StreamCursor(text))
+		if shape.StreamCursor(text).Check() != nil || p.head || p.other {
 			return
 		}
-		if again, err := a.parseStreamCursor(a.streamCursor(p.seq)); err != nil || again != p || p.seq < 0 {
-			t.Fatalf("%q: %+v became %+v, %v", text, p, again, err)
+		if again := shape.StreamCursor(a.streamCursor(p.seq)); again.Check() != nil || a.positionOf(again) != p || p.seq < 0 {
+			t.Fatalf("%q: %+v became %q", text, p, again)
 		}
 	})
 }

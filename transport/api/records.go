@@ -1,74 +1,65 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
-	"net/http"
+	"slices"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
 func recordRoutes() []route {
-	const exports = "; for an export `format` csv, json or xlsx and `fields`, a list of columns"
-	return []route{
-		{method: "GET", path: "/projects/{slug}/events", resource: "events", role: access.Viewer, handle: (*API).listEvents,
-			doc: doc{group: groupRecords, query: "`engine`, `task_id`, `kind`, `agent_id`, `since`, `partial=true`, " + pageQuery,
-				answer: "200 list of Event"}},
-		{method: "GET", path: "/projects/{slug}/events/stream", resource: "events", role: access.Viewer,
-			handle: (*API).streamEvents,
-			doc: doc{group: groupRecords, query: "`cursor`, `follow` (true), `engine`, `task_id`, `kind`, `agent_id`, `since`",
-				answer: "200 NDJSON, see Streams"}},
-		{method: "GET", path: "/projects/{slug}/tasks", resource: "tasks", role: access.Viewer, handle: (*API).listTasks,
-			doc: doc{group: groupRecords, query: "`state`, `priority`, `name`, `search`, `queue`, `worker`, `failure` (id of a group), `since`, `until`, " +
-				"`brief=true`, `partial=true`, " + pageQuery + exports, answer: "200 list of Task, or all rows without pages. Brief: `{id, engine, task_id, name, " +
-				"queue, state, worker_name, exception, runtime_ms, received_at, created_at, retry}`, with one line of the exception and the " +
-				"newest Retry of a failed task"}},
-		{method: "GET", path: "/projects/{slug}/task-names", resource: "tasks", role: access.Viewer, handle: (*API).taskNames,
-			doc: doc{group: groupRecords, answer: "200 array of at most 200 names: of the newest 1,000 tasks and of failure groups"}},
-		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/related", resource: "tasks", role: access.Viewer, handle: (*API).taskRelated,
-			doc: doc{group: groupRecords, answer: "200 `{exception, failure_id, retry_of, retries}`. A Retry is `{command_id, task_id, status, error, " +
-				"issued_by_name, issued_at, new_task_id, new_task_state}`, and is shown only to callers who may read commands"}},
-		{method: "GET", path: "/projects/{slug}/tasks/{task_id}", resource: "tasks", role: access.Viewer, handle: (*API).getTask,
-			doc: doc{group: groupRecords, answer: "200 Task; `{task_id}` is `ENGINE:TASK_ID`, a bare `task_id` that only one engine has, or the " +
-				"task's `id`. Every route that takes a task takes these three, and then needs no `engine`"}},
-		{method: "GET", path: "/projects/{slug}/tasks/{task_id}/tree", resource: "tasks", role: access.Viewer, handle: (*API).taskTree,
-			doc: doc{group: groupRecords, answer: "200, as with the engine in the path"}},
-		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}", resource: "tasks", role: access.Viewer,
-			handle: (*API).getTask,
-			doc:    doc{group: groupRecords, answer: "200 Task"}},
-		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/tree", resource: "tasks", role: access.Viewer,
-			handle: (*API).taskTree,
-			doc:    doc{group: groupRecords, answer: "200 `{root_task_id, node_count, truncated, nodes}`, at most 500 nodes"}},
-		{method: "GET", path: "/projects/{slug}/tasks/{engine}/{task_id}/explain", resource: "tasks", role: access.Viewer,
-			handle: (*API).explainTask,
-			doc: doc{group: groupRecords, answer: "200 `{task, summary, sentences, waiting_for, advice, due_at, candidates: [{worker_id, " +
-				"worker, eligible, reason}]}`; no candidates without `workers:read`"}},
-		{method: "POST", path: "/projects/{slug}/tasks/bulk-delete", resource: "tasks", write: true, role: access.Operator,
-			bulk:   true,
-			handle: (*API).bulkDelete,
-			doc: doc{group: groupRecords, body: "`task_ids` (≤1000, each as `GET …/tasks/{task_id}` takes it), or any of `filter_state`, `filter_name`, " +
-				"`filter_queue`, `filter_since`, `filter_until`. Unknown fields are refused", answer: "200 `{deleted_count}`"}},
-		{method: "GET", path: "/projects/{slug}/workers", resource: "workers", role: access.Viewer, handle: (*API).listWorkers,
-			doc: doc{group: groupRecords, answer: "200 array of Worker, with `last_finished_at` and `last_finished_task_id`"}},
-		{method: "GET", path: "/projects/{slug}/workers/{id}", resource: "workers", role: access.Viewer,
-			handle: (*API).getWorker,
-			doc:    doc{group: groupRecords, answer: "200 Worker and `metadata`"}},
-		{method: "GET", path: "/projects/{slug}/queues", resource: "queues", role: access.Viewer, handle: (*API).listQueues,
-			doc: doc{group: groupRecords, answer: "200 array of Queue"}},
-	}
+	const base = "/projects/{slug}"
+	const oneTask = base + "/tasks/{engine}/{task_id}"
+	return section{title: "Events, tasks, workers, queues", resource: "tasks", readers: access.Viewer, writers: access.Operator}.of(
+		route{at: "GET " + base + "/events", id: "listEvents", resource: "events",
+			op: withQuery[deferred[shape.EventsQuery], paged[shape.Event]]((*API).listEvents), about: "List events, newest first."},
+		route{at: "GET " + base + "/events/stream", id: "streamEvents", resource: "events",
+			op:    withQuery[shape.EventStreamQuery, written[none]]((*API).streamEvents),
+			forms: []content{asStream(shape.EventRecord{}, shape.GapRecord{})}, about: "Stream events in the order they were stored."},
+		route{at: "GET " + base + "/tasks", id: "listTasks", op: withQuery[deferred[shape.TasksQuery], paged[shape.Task]]((*API).listTasks),
+			forms: append([]content{asJSON[page[shape.TaskBrief]]()}, asExport()...),
+			about: "List or export tasks, newest first. An export cannot be `brief` or `partial`. Filtering by `engine` is refused."},
+		route{at: "GET " + base + "/task-names", id: "listTaskNames", op: noInput[[]string]((*API).taskNames),
+			about: "List up to 200 task names. They come from the newest 1,000 tasks and from failure groups."},
+		route{at: "GET " + base + "/tasks/{task_id}", id: "findTask", op: noInput[shape.Task]((*API).getTask),
+			about: "Get a task by any of its ids. `{task_id}` is `ENGINE:TASK_ID`, a `task_id` that only one engine has, or the task's `id`. " +
+				"Every route that takes a task accepts these three forms, and then needs no `engine`."},
+		route{at: "GET " + base + "/tasks/{task_id}/tree", id: "findTaskTree", op: noInput[shape.TaskTree]((*API).taskTree),
+			about: "Get a task's tree by any of its ids."},
+		route{at: "GET " + oneTask, id: "getTask", op: noInput[shape.Task]((*API).getTask), about: "Get a task."},
+		route{at: "GET " + oneTask + "/tree", id: "getTaskTree", op: noInput[shape.TaskTree]((*API).taskTree),
+			about: "Get up to 500 tasks that share a task's root."},
+		route{at: "GET " + oneTask + "/related", id: "getTaskRelated", op: noInput[shape.TaskRelated]((*API).taskRelated),
+			about: "Get a task's failure group and retries. Retries need `commands:read`."},
+		route{at: "GET " + oneTask + "/explain", id: "explainTask", op: noInput[shape.TaskExplanation]((*API).explainTask),
+			about: "Explain why a task has not started or finished. `candidates` is empty without `workers:read`."},
+		route{at: "POST " + base + "/tasks/bulk-delete", id: "deleteTasks", bulk: true,
+			op:    withBody[deferred[shape.DeleteTasks], shape.DeletedTasks]((*API).bulkDelete),
+			about: "Delete task records. Send either `task_ids` or at least one filter."},
+		route{at: "GET " + base + "/workers", id: "listWorkers", resource: "workers", op: noInput[[]shape.Worker]((*API).listWorkers),
+			about: "List workers."},
+		route{at: "GET " + base + "/workers/{id:uuid}", id: "getWorker", resource: "workers", op: noInput[shape.WorkerDetail]((*API).getWorker),
+			about: "Get a worker with its metadata."},
+		route{at: "GET " + base + "/queues", id: "listQueues", resource: "queues", op: noInput[[]shape.Queue]((*API).listQueues),
+			about: "List queues."},
+		route{at: "GET " + base + "/dead-letters", id: "listDeadLetters", also: []int{409, 502, 504},
+			op:    withQuery[shape.DeadLettersQuery, shape.DeadLetterPage]((*API).listDeadLetters),
+			about: "Fetch dead letters from an agent. 409 with `candidates` if no agent can list them; 504 after 15 seconds."},
+	)
 }
 
 // Bounds of the names that lists are filtered by (agents H.5).
 const (
 	maxEngineLen = 40
-	maxTaskIDLen = 200
-	maxKindLen   = 80
 	maxNameLen   = 500
-	maxSearchLen = 500
 )
 
 func showEvent(e *task.Event) shape.Event {
@@ -76,24 +67,21 @@ func showEvent(e *task.Event) shape.Event {
 		TaskID: e.TaskID, Kind: e.Kind, OccurredAt: shape.Time(e.OccurredAt), Payload: raw(e.Payload)}
 }
 
-// eventFilter reads what lists and streams of events are filtered by.
-func eventFilter(q *query) task.EventFilter {
-	return task.EventFilter{Engine: q.text("engine", maxEngineLen), TaskID: q.text("task_id", maxTaskIDLen),
-		Kind: q.text("kind", maxKindLen), AgentID: q.id("agent_id"), Since: q.time("since")}
+func eventFilter(q shape.EventFilter) task.EventFilter {
+	return task.EventFilter{Engine: q.Engine, TaskID: q.TaskID, Kind: q.Kind, AgentID: q.AgentID.ID(), Since: q.Since.Time()}
 }
 
-func (a *API) listEvents(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f, page := eventFilter(q), a.page(q)
-	if err := q.err(); err != nil {
-		return err
+func (a *API) listEvents(c *call, query deferred[shape.EventsQuery]) (out paged[shape.Event], err error) {
+	q, err := query.getSearch()
+	if err != nil {
+		return out, err
 	}
-	return serveList(a, w, c, page, lister[task.Event, shape.Event]{
+	return lister[task.Event, shape.Event]{
 		search: func(p agent.Page) (agent.Stretch[task.Event], error) {
-			return a.Records.ListEvents(c.Context(), c.project.No, f, p)
+			return a.Records.ListEvents(c.Context(), c.project.No, eventFilter(q.EventFilter), p)
 		},
 		show: showEvent, place: task.EventCursor, fixed: true,
-	})
+	}.serve(a, c, q)
 }
 
 func showTask(t *task.Task) shape.Task {
@@ -110,28 +98,26 @@ func showTask(t *task.Task) shape.Task {
 	return out
 }
 
-func (a *API) listTasks(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := task.Filter{State: q.oneOf("state", task.States()...),
-		Priority: q.oneOf("priority", task.Priorities()...), Name: q.text("name", maxNameLen),
-		Search: q.text("search", maxSearchLen), Queue: q.text("queue", maxTaskIDLen),
-		Worker: q.text("worker", maxTaskIDLen), Since: q.time("since"), Until: q.time("until"), Failure: q.id("failure")}
-	if q.values.Has("engine") { // ignoring a filter would answer with rows that were not asked for
-		q.bad("engine", "tasks cannot be listed by engine")
+func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
+	q, checks := query.decode()
+	if checks.Has("engine") { // ignoring a filter would return rows that were not asked for
+		checks.Bad("engine", "tasks cannot be listed by engine")
 	}
-	page, form := a.page(q), exportForm(q, taskColumns)
-	brief := q.flag("brief", false)
-	if brief && form != nil {
-		q.bad("brief", "cannot be combined with an export")
+	form := exportForm(q.ExportQuery, checks, taskColumns)
+	if q.Brief && form != nil {
+		checks.Bad("brief", "cannot be combined with an export")
 	}
-	if q.flag("partial", false) && form != nil {
-		q.bad("partial", "cannot be combined with an export")
+	if q.Partial && form != nil {
+		checks.Bad("partial", "cannot be combined with an export")
 	}
-	if err := q.err(); err != nil {
-		return err
+	checks.reportLast("limit", "format", "fields", "brief", "partial")
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	if brief {
-		return a.listBriefs(w, c, f, page)
+	f := task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Queue: q.Queue, Worker: q.Worker,
+		Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID()}
+	if q.Brief {
+		return out, a.briefs(c, f).write(a, c, q.SearchQuery)
 	}
 	tasks := lister[task.Task, shape.Task]{
 		search: func(p agent.Page) (agent.Stretch[task.Task], error) {
@@ -140,17 +126,14 @@ func (a *API) listTasks(w http.ResponseWriter, c *call) error {
 		show: showTask, place: task.Cursor, fixed: true,
 	}
 	if form != nil {
-		return a.export(w, c, "tasks", form, tasks.pages())
+		return out, a.export(c, "tasks", form, tasks.pages())
 	}
-	return serveList(a, w, c, page, tasks)
+	return tasks.serve(a, c, q)
 }
 
-func (a *API) getTask(w http.ResponseWriter, c *call) error {
+func (a *API) getTask(c *call) (shape.Task, error) {
 	t, err := a.Records.GetTask(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showTask(&t))
+	return showTask(&t), err
 }
 
 func showNode(n *task.Node) shape.TaskNode {
@@ -158,57 +141,36 @@ func showNode(n *task.Node) shape.TaskNode {
 		RootTaskID: n.RootTaskID, ReceivedAt: maybe(n.ReceivedAt), FinishedAt: maybe(n.FinishedAt)}
 }
 
-func (a *API) taskTree(w http.ResponseWriter, c *call) error {
+func (a *API) taskTree(c *call) (shape.TaskTree, error) {
 	t, err := a.Records.TaskTree(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.TaskTree{RootTaskID: t.RootTaskID, NodeCount: len(t.Nodes),
-		Truncated: t.Truncated, Nodes: each(t.Nodes, showNode)})
-}
-
-// maxBulkIDs is the most tasks one bulk-delete names (agents H.5).
-const maxBulkIDs = 1000
-
-// taskRecordIDs reads task_ids. A task that is gone already becomes the nil UUID, which matches nothing.
-func (a *API) taskRecordIDs(c *call, b *body) (ids []uuid.UUID, err error) {
-	refs, err := a.Records.ResolveTasks(c.Context(), c.project.No, b.texts("task_ids", maxBulkIDs))
-	if err != nil {
-		return nil, err
-	}
-	for _, ref := range refs {
-		if ref.Engine == "" && uuid.Validate(ref.TaskID) != nil {
-			b.bad("task_ids", "must be a list of UUIDs, ENGINE:TASK_ID, or ids of known tasks")
-			break
-		}
-		ids = append(ids, ref.ID)
-	}
-	return ids, nil
+	return shape.TaskTree{RootTaskID: t.RootTaskID, NodeCount: len(t.Nodes), Truncated: t.Truncated, Nodes: each(t.Nodes, showNode)}, err
 }
 
 // bulkDelete refuses unknown fields: a filter that was misspelt would delete everything.
-func (a *API) bulkDelete(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
+func (a *API) bulkDelete(c *call, body deferred[shape.DeleteTasks]) (out shape.DeletedTasks, err error) {
+	in, checks := body.decode()
+	refs, err := a.Records.ResolveTasks(c.Context(), c.project.No, in.TaskIDs)
 	if err != nil {
-		return err
+		return out, err
 	}
-	defer b.release()
-	b.only("task_ids", "filter_state", "filter_name", "filter_queue", "filter_since", "filter_until")
-	ids, err := a.taskRecordIDs(c, b)
-	if err != nil {
-		return err
+	d := task.BulkDelete{By: c.who, Filter: task.Filter{State: optional.Value(in.State), Name: in.Name, Queue: in.Queue,
+		Since: in.Since.Time(), Until: in.Until.Time()}}
+	for _, ref := range refs {
+		if ref.Engine == "" && uuid.Validate(ref.TaskID) != nil {
+			checks.Bad("task_ids", "must be a list of UUIDs, ENGINE:TASK_ID, or ids of known tasks")
+			break
+		}
+		d.IDs = append(d.IDs, ref.ID) // a task that is already gone has the nil UUID, which matches nothing
 	}
-	d := task.BulkDelete{By: c.who, IDs: ids, Filter: task.Filter{
-		State: b.word("filter_state", task.States()), Name: b.short("filter_name", maxNameLen),
-		Queue: b.short("filter_queue", maxTaskIDLen), Since: b.time("filter_since"), Until: b.time("filter_until")}}
-	if err := b.err(); err != nil {
-		return err
+	if in.State != nil && !slices.Contains(task.States(), *in.State) {
+		checks.Bad("filter_state", "must be one of %v", task.States())
 	}
-	n, err := a.Records.BulkDeleteTasks(c.Context(), c.project.No, d)
-	if err != nil {
-		return err
+	checks.reportLast("filter_state", "filter_name", "filter_queue", "filter_since", "filter_until")
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, shape.DeletedTasks{DeletedCount: n})
+	out.DeletedCount, err = a.Records.BulkDeleteTasks(c.Context(), c.project.No, d)
+	return out, err
 }
 
 func showWorker(w *task.Worker) shape.Worker {
@@ -219,28 +181,18 @@ func showWorker(w *task.Worker) shape.Worker {
 		CreatedAt: shape.Time(w.CreatedAt), LastFinishedAt: maybe(w.LastFinishedAt), LastFinishedTaskID: w.LastFinishedTaskID}
 }
 
-func (a *API) listWorkers(w http.ResponseWriter, c *call) error {
+func (a *API) listWorkers(c *call) ([]shape.Worker, error) {
 	rows, err := a.Records.ListWorkers(c.Context(), c.project.No)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(rows, showWorker))
+	return each(rows, showWorker), err
 }
 
-func (a *API) getWorker(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	row, err := a.Records.GetWorker(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
+func (a *API) getWorker(c *call) (shape.WorkerDetail, error) {
+	row, err := a.Records.GetWorker(c.Context(), c.project.No, c.id("id"))
 	meta := raw(row.Metadata)
 	if meta == nil {
 		meta = json.RawMessage("{}")
 	}
-	return reply(w, c, http.StatusOK, shape.WorkerDetail{Worker: showWorker(&row), Metadata: meta})
+	return shape.WorkerDetail{Worker: showWorker(&row), Metadata: meta}, err
 }
 
 func showQueue(q *task.Queue) shape.Queue {
@@ -249,10 +201,14 @@ func showQueue(q *task.Queue) shape.Queue {
 		LastSeenAt: shape.Time(q.LastSeenAt), CreatedAt: shape.Time(q.CreatedAt)}
 }
 
-func (a *API) listQueues(w http.ResponseWriter, c *call) error {
+func (a *API) listQueues(c *call) ([]shape.Queue, error) {
 	rows, err := a.Records.ListQueues(c.Context(), c.project.No)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(rows, showQueue))
+	return each(rows, showQueue), err
+}
+
+func (a *API) listDeadLetters(c *call, q shape.DeadLettersQuery) (shape.DeadLetterPage, error) {
+	d, err := a.Commands.ListDeadLetters(c.Context(), c.who, command.DeadLetterRequest{ProjectNo: c.project.No, Engine: q.Engine,
+		Queue: q.Queue, Limit: cmp.Or(q.Limit, 100), Cursor: q.Cursor})
+	entries := each(d.Entries, func(e *command.DeadLetter) shape.DeadLetter { return shape.DeadLetter(*e) })
+	return shape.DeadLetterPage{Entries: entries, NextCursor: d.NextCursor, Total: d.Total, Engine: d.Engine}, err
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
@@ -10,16 +9,10 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) streamCommands(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	at, follow := a.streamQuery(q)
-	f := command.StreamFilter{CommandID: q.id("command_id"), Status: command.Status(q.oneOf("status", statuses...)),
-		AgentID: q.id("agent_id"), Action: q.text("action", maxActionLen)}
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) streamCommands(c *call, q shape.CommandStreamQuery) (out written[none], err error) {
+	f := command.StreamFilter{CommandID: q.CommandID.ID(), Status: command.Status(q.Status), AgentID: q.AgentID.ID(), Action: q.Action}
 	no := c.project.No
-	return a.serveStream(w, c, at, follow, logReader{
+	return out, a.serveStream(c.w, c, a.positionOf(q.Cursor), q.Follows(), logReader{
 		key: agent.ProjectCommands(no),
 		head: func(ctx context.Context) (int64, error) {
 			b, err := a.Commands.Head(ctx, no)
@@ -39,15 +32,10 @@ func (a *API) showChange(i *command.StreamItem) any {
 		Status: string(t.Status), Detail: t.Detail, Command: showCommand(&i.Command)}
 }
 
-func (a *API) streamEvents(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	at, follow := a.streamQuery(q)
-	f := eventFilter(q)
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) streamEvents(c *call, q shape.EventStreamQuery) (out written[none], err error) {
+	f := eventFilter(q.EventFilter)
 	no := c.project.No
-	return a.serveStream(w, c, at, follow, logReader{
+	return out, a.serveStream(c.w, c, a.positionOf(q.Cursor), q.Follows(), logReader{
 		key: agent.ProjectEvents(no),
 		head: func(ctx context.Context) (int64, error) {
 			b, err := a.Records.EventBounds(ctx, no)

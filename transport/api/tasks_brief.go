@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
@@ -19,8 +17,8 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState)}
 }
 
-func (a *API) listBriefs(w http.ResponseWriter, c *call, f task.Filter, page agent.Page) error {
-	return serveList(a, w, c, page, lister[task.Brief, shape.TaskBrief]{
+func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief] {
+	return lister[task.Brief, shape.TaskBrief]{
 		search: func(p agent.Page) (agent.Stretch[task.Brief], error) {
 			return a.Records.ListBriefs(c.Context(), c.project.No, f, p)
 		},
@@ -30,28 +28,25 @@ func (a *API) listBriefs(w http.ResponseWriter, c *call, f task.Filter, page age
 				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt), Retry: c.showRetry(b.Retry)}
 		},
 		place: task.BriefCursor, fixed: true,
-	})
+	}
 }
 
-func (a *API) taskRelated(w http.ResponseWriter, c *call) error {
+func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 	rel, err := a.Records.RelatedTo(c.Context(), c.project.No, c.PathValue("engine"), c.PathValue("task_id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	out := shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
+	out = shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
 		Retries: []*shape.TaskRetry{}}
 	for i := range rel.Retries {
 		if r := c.showRetry(&rel.Retries[i]); r != nil {
 			out.Retries = append(out.Retries, r)
 		}
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
-func (a *API) taskNames(w http.ResponseWriter, c *call) error {
+func (a *API) taskNames(c *call) ([]string, error) {
 	names, err := a.Records.TaskNames(c.Context(), c.project.No)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, texts(names))
+	return texts(names), err
 }

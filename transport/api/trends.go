@@ -1,7 +1,7 @@
 package api
 
 import (
-	"net/http"
+	"cmp"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,75 +16,61 @@ const (
 
 	shownSeries    = 10
 	maxTrendGroups = 500
-	// maxTrendName is where ingest cuts the name of a task, the longest kind.
-	maxTrendName = 500
 )
 
 func trendRoutes() []route {
-	const when = "`last` (default 24h) or `since`; `until`; `step` 1m, 10m, 1h or 6h (default: the finest that fits)"
-	return []route{
-		{method: "GET", path: "/projects/{slug}/trends", resource: "stats", role: access.Viewer, handle: (*API).getTrend,
-			doc: doc{group: groupTrends, query: when + "; `by` task, queue or worker; `name` of one of these; `sort` finished, " +
-				"failed, runtime or depth; `limit` 1..250 series, default 10",
-				answer: "200 `{from, until, step_seconds, counted_since, total, series, names}`; total and each series: `{name, " +
-					"finished, succeeded, failed, retried, failure_rate, p50_ms, p95_ms, max_depth, points: {finished, failed, " +
-					"retried, p50_ms, p95_ms, depth}}`. Depths are null without `queues:read`"}},
-		{method: "GET", path: "/projects/{slug}/trends/failures", resource: "failures", role: access.Viewer,
-			handle: (*API).getFailureTrends,
-			doc: doc{group: groupTrends, query: when + "; `id` of a failure group, up to 500 times",
-				answer: "200 `{from, until, step_seconds, counted_since, groups: {id: [failures in each step]}}`"}},
-	}
+	return section{title: "Trends", readers: access.Viewer}.of(
+		route{at: "GET /projects/{slug}/trends", id: "getTrend", resource: "stats", op: withQuery[shape.TrendQuery, shape.Trend]((*API).getTrend),
+			about: "Get throughput, failures, runtimes and queue depths over time. Depths are null without `queues:read`."},
+		route{at: "GET /projects/{slug}/trends/failures", id: "getFailureTrends", resource: "failures",
+			op:    withQuery[deferred[shape.FailureTrendsQuery], shape.FailureTrends]((*API).getFailureTrends),
+			about: "Count failures over time, by failure group."},
+	)
 }
 
-func trendRange(q *query) trend.Range {
-	return trend.Range{Since: q.time("since"), Until: q.time("until"), Last: q.span("last"), Step: q.span("step")}
+func trendRange(q shape.TrendRange) trend.Range {
+	return trend.Range{Since: q.Since.Time(), Until: q.Until.Time(), Last: q.Last.Duration(), Step: q.Step.Duration()}
 }
 
-func (a *API) getTrend(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	ask := trend.Query{Range: trendRange(q), By: trend.Dimension(q.oneOf("by", "task", "queue", "worker")),
-		Name: q.text("name", maxTrendName), Order: trend.Order(q.oneOf("sort", "finished", "failed", "runtime", "depth")),
-		Limit: q.number("limit", shownSeries, trend.MaxNames)}
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) getTrend(c *call, q shape.TrendQuery) (out shape.Trend, err error) {
+	ask := trend.Query{Range: trendRange(q.TrendRange), By: trend.Dimension(q.By), Name: q.Name, Order: trend.Order(q.Sort),
+		Limit: *cmp.Or(q.Limit, new(shownSeries))}
 	noDepths := c.mayHere("queues", false, access.Viewer)
 	if noDepths != nil && ask.Order == trend.Deepest {
-		return noDepths
+		return out, noDepths
 	}
 	t, err := a.Trends.Read(c.Context(), c.project.No, ask)
 	if err != nil {
-		return err
+		return out, err
 	}
 	show := func(s *trend.Series) shape.TrendSeries { return showSeries(s, noDepths == nil) }
-	return reply(w, c, http.StatusOK, shape.Trend{TrendWindow: showWindow(t.Window), Total: show(&t.Total),
-		Series: each(t.Series, show), Names: t.Names})
+	return shape.Trend{TrendWindow: showWindow(t.Window), Total: show(&t.Total),
+		Series: each(t.Series, show), Names: t.Names}, nil
 }
 
-func (a *API) getFailureTrends(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	r := trendRange(q)
+func (a *API) getFailureTrends(c *call, query deferred[shape.FailureTrendsQuery]) (out shape.FailureTrends, err error) {
+	q, checks := query.decode()
 	var ids []uuid.UUID
-	for _, text := range q.values["id"] {
+	for _, text := range q.IDs {
 		id, err := uuid.Parse(text)
 		if err != nil || len(ids) == maxTrendGroups {
-			q.bad("id", "must be a UUID, and be given at most %d times", maxTrendGroups)
+			checks.Bad("id", "must be a UUID, and be given at most %d times", maxTrendGroups)
 			break
 		}
 		ids = append(ids, id)
 	}
-	if err := q.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	window, groups, err := a.Trends.Failures(c.Context(), c.project.No, r, ids)
+	window, groups, err := a.Trends.Failures(c.Context(), c.project.No, trendRange(q.TrendRange), ids)
 	if err != nil {
-		return err
+		return out, err
 	}
-	out := shape.FailureTrends{TrendWindow: showWindow(window), Groups: map[string][]int64{}}
+	out = shape.FailureTrends{TrendWindow: showWindow(window), Groups: map[string][]int64{}}
 	for id, counts := range groups {
 		out.Groups[id.String()] = counts
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 func showWindow(w trend.Window) shape.TrendWindow {

@@ -40,10 +40,10 @@ type AgentDetail struct {
 	Sessions        []Session       `json:"sessions"`
 	Workers         []WorkerSlot    `json:"workers"`
 	RuntimeFeatures []string        `json:"runtime_features"`
-	TelemetryLoss   []TelemetryLoss `json:"telemetry_loss"`
+	TelemetryLoss   []TelemetryLoss `json:"telemetry_loss" doc:"Data that the agent reports as lost"`
 	DeclaredEngines []string        `json:"declared_engines"`
-	Notes           []string        `json:"notes"`    // why it is refused, why it gets no fires
-	Refusals        []string        `json:"refusals"` // the first of these alone
+	Notes           []string        `json:"notes" doc:"Why it is refused, and why it gets no scheduled runs"`
+	Refusals        []string        `json:"refusals" doc:"The notes on why it is refused"`
 }
 
 // TelemetryLoss is what an agent says it lost of one buffer and run.

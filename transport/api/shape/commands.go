@@ -4,7 +4,7 @@ import "encoding/json"
 
 // BulkRetry is a bulk retry with its counts.
 type BulkRetry struct {
-	ID           string          `json:"id"`
+	ID           string          `json:"id" doc:"Also the id of its parent command"`
 	ProjectID    string          `json:"project_id"`
 	Status       string          `json:"status"`
 	Engine       string          `json:"engine"`
@@ -34,15 +34,15 @@ func (b *BulkRetry) Terminal() bool { return Command{Status: b.Status}.Terminal(
 type BulkPlan struct {
 	DryRun       bool          `json:"dry_run"`
 	Count        int           `json:"count"`
-	More         bool          `json:"more"`
+	More         bool          `json:"more" doc:"More than max tasks match"`
 	MustConfirm  bool          `json:"must_confirm"`
 	Engine       *string       `json:"engine"`
-	RejectedKeys []string      `json:"rejected_keys"`
-	LeftOut      int           `json:"left_out"`
-	Unconfirmed  int           `json:"unconfirmed"` // of Count: an agent took their retry and never confirmed it
+	RejectedKeys []string      `json:"rejected_keys" doc:"Ignored filter keys"`
+	LeftOut      int           `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
+	Unconfirmed  int           `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Until        Time          `json:"until"`
 	WaitingFor   *string       `json:"waiting_for"`
-	Tasks        []PlannedTask `json:"tasks"`
+	Tasks        []PlannedTask `json:"tasks" doc:"The first 20"`
 }
 
 // PlannedTask is a task that a bulk retry would take.
@@ -93,9 +93,9 @@ type DeadLetterPage struct {
 type Command struct {
 	ID           string          `json:"id"`
 	ProjectID    string          `json:"project_id"`
-	AgentID      *string         `json:"agent_id"` // null for the parent of a bulk retry
+	AgentID      *string         `json:"agent_id" doc:"Null for the parent of a bulk retry"`
 	IssuedBy     *string         `json:"issued_by"`
-	IssuedByName *string         `json:"issued_by_name,omitempty"`
+	IssuedByName *string         `json:"issued_by_name,omitempty" doc:"Name of the user or API key"`
 	Action       string          `json:"action"`
 	TargetType   string          `json:"target_type"`
 	TargetID     *string         `json:"target_id"`
@@ -107,7 +107,7 @@ type Command struct {
 	DispatchedAt *Time           `json:"dispatched_at"`
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
-	Caveat       string          `json:"caveat,omitempty"`
+	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect cannot be confirmed"`
 }
 
 // Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.
@@ -147,7 +147,7 @@ type CommandExplanation struct {
 	Command    Command      `json:"command"`
 	Summary    string       `json:"summary"`
 	Sentences  []string     `json:"sentences"`
-	Codes      []string     `json:"sentence_codes"` // one for each sentence; most are empty
+	Codes      []string     `json:"sentence_codes" doc:"One for each sentence; most are empty"`
 	WaitingFor *string      `json:"waiting_for"`
 	Candidates []Candidate  `json:"candidates"`
 	Next       NextStep     `json:"next"`
@@ -166,7 +166,7 @@ type Candidate struct {
 
 // NextStep is what happens next if nobody acts.
 type NextStep struct {
-	Code string `json:"code,omitempty"` // nothing, timeout, overdue, bulk_timeout or expiry
+	Code string `json:"code,omitempty" doc:"nothing, timeout, overdue, bulk_timeout or expiry"`
 	What string `json:"what"`
 	At   *Time  `json:"at"`
 }

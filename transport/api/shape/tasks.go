@@ -41,7 +41,7 @@ type FailedTask struct {
 	TaskID     string     `json:"task_id"`
 	OccurredAt Time       `json:"occurred_at"`
 	TaskName   *string    `json:"task_name"`
-	TaskState  *string    `json:"task_state"`
+	TaskState  *string    `json:"task_state" doc:"Current state; null if the task is no longer stored"`
 	Retry      *TaskRetry `json:"retry"`
 }
 
@@ -49,8 +49,8 @@ type FailedTask struct {
 type FailureDetail struct {
 	Failure
 	SampleTraceback *string      `json:"sample_traceback"`
-	Latest          []FailedTask `json:"latest"`
-	InCommon        InCommon     `json:"in_common"`
+	Latest          []FailedTask `json:"latest" doc:"Newest first"`
+	InCommon        InCommon     `json:"in_common" doc:"Computed from the latest 500 failures"`
 }
 
 // InCommon is what the tasks of a group's latest failures have in common.
@@ -119,11 +119,11 @@ type TaskBrief struct {
 	Queue      *string    `json:"queue"`
 	State      string     `json:"state"`
 	WorkerName *string    `json:"worker_name"`
-	Exception  *string    `json:"exception"`
+	Exception  *string    `json:"exception" doc:"One line"`
 	RuntimeMS  *int64     `json:"runtime_ms"`
 	ReceivedAt *Time      `json:"received_at"`
 	CreatedAt  Time       `json:"created_at"`
-	Retry      *TaskRetry `json:"retry"`
+	Retry      *TaskRetry `json:"retry" doc:"Newest retry of a failed task; needs commands:read"`
 }
 
 // TaskRetry is a command to run a task again, with the task that it made.

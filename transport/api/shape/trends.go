@@ -4,29 +4,28 @@ import "fmt"
 
 // TrendWindow is the time that a trend covers. Point i begins at From plus i steps; the last may still be filling.
 type TrendWindow struct {
-	From        Time  `json:"from"`
-	Until       Time  `json:"until"`
-	StepSeconds int64 `json:"step_seconds"`
-	// CountedSince is set when earlier events of the window were stored by a version without trends.
-	CountedSince *Time `json:"counted_since"`
+	From         Time  `json:"from"`
+	Until        Time  `json:"until"`
+	StepSeconds  int64 `json:"step_seconds"`
+	CountedSince *Time `json:"counted_since" doc:"Set if earlier events were stored by a version without trends"`
 }
 
 // Trend is the numbers of a project over time.
 type Trend struct {
 	TrendWindow
 	Total  TrendSeries   `json:"total"`
-	Series []TrendSeries `json:"series"` // a last one without a name holds what the others leave
+	Series []TrendSeries `json:"series" doc:"A last series without a name holds the remainder"`
 	Names  int           `json:"names"`
 }
 
 // TrendSeries is the numbers of a whole window, and of each step. Finished is succeeded plus failed.
 type TrendSeries struct {
 	Name        string      `json:"name"`
-	Finished    int64       `json:"finished"`
+	Finished    int64       `json:"finished" doc:"Succeeded plus failed"`
 	Succeeded   int64       `json:"succeeded"`
 	Failed      int64       `json:"failed"`
 	Retried     int64       `json:"retried"`
-	FailureRate *float64    `json:"failure_rate"` // 0 to 1
+	FailureRate *float64    `json:"failure_rate" doc:"0 to 1"`
 	P50MS       *int64      `json:"p50_ms"`
 	P95MS       *int64      `json:"p95_ms"`
 	MaxDepth    *int64      `json:"max_depth"`
@@ -59,5 +58,5 @@ type TrendPoints struct {
 // FailureTrends counts failures step by step, by the id of their group.
 type FailureTrends struct {
 	TrendWindow
-	Groups map[string][]int64 `json:"groups"`
+	Groups map[string][]int64 `json:"groups" doc:"Failures in each step, by group id"`
 }
