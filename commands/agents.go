@@ -3,12 +3,12 @@ package commands
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"sort"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -40,10 +40,7 @@ func newAgentsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if revoked {
-					query.Set("include_revoked", "true")
-				}
+				query := bind.Values(shape.AgentsQuery{IncludeRevoked: revoked})
 				var all []record[shape.Agent]
 				err = s.get(cmd.Context(), s.path("agents"), query, &all)
 				return onePage(keep(all, f.limit, func(a shape.Agent) bool { return f.state == "" || a.State == f.state }), err)

@@ -101,7 +101,7 @@ func (o *options) mint(ctx context.Context, s *scope, name string, to mintTo) (e
 		}
 	}
 	var m minted
-	if err := s.post(ctx, s.path("agents"), map[string]any{"name": name}, &m); err != nil {
+	if err := s.post(ctx, s.path("agents"), shape.NewAgent{Name: name}, &m); err != nil {
 		return err
 	}
 	if to.brainURL == "" {

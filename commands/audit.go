@@ -1,12 +1,12 @@
 package commands
 
 import (
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -44,11 +44,7 @@ with the rows that belong to no project.`,
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				for key, value := range map[string]string{"action_prefix": f.action, "outcome": outcome, "user_id": user,
-					"since": since} {
-					setNonEmpty(query, key, value)
-				}
+				query := bind.Values(shape.AuditQuery{ActionPrefix: f.action, Outcome: outcome, UserID: user, Since: shape.Timestamp(since)})
 				return fetchPages[shape.AuditEntry](cmd.Context(), c, path, query, &f)
 			},
 			header: []string{"OCCURRED", "ACTION", "OUTCOME", "BY", "FROM", "TARGET", "METADATA"},

@@ -3,7 +3,6 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"os"
 	"os/signal"
 	"syscall"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -65,10 +65,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if open {
-					query.Set("open", "true")
-				}
+				query := bind.Values(shape.BulkRetriesQuery{Open: open})
 				return fetchPages[shape.BulkRetry](cmd.Context(), s, s.path("bulk-retry-requests"), query, &f)
 			},
 			header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
@@ -129,8 +126,7 @@ to an agent and can be retried again; one that timed out was, and may have been 
 				}
 				return opts.showBulkRetry(b)
 			}
-			query := url.Values{}
-			setNonEmpty(query, "status", f.state)
+			query := bind.Values(shape.BulkTasksQuery{Status: f.state})
 			p, err := fetchPages[shape.BulkTask](cmd.Context(), s, s.path("bulk-retry-requests", id, "tasks"), query, &f)
 			if err != nil {
 				return err
@@ -220,7 +216,7 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 		return err
 	}
 	if !b.V.Terminal() {
-		follow := &stream{client: s.client, path: s.path("commands", "stream"), query: url.Values{}, follow: true, delay: o.retryDelay,
+		follow := &stream{client: s.client, path: s.path("commands", "stream"), follow: true, delay: o.retryDelay,
 			notice: o.out.say, opened: look}
 		err := follow.run(ctx, func(rec *streamRecord) error {
 			if rec.Command.V.ID != b.V.ID && o.now().Sub(last) < bulkProgressEvery {

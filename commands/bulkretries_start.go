@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,30 +36,13 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "priority", "failure")
 }
 
-func (f *bulkFilter) body(now time.Time) (map[string]any, error) {
-	body := withoutEmpty(map[string]any{"engine": f.engine, "state": f.state, "queue": f.queue, "name": f.name, "worker": f.worker,
-		"search": f.search, "priority": f.priority})
-	for name, text := range map[string]string{"since": f.since, "until": f.until} {
-		if text == "" {
-			continue
-		}
-		at, err := timeBound("--"+name, text, now)
-		if err != nil {
-			return nil, err
-		}
-		body[name] = at
-	}
-	if len(f.taskIDs) > 0 {
-		engine, ids, err := bareTaskIDs(f.engine, f.taskIDs)
-		if err != nil {
-			return nil, err
-		}
-		body["task_ids"] = ids
-		if engine != "" {
-			body["engine"] = engine
-		}
-	}
-	return body, nil
+func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
+	since, badSince := timeBound("--since", f.since, now)
+	until, badUntil := timeBound("--until", f.until, now)
+	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
+	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Priority: f.priority,
+		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
+			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }
 
 // retryable are the engines that a bulk retry knows.
@@ -66,7 +50,7 @@ var retryable = []string{"celery", "rq", "dramatiq"}
 
 // bareTaskIDs takes the engine off ids that are written as `tasks list` shows them, ENGINE:TASK_ID.
 func bareTaskIDs(engine string, args []string) (string, []string, error) {
-	ids := make([]string, 0, len(args))
+	var ids []string
 	for _, arg := range args {
 		if head, tail, ok := strings.Cut(arg, ":"); ok && tail != "" && slices.Contains(retryable, head) {
 			if engine != "" && engine != head {
@@ -129,23 +113,14 @@ when some were not, 7 when it timed out.`,
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"filter": chosen, "max": most}
-			for name, on := range map[string]bool{"skip_retried": skip, "skip_unconfirmed": careful, "recorded_arguments": recorded} {
-				if on { // an older server knows none of them
-					body[name] = true
-				}
+			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
+				RecordedArguments: recorded}
+			if body.Filter.Failure, err = s.resolveFlag(cmd.Context(), "failure", filter.failure); err != nil {
+				return err
 			}
-			if filter.failure != "" {
-				if chosen["failure"], err = s.resolve(cmd.Context(), "failure", filter.failure); err != nil {
-					return err
-				}
+			if body.AgentID, err = s.resolveFlag(cmd.Context(), "agent", agentName); err != nil {
+				return err
 			}
-			if agentName != "" {
-				if body["agent_id"], err = s.resolve(cmd.Context(), "agent", agentName); err != nil {
-					return err
-				}
-			}
-			body["dry_run"] = true
 			var plan record[shape.BulkPlan]
 			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &plan); err != nil {
 				return err
@@ -178,15 +153,13 @@ when some were not, 7 when it timed out.`,
 			if err := confirm.ask(opts, fmt.Sprintf("Retry %s?", human.Plural(plan.V.Count, "task", "tasks"))); err != nil {
 				return err
 			}
-			delete(body, "dry_run")
+			body.DryRun, body.IdempotencyKey = false, key
 			// Tasks go on failing meanwhile, so the count binds only if somebody has looked at it or the server asks for it.
 			if !confirm.yes || cmd.Flags().Changed("count") || plan.V.MustConfirm {
-				body["confirm_count"] = plan.V.Count
+				body.ConfirmCount = &plan.V.Count
 			}
-			if key != "" {
-				body["idempotency_key"] = key
-			} else if !plan.V.Until.Std().IsZero() {
-				chosen["until"] = plan.V.Until // what was counted; under a key a repeat must ask for the same
+			if key == "" && !plan.V.Until.Std().IsZero() {
+				body.Filter.Until = shape.At(plan.V.Until.Std()) // what was counted; under a key a repeat must ask for the same
 			}
 			var b record[shape.BulkRetry]
 			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &b); err != nil {

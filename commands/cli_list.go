@@ -2,11 +2,12 @@ package commands
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"net/url"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -69,8 +70,9 @@ func printPage[T any](o *options, p *page[T], more ...field) error {
 // searchPages is fetchPages for a list that takes partial=true: however long the search, no request of it runs out of time.
 // Without --partial it goes on to the end, and tells somebody at a terminal why that takes a while.
 func searchPages[T any](ctx context.Context, o *options, c getter, path string, query url.Values, f *filters) (*page[T], error) {
-	setNonEmpty(query, "cursor", f.cursor)
-	query.Set("partial", "true")
+	paging := shape.SearchQuery{Partial: true}
+	paging.Cursor = f.cursor
+	maps.Copy(query, bind.Values(paging))
 	tell := o.stdio.IsTerminal && !o.json
 	return readPages[T](ctx, c, path, query, f.limit, func(searchedBackTo *shape.Time) bool {
 		if tell && !f.partial {
@@ -83,7 +85,7 @@ func searchPages[T any](ctx context.Context, o *options, c getter, path string, 
 
 // fetchPages reads a paged route from --cursor on, up to --limit.
 func fetchPages[T any](ctx context.Context, c getter, path string, query url.Values, f *filters) (*page[T], error) {
-	setNonEmpty(query, "cursor", f.cursor)
+	maps.Copy(query, bind.Values(shape.PageQuery{Cursor: f.cursor}))
 	rows, next, err := list[T](ctx, c, path, query, f.limit)
 	return &page[T]{Items: rows, NextCursor: next}, err
 }
@@ -113,10 +115,7 @@ func readPages[T any](ctx context.Context, c getter, path string, query url.Valu
 	const largestPage = 500
 	all := &page[T]{Items: []record[T]{}}
 	for len(all.Items) < limit {
-		query.Set("limit", fmt.Sprint(min(limit-len(all.Items), largestPage)))
-		if all.NextCursor != nil {
-			query.Set("cursor", *all.NextCursor)
-		}
+		maps.Copy(query, bind.Values(shape.PageQuery{Cursor: text(all.NextCursor), Limit: min(limit-len(all.Items), largestPage)}))
 		var p page[T]
 		if err := c.get(ctx, path, query, &p); err != nil {
 			return &page[T]{}, err

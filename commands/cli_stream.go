@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -132,13 +134,8 @@ func (s *stream) once(ctx context.Context, handle func(*streamRecord) error) (co
 	defer watchdog.Stop()
 
 	query := url.Values{}
-	for k, v := range s.query {
-		query[k] = v
-	}
-	query.Set("follow", fmt.Sprint(s.follow))
-	if s.cursor != "" {
-		query.Set("cursor", s.cursor)
-	}
+	maps.Copy(query, s.query)
+	maps.Copy(query, bind.Values(shape.StreamQuery{Cursor: shape.StreamCursor(s.cursor), Follow: &s.follow}))
 	resp, err := s.client.send(ctx, http.MethodGet, s.path, query, nil)
 	if err != nil {
 		return false, err

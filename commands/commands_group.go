@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -35,7 +36,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
   signalbox commands list --agent web-1 --action retry_task --since 2h --limit 200 --json`,
 		RunE: runList(opts, listing[shape.Command]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Command], error) {
-				s, query, err := opts.commandQuery(cmd, &f)
+				s, filter, err := opts.commandQuery(cmd, &f)
 				if err != nil {
 					return nil, err
 				}
@@ -43,7 +44,7 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				setNonEmpty(query, "since", since)
+				query := bind.Values(shape.CommandsQuery{CommandFilter: filter, Since: shape.Timestamp(since)})
 				p, err := searchPages[shape.Command](cmd.Context(), opts, s, s.path("commands"), query, &f)
 				if !opts.json && len(p.Items) > 0 {
 					names = s.agentNames(cmd.Context())
@@ -68,27 +69,26 @@ func newCommandsListCommand(opts *options) *cobra.Command {
 }
 
 // commandQuery settles the project and turns the filters that list and watch share into a query.
-func (o *options) commandQuery(cmd *cobra.Command, f *filters) (*scope, url.Values, error) {
+func (o *options) commandQuery(cmd *cobra.Command, f *filters) (s *scope, filter shape.CommandFilter, err error) {
 	if f.limit != 0 {
 		if err := f.checkLimit(); err != nil {
-			return nil, nil, err
+			return nil, filter, err
 		}
 	}
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return nil, nil, err
+	if s, err = o.newScope(cmd.Context()); err != nil {
+		return nil, filter, err
 	}
-	query := url.Values{}
-	setNonEmpty(query, "status", f.state)
-	setNonEmpty(query, "action", f.action)
-	if f.agent != "" {
-		id, err := s.resolve(cmd.Context(), "agent", f.agent)
-		if err != nil {
-			return nil, nil, err
-		}
-		query.Set("agent_id", id)
+	agentID, err := s.resolveFlag(cmd.Context(), "agent", f.agent)
+	return s, shape.CommandFilter{Status: f.state, Action: f.action, AgentID: agentID}, err
+}
+
+// resolveFlag resolves the name or id prefix in an optional flag.
+func (s *scope) resolveFlag(ctx context.Context, kind, value string) (shape.UUID, error) {
+	if value == "" {
+		return "", nil
 	}
-	return s, query, nil
+	id, err := s.resolve(ctx, kind, value)
+	return shape.UUID(id), err
 }
 
 func setNonEmpty(query url.Values, key, value string) {
@@ -146,7 +146,7 @@ func (n agentNames) of(id string) string {
 func (s *scope) agentNames(ctx context.Context) agentNames {
 	var agents []record[shape.Agent]
 	names := agentNames{}
-	if s.get(ctx, s.path("agents"), url.Values{"include_revoked": {"true"}}, &agents) != nil {
+	if s.get(ctx, s.path("agents"), bind.Values(shape.AgentsQuery{IncludeRevoked: true}), &agents) != nil {
 		return names
 	}
 	for _, a := range agents {

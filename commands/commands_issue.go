@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"net/url"
 	"os"
 	"os/signal"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -24,25 +24,22 @@ import (
 // fields all routes share.
 type issueRequest struct {
 	route string
-	body  map[string]any
+	body  shape.CommandRequest
 	task  *taskRef // the task it is about, when an agent has to know it already
 }
 
 // timeToShow is how long the server may wait for evidence of the effect after the agent's answer.
 func (r issueRequest) timeToShow() time.Duration {
-	if r.route == "restart-worker" || r.body["action"] == "restart_worker" {
+	if generic, ok := r.body.(*shape.NewCommand); r.route == "restart-worker" || ok && generic.Action == "restart_worker" {
 		return command.RestartPatience
 	}
 	return 0
 }
 
 // genericRequest goes to the route that takes any action.
-func genericRequest(action, targetType, targetID string, payload any) issueRequest {
-	body := map[string]any{"action": action, "target_type": targetType, "target_id": nil, "payload": payload}
-	if targetID != "" {
-		body["target_id"] = targetID
-	}
-	return issueRequest{body: body}
+func genericRequest(action, targetType, targetID string, payload any) (issueRequest, error) {
+	text, err := marshal(payload)
+	return issueRequest{body: &shape.NewCommand{Action: action, TargetType: targetType, TargetID: targetID, Payload: text}}, err
 }
 
 // issueFlags are common to all actions.
@@ -153,7 +150,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 	if err != nil {
 		return err
 	}
-	req.body["agent_id"], err = s.theAgent(ctx, f.agent)
+	agentID, err := s.theAgent(ctx, f.agent)
 	if err != nil {
 		return err
 	}
@@ -166,7 +163,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 			s.warnIfRetried(ctx, o, task)
 		}
 	}
-	c, offline, err := s.postCommand(ctx, req, f)
+	c, offline, err := s.postCommand(ctx, agentID, req, f)
 	if err != nil {
 		return err
 	}
@@ -191,13 +188,9 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 }
 
 // postCommand issues a command. offline tells that it was kept for an agent that is away.
-func (s *scope) postCommand(ctx context.Context, req issueRequest, f issueFlags) (c record[shape.Command], offline bool, err error) {
-	if f.idempotencyKey != "" {
-		req.body["idempotency_key"] = f.idempotencyKey
-	}
-	if f.deadline > 0 {
-		req.body["timeout_seconds"] = int64(f.deadline / time.Second)
-	}
+func (s *scope) postCommand(ctx context.Context, agentID string, req issueRequest, f issueFlags) (c record[shape.Command], offline bool, err error) {
+	*req.body.Options() = shape.CommandOptions{AgentID: shape.UUID(agentID), IdempotencyKey: f.idempotencyKey,
+		TimeoutSeconds: int(f.deadline / time.Second)}
 	path := s.path("commands")
 	if req.route != "" {
 		path = s.path("commands", req.route)
@@ -247,7 +240,8 @@ func (o *options) awaitCommand(ctx context.Context, s *scope, c *record[shape.Co
 	if c == nil || c.V.Terminal() || ctx.Err() != nil {
 		return nil
 	}
-	follow := &stream{client: s.client, path: s.path("commands", "stream"), query: url.Values{"command_id": {c.V.ID}}, follow: true,
+	query := bind.Values(shape.CommandStreamQuery{CommandID: shape.UUID(c.V.ID)})
+	follow := &stream{client: s.client, path: s.path("commands", "stream"), query: query, follow: true,
 		delay: o.retryDelay, notice: o.out.say, opened: func(ctx context.Context) error { return s.recheck(ctx, c) }}
 	return follow.run(ctx, func(*streamRecord) error { return s.recheck(ctx, c) })
 }

@@ -17,7 +17,7 @@ func (r *scheduleRef) add(cmd *cobra.Command) {
 	mustRequire(cmd, "scheduler", "schedule-id")
 }
 
-func (r *scheduleRef) request(action string) issueRequest {
+func (r *scheduleRef) request(action string) (issueRequest, error) {
 	payload := withoutEmpty(map[string]any{"scheduler": r.scheduler, "schedule_id": r.id, "engine": r.engine})
 	return genericRequest(action, "schedule", r.id, payload)
 }
@@ -68,7 +68,7 @@ The fire id is made up when --fire-id is not given.`,
 			payload := map[string]any{"schedule_id": scheduleID, "schedule_name": name, "task_name": task, "engine": engine,
 				"queue": orNull(queue), "args": args.value(), "kwargs": kwargs.value(), "fire_id": id,
 				"scheduled_for": scheduled.Format(time.RFC3339Nano), "fired_at": now.Format(time.RFC3339Nano)}
-			return genericRequest("schedule.fire", "schedule", scheduleID, payload), nil
+			return genericRequest("schedule.fire", "schedule", scheduleID, payload)
 		},
 	}
 }
@@ -88,9 +88,9 @@ func scheduleTriggerVerb() issueVerb {
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
 			if via {
-				return ref.request("schedule.trigger_now.via_scheduler"), nil
+				return ref.request("schedule.trigger_now.via_scheduler")
 			}
-			return ref.request("schedule.trigger_now"), nil
+			return ref.request("schedule.trigger_now")
 		},
 	}
 }
@@ -102,7 +102,7 @@ func scheduleSwitchVerb(word string) issueVerb {
 		use: "schedule-" + word, short: "Let a schedule fire again",
 		example: "  signalbox commands issue schedule-" + word + " --agent web-1 --scheduler celery-beat --schedule-id 12",
 		flags:   ref.add,
-		request: func(*cobra.Command) (issueRequest, error) { return ref.request("schedule." + word), nil },
+		request: func(*cobra.Command) (issueRequest, error) { return ref.request("schedule." + word) },
 	}
 	if word == "disable" {
 		verb.short = "Keep a schedule from firing"
@@ -117,7 +117,7 @@ func scheduleDeleteVerb() issueVerb {
 		example:  "  signalbox commands issue schedule-delete --agent web-1 --scheduler celery-beat --schedule-id 12 --yes",
 		question: "Delete the schedule?",
 		flags:    ref.add,
-		request:  func(*cobra.Command) (issueRequest, error) { return ref.request("schedule.delete"), nil },
+		request:  func(*cobra.Command) (issueRequest, error) { return ref.request("schedule.delete") },
 	}
 }
 
@@ -133,7 +133,7 @@ func scheduleResyncVerb() issueVerb {
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
 			payload := withoutEmpty(map[string]any{"scheduler": scheduler, "engine": engine})
-			return genericRequest("schedule.resync", "scheduler", scheduler, payload), nil
+			return genericRequest("schedule.resync", "scheduler", scheduler, payload)
 		},
 	}
 }
@@ -155,7 +155,7 @@ func scheduleExternalVerb(word string) issueVerb {
 			mustRequire(cmd, "owner", "payload")
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
-			return genericRequest("schedule.external."+word, "scheduler", owner, rawPayload(&payload)), nil
+			return genericRequest("schedule.external."+word, "scheduler", owner, rawPayload(&payload))
 		},
 	}
 	if word == "control" {

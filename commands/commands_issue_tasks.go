@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/shape"
 )
 
 // issueVerbs lists the subcommands of `commands issue`: one for every action (agents E.2), and raw.
@@ -31,8 +32,8 @@ func (t *taskRef) add(cmd *cobra.Command) {
 	mustRequire(cmd, "task-id")
 }
 
-func (t *taskRef) body() map[string]any {
-	return map[string]any{"engine": orNull(t.engine), "task_id": t.taskID}
+func (t taskRef) body() *shape.TaskCommand {
+	return &shape.TaskCommand{TaskTarget: shape.TaskTarget{Engine: t.engine, TaskID: t.taskID}}
 }
 
 // mustRequire marks flags as required and says so in their usage. It panics on a flag that was not defined, a mistake that any test run shows.
@@ -59,15 +60,13 @@ func (f *retryFlags) add(cmd *cobra.Command) {
 	cmd.MarkFlagsRequiredTogether("args", "kwargs")
 }
 
-func (f *retryFlags) fill(cmd *cobra.Command, body map[string]any) error {
-	if f.args.raw != nil {
-		body["override_args"], body["override_kwargs"] = f.args.value(), f.kwargs.value()
-	}
+func (f *retryFlags) fill(cmd *cobra.Command, body *shape.RetryTask) error {
+	body.OverrideArgs, body.OverrideKwargs = f.args.raw, f.kwargs.raw
 	if cmd.Flags().Changed("delay") {
 		if f.delay < 0 || f.delay > 24*time.Hour || f.delay%time.Second != 0 {
 			return usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))
 		}
-		body["eta_seconds"] = int64(f.delay / time.Second)
+		body.ETASeconds = new(int(f.delay / time.Second))
 	}
 	return nil
 }
@@ -84,7 +83,7 @@ func retryTaskVerb() issueVerb {
 			retry.add(cmd)
 		},
 		request: func(cmd *cobra.Command) (issueRequest, error) {
-			body := ref.body()
+			body := &shape.RetryTask{TaskCommand: *ref.body()}
 			return issueRequest{route: "retry-task", body: body, task: &ref}, retry.fill(cmd, body)
 		},
 	}
@@ -152,14 +151,10 @@ on through restarts and shows its progress.`,
 			}
 			var value any = filter.value()
 			if filter.raw == nil {
-				fields := withoutEmpty(map[string]any{"engine": engine, "state": state, "queue": queue, "name": name})
-				if len(taskIDs) > 0 {
-					fields["task_ids"] = taskIDs
-				}
-				value = fields
+				value = shape.BulkRetryFilter{TaskIDs: taskIDs, RetryFilter: shape.RetryFilter{Engine: engine, State: state, Queue: queue, Name: name}}
 			}
 			// Its own route takes no task ids any more (agents E.9); this one is for what the published adapters want.
-			return genericRequest("bulk_retry", "bulk", "", map[string]any{"filter": value, "max": most}), nil
+			return genericRequest("bulk_retry", "bulk", "", map[string]any{"filter": value, "max": most})
 		},
 	}
 }
@@ -213,7 +208,7 @@ func submitTaskVerb() issueVerb {
 				}
 				payload["eta"] = float64(t.UnixMilli()) / 1000
 			}
-			return genericRequest("submit_task", "task", name, payload), nil
+			return genericRequest("submit_task", "task", name, payload)
 		},
 	}
 }
@@ -232,9 +227,9 @@ func reconcileTaskVerb() issueVerb {
 		example: "  signalbox commands issue reconcile-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait",
 		flags:   ref.add,
 		request: func(*cobra.Command) (issueRequest, error) {
-			req := genericRequest("reconcile_task", "task", "", ref.body())
+			req, err := genericRequest("reconcile_task", "task", "", ref.body().TaskTarget)
 			req.task = &ref
-			return req, nil
+			return req, err
 		},
 	}
 }
@@ -268,11 +263,7 @@ func rawVerb() issueVerb {
 			_ = cmd.RegisterFlagCompletionFunc("action", cobra.FixedCompletions(actionNames(), cobra.ShellCompDirectiveNoFileComp))
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
-			req := genericRequest(action, targetType, targetID, rawPayload(&payload))
-			if targetType == "" {
-				delete(req.body, "target_type")
-			}
-			return req, nil
+			return genericRequest(action, targetType, targetID, rawPayload(&payload))
 		},
 	}
 }

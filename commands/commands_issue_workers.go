@@ -3,6 +3,8 @@ package commands
 import (
 	"regexp"
 
+	"signalbox/transport/api/shape"
+
 	"github.com/spf13/cobra"
 )
 
@@ -29,12 +31,12 @@ the confirmation token was made for; --force leaves that check out. Needs the ad
 			cmd.MarkFlagsOneRequired("confirm-token", "observed-depth", "force")
 		},
 		request: func(cmd *cobra.Command) (issueRequest, error) {
-			body := withoutEmpty(map[string]any{"queue": queue, "confirm_token": token, "force": force, "engine": engine})
+			body := &shape.PurgeQueue{Queue: queue, ConfirmToken: token, Force: force, Engine: engine}
 			if cmd.Flags().Changed("observed-depth") {
 				if depth < 0 {
 					return issueRequest{}, usagef("--observed-depth: must not be negative, got %d", depth)
 				}
-				body["observed_depth"] = depth
+				body.ObservedDepth = new(int64(depth))
 			}
 			return issueRequest{route: "purge-queue", body: body}, nil
 		},
@@ -69,7 +71,7 @@ With other engines the agent's own process exits, if it has run for a minute and
 			mustRequire(cmd, "worker")
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
-			body := withoutEmpty(map[string]any{"worker_name": worker, "engine": engine})
+			body := &shape.WorkerCommand{WorkerName: worker, Engine: engine}
 			return issueRequest{route: "restart-worker", body: body}, nil
 		},
 	}
@@ -104,7 +106,7 @@ func poolResizeVerb() issueVerb {
 			if name == "shrink" {
 				delta = -delta
 			}
-			body := withoutEmpty(map[string]any{"worker_name": worker, "delta": delta, "engine": engine})
+			body := &shape.ResizePool{WorkerCommand: shape.WorkerCommand{WorkerName: worker, Engine: engine}, Delta: delta}
 			return issueRequest{route: "pool-resize", body: body}, nil
 		},
 	}
@@ -122,7 +124,7 @@ func consumerVerb(route string) issueVerb {
 			mustRequire(cmd, "worker", "queue")
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
-			body := withoutEmpty(map[string]any{"worker_name": worker, "queue": queue, "engine": engine})
+			body := &shape.ConsumerCommand{WorkerCommand: shape.WorkerCommand{WorkerName: worker, Engine: engine}, Queue: queue}
 			return issueRequest{route: route, body: body}, nil
 		},
 	}
@@ -155,7 +157,7 @@ func rateLimitVerb() issueVerb {
 				return issueRequest{}, usagef("--rate: must be 0 for no limit, or a whole number with an optional /s, /m or /h, "+
 					"such as 10/m; got %q", rate)
 			}
-			body := withoutEmpty(map[string]any{"task_name": task, "rate": rate, "worker_name": worker, "engine": engine})
+			body := &shape.RateLimit{TaskName: task, Rate: rate, WorkerName: worker, Engine: engine}
 			return issueRequest{route: "rate-limit", body: body}, nil
 		},
 	}
@@ -181,7 +183,7 @@ func deadLetterListVerb() issueVerb {
 				return issueRequest{}, usagef("--limit: must be between 1 and 200, got %d", limit)
 			}
 			payload := map[string]any{"engine": engine, "queue": orNull(queue), "limit": limit, "cursor": orNull(cursor)}
-			return genericRequest("dlq.list", "queue", queue, payload), nil
+			return genericRequest("dlq.list", "queue", queue, payload)
 		},
 	}
 }

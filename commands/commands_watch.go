@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -53,7 +54,7 @@ func newCommandsWatchCommand(opts *options) *cobra.Command {
   signalbox commands watch --cursor 0 --follow=false --state failed --json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, query, err := opts.commandQuery(cmd, &f)
+			s, filter, err := opts.commandQuery(cmd, &f)
 			if err != nil {
 				return err
 			}
@@ -61,18 +62,19 @@ func newCommandsWatchCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			st.query = query
+			query := shape.CommandStreamQuery{CommandFilter: filter}
 			one := len(args) == 1
 			if one {
 				id, err := s.resolve(cmd.Context(), "command", args[0])
 				if err != nil {
 					return err
 				}
-				query.Set("command_id", id)
+				query.CommandID = shape.UUID(id)
 				if st.cursor == "" {
 					st.cursor = "0"
 				}
 			}
+			st.query = bind.Values(query)
 			return opts.follow(cmd.Context(), st, w.limit, func(rec *streamRecord) error {
 				if err := opts.showTransition(rec); err != nil {
 					return err

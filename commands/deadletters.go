@@ -2,13 +2,13 @@ package commands
 
 import (
 	"fmt"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -43,9 +43,7 @@ each; 7 when none answered within 15 seconds; 1 when the agent failed.`,
 			if err != nil {
 				return err
 			}
-			query := url.Values{"engine": {engine}, "limit": {itoa(limit)}}
-			setNonEmpty(query, "queue", queue)
-			setNonEmpty(query, "cursor", cursor)
+			query := bind.Values(shape.DeadLettersQuery{Engine: engine, Queue: queue, Limit: limit, Cursor: cursor})
 			var p record[shape.DeadLetterPage]
 			if err := s.get(cmd.Context(), s.path("dead-letters"), query, &p); err != nil {
 				return explainCandidates(err)

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -32,19 +33,9 @@ func (f *eventFilters) add(cmd *cobra.Command, o *options) {
 	f.addAgent(cmd, o)
 }
 
-func (f *eventFilters) query(cmd *cobra.Command, s *scope) (url.Values, error) {
-	query := url.Values{}
-	setNonEmpty(query, "engine", f.engine)
-	setNonEmpty(query, "task_id", f.taskID)
-	setNonEmpty(query, "kind", f.kind)
-	if f.agent != "" {
-		id, err := s.resolve(cmd.Context(), "agent", f.agent)
-		if err != nil {
-			return nil, err
-		}
-		query.Set("agent_id", id)
-	}
-	return query, nil
+func (f *eventFilters) query(cmd *cobra.Command, s *scope, since string) (url.Values, error) {
+	agentID, err := s.resolveFlag(cmd.Context(), "agent", f.agent)
+	return bind.Values(shape.EventFilter{Engine: f.engine, TaskID: f.taskID, Kind: f.kind, AgentID: agentID, Since: shape.Timestamp(since)}), err
 }
 
 func newEventsListCommand(opts *options) *cobra.Command {
@@ -65,11 +56,10 @@ func newEventsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query, err := f.query(cmd, s)
+				query, err := f.query(cmd, s, since)
 				if err != nil {
 					return nil, err
 				}
-				setNonEmpty(query, "since", since)
 				return searchPages[shape.Event](cmd.Context(), opts, s, s.path("events"), query, &f.filters)
 			},
 			show: opts.eventTable,
@@ -120,10 +110,9 @@ func newEventsTailCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if st.query, err = f.query(cmd, s); err != nil {
+			if st.query, err = f.query(cmd, s, since); err != nil {
 				return err
 			}
-			setNonEmpty(st.query, "since", since)
 			return opts.follow(cmd.Context(), st, w.limit, opts.showEvent)
 		},
 	}

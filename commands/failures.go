@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -58,10 +59,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := map[string][]string{}
-				for key, value := range map[string]string{"state": f.state, "engine": engine, "task_name": name, "since": since} {
-					setNonEmpty(query, key, value)
-				}
+				query := bind.Values(shape.FailuresQuery{State: f.state, Engine: engine, TaskName: name, Since: shape.Timestamp(since)})
 				return fetchPages[shape.Failure](cmd.Context(), s, s.path("failures"), query, &f)
 			},
 			header: []string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"},
@@ -114,7 +112,7 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			var g record[shape.FailureDetail]
-			query := map[string][]string{"latest": {fmt.Sprint(latest)}}
+			query := bind.Values(shape.FailureQuery{Latest: &latest})
 			if err := s.get(cmd.Context(), s.path("failures", id), query, &g); err != nil {
 				return err
 			}

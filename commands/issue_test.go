@@ -29,7 +29,7 @@ func verbRequest(t *testing.T, line string) (route string, body []byte) {
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
-		req.body["agent_id"] = "11111111-1111-4111-8111-111111111111"
+		req.body.Options().AgentID = "11111111-1111-4111-8111-111111111111"
 		body, err := marshal(req.body)
 		if err != nil {
 			t.Fatal(err)

@@ -65,9 +65,9 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 			if err := opts.askName(yes, name, depth, force); err != nil {
 				return err
 			}
-			body := withoutEmpty(map[string]any{"queue": name, "engine": engine, "force": force})
+			body := shape.PurgeQueue{Queue: name, Engine: engine, Force: force}
 			if !force {
-				body["observed_depth"] = depth
+				body.ObservedDepth = new(int64(depth))
 			}
 			return opts.purge(cmd.Context(), s, body, f, depth)
 		},
@@ -143,11 +143,12 @@ func (o *options) askName(yes bool, name string, depth int, force bool) error {
 }
 
 // purge issues the command and waits for its result.
-func (o *options) purge(ctx context.Context, s *scope, body map[string]any, f issueFlags, depth int) error {
-	var err error
-	if body["agent_id"], err = s.theAgent(ctx, f.agent); err != nil {
+func (o *options) purge(ctx context.Context, s *scope, body shape.PurgeQueue, f issueFlags, depth int) error {
+	agentID, err := s.theAgent(ctx, f.agent)
+	if err != nil {
 		return err
 	}
+	body.AgentID = shape.UUID(agentID)
 	var c record[shape.Command]
 	if err := s.post(ctx, s.path("commands", "purge-queue"), body, &c); err != nil {
 		if fault.Is(err, fault.AgentOffline) {
@@ -159,10 +160,10 @@ func (o *options) purge(ctx context.Context, s *scope, body map[string]any, f is
 	}
 	err = o.waitFor(ctx, s, c, f.timeout)
 	var ended record[shape.Command]
-	if err == nil || body["force"] == true || s.get(ctx, s.path("commands", c.V.ID), nil, &ended) != nil || ended.V.Status != "failed" {
+	if err == nil || body.Force || s.get(ctx, s.path("commands", c.V.ID), nil, &ended) != nil || ended.V.Status != "failed" {
 		return err
 	}
-	exit := exitf(ExitFailed, "queue %s was not purged: %s", oneLine(fmt.Sprint(body["queue"])), oneLine(text(ended.V.Error)))
+	exit := exitf(ExitFailed, "queue %s was not purged: %s", oneLine(body.Queue), oneLine(text(ended.V.Error)))
 	exit.hint = fmt.Sprintf("the agent measures the queue again and refuses when it does not hold the %d tasks that were confirmed: count "+
 		"again, with `signalbox queues` or at the broker, and purge again, or use --force", depth)
 	return exit

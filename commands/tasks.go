@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -47,18 +48,12 @@ func newTasksListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := map[string][]string{}
-				for key, value := range map[string]string{"state": f.state, "name": name, "search": search, "queue": queue,
-					"worker": worker, "priority": priority, "since": since, "until": until} {
-					setNonEmpty(query, key, value)
+				groupID, err := s.resolveFlag(cmd.Context(), "failure", group)
+				if err != nil {
+					return nil, err
 				}
-				if group != "" {
-					id, err := s.resolve(cmd.Context(), "failure", group)
-					if err != nil {
-						return nil, err
-					}
-					query["failure"] = []string{id}
-				}
+				query := bind.Values(shape.TasksQuery{State: f.state, Name: name, Search: search, Queue: queue, Worker: worker,
+					Priority: priority, Since: shape.Timestamp(since), Until: shape.Timestamp(until), Failure: groupID})
 				return searchPages[shape.Task](cmd.Context(), opts, s, s.path("tasks"), query, &f)
 			},
 			header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED"},
@@ -147,7 +142,7 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			query := map[string][]string{"engine": {t.V.Engine}, "task_id": {t.V.TaskID}}
+			query := bind.Values(shape.EventFilter{Engine: t.V.Engine, TaskID: t.V.TaskID})
 			rows, _, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
 			if err != nil {
 				return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"os/signal"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -52,8 +52,8 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b.fields = map[string]any{}
-			if err := retry.fill(cmd, b.fields); err != nil {
+			b.retry = &shape.RetryTask{}
+			if err := retry.fill(cmd, b.retry); err != nil {
 				return err
 			}
 			return b.run(cmd, opts, args)
@@ -111,9 +111,9 @@ func newTasksCancelCommand(opts *options) *cobra.Command {
 type taskBatch struct {
 	issueFlags
 	action       string
-	things, done string         // as in "2 of 3 tasks were not retried"
-	engine       string         // of bare ids
-	fields       map[string]any // of every request
+	things, done string           // as in "2 of 3 tasks were not retried"
+	engine       string           // of bare ids
+	retry        *shape.RetryTask // the options of retry_task; nil for other actions
 	// check, if set, may stop the batch once its tasks are known.
 	check func(context.Context, *scope, []taskOutcome) error
 }
@@ -153,9 +153,12 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 	spec, _ := command.LookupAction(b.action)
 	offline := false
 	for i, t := range out {
-		body := map[string]any{"agent_id": t.agentID, "engine": t.Engine, "task_id": t.TaskID}
-		maps.Copy(body, b.fields)
-		c, away, err := s.postCommand(ctx, issueRequest{route: spec.Route, body: body}, b.issueFlags)
+		task := taskRef{t.Engine, t.TaskID}.body()
+		req := issueRequest{route: spec.Route, body: task}
+		if b.retry != nil {
+			b.retry.TaskCommand, req.body = *task, b.retry
+		}
+		c, away, err := s.postCommand(ctx, t.agentID, req, b.issueFlags)
 		switch {
 		case err == nil:
 			out[i].Command, offline = &c, offline || away
@@ -241,7 +244,7 @@ func (s *scope) wholeID(ctx context.Context, short taskRef) (taskRef, bool) {
 	if _, whole := fullID(short.taskID); whole || !hexPrefix.MatchString(strings.ReplaceAll(short.taskID, "-", "")) {
 		return taskRef{}, false
 	}
-	tasks, _, _ := list[shape.Task](ctx, s, s.path("tasks"), map[string][]string{"search": {short.taskID}}, 20) // no answer, no hint
+	tasks, _, _ := list[shape.Task](ctx, s, s.path("tasks"), bind.Values(shape.TasksQuery{Search: short.taskID}), 20) // no answer, no hint
 	for _, t := range tasks {
 		if _, isUUID := fullID(t.V.TaskID); isUUID && t.V.Engine == short.engine && strings.HasPrefix(t.V.TaskID, short.taskID) {
 			return taskRef{t.V.Engine, t.V.TaskID}, true
@@ -255,7 +258,7 @@ func (s *scope) agentFor(ctx context.Context, agents []record[shape.Agent], task
 	if len(agents) == 1 {
 		return agents[0].V.ID, nil
 	}
-	events, _, err := list[shape.Event](ctx, s, s.path("events"), map[string][]string{"engine": {task.engine}, "task_id": {task.taskID}}, 1)
+	events, _, err := list[shape.Event](ctx, s, s.path("events"), bind.Values(shape.EventFilter{Engine: task.engine, TaskID: task.taskID}), 1)
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return "", err
 	}

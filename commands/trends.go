@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -76,21 +77,16 @@ func (f *trendFlags) query(now time.Time) (url.Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	query := url.Values{"limit": {itoa(f.limit)}}
+	query := shape.TrendQuery{By: f.by, Name: f.name, Sort: f.sort, Limit: &f.limit}
+	query.Since, query.Until = shape.Timestamp(since), shape.Timestamp(until)
 	if d, err := parseDuration(f.since); err == nil && d > 0 && until == "" {
 		// The same steps as the console shows, by the server's clock.
-		query.Set("last", f.since)
-		since = ""
+		query.Last, query.Since = shape.TrendSpan(f.since), ""
 	}
 	if f.step != 0 {
-		query.Set("step", human.Duration(f.step))
+		query.Step = shape.TrendSpan(human.Duration(f.step))
 	}
-	for name, value := range map[string]string{"since": since, "until": until, "by": f.by, "name": f.name, "sort": f.sort} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
-	return query, nil
+	return bind.Values(query), nil
 }
 
 func (o *options) showTrend(t *shape.Trend) error {

@@ -69,7 +69,8 @@ type receipt struct {
 func roundTrip(ctx context.Context, pool *AgentPool, received <-chan receipt) (got, done time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, benchCommandTimeout)
 	defer cancel()
-	body := map[string]any{"agent_id": pool.ids[0], "engine": "celery", "task_id": uuid.NewString()}
+	body := shape.TaskCommand{TaskTarget: shape.TaskTarget{Engine: "celery", TaskID: uuid.NewString()}}
+	body.AgentID = shape.UUID(pool.ids[0])
 	start := time.Now()
 	var cmd shape.Command
 	if err := pool.Target.API.post(ctx, pool.path("commands/cancel-task"), body, &cmd); err != nil {

@@ -35,7 +35,7 @@ func (p *AgentPool) Create(ctx context.Context, n int) error {
 	for i := range n {
 		name := fmt.Sprintf("bench-%s-%d", run, i+1)
 		var m shape.MintedAgent
-		if err := p.Target.API.post(ctx, p.path("agents"), map[string]any{"name": name}, &m); err != nil {
+		if err := p.Target.API.post(ctx, p.path("agents"), shape.NewAgent{Name: name}, &m); err != nil {
 			return fmt.Errorf("mint %s: %w", name, err)
 		}
 		p.minted = append(p.minted, m.Agent.ID)

@@ -76,7 +76,7 @@ func (v *visit) mintAgent(authority *shape.Authority, first bool) (*page, error)
 		return nil, fault.Field("name", "must be one line")
 	}
 	var m shape.MintedAgent
-	if err := v.call(http.MethodPost, v.api("agents"), map[string]any{"name": v.value("name")}, &m); err != nil {
+	if err := v.call(http.MethodPost, v.api("agents"), shape.NewAgent{Name: v.value("name")}, &m); err != nil {
 		return nil, err
 	}
 	env := agentenv.Of(r.URL, v.project.Slug, m)
@@ -104,7 +104,7 @@ func agentSetupPage(v *visit) (*page, error) {
 	d.trust(address.Authority, address.URL)
 	// The project's latest events, not the agent's: looking for those of an agent without any reads them all.
 	var events shape.Page[shape.Event]
-	if err := v.getIfAllowed(query(v.api("events"), "limit", pageRows), &events); err != nil {
+	if err := v.getIfAllowed(firstRows(v.api("events"), shape.EventFilter{}, pageRows), &events); err != nil {
 		return nil, err
 	}
 	for _, e := range slices.Backward(events.Items) {

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
-	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -33,8 +31,8 @@ func retryMatchingForm(v *visit) (*form, error) {
 }
 
 func retryFailureForm(v *visit) (*form, error) {
-	var g shape.Failure
-	if err := v.get(query(v.api("failures", v.PathValue("id")), "latest", 0), &g); err != nil {
+	g, err := v.failureOfPath()
+	if err != nil {
 		return nil, err
 	}
 	return v.bulkRetryForm(url.Values{"failure": {g.ID}}, failureTitle(g), v.projectURL("failures", g.ID))
@@ -55,7 +53,7 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	if engine := v.URL.Query().Get("engine"); engine != "" {
 		chosen.Set("engine", engine)
 	}
-	body := map[string]any{"filter": v.bulkRetryFilter(chosen, counted), "max": bulkretry.MaxTasks, "skip_retried": true, "dry_run": true}
+	body := shape.NewBulkRetry{Filter: v.bulkRetryFilter(chosen, counted), Max: bulkretry.MaxTasks, SkipRetried: true, DryRun: true}
 	var plan shape.BulkPlan
 	if err := v.call(http.MethodPost, route, body, &plan); err != nil {
 		return v.cannotRetryInBulk(err, back)
@@ -74,8 +72,8 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 			v.PostForm.Set("count", now) // the form comes back as it was sent
 			return nil, fault.New(fault.Conflict, "the number of tasks has changed, so nothing was retried. Please confirm again")
 		}
-		maps.Copy(body, map[string]any{"dry_run": false, "confirm_count": plan.Count, "idempotency_key": v.requestID(),
-			"recorded_arguments": v.value("recorded_arguments") != "", "agent_id": optional.Of(v.value("agent_id"))})
+		body.DryRun, body.ConfirmCount, body.IdempotencyKey = false, &plan.Count, v.requestID()
+		body.RecordedArguments, body.AgentID = v.value("recorded_arguments") != "", shape.UUID(v.value("agent_id"))
 		var b shape.BulkRetry
 		err := v.call(http.MethodPost, route, body, &b)
 		return goTo(v.projectURL("bulk-retries", b.ID)), err
@@ -83,15 +81,17 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	return f, nil
 }
 
-func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) map[string]any {
-	filter := map[string]any{"updated_before": counted, "task_ids": v.Form["task"]}
-	for name := range chosen {
-		filter[name] = chosen.Get(name)
-		if ago, err := input.Duration(chosen.Get(name)); err == nil && (name == "since" || name == "until") {
-			filter[name] = counted.Add(-ago)
+func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) shape.BulkRetryFilter {
+	at := func(name string) shape.Timestamp {
+		if ago, err := input.Duration(chosen.Get(name)); err == nil {
+			return shape.At(counted.Add(-ago))
 		}
+		return shape.Timestamp(chosen.Get(name))
 	}
-	return filter
+	return shape.BulkRetryFilter{TaskIDs: v.Form["task"], UpdatedBefore: shape.At(counted), Worker: chosen.Get("worker"),
+		Priority: chosen.Get("priority"), Search: chosen.Get("search"), Failure: shape.UUID(chosen.Get("failure")),
+		RetryFilter: shape.RetryFilter{Engine: chosen.Get("engine"), State: chosen.Get("state"), Queue: chosen.Get("queue"),
+			Name: chosen.Get("name"), Since: at("since"), Until: at("until")}}
 }
 
 func (v *visit) bulkRetryFields(plan shape.BulkPlan, counted time.Time) ([]field, error) {

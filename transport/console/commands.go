@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -62,7 +63,7 @@ func (v *visit) commandTable(commands []shape.Command, agents []shape.Named) com
 }
 
 func (v *visit) commandAgents() (agents []shape.Named, err error) {
-	err = v.getIfAllowed(query(v.api("agents"), "include_revoked", true), &agents)
+	err = v.getIfAllowed(withQuery(v.api("agents"), bind.Values(shape.AgentsQuery{IncludeRevoked: true})), &agents)
 	return agents, err
 }
 

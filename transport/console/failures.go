@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -86,11 +86,11 @@ func (v *visit) failuresByHour(groups ...shape.Failure) (hours shape.FailureTren
 	if len(groups) == 0 {
 		return hours, nil
 	}
-	q := url.Values{"last": {"24h"}, "step": {"1h"}}
+	q := shape.FailureTrendsQuery{TrendRange: shape.TrendRange{Last: "24h", Step: "1h"}}
 	for _, g := range groups {
-		q.Add("id", g.ID)
+		q.IDs = append(q.IDs, g.ID)
 	}
-	err = v.get(withQuery(v.api("trends", "failures"), q), &hours)
+	err = v.get(withQuery(v.api("trends", "failures"), bind.Values(q)), &hours)
 	return hours, err
 }
 
@@ -119,8 +119,8 @@ var failureVerbs = map[failure.State]string{failure.Open: "reopen", failure.Reso
 
 func changeFailure(verb, notice string) handler {
 	return func(v *visit) (*page, error) {
-		var before shape.Failure
-		if err := v.get(query(v.api("failures", v.PathValue("id")), "latest", 0), &before); err != nil {
+		before, err := v.failureOfPath()
+		if err != nil {
 			return nil, err
 		}
 		if err := v.call(http.MethodPost, v.api("failures", before.ID, verb), nil, nil); err != nil {
@@ -133,4 +133,9 @@ func changeFailure(verb, notice string) handler {
 		}
 		return p, nil
 	}
+}
+
+func (v *visit) failureOfPath() (g shape.Failure, err error) {
+	err = v.get(withQuery(v.api("failures", v.PathValue("id")), bind.Values(shape.FailureQuery{Latest: new(0)})), &g)
+	return g, err
 }

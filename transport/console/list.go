@@ -5,11 +5,11 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -30,20 +30,19 @@ type list[T any] struct {
 // searchOf is listOf for a large list. Its first page comes at once, with what the newest rows hold. The pages after it are
 // searched until they are full, so one click reaches the oldest row.
 func searchOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
-	q := url.Values{"partial": {strconv.FormatBool(v.value("cursor") == "")}}
+	q := bind.Values(shape.SearchQuery{Partial: v.value("cursor") == ""})
 	maps.Copy(q, filters)
 	return listOf[T](v, path, q)
 }
 
 // listOf reads the page of a paged route that the visit's cursor names. A page has at most one such list.
 func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
-	q := url.Values{"limit": {strconv.Itoa(pageRows)}}
+	q := bind.Values(shape.PageQuery{Cursor: v.value("cursor"), Limit: pageRows})
 	maps.Copy(q, filters)
 	var l list[T]
 	links := v.URL.Query()
 	l.Fresh = withQuery(v.here(), links)
-	if cursor := v.value("cursor"); cursor != "" {
-		q.Set("cursor", cursor)
+	if v.value("cursor") != "" {
 		links.Del("cursor")
 		l.First = withQuery(v.here(), links)
 	}
@@ -54,8 +53,7 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 	}
 	if p.Pin == "" && l.First == "" && p.SearchedBackTo == nil {
 		p.Page, err = readDownTo(marks, p.Page, func(cursor string, limit int) (more shape.Page[T], err error) {
-			q.Set("cursor", cursor)
-			q.Set("limit", strconv.Itoa(limit))
+			maps.Copy(q, bind.Values(shape.PageQuery{Cursor: cursor, Limit: limit}))
 			err = v.get(withQuery(path, q), &more)
 			return more, err
 		})
@@ -72,9 +70,16 @@ func listOf[T any](v *visit, path string, filters url.Values) (list[T], error) {
 	return l, nil
 }
 
+// firstRows is the address of the first rows of a list. filter is one of the API's query structs.
+func firstRows(path string, filter any, limit int) string {
+	q := bind.Values(filter)
+	maps.Copy(q, bind.Values(shape.PageQuery{Limit: limit}))
+	return withQuery(path, q)
+}
+
 // readPinned reads from a place on. When nothing is left there it reads from the top, so an empty list fills by itself.
 func readPinned[T any](v *visit, path string, q url.Values, place string) (p shape.PinnedPage[T], err error) {
-	q.Set("pin", cmp.Or(place, "now"))
+	maps.Copy(q, bind.Values(shape.PinQuery{Pin: cmp.Or(place, "now")}))
 	if err = v.get(withQuery(path, q), &p); err == nil && len(p.Items) == 0 && place != "" {
 		return readPinned[T](v, path, q, "")
 	}

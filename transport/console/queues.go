@@ -112,17 +112,15 @@ func purgeQueueForm(v *visit) (*form, error) {
 				{Name: "observed_depth", Label: "Tasks you expect to delete", Kind: "number", Value: plain(q.PendingCount),
 					Help: "The agent counts again, and deletes nothing if the number differs."},
 				{Name: "force", Label: "Purge however many there are", Kind: "checkbox"}}},
-		fill: func(body map[string]any) error {
+		body: func() (shape.CommandRequest, error) {
 			if v.value("force") != "" {
-				body["force"] = true
-				return nil
+				return &shape.PurgeQueue{Queue: q.Name, Engine: q.Engine, Force: true}, nil
 			}
 			n, err := strconv.ParseUint(v.value("observed_depth"), 10, 53)
 			if err != nil {
-				return fault.Field("observed_depth", "enter a whole number, or choose to purge however many there are")
+				return nil, fault.Field("observed_depth", "enter a whole number, or choose to purge however many there are")
 			}
-			body["observed_depth"] = n
-			return nil
+			return &shape.PurgeQueue{Queue: q.Name, Engine: q.Engine, ObservedDepth: new(int64(n))}, nil
 		},
-	}.build(v, q.Engine, map[string]any{"queue": q.Name})
+	}.build(v, q.Engine)
 }

@@ -87,7 +87,7 @@ func (v *visit) findTask() (t shape.Task, redirect *page, err error) {
 	}
 	if uuid.Validate(id) != nil {
 		var found shape.Page[shape.TaskBrief]
-		if err := v.get(query(v.api("tasks"), "brief", true, "search", id, "limit", pageRows), &found); err != nil {
+		if err := v.get(firstRows(v.api("tasks"), shape.TasksQuery{Brief: true, Search: id}, pageRows), &found); err != nil {
 			return t, nil, err
 		}
 		hits := slices.DeleteFunc(found.Items, func(t shape.TaskBrief) bool {
@@ -107,7 +107,7 @@ func (view *taskView) read(v *visit) (err error) {
 	var tree shape.TaskTree
 	at := v.api("tasks", view.Engine, view.TaskID)
 	if err := cmp.Or(v.get(at+"/related", &view.Related), v.get(at+"/tree", &tree),
-		v.get(query(v.api("events"), "engine", view.Engine, "task_id", view.TaskID, "limit", taskEventsShown), &events)); err != nil {
+		v.get(firstRows(v.api("events"), shape.EventFilter{Engine: view.Engine, TaskID: view.TaskID}, taskEventsShown), &events)); err != nil {
 		return err
 	}
 	if view.Events = events.Items; events.NextCursor != nil {

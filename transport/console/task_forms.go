@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -46,7 +45,7 @@ func (v *visit) newTaskOrder(verb, action string) (*taskOrder, error) {
 func (v *visit) agentsFor(engine, taskID, action string) (agents []shape.Agent, err error) {
 	var events shape.Page[shape.Event]
 	if err := cmp.Or(v.get(v.api("agents"), &agents),
-		v.get(query(v.api("events"), "engine", engine, "task_id", taskID, "limit", 1), &events)); err != nil {
+		v.get(firstRows(v.api("events"), shape.EventFilter{Engine: engine, TaskID: taskID}, 1), &events)); err != nil {
 		return nil, err
 	}
 	agents = slices.DeleteFunc(agents, func(a shape.Agent) bool {
@@ -85,13 +84,18 @@ func (o *taskOrder) offerAgents() {
 	}
 }
 
-// issue stores the command and returns its id. It gives an offline agent an hour to come back.
-func (o *taskOrder) issue(body map[string]any) (string, error) {
+// command addresses the task and the chosen agent. It gives an offline agent an hour to reconnect.
+func (o *taskOrder) command() (c shape.TaskCommand) {
 	id := cmp.Or(o.v.value("agent_id"), o.agents[0].ID)
-	maps.Copy(body, map[string]any{"agent_id": id, "engine": o.task.Engine, "task_id": o.task.TaskID, "idempotency_key": o.v.requestID()})
+	c.AgentID, c.IdempotencyKey, c.Engine, c.TaskID = shape.UUID(id), o.v.requestID(), o.task.Engine, o.task.TaskID
 	if slices.ContainsFunc(o.agents, func(a shape.Agent) bool { return a.ID == id && a.State != string(agent.Online) }) {
-		body["timeout_seconds"] = int(time.Hour.Seconds())
+		c.TimeoutSeconds = int(time.Hour.Seconds())
 	}
+	return c
+}
+
+// issue stores the command and returns its id.
+func (o *taskOrder) issue(body shape.CommandRequest) (string, error) {
 	var c shape.Command
 	err := o.v.call(http.MethodPost, o.route, body, &c)
 	if fault.Is(err, fault.AgentOffline) {
@@ -117,7 +121,7 @@ func cancelTaskForm(v *visit) (*form, error) {
 		"Work it has already done is not undone."}
 	o.offerAgents()
 	f.Do = func() (*page, error) {
-		id, err := o.issue(map[string]any{})
+		id, err := o.issue(new(o.command()))
 		return goTo(v.projectURL("commands", id)), err
 	}
 	return f, nil
@@ -144,7 +148,7 @@ func retryTaskForm(v *visit) (*form, error) {
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last), arguments.advice}, arguments.fields()
 	o.offerAgents()
 	f.Do = func() (*page, error) {
-		body, err := arguments.body(v)
+		body, err := arguments.body(v, o.command())
 		if err == nil {
 			_, err = o.issue(body)
 		}
@@ -223,12 +227,10 @@ func (a retryArguments) fields() []field {
 	return fields
 }
 
-func (a retryArguments) body(v *visit) (map[string]any, error) {
-	body := map[string]any{}
+func (a retryArguments) body(v *visit, c shape.TaskCommand) (*shape.RetryTask, error) {
+	body := &shape.RetryTask{TaskCommand: c}
 	if !a.needed && v.value("override_args") == a.args && v.value("override_kwargs") == a.kwargs {
-		if v.value("recorded_arguments") != "" {
-			body["recorded_arguments"] = true
-		}
+		body.RecordedArguments = v.value("recorded_arguments") != ""
 		return body, nil
 	}
 	for _, part := range []struct{ name, kind, empty string }{{"override_args", "list", "[]"}, {"override_kwargs", "object", "{}"}} {
@@ -237,9 +239,8 @@ func (a retryArguments) body(v *visit) (map[string]any, error) {
 			return nil, fault.Field(part.name, "enter a JSON %s, or %s for none", part.kind, part.empty)
 		case strings.Contains(text, "[REDACTED"):
 			return nil, fault.Field(part.name, "replace [REDACTED] with the real value")
-		default:
-			body[part.name] = json.RawMessage(text)
 		}
 	}
+	body.OverrideArgs, body.OverrideKwargs = json.RawMessage(v.value("override_args")), json.RawMessage(v.value("override_kwargs"))
 	return body, nil
 }

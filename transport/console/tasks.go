@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -50,8 +51,8 @@ func tasksPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	view := tasksView{Filters: f, State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "mint", "web-1", "--out", "web-1.env")}
-	q := maps.Clone(f.Query)
-	q.Set("brief", "true")
+	q := bind.Values(shape.TasksQuery{Brief: true})
+	maps.Copy(q, f.Query)
 	if view.List, err = searchOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {
 		return nil, err
 	}

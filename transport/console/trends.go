@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -62,8 +63,9 @@ func trendsPage(v *visit) (*page, error) {
 	if n, _ := strconv.Atoi(limit); n > pageRows {
 		limit = strconv.Itoa(pageRows)
 	}
-	err := v.get(query(v.api("trends"), append(when, "by", d.By, "name", name, "sort", v.value("sort"), "limit", limit)...), d.Trend)
-	if err != nil {
+	q := bind.Values(shape.TrendQuery{TrendRange: when, By: d.By, Name: name, Sort: v.value("sort")})
+	q.Set("limit", limit) // as it was typed, so that the API reports a bad one
+	if err := v.get(withQuery(v.api("trends"), q), d.Trend); err != nil {
 		return nil, err
 	}
 	depths, err := v.trendDepths(d.Trend, by, name)
@@ -95,14 +97,21 @@ func trendsPage(v *visit) (*page, error) {
 	return p, nil
 }
 
-// trendRange is the page's range as names and values for the API. As in lists, since and until may be ages.
-func (v *visit) trendRange() []any {
+// trendRange is the page's range. As in lists, since and until may be ages.
+func (v *visit) trendRange() shape.TrendRange {
 	if _, err := input.Duration(v.value("since")); err == nil && v.value("until") == "" {
 		v.Form.Set("last", v.value("since"))
 		v.Form.Del("since")
 	}
 	times := v.filters(field{Name: "since"}, field{Name: "until"}).Query
-	return []any{"last", v.value("last"), "since", times.Get("since"), "until", times.Get("until"), "step", v.value("step")}
+	return shape.TrendRange{Last: shape.TrendSpan(v.value("last")), Step: shape.TrendSpan(v.value("step")),
+		Since: shape.Timestamp(times.Get("since")), Until: shape.Timestamp(times.Get("until"))}
+}
+
+// trendPath is the API's address of a trend with a fixed step.
+func (v *visit) trendPath(step string, q shape.TrendQuery) string {
+	q.Step = shape.TrendSpan(step)
+	return withQuery(v.api("trends"), bind.Values(q))
 }
 
 // trendDepths reads the deepest queues in the window of t. A single task or worker has none.
@@ -115,8 +124,9 @@ func (v *visit) trendDepths(t *shape.Trend, by, name string) (depths *shape.Tren
 	case name != "":
 		return nil, nil
 	}
-	err = v.get(query(v.api("trends"), "since", instant(t.From).ISO, "until", instant(t.Until).ISO,
-		"step", time.Duration(t.StepSeconds)*time.Second, "by", "queue", "sort", "depth", "limit", trendCurves), &depths)
+	q := shape.TrendQuery{By: "queue", Sort: "depth", Limit: new(trendCurves)}
+	q.Since, q.Until = shape.At(t.From.Std()), shape.At(t.Until.Std())
+	err = v.get(v.trendPath(fmt.Sprintf("%ds", t.StepSeconds), q), &depths)
 	return depths, err
 }
 
@@ -186,7 +196,7 @@ func (v *visit) trendRow(t *shape.Trend, by string, s *shape.TrendSeries) trendR
 // lastDayBy returns what each queue or worker did in the last 24 hours; nothing to a visitor who may not know.
 func (v *visit) lastDayBy(by string) (map[string]*trendRow, error) {
 	var t shape.Trend
-	err := v.getIfAllowed(query(v.api("trends"), "step", "1h", "by", by, "limit", 250), &t)
+	err := v.getIfAllowed(v.trendPath("1h", shape.TrendQuery{By: by, Limit: new(250)}), &t)
 	rows := map[string]*trendRow{}
 	for i := range t.Series {
 		rows[t.Series[i].Name] = new(v.trendRow(&t, by, &t.Series[i]))

@@ -24,13 +24,13 @@ func waitingPage(v *visit) (*page, error) {
 		Fires               shape.Page[shape.Fire]
 		Retries             shape.Page[shape.BulkRetry]
 	}
-	if err := v.get(query(v.api("commands"), "status", "pending", "limit", waitingRows), &data.Pending); err != nil {
+	if err := v.get(firstRows(v.api("commands"), shape.CommandFilter{Status: "pending"}, waitingRows), &data.Pending); err != nil {
 		return nil, err
 	}
 	var causes shape.Attention
 	err := errors.Join(
-		v.get(query(v.api("commands"), "status", "dispatched", "limit", waitingRows), &data.Dispatched),
-		v.get(query(v.api("bulk-retry-requests"), "open", true, "limit", waitingRows), &data.Retries),
+		v.get(firstRows(v.api("commands"), shape.CommandFilter{Status: "dispatched"}, waitingRows), &data.Dispatched),
+		v.get(firstRows(v.api("bulk-retry-requests"), shape.BulkRetriesQuery{Open: true}, waitingRows), &data.Retries),
 		v.getIfAllowed(query(v.api("fires"), "status", "buffered", "limit", waitingRows), &data.Fires),
 		v.get(query("/attention", "project", v.project.Slug), &causes))
 	if err != nil {

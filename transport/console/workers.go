@@ -192,7 +192,7 @@ func workerPage(v *visit) (*page, error) {
 
 func (d *workerData) readWork(v *visit) error {
 	var t *shape.Trend
-	if err := v.getIfAllowed(query(v.api("trends"), "step", "1h", "by", "worker", "name", d.Name), &t); t == nil || err != nil {
+	if err := v.getIfAllowed(v.trendPath("1h", shape.TrendQuery{By: "worker", Name: d.Name}), &t); t == nil || err != nil {
 		return err
 	}
 	d.Cards, d.Day = v.trendCards(t, "worker"), new(v.trendRow(t, "worker", &t.Total))

@@ -15,7 +15,7 @@ type control struct {
 	route      string // below commands/
 	capability string // that the agent must offer; "" when all can do it
 	flags      []any  // of `commands issue`
-	fill       func(body map[string]any) error
+	body       func() (shape.CommandRequest, error)
 }
 
 // agentsOffering returns the agents that can take a command, the online ones alone if there are any. An agent that connects by
@@ -38,8 +38,8 @@ func agentsOffering(agents []shape.Agent, engine, capability string) []shape.Age
 	return offline
 }
 
-// build adds the choice of the agent and the sending. body holds what the form does not ask for.
-func (c control) build(v *visit, engine string, body map[string]any) (*form, error) {
+// build adds the choice of the agent and the sending.
+func (c control) build(v *visit, engine string) (*form, error) {
 	route, f := v.api("commands", c.route), &c.form
 	if err := v.need(http.MethodPost, route); err != nil {
 		return nil, err
@@ -65,14 +65,13 @@ func (c control) build(v *visit, engine string, body map[string]any) (*form, err
 	f.Fields = append(f.Fields, through)
 	f.CLI = v.cli(append([]any{"commands", "issue", c.route, "--agent", name, "--engine", engine}, c.flags...)...)
 	f.Do = func() (*page, error) {
-		body["agent_id"], body["engine"], body["idempotency_key"] = v.value("agent_id"), engine, f.RequestID
-		if c.fill != nil {
-			if err := c.fill(body); err != nil {
-				return nil, err
-			}
+		body, err := c.body()
+		if err != nil {
+			return nil, err
 		}
+		*body.Options() = shape.CommandOptions{AgentID: shape.UUID(v.value("agent_id")), IdempotencyKey: f.RequestID}
 		var issued shape.Command
-		err := v.call(http.MethodPost, route, body, &issued)
+		err = v.call(http.MethodPost, route, body, &issued)
 		if kept := plain(fault.Details(err)["command_id"]); fault.Is(err, fault.AgentOffline) && kept != "" {
 			issued.ID, err = kept, nil // its page says what it waits for
 		}
@@ -89,8 +88,12 @@ func workerDialog(ask func(*visit, *shape.Worker) control) func(*visit) (*form, 
 		}
 		c := ask(v, &w.Worker)
 		c.Cancel, c.flags = v.projectURL("workers", w.ID), append([]any{"--worker", w.Name}, c.flags...)
-		return c.build(v, w.Engine, map[string]any{"worker_name": w.Name})
+		return c.build(v, w.Engine)
 	}
+}
+
+func workerCommand(w *shape.Worker) shape.WorkerCommand {
+	return shape.WorkerCommand{WorkerName: w.Name, Engine: w.Engine}
 }
 
 func restartWorkerForm(_ *visit, w *shape.Worker) control {
@@ -100,7 +103,8 @@ func restartWorkerForm(_ *visit, w *shape.Worker) control {
 			"about a minute to be confirmed."
 	}
 	return control{route: "restart-worker", form: form{Title: "Restart " + w.Name + "?", Verb: "Restart worker", Danger: true,
-		Text: []string{effect, "It was running " + count(w.ActiveTasks, "task") + " at its last report."}}}
+		Text: []string{effect, "It was running " + count(w.ActiveTasks, "task") + " at its last report."}},
+		body: func() (shape.CommandRequest, error) { return new(workerCommand(w)), nil }}
 }
 
 // resizePoolForm asks for a change, not for a size: the size that is known here may be a minute old.
@@ -114,17 +118,16 @@ func resizePoolForm(v *visit, w *shape.Worker) control {
 			{Name: "change", Label: "Change", Kind: "radio", Value: "grow", Options: []option{
 				{Value: "grow", Label: "Add processes"}, {Value: "shrink", Label: "Remove processes"}}},
 			{Name: "delta", Label: "How many", Kind: "number", Value: "1", Required: true}}},
-		fill: func(body map[string]any) error {
+		body: func() (shape.CommandRequest, error) {
 			n, err := strconv.Atoi(v.value("delta"))
 			if err != nil || n < 1 || n > 100 {
-				return fault.Field("delta", "must be a whole number from 1 to 100")
+				return nil, fault.Field("delta", "must be a whole number from 1 to 100")
 			}
 			sign, known := map[string]int{"grow": 1, "shrink": -1}[v.value("change")]
 			if !known {
-				return fault.Field("change", "choose whether to add or remove processes")
+				return nil, fault.Field("change", "choose whether to add or remove processes")
 			}
-			body["delta"] = sign * n
-			return nil
+			return &shape.ResizePool{WorkerCommand: workerCommand(w), Delta: sign * n}, nil
 		}}
 }
 
@@ -133,7 +136,9 @@ func addConsumerForm(v *visit, w *shape.Worker) control {
 		form: form{Title: "Add a queue to " + w.Name, Verb: "Add queue",
 			Text:   []string{"The worker also takes tasks from this queue, until it restarts."},
 			Fields: []field{{Name: "queue", Label: "Queue", Required: true, Value: v.value("queue"), Options: v.busiest("queue")}}},
-		fill: func(body map[string]any) error { body["queue"] = v.value("queue"); return nil }}
+		body: func() (shape.CommandRequest, error) {
+			return &shape.ConsumerCommand{WorkerCommand: workerCommand(w), Queue: v.value("queue")}, nil
+		}}
 }
 
 func cancelConsumerForm(v *visit, w *shape.Worker) control {
@@ -141,7 +146,9 @@ func cancelConsumerForm(v *visit, w *shape.Worker) control {
 	return control{route: "cancel-consumer", capability: "cancel_consumer", flags: []any{"--queue", queue},
 		form: form{Title: "Stop consuming " + queue + "?", Verb: "Stop consuming", Danger: true,
 			Text: []string{w.Name + " takes no more tasks from this queue until it restarts. They stay in the queue for other workers."}},
-		fill: func(body map[string]any) error { body["queue"] = queue; return nil }}
+		body: func() (shape.CommandRequest, error) {
+			return &shape.ConsumerCommand{WorkerCommand: workerCommand(w), Queue: queue}, nil
+		}}
 }
 
 func rateLimitForm(v *visit, w *shape.Worker) control {
@@ -150,16 +157,15 @@ func rateLimitForm(v *visit, w *shape.Worker) control {
 			Text: []string{"Limits how often this worker starts a task, until the worker restarts."},
 			Fields: []field{{Name: "task_name", Label: "Task", Required: true, Options: v.busiest("task")},
 				{Name: "rate", Label: "Rate", Required: true, Help: "For example 5/s, 10/m or 100/h. 0 removes the limit."}}},
-		fill: func(body map[string]any) error {
-			body["task_name"], body["rate"] = v.value("task_name"), v.value("rate")
-			return nil
+		body: func() (shape.CommandRequest, error) {
+			return &shape.RateLimit{TaskName: v.value("task_name"), Rate: v.value("rate"), WorkerName: w.Name, Engine: w.Engine}, nil
 		}}
 }
 
 // busiest suggests names of tasks or queues.
 func (v *visit) busiest(by string) (names []option) {
 	var t shape.Trend
-	_ = v.get(query(v.api("trends"), "step", "6h", "by", by, "limit", 50), &t) // the form works without suggestions
+	_ = v.get(v.trendPath("6h", shape.TrendQuery{By: by, Limit: new(50)}), &t) // the form works without suggestions
 	for _, s := range t.Series {
 		if s.Name != "" {
 			names = append(names, option{Value: s.Name})
