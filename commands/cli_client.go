@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
+	"signalbox/transport/api/shape"
 )
 
 const (
@@ -38,6 +39,7 @@ type client struct {
 	hint    string // what to do when it cannot be reached
 	token   string // API key; empty over the unix socket
 	timeout time.Duration
+	ignored func(fields string) // receives the value of shape.IgnoredFieldsHeader
 }
 
 // newClient picks the transport. A flag wins over the environment as a whole: --data-dir means the socket even when
@@ -79,6 +81,7 @@ func (o *options) newSocketClient() (*client, error) {
 		target:  path,
 		hint:    "is `signalbox serve` running? Name another data directory with --data-dir, a remote server with --server",
 		timeout: o.requestTimeout,
+		ignored: o.warnOfIgnoredFields,
 	}, nil
 }
 
@@ -140,6 +143,7 @@ func (o *options) newRemoteClient(origin, server string) (*client, error) {
 		hint:    "check the address, and that `signalbox serve` listens there",
 		token:   token,
 		timeout: o.requestTimeout,
+		ignored: o.warnOfIgnoredFields,
 	}, nil
 }
 
@@ -296,7 +300,17 @@ func (c *client) send(ctx context.Context, method, path string, query url.Values
 	if err != nil {
 		return nil, c.transportError(ctx, err)
 	}
+	if fields := resp.Header.Get(shape.IgnoredFieldsHeader); fields != "" {
+		c.ignored(fields)
+	}
 	return resp, nil
+}
+
+// warnOfIgnoredFields warns once, although paging and polling repeat a request.
+func (o *options) warnOfIgnoredFields(fields string) {
+	if _, warned := o.ignoredFields.LoadOrStore(fields, true); !warned {
+		o.out.say("warning: the server ignored %s; it may be older than this program", oneLine(fields))
+	}
 }
 
 // Next steps after trouble with TLS.

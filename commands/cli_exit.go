@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/spf13/cobra"
+
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport"
 )
@@ -22,16 +24,20 @@ const (
 	ExitDegraded    = 8 // the server answers but cannot serve in full now: agent offline, rate limited, unready
 )
 
+func newExitCodesTopic(*options) *cobra.Command {
+	return &cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: exitCodesHelp}
+}
+
 const exitCodesHelp = `Exit codes:
   0  ok
   1  failed
   2  usage: wrong flags, arguments or values
   3  not found
   4  authentication or permission
-  5  conflict with the present state
-  6  unreachable: nothing answers at the address
+  5  conflict with the current state
+  6  unreachable: no response from the address
   7  timed out waiting
-  8  degraded: the server answers but cannot serve in full now (agent offline, rate limited, unready)`
+  8  degraded: the server responds but cannot do everything now (agent offline, rate limited, not ready)`
 
 // usageError is a mistake in flags or arguments, found before or without asking the server.
 type usageError struct{ err error }

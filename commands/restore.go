@@ -42,9 +42,7 @@ listed, and the server holds it until you run or skip it with ` + "`signalbox he
 Run it as the user of the server. The master secret is not in a backup: it must be in /etc/signalbox/secret.key for
 the packaged service, and otherwise in secret.key in the data directory, unless it is configured.
 
-With --before-upgrade in the place of FILE, it goes back to the snapshot from before the last upgrade. It first says what
-that loses, also while the server runs. Start the old version afterwards. If that version cannot hold work, the command
-skips what it can instead, and says what it cannot.`,
+With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollback.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
   signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
   signalbox restore --before-upgrade`,
@@ -58,6 +56,9 @@ skips what it can instead, and says what it cannot.`,
 			return cobra.MaximumNArgs(1)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if beforeUpgrade {
+				return opts.rollBack(cmd, confirm)
+			}
 			u, err := opts.newUpkeep(cmd)
 			if err != nil {
 				return err
@@ -65,9 +66,6 @@ skips what it can instead, and says what it cannot.`,
 			database, err := u.database()
 			if err != nil {
 				return err
-			}
-			if beforeUpgrade {
-				return opts.restoreBeforeUpgrade(cmd.Context(), database, confirm)
 			}
 			if err := refuseDirectory(args[0]); err != nil {
 				return err

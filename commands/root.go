@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,8 @@ type options struct {
 	assets Assets
 	now    func() time.Time
 	out    *printer
+
+	ignoredFields sync.Map // lists of ignored fields that a warning has named
 
 	json           bool
 	configFile     string
@@ -73,19 +76,16 @@ func asksForJSON(args []string) bool {
 func newBareRoot(opts *options) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "signalbox",
-		Short: "Durable command and event plane for task-queue agents, and rooms for agents and people",
-		Long: `Signalbox keeps what agents of a task queue report, and hands them commands that survive a crash. It keeps rooms in which
-agents and people talk, and tells every agent what is said there, without a silent loss.
+		Short: "Monitor task queues, host rooms for people and AI agents, and move archives",
+		Long: `Signalbox monitors task queues, hosts rooms for people and AI agents, and moves archives between machines.
 
-Commands talk to a running server: over the unix socket in its data directory, without a token and as administrator,
-or to a remote one with --server and an API key.
-
-` + exitCodesHelp,
+Start the server with "signalbox serve". Other commands reach it as administrator over the Unix socket in its data
+directory, or from another machine with --server and an API key.`,
 		Example: `  signalbox serve
-  signalbox agents mint web-1
-  signalbox commands issue retry-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
-  signalbox commands explain 7d2a
-  signalbox rooms chat plaza`,
+  signalbox console link
+  signalbox failures list
+  signalbox rooms chat plaza
+  signalbox jobs list`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          knownSubcommand,
@@ -170,7 +170,11 @@ func knownSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+	near := cmd.SuggestionsFor(args[0])
+	if meant, ok := commandsByTopic[strings.ToLower(args[0])]; ok && !cmd.HasParent() {
+		near = []string{meant}
+	}
+	if len(near) > 0 {
 		return usagef("unknown command %q for %q; did you mean %s?", args[0], cmd.CommandPath(), near[0])
 	}
 	return usagef("unknown command %q for %q", args[0], cmd.CommandPath())

@@ -7,57 +7,87 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// topCommands make the commands below the root, by their names.
-var topCommands = map[string]func(*options) *cobra.Command{
-	"serve":         newServeCommand,
-	"config":        newConfigCommand,
-	"status":        newStatusCommand,
-	"healthcheck":   newHealthcheckCommand,
-	"tls":           newTLSCommand,
-	"doctor":        newDoctorCommand,
-	"projects":      newProjectsCommand,
-	"agents":        newAgentsCommand,
-	"commands":      newCommandsCommand,
-	"schedules":     newSchedulesCommand,
-	"rules":         newAutomationCommand,
-	"bulk-retries":  newBulkRetriesCommand,
-	"dead-letters":  newDeadLettersCommand,
-	"events":        newEventsCommand,
-	"tasks":         newTasksCommand,
-	"failures":      newFailuresCommand,
-	"trends":        newTrendsCommand,
-	"fires":         newFiresCommand,
-	"workers":       newWorkersCommand,
-	"queues":        newQueuesCommand,
-	"audit":         newAuditCommand,
-	"apikeys":       newAPIKeysCommand,
-	"notifications": newNotificationsCommand,
-	"rooms":         newRoomsCommand,
-	"people":        newPeopleCommand,
-	"members":       newMembersCommand,
-	"invitations":   newInvitationsCommand,
-	"sessions":      newSessionsCommand,
-	"console":       newConsoleCommand,
-	"roomagents":    newRoomAgentsCommand,
-	"connections":   newConnectionsCommand,
-	"daemon":        newDaemonCommand,
-	"daemons":       newDaemonsCommand,
-	"inventory":     newInventoryCommand,
-	"copies":        newCopiesCommand,
-	"routes":        newRoutesCommand,
-	"jobs":          newJobsCommand,
-	"batches":       newBatchesCommand,
-	"policies":      newPoliciesCommand,
-	"manifest":      newManifestCommand,
-	"backup":        newBackupCommand,
-	"restore":       newRestoreCommand,
-	"held":          newHeldCommand,
-	"upgrade":       newUpgradeCommand,
-	"db":            newDBCommand,
-	"bench":         newBenchCommand,
-	"conformance":   newConformanceCommand,
-	"version":       newVersionCommand,
-	"completion":    newCompletionCommand,
+// The headings under which the root's help lists its commands.
+const (
+	startGroup   = "Getting started"
+	queuesGroup  = "Task queues"
+	roomsGroup   = "Rooms"
+	archiveGroup = "Archive"
+	adminGroup   = "Administration"
+)
+
+// topCommands are the commands below the root, by name.
+var topCommands = map[string]struct {
+	group string
+	build func(*options) *cobra.Command
+}{
+	"serve":      {startGroup, newServeCommand},
+	"console":    {startGroup, newConsoleCommand},
+	"status":     {startGroup, newStatusCommand},
+	"doctor":     {startGroup, newDoctorCommand},
+	"config":     {startGroup, newConfigCommand},
+	"version":    {startGroup, newVersionCommand},
+	"completion": {startGroup, newCompletionCommand},
+
+	"agents":       {queuesGroup, newAgentsCommand},
+	"tasks":        {queuesGroup, newTasksCommand},
+	"failures":     {queuesGroup, newFailuresCommand},
+	"events":       {queuesGroup, newEventsCommand},
+	"trends":       {queuesGroup, newTrendsCommand},
+	"workers":      {queuesGroup, newWorkersCommand},
+	"queues":       {queuesGroup, newQueuesCommand},
+	"commands":     {queuesGroup, newCommandsCommand},
+	"schedules":    {queuesGroup, newSchedulesCommand},
+	"fires":        {queuesGroup, newFiresCommand},
+	"rules":        {queuesGroup, newAutomationCommand},
+	"bulk-retries": {queuesGroup, newBulkRetriesCommand},
+	"dead-letters": {queuesGroup, newDeadLettersCommand},
+
+	"rooms":       {roomsGroup, newRoomsCommand},
+	"roomagents":  {roomsGroup, newRoomAgentsCommand},
+	"connections": {roomsGroup, newConnectionsCommand},
+
+	"daemon":    {archiveGroup, newDaemonCommand},
+	"daemons":   {archiveGroup, newDaemonsCommand},
+	"inventory": {archiveGroup, newInventoryCommand},
+	"copies":    {archiveGroup, newCopiesCommand},
+	"routes":    {archiveGroup, newRoutesCommand},
+	"jobs":      {archiveGroup, newJobsCommand},
+	"batches":   {archiveGroup, newBatchesCommand},
+	"policies":  {archiveGroup, newPoliciesCommand},
+	"manifest":  {archiveGroup, newManifestCommand},
+
+	"projects":      {adminGroup, newProjectsCommand},
+	"people":        {adminGroup, newPeopleCommand},
+	"members":       {adminGroup, newMembersCommand},
+	"invitations":   {adminGroup, newInvitationsCommand},
+	"sessions":      {adminGroup, newSessionsCommand},
+	"apikeys":       {adminGroup, newAPIKeysCommand},
+	"audit":         {adminGroup, newAuditCommand},
+	"notifications": {adminGroup, newNotificationsCommand},
+	"tls":           {adminGroup, newTLSCommand},
+	"healthcheck":   {adminGroup, newHealthcheckCommand},
+	"backup":        {adminGroup, newBackupCommand},
+	"restore":       {adminGroup, newRestoreCommand},
+	"held":          {adminGroup, newHeldCommand},
+	"upgrade":       {adminGroup, newUpgradeCommand},
+	"db":            {adminGroup, newDBCommand},
+	"bench":         {adminGroup, newBenchCommand},
+	"conformance":   {adminGroup, newConformanceCommand},
+
+	"exit-codes": {build: newExitCodesTopic},
+}
+
+// commandsByTopic suggests a command for the words that newcomers try first.
+var commandsByTopic = map[string]string{
+	"login":    "console link",
+	"archive":  "jobs transfer",
+	"copy":     "jobs transfer",
+	"move":     "jobs transfer",
+	"torrents": "inventory",
+	"cron":     "schedules",
+	"webhook":  "notifications channels",
+	"rollback": "upgrade rollback",
 }
 
 // newRootCommand is the whole tree.
@@ -67,7 +97,7 @@ func newRootCommand(opts *options) *cobra.Command {
 
 // newRootFor is as much of the tree as the arguments can reach: to make the rest takes longer than many commands run.
 func newRootFor(opts *options, args []string) *cobra.Command {
-	if len(args) > 0 && topCommands[args[0]] != nil && args[0] != "completion" { // its scripts may describe all commands
+	if len(args) > 0 && topCommands[args[0]].build != nil && args[0] != "completion" { // its scripts may describe all commands
 		return newRootWith(opts, args[0])
 	}
 	return newRootCommand(opts)
@@ -75,8 +105,14 @@ func newRootFor(opts *options, args []string) *cobra.Command {
 
 func newRootWith(opts *options, names ...string) *cobra.Command {
 	root := newBareRoot(opts)
+	for _, group := range []string{startGroup, queuesGroup, roomsGroup, archiveGroup, adminGroup} {
+		root.AddGroup(&cobra.Group{ID: group, Title: group + ":"})
+	}
+	root.SetHelpCommandGroupID(startGroup)
 	for _, name := range names {
-		root.AddCommand(topCommands[name](opts))
+		cmd := topCommands[name].build(opts)
+		cmd.GroupID = topCommands[name].group
+		root.AddCommand(cmd)
 	}
 	opts.addWebFlags(root, names)
 	checkUsage(root)

@@ -37,6 +37,9 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 		if cmd.Short == "" || strings.HasSuffix(cmd.Short, ".") {
 			t.Errorf("%s: Short must be a phrase without a full stop, got %q", path, cmd.Short)
 		}
+		if cmd.Name() == "exit-codes" { // a help topic
+			return
+		}
 		if cmd.Example == "" {
 			t.Errorf("%s: has no Example", path)
 		}

@@ -12,10 +12,10 @@ import (
 func newUpgradeCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "upgrade",
-		Short:   "Try an upgrade on a copy of the database",
-		Example: "  signalbox upgrade rehearse",
+		Short:   "Dry-run an upgrade, or roll one back",
+		Example: "  signalbox upgrade rehearse\n  signalbox upgrade rollback",
 	}
-	cmd.AddCommand(interruptible(newUpgradeRehearseCommand(opts)))
+	cmd.AddCommand(interruptible(newUpgradeRehearseCommand(opts)), newUpgradeRollbackCommand(opts))
 	return cmd
 }
 

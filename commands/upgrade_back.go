@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
@@ -43,8 +45,33 @@ type wayBackResult struct {
 	Dropped   []string         `json:"dropped"`
 }
 
-// restoreBeforeUpgrade tells what going back costs, asks, and goes back.
-func (o *options) restoreBeforeUpgrade(ctx context.Context, database string, confirm confirmation) error {
+func newUpgradeRollbackCommand(opts *options) *cobra.Command {
+	var confirm confirmation
+	cmd := &cobra.Command{
+		Use:   "rollback",
+		Short: "Roll back to the database snapshot from before the last upgrade",
+		Long: `Roll back to the database snapshot from before the last upgrade. It first shows what would be lost, even while the server
+runs; the rollback itself needs a stopped server. Run it with the newer binary, then start the old version.
+
+If the old version cannot hold work that may have run since the snapshot, the command skips what it can and lists the rest.`,
+		Example: `  signalbox upgrade rollback
+  signalbox upgrade rollback --data-dir /var/lib/signalbox --yes --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return opts.rollBack(cmd, confirm) },
+	}
+	confirm.add(cmd)
+	return cmd
+}
+
+func (o *options) rollBack(cmd *cobra.Command, confirm confirmation) error {
+	u, err := o.newUpkeep(cmd)
+	if err != nil {
+		return err
+	}
+	database, err := u.database()
+	if err != nil {
+		return err
+	}
+	ctx := cmd.Context()
 	w, err := store.FindWayBack(ctx, database, o.assets.Schema)
 	if err != nil {
 		return err

@@ -49,9 +49,9 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 			t.Errorf("%v: exit code %d, want %d and %s in:\n%s", args, got, code, pattern, text)
 		}
 	}
-	back := []string{"restore", "--before-upgrade"}
+	back := []string{"upgrade", "rollback"}
 	expect(t, "", ExitUsage, "needs FILE, or --before-upgrade", "restore")
-	expect(t, "", ExitUsage, "not both", append(back, "x.db")...)
+	expect(t, "", ExitUsage, "not both", append([]string{"restore", "--before-upgrade"}, "x.db")...)
 	expect(t, "", ExitNotFound, "no snapshot", back...)
 	expect(t, "", ExitConflict, "no place for the copy", "upgrade", "rehearse", "--copy-dir", filepath.Join(r.dir, "missing"))
 	expect(t, "", ExitOK, `schema: +7 to \d+, migrated without error\ntime: .*space: +\S+ .iB, .*free: `, "upgrade", "rehearse")

@@ -18,6 +18,11 @@ func page(cmd *cobra.Command) string {
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escape(pageName(cmd)), escape(cmd.Short))
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n%s\n", escape(cmd.UseLine()))
 	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s", prose(cmp.Or(cmd.Long, cmd.Short)))
+	for _, topic := range cmd.Commands() {
+		if topic.IsAdditionalHelpTopicCommand() {
+			b.WriteString(".PP\n" + prose(topic.Long))
+		}
+	}
 	if subs := subcommands(cmd); len(subs) > 0 {
 		b.WriteString(".SH COMMANDS\n")
 		for _, sub := range subs {

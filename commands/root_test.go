@@ -1,0 +1,65 @@
+package commands
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+
+	"signalbox/transport/api/shape"
+)
+
+func executeWithoutEnv(t *testing.T, args ...string) (code int, stdout, stderr string) {
+	var out, errs strings.Builder
+	code = Execute(t.Context(), args, Stdio{Out: &out, Err: &errs}, Assets{})
+	return code, out.String(), errs.String()
+}
+
+func TestRootHelpGroupsAllCommands(t *testing.T) {
+	t.Parallel()
+	_, help, _ := executeWithoutEnv(t, "--help")
+	want := regexp.MustCompile(`^Signalbox .*task queues.*rooms.*archives(?s).*\nGetting started:.*  serve .*\nTask queues:.*  tasks ` +
+		`.*\nRooms:.*  rooms .*\nArchive:.*  jobs .*\nAdministration:.*  backup .*help topics:\s+signalbox exit-codes`)
+	if !want.MatchString(help) || strings.Contains(help, "Additional Commands") {
+		t.Errorf("help:\n%s", help)
+	}
+	for _, args := range [][]string{{"help", "exit-codes"}, {"exit-codes"}} {
+		if code, topic, _ := executeWithoutEnv(t, args...); code != ExitOK || strings.TrimSpace(topic) != exitCodesHelp {
+			t.Errorf("%v: exit code %d:\n%s", args, code, topic)
+		}
+	}
+}
+
+func TestFamiliarWordsSuggestACommand(t *testing.T) {
+	t.Parallel()
+	root := Tree()
+	for word, want := range map[string]string{
+		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer", "move": "jobs transfer",
+		"torrents": "inventory", "cron": "schedules", "webhook": "notifications channels", "rollback": "upgrade rollback",
+	} {
+		if code, _, stderr := executeWithoutEnv(t, word); code != ExitUsage || !strings.Contains(stderr, "did you mean "+want+"?") {
+			t.Errorf("%s: exit code %d: %s", word, code, stderr)
+		}
+		if _, rest, err := root.Find(strings.Fields(want)); err != nil || len(rest) > 0 {
+			t.Errorf("%q is not a command", want)
+		}
+	}
+}
+
+func TestIgnoredFieldsAreReportedOnce(t *testing.T) {
+	t.Parallel()
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(shape.IgnoredFieldsHeader, "timezone")
+		if r.URL.Path == apiPrefix+"/projects" {
+			_, _ = w.Write([]byte(`[{"slug":"default"}]`))
+		} else {
+			_, _ = w.Write([]byte(`{"slug":"default"}`))
+		}
+	}))
+	defer older.Close()
+	code, stdout, stderr := executeWithoutEnv(t, "projects", "show", "--server", older.URL, "--json") // two requests
+	if code != ExitOK || strings.Count(stderr, "warning: the server ignored timezone") != 1 || strings.Contains(stdout, "warning") {
+		t.Errorf("exit code %d\nstdout: %s\nstderr: %s", code, stdout, stderr)
+	}
+}
