@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -36,7 +37,7 @@ func newAPIKeysCreateCommand(opts *options) *cobra.Command {
 		role        string
 		scopes      []string
 		expiresDays int
-		bind        bool
+		bound       bool
 	)
 	roles := []string{"viewer", "operator", "admin", "auditor"}
 	cmd := &cobra.Command{
@@ -49,18 +50,18 @@ With --bind the key works in one project only: the one of --project, or the defa
   signalbox apikeys create dashboards --role viewer --project payments --bind --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := map[string]any{"name": args[0], "role": role}
+			body := shape.NewAPIKey{Name: args[0], Role: &role}
 			if len(scopes) > 0 {
-				body["scopes"] = scopes
+				body.Scopes = scopes
 			}
 			if cmd.Flags().Changed("expires-in-days") {
-				body["expires_in_days"] = expiresDays
+				body.ExpiresInDays = &expiresDays
 			}
 			c, err := opts.newClient()
 			if err != nil {
 				return err
 			}
-			if bind {
+			if bound {
 				s, err := opts.newScope(cmd.Context())
 				if err != nil {
 					return err
@@ -69,13 +70,13 @@ With --bind the key works in one project only: the one of --project, or the defa
 				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 					return err
 				}
-				body["project_id"] = p.V.ID
+				body.ProjectID = shape.UUID(p.V.ID)
 			}
 			var k record[shape.MintedAPIKey]
 			if err := c.post(cmd.Context(), "/api-keys", body, &k); err != nil {
 				return err
 			}
-			opts.warnOfWideKey(cmd, scopes, bind)
+			opts.warnOfWideKey(cmd, scopes, bound)
 			if opts.json {
 				return opts.out.object("api_key", k)
 			}
@@ -87,7 +88,7 @@ With --bind the key works in one project only: the one of --project, or the defa
 	cmd.Flags().StringVar(&role, "role", "viewer", strings.Join(roles, ", "))
 	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "scope such as commands:write; repeatable (default: all of the role)")
 	cmd.Flags().IntVar(&expiresDays, "expires-in-days", 0, "days until it expires, 1 to 3650 (default: never)")
-	cmd.Flags().BoolVar(&bind, "bind", false, "bind the key to one project")
+	cmd.Flags().BoolVar(&bound, "bind", false, "bind the key to one project")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -118,12 +119,7 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func keysQuery(revoked bool) url.Values {
-	if revoked {
-		return url.Values{"revoked": {"true"}}
-	}
-	return nil
-}
+func keysQuery(revoked bool) url.Values { return bind.Values(shape.APIKeysQuery{Revoked: revoked}) }
 
 func newAPIKeysRevokeCommand(opts *options) *cobra.Command {
 	var confirm confirmation
@@ -194,13 +190,9 @@ func revokeQuestion(ctx context.Context, c *client, id, also string) string {
 // revokeAPIKey revokes a key and makes the offer. also names the keys that go with it.
 func (o *options) revokeAPIKey(ctx context.Context, c *client, id string, handOver bool, also string, offer disableOffer) error {
 	var (
-		me    shape.Who
-		left  offerResult
-		query url.Values
+		me   shape.Who
+		left offerResult
 	)
-	if handOver {
-		query = url.Values{"hand_over": {"true"}}
-	}
 	path := apiPath("api-keys", id)
 	own := c.get(ctx, "/whoami", nil, &me) == nil && me.Principal == id
 	if own { // afterwards it can do nothing, so the offer comes first, without what the revocation will end or hand over
@@ -209,7 +201,7 @@ func (o *options) revokeAPIKey(ctx context.Context, c *client, id string, handOv
 		}
 		left = offer.run(ctx, o, c, path)
 	}
-	if err := c.do(ctx, http.MethodDelete, path, query, nil, nil); err != nil {
+	if err := c.do(ctx, http.MethodDelete, path, bind.Values(shape.RevokeKeyQuery{HandOver: handOver}), nil, nil); err != nil {
 		return err
 	}
 	if !o.json {

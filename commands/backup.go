@@ -122,8 +122,7 @@ The server also makes backups by itself, with those files: see backup.every and 
 				return err
 			}
 			var r shape.Backup
-			body := map[string]string{"path": path}
-			err = u.do(cmd.Context(), "/backup", nil, body, &r, func(f *store.File) error {
+			err = u.do(cmd.Context(), "/backup", nil, shape.NewBackup{Path: path}, &r, func(f *store.File) error {
 				r, err = opts.backupStopped(cmd.Context(), f, path)
 				return err
 			})

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
@@ -33,18 +34,19 @@ backup.dir as the backup has. A running server does the work itself, as its own 
 			if err != nil {
 				return err
 			}
-			body := map[string]string{}
+			var path string
 			if len(args) > 0 {
-				if body["path"], err = filepath.Abs(args[0]); err != nil {
+				if path, err = filepath.Abs(args[0]); err != nil {
 					return err
 				}
 			}
 			var r shape.Drill
+			body := shape.VerifyBackup{Path: optional.Of(path)}
 			if err = u.client.do(cmd.Context(), "POST", "/backups/verify", nil, body, &r); nothingListens(err) {
-				r, err = opts.drillStopped(cmd.Context(), body["path"])
+				r, err = opts.drillStopped(cmd.Context(), path)
 			}
 			if err != nil {
-				return hintNoBackup(err, body["path"])
+				return hintNoBackup(err, path)
 			}
 			return opts.showDrill(r)
 		},

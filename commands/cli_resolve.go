@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -102,12 +103,8 @@ func (o *options) newScope(ctx context.Context) (*scope, error) {
 }
 
 func listProjects(ctx context.Context, c *client, archived bool) ([]record[shape.Project], error) {
-	query := url.Values{}
-	if archived {
-		query.Set("include_archived", "true")
-	}
 	var projects []record[shape.Project]
-	if err := c.get(ctx, "/projects", query, &projects); err != nil {
+	if err := c.get(ctx, "/projects", bind.Values(shape.ProjectsQuery{IncludeArchived: archived}), &projects); err != nil {
 		return nil, err
 	}
 	return projects, nil
@@ -157,7 +154,7 @@ func (s *scope) resolveAs(ctx context.Context, kind, word, arg string) (string, 
 		return "", usagef("%s: name or id is empty", kind)
 	}
 	var answer shape.Resolved
-	if err := s.get(ctx, s.path("resolve"), url.Values{"kind": {kind}, "prefix": {arg}}, &answer); err != nil {
+	if err := s.get(ctx, s.path("resolve"), bind.Values(shape.ResolveQuery{Kind: kind, Prefix: arg}), &answer); err != nil {
 		return "", err
 	}
 	switch len(answer.IDs) {

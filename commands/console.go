@@ -40,11 +40,9 @@ func newConsoleLinkCommand(opts *options) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			var c *client
 			var id string
-			body := map[string]any{"reset_two_factor": resetTwoFactor}
 			switch {
 			case cmd.Flags().Changed("person"):
 				c, id, err = opts.clientAnd(cmd.Context(), kindPerson, person)
-				body["person_id"] = id
 			case resetTwoFactor:
 				err = usagef("--reset-two-factor needs --person")
 			case cmd.Flags().Changed(revokeKeysFlag):
@@ -55,7 +53,7 @@ func newConsoleLinkCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return opts.makeLink(cmd, c, "/console-links", id, body)
+			return opts.makeLink(cmd, c, "/console-links", id, shape.NewConsoleLink{PersonID: shape.UUID(id), ResetTwoFactor: resetTwoFactor})
 		},
 	}
 	cmd.Flags().StringVar(&person, "person", "", "whose password the link sets: email, name or id")
@@ -80,7 +78,7 @@ password stays the same until it is used.`,
 			if err != nil {
 				return err
 			}
-			return opts.makeLink(cmd, c, apiPath("people", id, "password-link"), id, map[string]any{"reset_two_factor": resetTwoFactor})
+			return opts.makeLink(cmd, c, apiPath("people", id, "password-link"), id, shape.NewPasswordLink{ResetTwoFactor: resetTwoFactor})
 		},
 	}
 	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)

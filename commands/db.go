@@ -3,11 +3,11 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/store"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -35,10 +35,7 @@ stopped. Nothing is changed. On a large database it takes minutes, and the write
 			if err != nil {
 				return err
 			}
-			query := url.Values{}
-			if quick {
-				query.Set("quick", "true")
-			}
+			query := bind.Values(shape.CheckDatabaseQuery{Quick: quick})
 			var r shape.Check
 			err = u.do(cmd.Context(), "/db/check", query, nil, &r, func(f *store.File) error {
 				r, err = opts.checkStopped(cmd.Context(), f, quick)

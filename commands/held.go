@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -173,7 +173,7 @@ func (o *options) decideHeld(ctx context.Context, c *client, verb string, items 
 	total := shape.HeldDecided{Refused: []shape.HeldRefusal{}}
 	for _, r := range shape.HeldRequests(items, verb) {
 		var part shape.HeldDecided
-		if err := c.post(ctx, r.Path, r, &part); err != nil {
+		if err := c.post(ctx, r.Path, r.HeldSelection, &part); err != nil {
 			if total.Decided > 0 {
 				o.out.say("%d of %d were decided before this error", total.Decided, len(items))
 			}
@@ -203,7 +203,7 @@ const statusHeldRows = 20
 // heldOfStatus reads the first held items, if the status says that there are any.
 func heldOfStatus(ctx context.Context, c *client, s shape.Status) (first shape.Held, err error) {
 	if slices.ContainsFunc(s.Attention, func(c shape.Concern) bool { return c.Trigger == "work_held" }) {
-		err = c.get(ctx, "/held", url.Values{"limit": {itoa(statusHeldRows)}}, &first)
+		err = c.get(ctx, "/held", bind.Values(shape.HeldQuery{Limit: statusHeldRows}), &first)
 	}
 	return first, err
 }

@@ -59,14 +59,16 @@ With --room a newcomer becomes a guest, who reads and posts in that room only. P
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"email": args[0]}
+			body := shape.NewInvitation{Email: args[0]}
 			if into != "" {
-				if body["room_id"], err = c.find(cmd.Context(), kindRoom, into); err != nil {
+				id, err := c.find(cmd.Context(), kindRoom, into)
+				if err != nil {
 					return err
 				}
+				body.RoomID = shape.UUID(id)
 			}
 			if role != "none" {
-				body["role"] = role
+				body.Role = role
 			}
 			if role != "none" && !everywhere {
 				s, err := opts.newScope(cmd.Context())
@@ -77,7 +79,7 @@ With --room a newcomer becomes a guest, who reads and posts in that room only. P
 				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 					return err
 				}
-				body["project_id"] = p.ID
+				body.ProjectID = shape.UUID(p.ID)
 			}
 			var made record[shape.Invitation]
 			if err := c.post(cmd.Context(), "/invitations", body, &made); err != nil {

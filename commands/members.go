@@ -90,7 +90,7 @@ func newMembersSetCommand(opts *membersOptions) *cobra.Command {
 				return err
 			}
 			var m record[shape.Membership]
-			if err := c.post(cmd.Context(), path, map[string]any{"person": args[0], "role": args[1]}, &m); err != nil {
+			if err := c.post(cmd.Context(), path, shape.NewMembership{Person: args[0], Role: args[1]}, &m); err != nil {
 				return err
 			}
 			if opts.json {

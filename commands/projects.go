@@ -1,12 +1,15 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -105,19 +108,23 @@ func (f *projectFlags) add(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&f.retentionDays, "retention-days", 0, "days to keep events, 1 to 3650")
 }
 
-func (f *projectFlags) body(cmd *cobra.Command) map[string]any {
-	body := map[string]any{}
-	set := func(flag, key string, value any) {
-		if cmd.Flags().Changed(flag) {
-			body[key] = value
+// patch has the fields whose flags were given.
+func (f *projectFlags) patch(cmd *cobra.Command) (p shape.ProjectPatch) {
+	cmd.Flags().Visit(func(given *pflag.Flag) {
+		switch given.Name {
+		case "name":
+			p.Name = &f.name
+		case "description":
+			p.Description = bind.Set(&f.description)
+		case "environment":
+			p.Environment = &f.environment
+		case "timezone":
+			p.Timezone = &f.timezone
+		case "retention-days":
+			p.RetentionDays = &f.retentionDays
 		}
-	}
-	set("name", "name", f.name)
-	set("description", "description", f.description)
-	set("environment", "environment", f.environment)
-	set("timezone", "timezone", f.timezone)
-	set("retention-days", "retention_days", f.retentionDays)
-	return body
+	})
+	return p
 }
 
 func newProjectsCreateCommand(opts *options) *cobra.Command {
@@ -130,11 +137,9 @@ func newProjectsCreateCommand(opts *options) *cobra.Command {
   signalbox projects create payments-staging --name "Payments (staging)" --environment staging --retention-days 7`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := flags.body(cmd)
-			body["slug"] = args[0]
-			if flags.name == "" {
-				body["name"] = args[0]
-			}
+			given := flags.patch(cmd)
+			body := shape.NewProject{Slug: args[0], Name: cmp.Or(flags.name, args[0]), Description: given.Description.Value,
+				Environment: flags.environment, Timezone: flags.timezone, RetentionDays: given.RetentionDays}
 			c, err := opts.newClient()
 			if err != nil {
 				return err
@@ -159,8 +164,8 @@ func newProjectsUpdateCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completeProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := flags.body(cmd)
-			if len(body) == 0 {
+			body := flags.patch(cmd)
+			if body == (shape.ProjectPatch{}) {
 				return usagef("nothing to change: give at least one of --name, --description, --environment, --timezone, --retention-days")
 			}
 			return opts.patchProject(cmd.Context(), args[0], body)
@@ -170,7 +175,7 @@ func newProjectsUpdateCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) patchProject(ctx context.Context, slug string, body map[string]any) error {
+func (o *options) patchProject(ctx context.Context, slug string, body shape.ProjectPatch) error {
 	c, err := o.newClient()
 	if err != nil {
 		return err
@@ -222,7 +227,7 @@ func newProjectsActivateCommand(opts *options) *cobra.Command {
 		Example: "  signalbox projects activate payments-old",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.patchProject(cmd.Context(), args[0], map[string]any{"is_active": true})
+			return opts.patchProject(cmd.Context(), args[0], shape.ProjectPatch{IsActive: new(true)})
 		},
 	}
 }

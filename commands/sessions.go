@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -46,16 +46,14 @@ func newSessionsListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.SignIn]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.SignIn], error) {
 				c, err := opts.newClient()
-				query := url.Values{}
+				var id string
 				if cmd.Flags().Changed("person") {
-					var id string
 					c, id, err = opts.clientAnd(cmd.Context(), kindPerson, person)
-					query.Set("person_id", id)
 				}
 				if err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.SignIn](cmd.Context(), c, "/sessions", query)
+				return fetchAll[shape.SignIn](cmd.Context(), c, "/sessions", bind.Values(shape.SessionsQuery{PersonID: shape.UUID(id)}))
 			},
 			header: []string{"WHO", "KIND", "ADDRESS", "CLIENT", "STARTED", "LAST SEEN", "ID"},
 			row: func(n shape.SignIn) []string {

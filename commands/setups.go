@@ -171,7 +171,7 @@ func (d *disableOffer) disable(ctx context.Context, c *client, path string, r *o
 			return nil
 		}
 		var left shape.Setups
-		if err := c.post(ctx, path+"/setups/disable", map[string]any{"ids": ids}, &left); err != nil {
+		if err := c.post(ctx, path+"/setups/disable", shape.DisableSetups{IDs: shape.UUIDs(ids)}, &left); err != nil {
 			return err
 		}
 		d.keep(r, left)

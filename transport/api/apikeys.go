@@ -56,7 +56,7 @@ func (a *API) listKeys(c *call, q shape.APIKeysQuery) ([]shape.APIKey, error) {
 
 func (a *API) createKey(c *call, body deferred[shape.NewAPIKey]) (out shape.MintedAPIKey, err error) {
 	in, checks := body.decode()
-	n := access.NewAPIKey{Name: in.Name, Role: access.Role(in.Role), Scopes: in.Scopes, ProjectID: in.ProjectID.Ptr(),
+	n := access.NewAPIKey{Name: in.Name, Role: access.Role(optional.Value(in.Role)), Scopes: in.Scopes, ProjectID: in.ProjectID.Ptr(),
 		ExpiresInDays: in.ExpiresInDays}
 	if !checks.Has("role") { // agents H.7: the key acts as its creator, limited by its scopes
 		n.Role = c.who.In(n.ProjectID).Role

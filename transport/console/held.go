@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -27,7 +28,7 @@ func heldKind(it shape.HeldItem) string { return strings.ReplaceAll(it.Kind, "_"
 
 func heldPage(v *visit) (*page, error) {
 	var all shape.Held
-	if err := v.get(query("/held", "limit", heldRows), &all); err != nil {
+	if err := v.get(withQuery("/held", bind.Values(shape.HeldQuery{Limit: heldRows})), &all); err != nil {
 		return nil, err
 	}
 	var rows []heldRow
@@ -103,7 +104,7 @@ func (v *visit) decideHeld(items []shape.HeldItem, verb string) (*page, error) {
 	decided, refused := 0, []shape.HeldRefusal(nil)
 	for _, r := range shape.HeldRequests(items, verb) {
 		var part shape.HeldDecided
-		if err := v.call(http.MethodPost, r.Path, r, &part); err != nil {
+		if err := v.call(http.MethodPost, r.Path, r.HeldSelection, &part); err != nil {
 			return nil, err
 		}
 		decided, refused = decided+part.Decided, append(refused, part.Refused...)

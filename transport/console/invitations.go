@@ -70,10 +70,10 @@ func inviteForm(v *visit) (*form, error) {
 		CLI:    v.cli("invitations", "create", "ben@example.com", "--role", "viewer"),
 		Fields: []field{{Name: "email", Label: "Email", Required: true}, where, role},
 		Do: func() (*page, error) {
-			body := map[string]any{"email": v.value("email")}
+			body := shape.NewInvitation{Email: v.value("email")}
 			if v.value("role") != roomsOnly {
-				if body["role"] = v.value("role"); v.value("project_id") != allProjects {
-					body["project_id"] = v.value("project_id")
+				if body.Role = v.value("role"); v.value("project_id") != allProjects {
+					body.ProjectID = shape.UUID(v.value("project_id"))
 				}
 			}
 			var made shape.Invitation
@@ -117,7 +117,7 @@ func resetLinkForm(v *visit) (*form, error) {
 	revoke, err := v.offerKeys(f, p.ID)
 	f.Do = func() (*page, error) {
 		var made shape.OneTimeLink
-		if err := v.call(http.MethodPost, target, map[string]any{"reset_two_factor": v.value("reset_two_factor") != ""}, &made); err != nil {
+		if err := v.call(http.MethodPost, target, shape.NewPasswordLink{ResetTwoFactor: v.value("reset_two_factor") != ""}, &made); err != nil {
 			return nil, err
 		}
 		ready := v.handOutLink("Reset link ready", p.Email, made.URL, "24 hours", back)

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -140,13 +140,14 @@ func newKeyForm(v *visit) (*form, error) {
 }
 
 func (v *visit) createKey() (*page, error) {
-	body := map[string]any{"name": v.value("name"), "role": v.value("role"), "project_id": optional.Of(v.value("project_id")),
-		"scopes": strings.Fields(strings.ReplaceAll(v.value("scopes"), ",", " "))}
+	days, err := v.wholeDays("expires_in_days")
+	body := shape.NewAPIKey{Name: v.value("name"), Role: new(v.value("role")), ProjectID: shape.UUID(v.value("project_id")),
+		Scopes: strings.Fields(strings.ReplaceAll(v.value("scopes"), ",", " ")), ExpiresInDays: days}
 	if v.value("scopes")+v.value("rooms")+v.value("project_id") == "" { // a key for a board on a wall must not open private chats unasked
-		body["scopes"] = withoutRooms(access.DefaultScopes(access.Role(v.value("role"))))
+		body.Scopes = withoutRooms(access.DefaultScopes(access.Role(v.value("role"))))
 	}
 	var address shape.Address
-	if err := cmp.Or(v.putDays(body, "expires_in_days"), v.get("/address", &address)); err != nil {
+	if err := cmp.Or(err, v.get("/address", &address)); err != nil {
 		return nil, err
 	}
 	var key shape.MintedAPIKey
@@ -173,7 +174,8 @@ func revokeKeyForm(v *visit) (*form, error) {
 		Text: []string{"Whatever uses this key stops working at once. This cannot be undone.",
 			"Webhooks, schedules, policies and whatever else it set up go on. If there are any, you can disable them next."},
 		Do: func() (*page, error) {
-			if err := v.call(http.MethodDelete, query(path("api-keys", id), "hand_over", v.value("hand_over")), nil, nil); err != nil {
+			q := shape.RevokeKeyQuery{HandOver: v.value("hand_over") == "true"}
+			if err := v.call(http.MethodDelete, withQuery(path("api-keys", id), bind.Values(q)), nil, nil); err != nil {
 				return nil, err
 			}
 			return v.offerSetups(done(v.url("keys"), "Revoked "+name+"."), "keys", "api-keys", id), nil

@@ -146,7 +146,7 @@ func addMemberForm(v *visit) (*form, error) {
 
 func (v *visit) setMembership(slug, person, back string) (*page, error) {
 	var m shape.Membership
-	if err := v.call(http.MethodPost, membershipsAPI(slug), map[string]any{"person": person, "role": v.value("role")}, &m); err != nil {
+	if err := v.call(http.MethodPost, membershipsAPI(slug), shape.NewMembership{Person: person, Role: v.value("role")}, &m); err != nil {
 		return nil, err
 	}
 	if v.isPerson(m.PersonID) && m.Role != "admin" { // the page may be closed to them now

@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -29,13 +31,12 @@ func projectsPage(v *visit) (*page, error) {
 	if len(v.projects) == 0 {
 		p.Lead = "You have no access to any project."
 	}
-	source, admin := "/projects", v.may(http.MethodPost, "/projects")
+	admin := v.may(http.MethodPost, "/projects")
 	if admin {
-		source += "?include_archived=true"
 		p.Actions = []action{{Label: "New project…", URL: v.url("projects", "new"), Icon: "plus", Tone: "primary"}}
 	}
 	var all []shape.Project
-	if err := v.get(source, &all); err != nil {
+	if err := v.get(withQuery("/projects", bind.Values(shape.ProjectsQuery{IncludeArchived: admin})), &all); err != nil {
 		return nil, err
 	}
 	rows := make([]projectRow, len(all))
@@ -82,14 +83,16 @@ func projectFields(p shape.Project) []field {
 }
 
 func (v *visit) saveProject(method, api, verb string) (*page, error) {
-	body := map[string]any{"description": nil}
-	for _, name := range []string{"name", "slug", "description", "environment", "timezone"} {
-		if value := v.value(name); value != "" {
-			body[name] = value
-		}
-	}
-	if err := v.putDays(body, "retention_days"); err != nil {
+	days, err := v.wholeDays("retention_days")
+	if err != nil {
 		return nil, err
+	}
+	in := shape.NewProject{Slug: v.value("slug"), Name: v.value("name"), Description: optional.Of(v.value("description")),
+		Environment: v.value("environment"), Timezone: v.value("timezone"), RetentionDays: days}
+	var body any = in
+	if method == http.MethodPatch { // the edit form requires every field but the description
+		body = shape.ProjectPatch{Slug: &in.Slug, Name: &in.Name, Description: bind.Set(in.Description), Environment: &in.Environment,
+			Timezone: &in.Timezone, RetentionDays: days}
 	}
 	var p shape.Project
 	if err := v.call(method, api, body, &p); err != nil {
@@ -98,14 +101,16 @@ func (v *visit) saveProject(method, api, verb string) (*page, error) {
 	return done(v.url("projects"), verb+" "+p.Name+"."), nil
 }
 
-// putDays copies a field of days into a request, unless it is empty.
-func (v *visit) putDays(body map[string]any, name string) (err error) {
-	if text := v.value(name); text != "" {
-		if body[name], err = strconv.Atoi(text); err != nil {
-			return fault.Field(name, "must be a whole number of days")
-		}
+// wholeDays reads a number of days; nil if the field is empty.
+func (v *visit) wholeDays(name string) (*int, error) {
+	if v.value(name) == "" {
+		return nil, nil
 	}
-	return nil
+	days, err := strconv.Atoi(v.value(name))
+	if err != nil {
+		return nil, fault.Field(name, "must be a whole number of days")
+	}
+	return &days, nil
 }
 
 func newProjectForm(v *visit) (*form, error) {
@@ -143,7 +148,7 @@ func archiveProjectForm(v *visit) (*form, error) {
 
 func restoreProject(v *visit) (*page, error) {
 	var p shape.Project
-	if err := v.call(http.MethodPatch, path("projects", v.PathValue("archived")), map[string]any{"is_active": true}, &p); err != nil {
+	if err := v.call(http.MethodPatch, path("projects", v.PathValue("archived")), shape.ProjectPatch{IsActive: new(true)}, &p); err != nil {
 		return nil, err
 	}
 	return done(v.url("projects"), "Restored "+p.Name+"."), nil

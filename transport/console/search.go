@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -249,7 +250,7 @@ func (s *search) resolve(p shape.Project) {
 		{"schedule", "Schedule", "calendar-clock"}, {"agent", "Agent", "plug"},
 	} {
 		var found shape.Resolved
-		s.get(query(path("projects", p.Slug, "resolve"), "kind", k.kind, "prefix", s.Text), &found)
+		s.get(withQuery(path("projects", p.Slug, "resolve"), bind.Values(shape.ResolveQuery{Kind: k.kind, Prefix: s.Text})), &found)
 		for _, id := range found.IDs {
 			s.add(matchWhole, s.kindIn(p, k.label), k.icon, id, s.v.url("p", p.Slug, k.kind+"s", id))
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/api/userkeys"
 )
@@ -20,7 +21,7 @@ func setupRoutes() []route {
 
 func revokedKeysPage(v *visit) (*page, error) {
 	var keys []shape.APIKey
-	if err := v.get(query("/api-keys", "revoked", "true"), &keys); err != nil {
+	if err := v.get(withQuery("/api-keys", bind.Values(shape.APIKeysQuery{Revoked: true})), &keys); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(keys, func(a, b shape.APIKey) int { return b.RevokedAt.Std().Compare(a.RevokedAt.Std()) })
@@ -120,7 +121,7 @@ func (v *visit) disableSetups(routes []string, back string) (*page, error) {
 	var left shape.Setups
 	for _, route := range routes { // each ignores the ids that are not its own
 		var one shape.Setups
-		if err := v.call(http.MethodPost, route, map[string]any{"ids": ids}, &one); err != nil {
+		if err := v.call(http.MethodPost, route, shape.DisableSetups{IDs: shape.UUIDs(ids)}, &one); err != nil {
 			return nil, err
 		}
 		left.Add(one)

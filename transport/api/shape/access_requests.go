@@ -8,7 +8,7 @@ type APIKeysQuery struct {
 // NewAPIKey creates an API key.
 type NewAPIKey struct {
 	Name          string   `json:"name" check:"required" limit:"min=1,max=200"`
-	Role          string   `json:"role,omitzero" limit:"enum=viewer|operator|admin|auditor" doc:"Required without scopes; default: the caller's"`
+	Role          *string  `json:"role,omitzero" limit:"enum=viewer|operator|admin|auditor" doc:"Required without scopes; default: the caller's"`
 	Scopes        []string `json:"scopes,omitzero" check:"max=1000" limit:"max=64" doc:"Default: those of the role"`
 	ProjectID     UUID     `json:"project_id,omitzero" doc:"Binds the key to one project"`
 	ExpiresInDays *int     `json:"expires_in_days,omitzero" limit:"min=1,max=3650" doc:"Default: never"`

@@ -36,7 +36,7 @@ const MaxHeldIDs = 1000
 
 // HeldRequest is a POST that runs or skips items.
 type HeldRequest struct {
-	Path string `json:"-"`
+	Path string
 	HeldSelection
 }
 

@@ -10,7 +10,7 @@ import (
 // Certificate is one that the main listener serves, or the own authority's.
 type Certificate struct {
 	Source    string   `json:"source" doc:"files, internal, acme or authority"`
-	Names     []string `json:"names"`
+	Names     []string `json:"names" limit:"nullable"`
 	ExpiresAt *Time    `json:"expires_at" doc:"null until a certificate is issued"`
 	Trouble   string   `json:"trouble,omitempty" doc:"Why it needs attention"`
 }
