@@ -1,0 +1,3 @@
+// Globals of transport/console/asset/vendor.
+declare const htmx: any;
+declare const uPlot: any;
