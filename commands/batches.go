@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -71,7 +72,7 @@ func (o *options) completeBatches(cmd *cobra.Command, _ []string, _ string) (ids
 }
 
 // changeBatch sends a decision and tells where the batch stands then.
-func (o *options) changeBatch(ctx context.Context, c *client, b record[shape.Batch], verb string, body map[string]any) error {
+func (o *options) changeBatch(ctx context.Context, c *client, b record[shape.Batch], verb string, body any) error {
 	if err := c.post(ctx, apiPath("batches", b.V.ID, verb), body, &b); err != nil {
 		return err
 	}
@@ -128,8 +129,7 @@ func newBatchesItemsCommand(opts *options) *cobra.Command {
 			return runList(opts, listing[shape.BatchItem]{
 				filters: &f,
 				fetch: func(*cobra.Command, []string) (*page[shape.BatchItem], error) {
-					query := url.Values{}
-					setNonEmpty(query, "state", f.state)
+					query := bind.Values(shape.BatchItemsQuery{State: f.state})
 					return fetchPages[shape.BatchItem](ctx, c, apiPath("batches", b.V.ID, "items"), query, &f)
 				},
 				header: []string{"ITEM", "NAME", "OPERATION", "SIZE", "STATE", "JOB", "WHY"},
@@ -153,7 +153,7 @@ func newBatchesStartCommand(opts *options) *cobra.Command {
 	var run batchRun
 	cmd := opts.batchCommand("start BATCH", "Queue a batch that was previewed", " --yes", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
 		if b.V.State != "previewed" { // the server says why not
-			return opts.changeBatch(ctx, c, b, "start", map[string]any{})
+			return opts.changeBatch(ctx, c, b, "start", shape.NoFields{})
 		}
 		return opts.startBatch(ctx, c, &run, nil, b)
 	})
@@ -173,7 +173,7 @@ func newBatchesRetryCommand(opts *options) *cobra.Command {
 	var run batchRun
 	cmd := opts.batchCommand("retry BATCH", "Preview, as a new batch, the items that were refused, failed or cancelled", " --yes",
 		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-			return opts.runBatch(ctx, c, &run, nil, apiPath("batches", b.V.ID, "retry"), map[string]any{})
+			return opts.runBatch(ctx, c, &run, nil, apiPath("batches", b.V.ID, "retry"), shape.NoFields{})
 		})
 	run.add(cmd)
 	return cmd
@@ -210,7 +210,7 @@ func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
 		verb, short = "pause", "Start no more jobs of a batch, or of the whole queue, and purge none of its trash; jobs that run go on"
 	}
 	cmd := opts.batchCommand(verb+" [BATCH]", short, "", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-		return opts.changeBatch(ctx, c, b, verb, map[string]any{})
+		return opts.changeBatch(ctx, c, b, verb, shape.NoFields{})
 	})
 	ofBatch := cmd.RunE
 	cmd.Args, cmd.Example = cobra.MaximumNArgs(1), cmd.Example+"\n  signalbox batches "+verb+" --all"
@@ -225,24 +225,21 @@ func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return opts.onQueue(cmd.Context(), c, http.MethodPatch, "/archive/queue", map[string]any{"paused": paused})
+		return opts.onQueue(cmd.Context(), c, http.MethodPatch, "/archive/queue", shape.ArchiveQueueChange{Paused: paused})
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "the whole queue, policies included; batches that are paused by themselves stay so")
 	return cmd
 }
 
-// withItems adds the numbers of items to a body, if there are any.
-func withItems(body map[string]any, args []string) error {
-	var numbers []int64
+func parseItemNumbers(args []string) (numbers shape.BatchItemNumbers, _ error) {
 	for _, arg := range args {
 		n, err := strconv.ParseInt(arg, 10, 64)
 		if err != nil || n < 1 {
-			return usagef("ITEM: must be the number that `signalbox batches items BATCH` shows, got %q", arg)
+			return numbers, usagef("ITEM: must be the number that `signalbox batches items BATCH` shows, got %q", arg)
 		}
-		numbers = append(numbers, n)
-		body["items"] = numbers
+		numbers.Items = append(numbers.Items, shape.ItemNumber(n))
 	}
-	return nil
+	return numbers, nil
 }
 
 func newBatchesOrderCommand(opts *options) *cobra.Command {
@@ -252,14 +249,15 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 	)
 	cmd := opts.batchCommand("order BATCH [ITEM...]", "Give a batch another place in the queue, or items another place in their batch", " --first",
 		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
-			body := map[string]any{"before": before}
-			if first {
-				body = map[string]any{"place": "first"}
-			} else if last {
-				body = map[string]any{"place": "last"}
-			}
-			if err := withItems(body, items); err != nil {
+			numbers, err := parseItemNumbers(items)
+			if err != nil {
 				return err
+			}
+			body := shape.BatchMove{BatchItemNumbers: numbers, Before: before}
+			if first {
+				body.Place = new(shape.QueuePosition("first"))
+			} else if last {
+				body.Place = new(shape.QueuePosition("last"))
 			}
 			return opts.changeBatch(ctx, c, b, "move", body)
 		})
@@ -276,11 +274,11 @@ func newBatchesCancelCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Take a batch, or items of it, out of the queue; a cancelled batch finishes its running copies and evicts no more", " --yes",
 		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
-			body, n := map[string]any{}, len(items)
-			if err := withItems(body, items); err != nil {
+			body, err := parseItemNumbers(items)
+			if err != nil {
 				return err
 			}
-			evicts := ""
+			n, evicts := len(items), ""
 			if n == 0 {
 				n = b.V.Counts["queued"].Items + b.V.Counts["new"].Items
 				if b.V.Operation == "move" || b.V.Operation == "evict" {
@@ -316,7 +314,7 @@ but are never held back. With 0 the queue starts nothing that needs this daemon.
 			if err != nil {
 				return err
 			}
-			return opts.onQueue(cmd.Context(), c, http.MethodPut, apiPath("daemons", daemon.ID, "limit"), map[string]any{"jobs": jobs})
+			return opts.onQueue(cmd.Context(), c, http.MethodPut, apiPath("daemons", daemon.ID, "limit"), shape.DaemonLimit{Jobs: jobs})
 		},
 	}
 }

@@ -10,11 +10,12 @@ import (
 
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // addSelection adds the flags that choose resources.
-func addSelection(cmd *cobra.Command, s *batch.Selection) {
+func addSelection(cmd *cobra.Command, s *shape.ResourceFilter) {
 	f := cmd.Flags()
 	f.StringArrayVar(&s.Labels, "label", nil, "choose what has this label or tag in its torrent client; repeatable")
 	f.StringArrayVar(&s.Categories, "category", nil, "choose what has this category; repeatable")
@@ -22,8 +23,8 @@ func addSelection(cmd *cobra.Command, s *batch.Selection) {
 	f.BoolVar(&s.All, "all", false, "choose everything that the daemon has")
 }
 
-func checkSelection(s *batch.Selection, ways string) error {
-	switch some := len(s.Labels)+len(s.Categories)+len(s.Paths)+len(s.Names) > 0; {
+func checkSelection(s shape.BatchSelection, ways string) error {
+	switch some := s.HasTerms() || s.Names.Set; {
 	case !some && !s.All:
 		return usagef("say which resources are meant: %s or --all", ways)
 	case some && s.All:
@@ -60,7 +61,7 @@ func newBatchesMakeCommand(opts *options, kind batchKind) *cobra.Command {
 	var (
 		p                jobPlan
 		run              batchRun
-		selection        batch.Selection
+		selection        shape.BatchSelection
 		namesFile, hours string
 	)
 	operation, words := strings.Fields(kind.use)[0], len(strings.Fields(kind.use))-1
@@ -75,13 +76,15 @@ is repeated, any value.`,
 		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
 		Args:              cobra.RangeArgs(words-strings.Count(kind.use, "["), words),
 		ValidArgsFunction: opts.then(slices.Repeat([]cobra.CompletionFunc{opts.completeDaemons()}, words)...),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("names-file") {
-				if selection.Names, err = opts.readNames(namesFile); err != nil {
+				names, err := opts.readNames(namesFile)
+				if err != nil {
 					return err
 				}
+				selection.Names = bind.Set(&names)
 			}
-			if err := checkSelection(&selection, "--label, --category, --path, --names-file"); err != nil {
+			if err := checkSelection(selection, "--label, --category, --path, --names-file"); err != nil {
 				return err
 			}
 			if err := p.checkEviction(true); err != nil {
@@ -91,19 +94,17 @@ is repeated, any value.`,
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"operation": operation, "select": selection}
-			if hours != "" {
-				body["hours"] = hours
-			}
-			if err := p.fillBatch(cmd.Context(), c, body, args); err != nil {
+			body, err := p.batchBody(cmd.Context(), c, args)
+			if err != nil {
 				return err
 			}
+			body.Operation, body.Select, body.Hours = shape.BatchOperation(operation), selection, hours
 			return opts.runBatch(cmd.Context(), c, &run, &p, "/batches", body)
 		},
 	}
 	f := cmd.Flags()
 	p.given = f.Changed
-	addSelection(cmd, &selection)
+	addSelection(cmd, &selection.ResourceFilter)
 	f.StringVar(&namesFile, "names-file", "", "choose what this file lists, one name, path or infohash a line, in its order; - is stdin")
 	f.StringVar(&hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
 	if strings.HasSuffix(kind.use, " TARGET") {
@@ -135,30 +136,33 @@ func (p *jobPlan) addBatchCarrying(cmd *cobra.Command, opts *options) {
 	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
 }
 
-// fillBatch adds the daemons, and what all jobs share.
-func (p *jobPlan) fillBatch(ctx context.Context, c *client, body map[string]any, daemons []string) error {
+// batchBody has the daemons, and the options for all jobs.
+func (p *jobPlan) batchBody(ctx context.Context, c *client, daemons []string) (body shape.NewBatch, err error) {
+	var ids [2]shape.UUID
 	for i, arg := range daemons {
-		d, err := c.named(ctx, kindDaemon, arg, nil)
+		d, err := c.named(ctx, kindDaemon, arg)
 		if err != nil {
-			return err
+			return body, err
 		}
-		body[[]string{"source", "target"}[i]] = d.ID
+		ids[i] = shape.UUID(d.ID)
 	}
-	if p.route != "" {
-		route, err := c.named(ctx, kindRoute, p.route, nil)
-		if err != nil {
-			return err
-		}
-		body["route"] = route.ID
+	route, err := c.optionalID(ctx, kindRoute, p.route)
+	if err != nil {
+		return body, err
 	}
+	var job shape.NewPreview
+	if err := p.fill(&job); err != nil {
+		return body, err
+	}
+	body = job.BatchOptions()
+	body.Source, body.Target, body.Route = ids[0], ids[1], route
 	if p.given("root") || p.given("dir") || p.given("set-category") || p.given("set-label") {
-		d := p.destination(p.root, p.dir)
+		body.Destination = &shape.BatchDestination{Root: p.root, Category: p.category, Labels: p.labels}
 		if p.given("dir") {
-			d["dir"] = p.dir // also the empty one: the top of the root
+			body.Destination.Dir = &p.dir // an empty one is the top of the root
 		}
-		body["destination"] = d
 	}
-	return p.fill(body)
+	return body, nil
 }
 
 // readNames leaves the lines as they are: only the server can tell whether spaces or quotes are part of a name.
@@ -179,7 +183,7 @@ func (o *options) readNames(path string) ([]string, error) {
 }
 
 // runBatch has a preview made by a POST to the path, shows it, and starts the batch unless only the preview is wanted. p may be nil.
-func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, path string, body map[string]any) error {
+func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, path string, body any) error {
 	var b record[shape.Batch]
 	if err := c.post(ctx, path, body, &b); err != nil {
 		return err
@@ -234,7 +238,7 @@ func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *j
 	if err := run.confirm.ask(o, question); err != nil {
 		return err
 	}
-	if err := c.post(ctx, apiPath("batches", b.V.ID, "start"), map[string]any{}, &b); err != nil {
+	if err := c.post(ctx, apiPath("batches", b.V.ID, "start"), shape.NoFields{}, &b); err != nil {
 		return err
 	}
 	if !o.json {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/term"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -99,8 +99,9 @@ const batchPatience = 5
 func (o *options) awaitBatch(ctx context.Context, c *client, b *record[shape.Batch], state string) error {
 	patient, told := *c, ""
 	patient.timeout += batchPatience * time.Second
+	query := bind.Values(shape.WaitQuery{Wait: batchPatience})
 	for b.V.State == state {
-		if err := patient.get(ctx, apiPath("batches", b.V.ID), url.Values{"wait": {itoa(batchPatience)}}, b); err != nil || b.V.State != state {
+		if err := patient.get(ctx, apiPath("batches", b.V.ID), query, b); err != nil || b.V.State != state {
 			return err
 		}
 		line := batchCounts(&b.V)
@@ -148,7 +149,7 @@ func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batc
 
 // sayFailures tells why the first items have failed. If they cannot be had, the exit's hint says where they are.
 func (o *options) sayFailures(ctx context.Context, c *client, id string) {
-	items, _, _ := list[shape.BatchItem](ctx, c, apiPath("batches", id, "items"), url.Values{"state": {"failed"}}, 10)
+	items, _, _ := list[shape.BatchItem](ctx, c, apiPath("batches", id, "items"), bind.Values(shape.BatchItemsQuery{State: "failed"}), 10)
 	for _, it := range values(items) {
 		o.out.say("failed: %s: %s", oneLine(it.Name), oneLine(text(it.Why)))
 	}

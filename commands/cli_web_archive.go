@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
 )
 
 func webAsTyped(_ *options, _ *cobra.Command, text string) (string, error) {
@@ -29,7 +31,7 @@ func webContent(o *options, cmd *cobra.Command, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	found, err := theContent(cmd.Context(), c, text, url.Values{}, "")
+	found, err := theContent(cmd.Context(), c, text, shape.CopiesQuery{}, "")
 	return url.PathEscape(found.V.Key), err
 }
 

@@ -86,7 +86,7 @@ func (o *options) onAnyPlane(cmd *cobra.Command, arg string) (planeID, error) {
 // archiveMatches asks the archive plane what a text stands for: for nothing where the plane is turned off, or where the
 // caller may not look.
 func (c *client) archiveMatches(ctx context.Context, kind, text string) ([]shape.Named, error) {
-	matches, err := c.matches(ctx, kind, text, nil)
+	matches, err := c.matches(ctx, shape.ArchiveResolveQuery{Kind: kind, Text: text})
 	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Forbidden) {
 		return nil, nil
 	}

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -29,14 +30,12 @@ func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all that is chosen is safe")
 }
 
-func (v *copiesView) query() (url.Values, error) {
-	if v.maxAge == 0 {
-		return url.Values{}, nil
+func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
+	if v.maxAge != 0 && v.maxAge < time.Second {
+		return q, usagef("--max-age: must be at least 1s, got %s", v.maxAge)
 	}
-	if v.maxAge < time.Second {
-		return nil, usagef("--max-age: must be at least 1s, got %s", v.maxAge)
-	}
-	return url.Values{"max_age_seconds": {itoa(int64(v.maxAge / time.Second))}}, nil
+	q.MaxAgeSeconds = shape.VerificationAge(v.maxAge / time.Second)
+	return q, nil
 }
 
 func newCopiesCommand(opts *options) *cobra.Command {
@@ -85,27 +84,23 @@ The server shows what daemons told last; --refresh asks them now. A daemon that 
 			if verdicts, err = chosenVerdicts(verdicts, unsafe); err != nil {
 				return err
 			}
-			setNonEmpty(query, "verdict", strings.Join(verdicts, ","))
+			query.Verdict = shape.VerdictList(strings.Join(verdicts, ","))
 			if len(args) == 1 {
-				setNonEmpty(query, "text", args[0])
+				query.Text = args[0]
 			}
 			ctx := cmd.Context()
 			c, err := opts.newClient()
 			if err != nil {
 				return err
 			}
-			if daemon != "" {
-				d, err := c.named(ctx, kindDaemon, daemon, nil)
-				if err != nil {
-					return err
-				}
-				query.Set("daemon", d.ID)
+			if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
+				return err
 			}
 			if err := opts.askHolders(ctx, c, view.fresh); err != nil {
 				return err
 			}
 			pages := &contentPages{client: c}
-			p, err := fetchPages[shape.Content](ctx, pages, "/copies", query, &f)
+			p, err := fetchPages[shape.Content](ctx, pages, "/copies", bind.Values(query), &f)
 			if err != nil {
 				return err
 			}
@@ -203,7 +198,7 @@ func (o *options) askHolders(ctx context.Context, c *client, fresh freshness) er
 			}
 		}
 		for _, scope := range []string{"resources", "storage"} {
-			_, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, map[string]any{"scope": scope}, fresh.wait)
+			_, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: scope}, fresh.wait)
 			if err != nil && fresh.refresh {
 				return err
 			}

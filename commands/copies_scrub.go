@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"time"
 
@@ -14,24 +13,6 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
-
-// daemonsByFlag resolves the daemons that flags name, as members of a body.
-func (c *client) daemonsByFlag(ctx context.Context, named map[string]string) (map[string]any, url.Values, error) {
-	body, query := map[string]any{}, url.Values{}
-	for member, name := range named {
-		if name == "" {
-			continue
-		}
-		d, err := c.named(ctx, kindDaemon, name, nil)
-		if err != nil {
-			return nil, nil, err
-		}
-		if body[member] = d.ID; member == "daemon" {
-			query.Set("daemon", d.ID)
-		}
-	}
-	return body, query, nil
-}
 
 func newCopiesScrubCommand(opts *options) *cobra.Command {
 	var (
@@ -63,20 +44,19 @@ from then on. --all asks the daemons what they have, and has all of it read.`,
 			if err != nil {
 				return err
 			}
-			body, query, err := c.daemonsByFlag(ctx, map[string]string{"daemon": daemon})
+			id, err := c.optionalID(ctx, kindDaemon, daemon)
 			if err != nil {
 				return err
 			}
 			if all {
-				body["in_hours"] = inHours
-				return opts.scrubAll(ctx, c, body)
+				return opts.scrubAll(ctx, c, shape.ScrubAllRequest{Daemon: id, InHours: inHours})
 			}
-			content, err := theContent(ctx, c, args[0], query, "")
+			content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, "")
 			if err != nil {
 				return err
 			}
 			var order record[shape.ScrubOrder]
-			if err := c.post(ctx, apiPath("copies", content.V.Key, "scrub"), body, &order); err != nil {
+			if err := c.post(ctx, apiPath("copies", content.V.Key, "scrub"), shape.ScrubRequest{Daemon: id}, &order); err != nil {
 				return err
 			}
 			for _, x := range content.V.Copies {
@@ -106,16 +86,16 @@ from then on. --all asks the daemons what they have, and has all of it read.`,
 
 // scrubAll asks the daemons first: the server can name only the copies that it knows. One that does not answer spoils the
 // exit code, and not the scrubs of the others.
-func (o *options) scrubAll(ctx context.Context, c *client, body map[string]any) (gap error) {
+func (o *options) scrubAll(ctx context.Context, c *client, body shape.ScrubAllRequest) (gap error) {
 	var daemons []shape.Daemon
 	if err := c.get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
 	for _, d := range daemons {
-		if only, one := body["daemon"]; d.State != "online" || one && only != d.ID {
+		if d.State != "online" || body.Daemon != "" && string(body.Daemon) != d.ID {
 			continue
 		}
-		if _, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, map[string]any{"scope": "resources"}, time.Minute); err != nil {
+		if _, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: "resources"}, time.Minute); err != nil {
 			gap = exitf(ExitDegraded, "%s did not tell what it has now, so only what it told before is read: %v", d.Name, err)
 		}
 	}
@@ -211,16 +191,20 @@ remove them. The whole copy is read back afterwards.` + confirmLong,
 		ValidArgsFunction: opts.then(opts.completeContent),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.plan(cmd.Context(), p, false, func(ctx context.Context, c *client) (*jobRequest, error) {
-				body, query, err := c.daemonsByFlag(ctx, map[string]string{"daemon": daemon, "from": from})
+				id, err := c.optionalID(ctx, kindDaemon, daemon)
 				if err != nil {
 					return nil, err
 				}
-				content, err := theContent(ctx, c, args[0], query, "rotten")
+				source, err := c.optionalID(ctx, kindDaemon, from)
+				if err != nil {
+					return nil, err
+				}
+				content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, "rotten")
 				if err != nil {
 					return nil, err
 				}
 				var m shape.MendPreview
-				if err := c.post(ctx, apiPath("copies", content.V.Key, "mend"), body, &m); err != nil {
+				if err := c.post(ctx, apiPath("copies", content.V.Key, "mend"), shape.RepairRequest{Daemon: id, From: source}, &m); err != nil {
 					return nil, err
 				}
 				return &jobRequest{mend: m.ID, resource: shape.Named{ID: m.From.ResourceID, Name: content.V.Name},

@@ -3,12 +3,12 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"path"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -49,12 +49,12 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 
 // theContent finds the one piece of content that a name, a part of one or the beginning of a key stands for, among those that
 // the query chooses. Of several, those with the verdict go first.
-func theContent(ctx context.Context, c *client, arg string, query url.Values, verdict string) (none record[shape.Content], err error) {
+func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQuery, verdict string) (none record[shape.Content], err error) {
 	if arg = resourceName(arg); arg == "" {
 		return none, usagef("content: name or key is empty")
 	}
-	query.Set("text", arg)
-	found, _, err := list[shape.Content](ctx, c, "/copies", query, 5000)
+	query.Text = arg
+	found, _, err := list[shape.Content](ctx, c, "/copies", bind.Values(query), 5000)
 	if err != nil {
 		return none, err
 	}
@@ -82,8 +82,7 @@ func (o *options) completeContent(cmd *cobra.Command, _ []string, prefix string)
 	defer cancel()
 	var names []string
 	if c, err := o.newClient(); err == nil {
-		query := url.Values{}
-		setNonEmpty(query, "text", prefix)
+		query := bind.Values(shape.CopiesQuery{Text: prefix})
 		rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
 		for _, r := range rows {
 			names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)

@@ -3,12 +3,12 @@ package commands
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -184,10 +184,7 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{"limit": {strconv.Itoa(limit)}}
-				if all {
-					query.Set("cleared", "true")
-				}
+				query := bind.Values(shape.AlertsQuery{Cleared: all, Limit: int64(limit)})
 				return fetchAll[shape.Alert](cmd.Context(), c, "/alerts", query)
 			},
 			show: opts.alertTable,

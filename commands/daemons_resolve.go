@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"net/url"
 	"strings"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -30,11 +30,29 @@ var whereListed = map[string]string{
 }
 
 // named asks what a text stands for. An exact name wins over beginnings of ids and parts of names.
-func (c *client) named(ctx context.Context, kind, arg string, query url.Values) (shape.Named, error) {
+func (c *client) named(ctx context.Context, kind, arg string) (shape.Named, error) {
+	return c.onlyMatch(ctx, shape.ArchiveResolveQuery{Kind: kind, Text: arg})
+}
+
+func (c *client) namedResource(ctx context.Context, daemon shape.Named, arg string) (shape.Named, error) {
+	return c.onlyMatch(ctx, shape.ArchiveResolveQuery{Kind: kindResource, Text: arg, Daemon: shape.UUID(daemon.ID)})
+}
+
+// optionalID resolves the value of a flag, which may be empty.
+func (c *client) optionalID(ctx context.Context, kind, arg string) (shape.UUID, error) {
+	if arg == "" {
+		return "", nil
+	}
+	found, err := c.named(ctx, kind, arg)
+	return shape.UUID(found.ID), err
+}
+
+func (c *client) onlyMatch(ctx context.Context, query shape.ArchiveResolveQuery) (shape.Named, error) {
+	kind, arg := query.Kind, query.Text
 	if arg == "" {
 		return shape.Named{}, usagef("%s: name or id is empty", kind)
 	}
-	matches, err := c.matches(ctx, kind, arg, query)
+	matches, err := c.matches(ctx, query)
 	if err != nil {
 		return shape.Named{}, err
 	}
@@ -52,14 +70,9 @@ func (c *client) named(ctx context.Context, kind, arg string, query url.Values) 
 }
 
 // matches asks what a text stands for in the archive plane.
-func (c *client) matches(ctx context.Context, kind, text string, query url.Values) ([]shape.Named, error) {
+func (c *client) matches(ctx context.Context, query shape.ArchiveResolveQuery) ([]shape.Named, error) {
 	var answer shape.Matches
-	if query == nil {
-		query = url.Values{}
-	}
-	query.Set("kind", kind)
-	query.Set("text", text)
-	err := c.get(ctx, "/archive/resolve", query, &answer)
+	err := c.get(ctx, "/archive/resolve", bind.Values(query), &answer)
 	return answer.Matches, err
 }
 
@@ -72,7 +85,7 @@ func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client,
 	if id, ok := fullID(arg); ok && kind == kindJob { // however old it is
 		return c, shape.Named{ID: id}, nil
 	}
-	n, err := c.named(ctx, kind, arg, nil)
+	n, err := c.named(ctx, kind, arg)
 	return c, n, err
 }
 
@@ -86,16 +99,15 @@ func resourceName(arg string) string {
 
 // resource finds a resource of a daemon in what is known of it; a daemon that was never asked is asked first.
 func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
-	query := url.Values{"daemon": {daemon.ID}}
-	found, err := c.named(ctx, kindResource, arg, query)
+	found, err := c.namedResource(ctx, daemon, arg)
 	if !fault.Is(err, fault.NotFound) {
 		return found, err
 	}
-	if _, askErr := o.askInventory(ctx, c, daemon, map[string]any{"scope": "resources"}, wait); askErr != nil {
+	if _, askErr := o.askInventory(ctx, c, daemon, shape.InventoryRequest{Scope: "resources"}, wait); askErr != nil {
 		o.out.say("the inventory of %s could not be renewed: %v", oneLine(daemon.Name), askErr)
 		return found, err
 	}
-	if found, err = c.named(ctx, kindResource, arg, query); fault.Is(err, fault.NotFound) {
+	if found, err = c.namedResource(ctx, daemon, arg); fault.Is(err, fault.NotFound) {
 		api := &apiError{fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), wireCode: string(fault.NotFound)}
 		api.hint = "`signalbox inventory resources " + oneLine(daemon.Name) + "` lists what it has; " + hintReading
 		if strings.Contains(arg, "/") {
@@ -109,13 +121,13 @@ func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, a
 // jobResource finds the resource of a job. Content is not listed until its daemon has read it, so a part of a name counts
 // only when the daemon has said that nothing has exactly that name.
 func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
-	found, err := c.named(ctx, kindResource, arg, url.Values{"daemon": {daemon.ID}})
+	found, err := c.namedResource(ctx, daemon, arg)
 	if arg == "" || err == nil && (found.Name == arg || found.ID == arg) {
 		return found, err
 	}
 	deadline := time.Now().Add(wait)
 	for pause := o.retryDelay; ; pause = min(2*pause, 20*o.retryDelay) {
-		a, askErr := o.askInventory(ctx, c, daemon, map[string]any{"scope": "resources", "name": arg}, time.Until(deadline))
+		a, askErr := o.askInventory(ctx, c, daemon, shape.InventoryRequest{Scope: "resources", Name: arg}, time.Until(deadline))
 		switch {
 		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
 			return o.resource(ctx, c, daemon, arg, wait)
@@ -137,9 +149,9 @@ func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named
 }
 
 // askInventory has a daemon asked, and waits for its answer.
-func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Named, body map[string]any, wait time.Duration) (shape.InventoryQuery, error) {
+func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Named, body shape.InventoryRequest, wait time.Duration) (shape.InventoryQuery, error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
-	body["wait"] = seconds
+	body.Wait = &seconds
 	patient := *c
 	patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
 	if o.stdio.IsTerminal {
@@ -182,7 +194,7 @@ func (o *options) completeRoutes() cobra.CompletionFunc {
 }
 
 // completeJobs completes ids of jobs that have not ended.
-func (o *options) completeJobs(query string) cobra.CompletionFunc {
+func (o *options) completeJobs(query shape.JobsQuery) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 		defer cancel()
@@ -190,8 +202,7 @@ func (o *options) completeJobs(query string) cobra.CompletionFunc {
 		if err != nil || len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		values, _ := url.ParseQuery(query)
-		rows, _, err := list[shape.Job](ctx, c, "/jobs", values, 100)
+		rows, _, err := list[shape.Job](ctx, c, "/jobs", bind.Values(query), 100)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -216,8 +227,7 @@ func (o *options) completeResources(cmd *cobra.Command, args []string, prefix st
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	query := url.Values{}
-	setNonEmpty(query, "text", prefix)
+	query := bind.Values(shape.ResourcesQuery{Text: prefix})
 	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

@@ -2,13 +2,13 @@ package commands
 
 import (
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -41,7 +41,7 @@ func (f *freshness) add(cmd *cobra.Command) {
 }
 
 // ask asks the daemon when --refresh says so.
-func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon shape.Named, body map[string]any) error {
+func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon shape.Named, body shape.InventoryRequest) error {
 	if !f.refresh {
 		return nil
 	}
@@ -79,7 +79,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ask := map[string]any{"scope": "resources"}
+			ask := shape.InventoryRequest{Scope: "resources"}
 			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
 				return err
 			}
@@ -96,14 +96,13 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 					return err
 				}
 			}
-			query := url.Values{}
+			query := shape.ResourcesQuery{Absent: absent}
 			if len(args) == 2 {
-				query.Set("text", args[1])
+				if query.Text = args[1]; query.Text == "" {
+					return usagef("TEXT: is empty")
+				}
 			}
-			if absent {
-				query.Set("absent", "true")
-			}
-			p, err := fetchPages[shape.Resource](ctx, c, path, query, &f)
+			p, err := fetchPages[shape.Resource](ctx, c, path, bind.Values(query), &f)
 			if err != nil {
 				return err
 			}
@@ -171,7 +170,7 @@ func (o *options) remark(daemon shape.Named, r *shape.Resource, namesake bool) {
 // resourceView tells how fresh a daemon's list of resources is; nil: it never gave one.
 func resourceView(ctx context.Context, c *client, path string) (*shape.InventoryView, error) {
 	var p shape.ResourcePage
-	err := c.get(ctx, path, url.Values{"limit": {"1"}}, &p)
+	err := c.get(ctx, path, bind.Values(shape.ResourcesQuery{Limit: 1}), &p)
 	return p.View, err
 }
 
@@ -226,7 +225,7 @@ func newInventoryStorageCommand(opts *options) *cobra.Command {
 
 // storage reads the roots of a daemon, and asks it when none are known.
 func (o *options) storage(ctx context.Context, c *client, daemon shape.Named, fresh *freshness) (rows []record[shape.Storage], err error) {
-	ask := map[string]any{"scope": "storage"}
+	ask := shape.InventoryRequest{Scope: "storage"}
 	if err := fresh.ask(ctx, o, c, daemon, ask); err != nil {
 		return nil, err
 	}

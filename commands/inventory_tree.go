@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -44,7 +44,7 @@ are no plain text, links that lead out, and what cannot be carried, such as sock
 			if err != nil {
 				return err
 			}
-			ask := map[string]any{"scope": "content_tree", "resource": resource.ID}
+			ask := shape.InventoryRequest{Scope: "content_tree", Resource: resource.ID}
 			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
 				return err
 			}
@@ -118,13 +118,12 @@ func readTree(ctx context.Context, c *client, daemon, resource shape.Named, entr
 	path := apiPath("daemons", daemon.ID, "tree")
 	for range 3 { // a tree that is replaced between two pages is read from its beginning
 		t := &tree{}
-		query := url.Values{"resource": {resource.ID}}
-		setNonEmpty(query, "entries", entries)
+		query := shape.TreeQuery{Resource: resource.ID, Entries: entries}
 		again := false
 		for {
-			query.Set("limit", itoa(min(limit-len(t.files), 500)))
+			query.Limit = int64(min(limit-len(t.files), 500))
 			var p record[treeDoc]
-			if err := c.get(ctx, path, query, &p); err != nil {
+			if err := c.get(ctx, path, bind.Values(query), &p); err != nil {
 				if again = len(t.files) > 0 && (fault.Is(err, fault.Conflict) || fault.Is(err, fault.Stale)); again {
 					break
 				}
@@ -137,7 +136,7 @@ func readTree(ctx context.Context, c *client, daemon, resource shape.Named, entr
 			if t.next == nil || len(p.V.Files) == 0 || len(t.files) >= limit {
 				return t, nil
 			}
-			query.Set("cursor", *t.next)
+			query.Cursor = *t.next
 		}
 	}
 	return nil, errTreeMoved

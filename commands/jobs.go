@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -58,20 +59,11 @@ func newJobsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if daemon != "" {
-					d, err := c.named(ctx, kindDaemon, daemon, nil)
-					if err != nil {
-						return nil, err
-					}
-					query.Set("daemon", d.ID)
+				query := shape.JobsQuery{Open: open, State: shape.JobState(f.state), Operation: shape.JobOperation(operation)}
+				if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
+					return nil, err
 				}
-				if open {
-					query.Set("open", "true")
-				}
-				setNonEmpty(query, "state", f.state)
-				setNonEmpty(query, "operation", operation)
-				return fetchPages[shape.Job](ctx, c, "/jobs", query, &f)
+				return fetchPages[shape.Job](ctx, c, "/jobs", bind.Values(query), &f)
 			},
 			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
 			row: func(r shape.Job) []string {
@@ -99,7 +91,7 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox jobs show 0193a2b4c5d6
   signalbox jobs show 0193a2b4c5d6 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(""),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
 				return usagef("--limit: must be at least 1, got %d", limit)
@@ -196,7 +188,7 @@ func newJobsExplainCommand(opts *options) *cobra.Command {
 		Example: `  signalbox jobs explain 0193a2b4c5d6
   signalbox jobs explain 0193a2b4c5d6 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs("open=true"),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.archiveClient(cmd.Context(), kindJob, args[0])
 			if err != nil {
@@ -208,7 +200,7 @@ func newJobsExplainCommand(opts *options) *cobra.Command {
 }
 
 // decideJob sends a decision and shows the job as it is then.
-func (o *options) decideJob(ctx context.Context, c *client, id, verb string, body map[string]any) error {
+func (o *options) decideJob(ctx context.Context, c *client, id, verb string, body any) error {
 	var j record[shape.JobDetail]
 	if err := c.post(ctx, apiPath("jobs", id, verb), body, &j); err != nil {
 		return err
@@ -252,7 +244,7 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs("open=true"),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, j, err := opts.theJob(cmd.Context(), args[0])
 			if err != nil {
@@ -262,10 +254,7 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}
-			body := map[string]any{}
-			if reason != "" {
-				body["reason"] = reason
-			}
+			body := shape.JobReason{Reason: reason}
 			return opts.decideJob(cmd.Context(), c, j.V.ID, "cancel", body)
 		},
 	}
@@ -285,7 +274,7 @@ job that has failed is not retried: make a new one.`,
 		Example: `  signalbox jobs retry 0193a2b4c5d6
   signalbox jobs retry 0193a2b4c5d6 --attempts 10 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs("state=waiting"),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{State: "waiting"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if attempts < 0 || attempts > 100 {
 				return usagef("--attempts: must be 1 to 100, got %d", attempts)
@@ -294,11 +283,7 @@ job that has failed is not retried: make a new one.`,
 			if err != nil {
 				return err
 			}
-			body := map[string]any{}
-			if attempts > 0 {
-				body["attempts"] = attempts
-			}
-			return opts.decideJob(cmd.Context(), c, id.ID, "retry", body)
+			return opts.decideJob(cmd.Context(), c, id.ID, "retry", shape.JobRetry{Attempts: shape.PositiveInt(attempts)})
 		},
 	}
 	cmd.Flags().IntVar(&attempts, "attempts", 0, "how many; 0: as many as a new job has")
@@ -335,7 +320,7 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 		Example: `  signalbox jobs resolve 0193a2b4c5d6 --resume --reason 'database of nas was restored' --yes
   signalbox jobs resolve 0193a2b4c5d6 --abandon --reason 'disk lost' --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs("state=manual"),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{State: "manual"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			decision := ""
 			for name, given := range map[string]bool{"resume": resume, "complete": complete, "abandon": abandon} {
@@ -358,7 +343,7 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}
-			return opts.decideJob(cmd.Context(), c, j.V.ID, "resolve", map[string]any{"decision": decision, "reason": reason})
+			return opts.decideJob(cmd.Context(), c, j.V.ID, "resolve", shape.JobResolution{Decision: shape.Resolution(decision), Reason: reason})
 		},
 	}
 	confirm.add(cmd)

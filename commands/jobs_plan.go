@@ -27,7 +27,7 @@ type jobPlan struct {
 
 // jobRequest is what is asked for, with the names a person knows.
 type jobRequest struct {
-	body           map[string]any
+	body           shape.NewPreview
 	source, target shape.Named
 	resource       shape.Named
 	mend           string // in place of body: the preview that the server has begun for a mend
@@ -224,6 +224,6 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 	p.addPatterns(cmd)
 	p.addEviction(cmd)
 	p.addCommon(cmd, preview)
-	_ = cmd.RegisterFlagCompletionFunc("job", opts.completeJobs("state=completed"))
+	_ = cmd.RegisterFlagCompletionFunc("job", opts.completeJobs(shape.JobsQuery{State: "completed"}))
 	return cmd
 }

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -83,7 +84,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		return err
 	}
 	var j record[shape.JobDetail]
-	if err := c.post(ctx, "/jobs", map[string]any{"preview_id": preview.V.ID}, &j); err != nil {
+	if err := c.post(ctx, "/jobs", shape.NewJob{PreviewID: shape.UUID(preview.V.ID)}, &j); err != nil {
 		return err
 	}
 	if p.watch {
@@ -113,9 +114,9 @@ const previewPatience = 60 * time.Second
 // preview has a preview made and waits until it is done.
 func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait time.Duration) (v record[shape.Preview], err error) {
 	deadline := time.Now().Add(wait)
-	method, path, body := http.MethodPost, "/job-previews", r.body
+	method, path, body := http.MethodPost, "/job-previews", any(r.body)
 	if r.mend != "" {
-		method, path = http.MethodGet, apiPath("job-previews", r.mend)
+		method, path, body = http.MethodGet, apiPath("job-previews", r.mend), nil
 	}
 	if o.stdio.IsTerminal {
 		o.out.say("asking the daemons")
@@ -124,7 +125,7 @@ func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait ti
 		seconds := max(int(min(time.Until(deadline), previewPatience)/time.Second), 1)
 		patient := *c
 		patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
-		if err := patient.do(ctx, method, path, url.Values{"wait": {itoa(seconds)}}, body, &v); err != nil {
+		if err := patient.do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), body, &v); err != nil {
 			return v, err
 		}
 		if v.V.State != "running" {
@@ -197,7 +198,7 @@ func (r *jobRequest) operation(v *shape.Preview) string {
 	if r.mend != "" {
 		return "mend"
 	}
-	if r.body["refresh"] == true {
+	if r.body.Refresh {
 		return "refresh"
 	}
 	return v.Operation

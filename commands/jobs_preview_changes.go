@@ -3,10 +3,10 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -27,7 +27,8 @@ func shownPath(f *shape.PlannedFile) string {
 
 // changed reads the entries of a preview that have the change.
 func (c *client) changed(ctx context.Context, preview, change string, limit int) ([]shape.PlannedFile, error) {
-	rows, _, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", preview, "files"), url.Values{"change": {change}}, limit)
+	query := bind.Values(shape.PreviewFilesQuery{Change: shape.ChangeList(change)})
+	rows, _, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", preview, "files"), query, limit)
 	return values(rows), err
 }
 
@@ -82,7 +83,7 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 		human.Count(uint64(len(named)), "file"), r.source.Name)); err != nil {
 		return v, err
 	}
-	r.body["leave_out"] = true
+	r.body.LeaveOut = true
 	if v, err = o.preview(ctx, c, r, p.wait); err != nil || v.V.State != "passed" {
 		return v, err
 	}
@@ -99,6 +100,6 @@ func (o *options) consentUnchecked(ctx context.Context, c *client, p *jobPlan, r
 		"may be deleted. Evict without the check?", r.source.Name)); err != nil {
 		return v, err
 	}
-	r.body["allow_unchecked"] = true
+	r.body.AllowUnchecked = true
 	return o.preview(ctx, c, r, p.wait)
 }

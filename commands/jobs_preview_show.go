@@ -1,11 +1,10 @@
 package commands
 
 import (
-	"net/url"
-
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -37,8 +36,7 @@ no job was made of is kept for 30 days.`,
 			if err := c.get(ctx, apiPath("job-previews", id.String()), nil, &v); err != nil {
 				return err
 			}
-			query := url.Values{}
-			setNonEmpty(query, "cursor", f.cursor)
+			query := bind.Values(shape.PreviewFilesQuery{Cursor: shape.IndexCursor(f.cursor)})
 			files, next, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", id.String(), "files"), query, f.limit)
 			if err != nil {
 				return err

@@ -3,79 +3,58 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // fill adds what all operations share to a request.
-func (p *jobPlan) fill(body map[string]any) error {
-	set := func(m map[string]any, key, value string) {
-		if value != "" {
-			m[key] = value
-		}
-	}
-	policies := map[string]any{}
-	set(policies, "verify_level", p.verify)
-	set(policies, "sparse", p.sparse)
-	set(policies, "partfile", p.partfile)
-	set(policies, "conflict", p.conflict)
+func (p *jobPlan) fill(body *shape.NewPreview) error {
+	policies := shape.JobPolicies{VerifyLevel: shape.VerifyLevel(p.verify), Sparse: shape.SparsePolicy(p.sparse),
+		Partfile: shape.PartfileMode(p.partfile), Conflict: shape.ConflictPolicy(p.conflict)}
 	if p.copies {
-		policies["stage_methods"] = []string{"copy_sparse"}
+		policies.StageMethods = []shape.MaterializeMethod{"copy_sparse"}
 	}
 	switch {
 	case p.stopped && p.start:
 		return usagef("--start and --leave-stopped exclude each other")
 	case p.start:
-		policies["activation"] = "start"
+		policies.Activation = "start"
 	case p.stopped:
-		policies["activation"] = "leave_stopped"
+		policies.Activation = "leave_stopped"
 	}
 	if p.keepFree != "" {
 		n, err := parseSize(p.keepFree)
 		if err != nil {
 			return usagef("--keep-free: %w", err)
 		}
-		policies["keep_free_bytes"] = n
+		policies.KeepFreeBytes = &n
 	}
 	if p.given("retention") {
-		policies["trash_retention_seconds"] = int64(p.retention / time.Second)
+		policies.TrashRetentionSeconds = new(shape.TrashRetention(p.retention / time.Second))
 	}
-	if len(policies) > 0 {
-		body["policies"] = policies
-	}
-	if len(p.files) > 0 {
-		body["files"] = p.files
-	}
-	set(body, "indices", p.indices)
-	for key, on := range map[string]bool{"evict_after": p.evictAfter, "accept_drop": p.acceptDrop, "allow_library_links": p.libraryLinks,
-		"leave_out": p.leaveOut, "refresh": p.refresh, "allow_unchecked": p.unchecked} {
-		if on {
-			body[key] = true
-		}
-	}
-	if p.maxVerifyAge != 0 {
-		body["max_verify_age_seconds"] = int64(p.maxVerifyAge / time.Second)
-	}
+	body.Policies, body.Files, body.Indices = policies.OrNil(), p.files, optional.Of(p.indices)
+	body.EvictAfter, body.Refresh, body.AcceptDrop, body.LeaveOut = p.evictAfter, p.refresh, p.acceptDrop, p.leaveOut
+	body.AllowLibraryLinks, body.AllowUnchecked = p.libraryLinks, p.unchecked
+	body.MaxVerifyAgeSeconds = shape.PositiveInt(p.maxVerifyAge / time.Second)
 	return nil
 }
 
+// setBody completes a body with the request's daemons and resource, and with the flags.
+func (r *jobRequest) setBody(p *jobPlan, body shape.NewPreview) error {
+	r.body = body
+	r.body.Source = shape.JobSource{Daemon: shape.UUID(r.source.ID), Resource: r.resource.ID}
+	r.body.Target.Daemon = shape.UUID(r.target.ID)
+	return p.fill(&r.body)
+}
+
 // destination is where content goes at the target.
-func (p *jobPlan) destination(root, dir string) map[string]any {
-	d := map[string]any{"root": root}
-	if dir != "" {
-		d["dir"] = dir
-	}
-	if p.category != "" {
-		d["category"] = p.category
-	}
-	if len(p.labels) > 0 {
-		d["labels"] = p.labels
-	}
-	return d
+func (p *jobPlan) destination(root, dir string) *shape.JobDestination {
+	return &shape.JobDestination{Root: root, Dir: dir, Category: p.category, Labels: p.labels}
 }
 
 func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
@@ -84,10 +63,10 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	}
 	r := &jobRequest{}
 	var err error
-	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
+	if r.source, err = c.named(ctx, kindDaemon, args[0]); err != nil {
 		return nil, err
 	}
-	if r.target, err = c.named(ctx, kindDaemon, args[2], nil); err != nil {
+	if r.target, err = c.named(ctx, kindDaemon, args[2]); err != nil {
 		return nil, err
 	}
 	route, err := c.theRoute(ctx, p.route, r.source, r.target)
@@ -101,9 +80,7 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	if err != nil {
 		return nil, err
 	}
-	r.body = map[string]any{"operation": "transfer", "source": daemonResource(r.source, r.resource), "target": map[string]any{"daemon": r.target.ID},
-		"route": route.ID, "destination": p.destination(root, p.dir)}
-	return r, p.fill(r.body)
+	return r, r.setBody(p, shape.NewPreview{Operation: "transfer", Route: shape.UUID(route.ID), Destination: p.destination(root, p.dir)})
 }
 
 // sourceResource finds what a job copies or gives up. Content is not listed once it was moved.
@@ -127,12 +104,9 @@ func (o *options) sourceResource(ctx context.Context, c *client, source shape.Na
 
 // completedTransfers lists those that a daemon took part in, newest first.
 func (c *client) completedTransfers(ctx context.Context, daemon shape.Named) ([]record[shape.Job], error) {
-	rows, _, err := list[shape.Job](ctx, c, "/jobs", url.Values{"state": {"completed"}, "operation": {"transfer"}, "daemon": {daemon.ID}}, 1_000_000)
+	query := bind.Values(shape.JobsQuery{State: "completed", Operation: "transfer", Daemon: shape.UUID(daemon.ID)})
+	rows, _, err := list[shape.Job](ctx, c, "/jobs", query, 1_000_000)
 	return rows, err
-}
-
-func daemonResource(daemon, resource shape.Named) map[string]any {
-	return map[string]any{"daemon": daemon.ID, "resource": resource.ID}
 }
 
 // contentRoot is the root that --root names. Without it, the only content root of the daemon is meant.
@@ -163,7 +137,7 @@ func (o *options) contentRoot(ctx context.Context, c *client, daemon shape.Named
 func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
 	r := &jobRequest{}
 	var err error
-	if r.target, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
+	if r.target, err = c.named(ctx, kindDaemon, args[0]); err != nil {
 		return nil, err
 	}
 	r.source = r.target
@@ -185,15 +159,12 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 			return nil, err
 		}
 	}
-	r.body = map[string]any{"operation": "adopt", "source": daemonResource(r.target, r.resource), "target": map[string]any{"daemon": r.target.ID},
-		"destination": p.destination(root, dir)}
-	return r, p.fill(r.body)
+	return r, r.setBody(p, shape.NewPreview{Operation: "adopt", Destination: p.destination(root, dir)})
 }
 
 // resourceRow reads what is known of a resource; zero when it is not in the list.
 func (c *client) resourceRow(ctx context.Context, daemon, resource shape.Named) (shape.Resource, error) {
-	query := url.Values{}
-	setNonEmpty(query, "text", resource.Name)
+	query := bind.Values(shape.ResourcesQuery{Text: resource.Name})
 	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 1000)
 	for _, r := range rows {
 		if r.V.ResourceID == resource.ID {
@@ -216,9 +187,7 @@ func (o *options) evictRequest(ctx context.Context, c *client, p *jobPlan, args 
 		return nil, usagef("job %s has no target", parent.ID)
 	}
 	r.target = shape.Named{ID: parent.Target.DaemonID, Name: parent.Target.Name}
-	r.body = map[string]any{"operation": "evict", "source": daemonResource(r.source, r.resource), "target": map[string]any{"daemon": r.target.ID},
-		"parent_job": parent.ID}
-	return r, p.fill(r.body)
+	return r, r.setBody(p, shape.NewPreview{Operation: "evict", ParentJob: shape.UUID(parent.ID)})
 }
 
 // evictParent finds the completed job that an eviction rests on, and sets what is given up.
@@ -243,7 +212,7 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 		r.source, r.resource = shape.Named{ID: parent.Source.DaemonID, Name: parent.Source.Name}, shape.Named{ID: parent.ResourceID, Name: parent.Title}
 		return parent, nil
 	}
-	if r.source, err = c.named(ctx, kindDaemon, args[0], nil); err != nil {
+	if r.source, err = c.named(ctx, kindDaemon, args[0]); err != nil {
 		return parent, err
 	}
 	if r.resource, err = o.sourceResource(ctx, c, r.source, args[1], p); err != nil {
@@ -285,6 +254,6 @@ func (c *client) jobID(ctx context.Context, arg string) (string, error) {
 	if id, ok := fullID(arg); ok {
 		return id, nil
 	}
-	n, err := c.named(ctx, kindJob, arg, nil)
+	n, err := c.named(ctx, kindJob, arg)
 	return n.ID, err
 }

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -31,7 +31,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 		Example: `  signalbox jobs restore nas shows --watch
   signalbox jobs restore 0193a2b4c5d6 --reason 'the disk of attic failed' --yes --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: opts.completeJobs("open=true&operation=evict"),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true, Operation: "evict"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			c, j, err := opts.theEviction(ctx, args)
@@ -41,10 +41,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 			if err := confirm.ask(opts, fmt.Sprintf("Put %s back from the trash of %s, and end the eviction?", j.V.Title, jobWay(&j.V.Job))); err != nil {
 				return err
 			}
-			body := map[string]any{}
-			if reason != "" {
-				body["reason"] = reason
-			}
+			body := shape.JobReason{Reason: reason}
 			if !watch {
 				return opts.decideJob(ctx, c, j.V.ID, "restore", body)
 			}
@@ -78,7 +75,8 @@ func (o *options) theEviction(ctx context.Context, args []string) (*client, reco
 	if err != nil {
 		return nil, none, err
 	}
-	open, _, err := list[shape.Job](ctx, c, "/jobs", url.Values{"open": {"true"}, "operation": {"evict"}, "daemon": {source.ID}}, math.MaxInt)
+	query := bind.Values(shape.JobsQuery{Open: true, Operation: "evict", Daemon: shape.UUID(source.ID)})
+	open, _, err := list[shape.Job](ctx, c, "/jobs", query, math.MaxInt)
 	if err != nil {
 		return nil, none, err
 	}

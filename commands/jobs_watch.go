@@ -35,7 +35,7 @@ normal end, too: exit code 0, and the job goes on.`,
 		Example: `  signalbox jobs watch 0193a2b4c5d6
   signalbox jobs watch 0193a2b4c5d6 --cursor 0 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs("open=true"),
+		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.archiveClient(cmd.Context(), kindJob, args[0])
 			if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -75,7 +75,7 @@ func (o *options) policyVerb(verb, short, question string) *cobra.Command {
 			return err
 		}
 		if verb != "remove" {
-			return o.changePolicy(ctx, c, p.V.ID, verb, map[string]any{})
+			return o.changePolicy(ctx, c, p.V.ID, verb, shape.NoFields{})
 		}
 		if err := c.do(ctx, http.MethodDelete, policyPath(p.V.ID), nil, nil, nil); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (o *options) policyVerb(verb, short, question string) *cobra.Command {
 	return cmd
 }
 
-func (o *options) changePolicy(ctx context.Context, c *client, id, verb string, body map[string]any) error {
+func (o *options) changePolicy(ctx context.Context, c *client, id, verb string, body any) error {
 	var p record[shape.ArchivePolicy]
 	if err := c.post(ctx, policyPath(id, verb), body, &p); err != nil {
 		return err
@@ -122,20 +122,22 @@ func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
 	}
 	cmd := opts.policyCommand(verb, short, example, func(ctx context.Context, c *client, name string) error {
 		var p shape.ArchivePolicy
-		method, path, body := http.MethodPost, policiesPath, map[string]any{"name": name, "rule": &p.Rule}
 		if !create {
 			if err := c.get(ctx, policyPath(name), nil, &p); err != nil {
 				return err
 			}
-			method, path, body = http.MethodPut, policyPath(p.ID), map[string]any{"rule": &p.Rule}
 		}
 		if err := flags.apply(ctx, c, &p.Rule); err != nil {
 			return err
 		}
+		method, path, body := http.MethodPut, policyPath(p.ID), any(shape.ArchivePolicyChange{Rule: p.Rule})
+		if create {
+			method, path, body = http.MethodPost, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}
+		}
 		if err := c.do(ctx, method, path, nil, body, &p); err != nil {
 			return err
 		}
-		if _, err := opts.policyPlan(ctx, c, p.ID, true, url.Values{}, true); err != nil {
+		if _, err := opts.policyPlan(ctx, c, p.ID, true, shape.PolicyPlanQuery{}, true); err != nil {
 			return err
 		}
 		opts.out.say("nothing happens until `signalbox policies enable %s`", p.Name)
@@ -182,9 +184,7 @@ func newPoliciesShowCommand(opts *options) *cobra.Command {
 			if err := f.checkLimit(); err != nil {
 				return err
 			}
-			query := url.Values{"limit": {itoa(f.limit)}}
-			setNonEmpty(query, "verdict", verdict)
-			setNonEmpty(query, "cursor", f.cursor)
+			query := shape.PolicyPlanQuery{Verdict: verdict, Cursor: shape.IndexCursor(f.cursor), Limit: int64(f.limit)}
 			_, err := opts.policyPlan(ctx, c, name, refresh, query, true)
 			return err
 		})
@@ -198,14 +198,14 @@ func newPoliciesShowCommand(opts *options) *cobra.Command {
 func newPoliciesEnableCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := opts.policyCommand("enable", "Show a fresh dry run, and then have the policy queue jobs by itself", " --yes", func(ctx context.Context, c *client, name string) error {
-		plan, err := opts.policyPlan(ctx, c, name, true, url.Values{}, !opts.json)
+		plan, err := opts.policyPlan(ctx, c, name, true, shape.PolicyPlanQuery{}, !opts.json)
 		if err != nil {
 			return err
 		}
 		if err := confirm.ask(opts, fmt.Sprintf("From now on, and without asking again: %s?", plan.Policy.Text)); err != nil {
 			return err
 		}
-		return opts.changePolicy(ctx, c, plan.Policy.ID, "enable", map[string]any{"revision": plan.Policy.Revision})
+		return opts.changePolicy(ctx, c, plan.Policy.ID, "enable", shape.PolicyRevision{Revision: plan.Policy.Revision})
 	})
 	confirm.add(cmd)
 	return cmd
@@ -215,13 +215,13 @@ func newPoliciesEnableCommand(opts *options) *cobra.Command {
 const dryRunPatience = 3 * time.Minute
 
 // policyPlan reads a page of a policy's plan, after the daemons were asked if fresh, and prints it if that is wanted.
-func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh bool, query url.Values, shown bool) (*shape.PolicyPlan, error) {
+func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh bool, query shape.PolicyPlanQuery, shown bool) (*shape.PolicyPlan, error) {
 	var plan record[shape.PolicyPlan]
 	patient, method, path := *c, http.MethodGet, policyPath(name, "plan")
 	if fresh {
 		patient.timeout, method, path = c.timeout+dryRunPatience, http.MethodPost, policyPath(name, "dry-run")
 	}
-	switch err := patient.do(ctx, method, path, query, nil, &plan); {
+	switch err := patient.do(ctx, method, path, bind.Values(query), nil, &plan); {
 	case err != nil || !shown:
 		return &plan.V, err
 	case o.json:

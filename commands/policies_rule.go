@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
@@ -17,7 +16,7 @@ import (
 // policyFlags are the flags that say a policy's rule.
 type policyFlags struct {
 	from, keepFree, hours         string
-	selection                     batch.Selection
+	selection                     shape.ResourceFilter
 	copies                        int
 	on, to                        []string
 	giveUp, libraryLinks, refresh bool
@@ -51,9 +50,9 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
 // apply changes the rule by the flags that were given.
 func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRule) (err error) {
 	if r.given("label") || r.given("category") || r.given("path") || r.given("all") {
-		rule.Select = r.selection
+		rule.Select.ResourceFilter = r.selection
 	}
-	if err := checkSelection(&rule.Select, "--label, --category, --path"); err != nil {
+	if err := checkSelection(shape.BatchSelection(rule.Select), "--label, --category, --path"); err != nil {
 		return err
 	}
 	if r.given("copies") || rule.Copies == 0 {
@@ -75,17 +74,17 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 		if err != nil {
 			return usagef("--keep-free: %w", err)
 		}
-		rule.KeepFreeBytes = uint64(n)
+		rule.KeepFreeBytes = n
 	}
 	if err := r.applyGiveUp(rule); err != nil {
 		return err
 	}
 	if r.given("from") {
-		source, err := c.named(ctx, kindDaemon, r.from, nil)
+		source, err := c.named(ctx, kindDaemon, r.from)
 		if err != nil {
 			return err
 		}
-		rule.Source = source.ID
+		rule.Source = shape.UUID(source.ID)
 	}
 	if r.given("on") {
 		rule.On, err = c.policyPlaces(ctx, r.on)
@@ -142,15 +141,15 @@ func (c *client) policyPlaces(ctx context.Context, args []string) (places []shap
 			continue
 		}
 		root := ""
-		d, err := c.named(ctx, kindDaemon, arg, nil)
+		d, err := c.named(ctx, kindDaemon, arg)
 		if i := strings.LastIndexByte(arg, ':'); i > 0 && fault.Is(err, fault.NotFound) {
 			root = arg[i+1:]
-			d, err = c.named(ctx, kindDaemon, arg[:i], nil)
+			d, err = c.named(ctx, kindDaemon, arg[:i])
 		}
 		if err != nil {
 			return nil, err
 		}
-		places = append(places, shape.PolicyPlace{Daemon: d.ID, Root: root})
+		places = append(places, shape.PolicyPlace{Daemon: shape.UUID(d.ID), Root: root})
 	}
 	return places, nil
 }

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -80,21 +80,20 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 			if from == "" || to == "" {
 				return usagef("--from and --to: name the daemons that have the files and get them")
 			}
-			body, err := limits.body(cmd)
+			limited, err := limits.body(cmd)
 			if err != nil {
 				return err
 			}
-			if login, err := ssh.login(); err != nil {
+			login, err := ssh.login()
+			if err != nil {
 				return err
-			} else if login != nil {
-				body["ssh"] = login
 			}
 			ctx := cmd.Context()
 			c, source, err := opts.archiveClient(ctx, kindDaemon, from)
 			if err != nil {
 				return err
 			}
-			target, err := c.named(ctx, kindDaemon, to, nil)
+			target, err := c.named(ctx, kindDaemon, to)
 			if err != nil {
 				return err
 			}
@@ -104,13 +103,9 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 			if err := opts.learnRoots(ctx, c, target, targetRoot, wait); err != nil {
 				return err
 			}
-			body["name"], body["source"], body["target"] = args[0], source.ID, target.ID
-			for key, value := range map[string]string{"source_root": sourceRoot, "target_root": targetRoot, "shared_marker": marker,
-				"kind": strings.ReplaceAll(kind, "-", "_")} {
-				if value != "" {
-					body[key] = value
-				}
-			}
+			body := shape.NewRoute{Name: args[0], Source: shape.UUID(source.ID), Target: shape.UUID(target.ID),
+				SourceRoot: sourceRoot, TargetRoot: targetRoot, SharedMarker: marker, SSH: login, RouteLimits: limited,
+				Kind: shape.RouteKind(strings.ReplaceAll(kind, "-", "_"))}
 			var r record[shape.RouteDetail]
 			if err := c.post(ctx, "/routes", body, &r); err != nil {
 				return err
@@ -150,7 +145,7 @@ func (o *options) awaitRoute(ctx context.Context, c *client, method, path string
 	if o.stdio.IsTerminal {
 		o.out.say("waiting for the verdict, up to %ds", seconds)
 	}
-	return r, patient.do(ctx, method, path, url.Values{"wait": {itoa(seconds)}}, nil, &r)
+	return r, patient.do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), nil, &r)
 }
 
 func newRoutesListCommand(opts *options) *cobra.Command {
@@ -166,10 +161,7 @@ func newRoutesListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if removed {
-					query.Set("include_removed", "true")
-				}
+				query := bind.Values(shape.RoutesQuery{IncludeRemoved: removed})
 				return fetchAll[shape.Route](cmd.Context(), c, "/routes", query)
 			},
 			header: []string{"NAME", "STATE", "WAY", "KIND", "ID", "NOT READY BECAUSE"},
@@ -326,7 +318,7 @@ it; no content is touched.`,
 // theRoute resolves --route. Without it, the only route between the daemons is meant.
 func (c *client) theRoute(ctx context.Context, arg string, source, target shape.Named) (shape.Named, error) {
 	if arg != "" {
-		return c.named(ctx, kindRoute, arg, nil)
+		return c.named(ctx, kindRoute, arg)
 	}
 	var rows []shape.Route
 	if err := c.get(ctx, "/routes", nil, &rows); err != nil {

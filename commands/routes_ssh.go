@@ -23,7 +23,7 @@ func (s *sshFlags) add(cmd *cobra.Command) {
 }
 
 // login returns what the flags name; nil without them. The server checks the parts.
-func (s *sshFlags) login() (*shape.SSHLogin, error) {
+func (s *sshFlags) login() (*shape.NewSSHLogin, error) {
 	if *s == (sshFlags{}) {
 		return nil, nil
 	}
@@ -31,7 +31,7 @@ func (s *sshFlags) login() (*shape.SSHLogin, error) {
 	if at < 0 {
 		return nil, usagef("--ssh: must be USER@HOST[:PORT], such as me@seedbox.example.org:2222")
 	}
-	l := &shape.SSHLogin{User: s.address[:at], Host: s.address[at+1:], Port: 22, Key: s.key}
+	l := &shape.NewSSHLogin{User: s.address[:at], Host: s.address[at+1:], Port: 22, Key: s.key}
 	if host, port, err := net.SplitHostPort(l.Host); err == nil {
 		if l.Port, err = strconv.Atoi(port); err != nil || l.Port < 1 || l.Port > 65535 {
 			return nil, usagef("--ssh: the port must be 1 to 65535, got %q; a path belongs into the target's [[ssh_key]]", port)

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -23,22 +24,21 @@ func (l *routeLimits) add(cmd *cobra.Command) {
 }
 
 // body has the flags that were given.
-func (l *routeLimits) body(cmd *cobra.Command) (map[string]any, error) {
-	body := map[string]any{}
+func (l *routeLimits) body(cmd *cobra.Command) (body shape.RouteLimits, _ error) {
 	if cmd.Flags().Changed("bandwidth") {
 		var size config.Size
 		if l.bandwidth != "none" {
 			if err := size.UnmarshalText([]byte(strings.TrimSuffix(l.bandwidth, "/s"))); err != nil {
-				return nil, usagef("--bandwidth: %v", err)
+				return body, usagef("--bandwidth: %v", err)
 			}
 		}
-		body["bandwidth"] = size.Bytes()
+		body.Bandwidth = bind.Set(new(size.Bytes()))
 	}
 	if cmd.Flags().Changed("hours") {
 		if _, err := hours.Parse(l.hours); err != nil {
-			return nil, usagef("--hours: %v", err)
+			return body, usagef("--hours: %v", err)
 		}
-		body["hours"] = l.hours
+		body.Hours = bind.Set(&l.hours)
 	}
 	return body, nil
 }
@@ -59,7 +59,7 @@ func newRoutesSetCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(body) == 0 {
+			if body == (shape.RouteLimits{}) {
 				return usagef("--bandwidth or --hours: say what to change")
 			}
 			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])

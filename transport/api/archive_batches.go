@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/google/uuid"
@@ -11,308 +10,198 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 
-const groupBatches = "Archive batches and their queue"
-
 func batchRoutes() []route {
-	read, write := archiveRead(groupBatches), archiveWrite(groupBatches)
-	const queue = "200 `{paused, machines: [{daemon_id, name, online, limit, working}], batches: [Batch]}`, the batches in their order"
-	return []route{
-		write("POST", "/batches", (*API).previewBatch, doc{body: "`operation` transfer, move, refresh, adopt or evict; `source` and `target` daemon ids (adopt: no target; evict: " +
-			"optional, the daemon that keeps the copies); `select: {all, labels, categories, paths, names}` (≤10,000 names); optional `route` id, " +
-			"`destination: {root, dir, category, labels}`, `hours`, and as for one job `policies`, `max_verify_age_seconds`, `allow_library_links`, `leave_out`, `accept_drop`, `allow_unchecked`",
-			answer: "202 Batch, whose preview is being made: `{id, operation, title, state: previewing|previewed|failed|started|finished|cancelled, paused, place, waits, wait_reason?, hours, " +
-				"items, counts: {STATE: {items, bytes}}, preview: {files, carried_bytes, trashed_bytes, space: [{daemon, root, stays_bytes, passing_bytes, queued_bytes, " +
-				"keep_free_bytes, free_bytes, short_bytes, unfit_items}], conflicts, warnings: [{items, first, text, code?}]}, error, …}`; 503 while a daemon is offline"}),
-		read("/batches", (*API).listBatches, doc{query: archivePage, answer: "200 list of Batch, newest first"}),
-		read("/batches/{id}", (*API).getBatch, doc{query: "`wait` 0..120 seconds (0) while it is previewing or started. The path takes the beginning of an id, too", answer: "200 Batch"}),
-		read("/batches/{id}/items", (*API).listBatchItems, doc{query: "`state` new, queued, running, done, skipped, refused, failed or cancelled; " + archivePage,
-			answer: "200 list of `{number, name, resource_id, operation, source, target, state, why, reason, bytes, warnings, job_id, retry_at, ended_at}`, in their order"}),
-		write("POST", "/batches/{id}/start", (*API).startBatch, doc{answer: "200 Batch, at the end of the queue; 409 unless it is previewed and has an item that can be done"}),
-		write("POST", "/batches/{id}/pause", pauseBatch(true), doc{answer: "200 Batch; jobs that run go on, but no move starts its evict and no trash is purged"}),
-		write("POST", "/batches/{id}/resume", pauseBatch(false), doc{answer: "200 Batch; items that were put off are tried at once"}),
-		write("POST", "/batches/{id}/move", (*API).moveBatch, doc{body: "`place` first or last, or `before` a batch; with `items` (numbers) those move within their batch", answer: "200 Batch"}),
-		write("POST", "/batches/{id}/cancel", (*API).cancelBatch, doc{body: "optional `items` (numbers); without, all that have no job", answer: "200 Batch; without `items`, running copies finish and no source is evicted that is not in the trash yet"}),
-		write("POST", "/batches/{id}/retry", (*API).retryBatch, doc{answer: "202 a new Batch of the items that were refused, failed or cancelled"}),
-		read("/archive/queue", (*API).getArchiveQueue, doc{answer: queue}),
-		write("PATCH", "/archive/queue", (*API).pauseArchiveQueue, doc{body: "`paused`", answer: "200 the queue"}),
-		write("PUT", "/daemons/{id}/limit", (*API).limitDaemon, doc{body: "`jobs` 0..32 that the daemon may be at work on before the queue waits (2)", answer: "200 the queue"}),
-	}
+	return archiveSection("Archive batches and their queue").of(
+		route{at: "POST /batches", id: "previewBatch", op: withBody[deferred[shape.NewBatch], shape.Batch]((*API).previewBatch),
+			status: 202, bodyOptional: true, minBodyLimit: 4 << 20,
+			about: "Create a batch and start its preview. The options are those of a single job. 503 while a daemon is offline."},
+		route{at: "GET /batches", id: "listBatches", op: withQuery[shape.ArchivePageQuery, shape.Page[shape.Batch]]((*API).listBatches),
+			about: "List batches, newest first."},
+		route{at: "GET /batches/{id}", id: "getBatch", op: withQuery[shape.WaitQuery, shape.Batch]((*API).getBatch),
+			about: "Get a batch by its id or a prefix of it. `wait` waits while it is previewing or started."},
+		route{at: "GET /batches/{id}/items", id: "listBatchItems",
+			op:    withQuery[shape.BatchItemsQuery, shape.Page[shape.BatchItem]]((*API).listBatchItems),
+			about: "List the items of a batch in order."},
+		route{at: "POST /batches/{id}/start", id: "startBatch", op: withBody[shape.NoFields, shape.Batch]((*API).startBatch),
+			bodyOptional: true,
+			about:        "Add a batch to the end of the queue. 409 unless it is previewed and has an item that can run."},
+		route{at: "POST /batches/{id}/pause", id: "pauseBatch", op: withBody[shape.NoFields, shape.Batch]((*API).pauseBatch),
+			bodyOptional: true,
+			about:        "Pause a batch. Running jobs continue, but no move starts its eviction and no trash is purged."},
+		route{at: "POST /batches/{id}/resume", id: "resumeBatch", op: withBody[shape.NoFields, shape.Batch]((*API).resumeBatch),
+			bodyOptional: true,
+			about:        "Resume a batch. Postponed items are retried immediately."},
+		route{at: "POST /batches/{id}/move", id: "moveBatch", op: withBody[deferred[shape.BatchMove], shape.Batch]((*API).moveBatch),
+			bodyOptional: true,
+			about:        "Move a batch within the queue, or items within their batch."},
+		route{at: "POST /batches/{id}/cancel", id: "cancelBatch", op: withBody[shape.BatchItemNumbers, shape.Batch]((*API).cancelBatch),
+			bodyOptional: true,
+			about: "Cancel a batch or some of its items. Without `items`, all that have no job are cancelled; running copies finish, and " +
+				"no more sources move to the trash."},
+		route{at: "POST /batches/{id}/retry", id: "retryBatch", op: withBody[shape.NoFields, shape.Batch]((*API).retryBatch),
+			status: 202, bodyOptional: true,
+			about: "Preview a new batch of the refused, failed and cancelled items."},
+		route{at: "GET /archive/queue", id: "getArchiveQueue", op: noInput[shape.ArchiveQueue]((*API).getArchiveQueue),
+			about: "Get the started batches in order, and the limits of the daemons."},
+		route{at: "PATCH /archive/queue", id: "updateArchiveQueue",
+			op: withBody[shape.ArchiveQueueChange, shape.ArchiveQueue]((*API).pauseArchiveQueue), bodyOptional: true,
+			about: "Pause or resume the queue."},
+		route{at: "PUT /daemons/{id:uuid}/limit", id: "setDaemonLimit",
+			op: withBody[shape.DaemonLimit, shape.ArchiveQueue]((*API).limitDaemon), bodyOptional: true,
+			about: "Set how many jobs a daemon may run before the queue waits."},
+	)
 }
 
-// selection reads which resources are meant.
-func selection(b *body) (s batch.Selection) {
-	in := b.within("select", "all", "labels", "categories", "paths", "names")
-	if in == nil {
-		return s
+// selection converts the field of a request that has this name.
+func selection(in shape.BatchSelection, name string, checks *checks) batch.Selection {
+	s := batch.Selection{All: in.All, Labels: in.Labels, Categories: in.Categories, Paths: in.Paths, Names: optional.Value(in.Names.Value)}
+	if in.Names.Set && len(s.Names) == 0 && !hasProblemAt(checks, name+".") {
+		checks.Bad(name+".names", "must not be empty")
 	}
-	s = batch.Selection{All: in.is("all"), Labels: in.texts("labels", batch.MaxTerms), Categories: in.texts("categories", batch.MaxTerms),
-		Paths: in.texts("paths", batch.MaxTerms), Names: in.texts("names", batch.MaxItems)}
-	if in.has("names") && len(s.Names) == 0 && len(in.items) == 0 {
-		in.bad("names", "must not be empty")
-	}
-	b.take(in)
 	return s
 }
 
-func batchWish(b *body) batch.Wish {
-	b.only("operation", "source", "target", "select", "route", "destination", "hours", "policies", "max_verify_age_seconds", "allow_library_links",
-		"leave_out", "accept_drop", "allow_unchecked")
-	w := batch.Wish{Operation: batch.Operation(oneWord(b, "operation", []string{"transfer", "move", "refresh", "adopt", "evict"})),
-		Selection: selection(b), Hours: optional.Value(b.text("hours")),
-		Job: job.Request{Source: orNilID(b.id("source")), Target: orNilID(b.id("target")), Route: orNilID(b.id("route")), Policies: policies(b),
-			AllowLibraryLinks: b.is("allow_library_links"), LeaveOut: b.is("leave_out"), AcceptDrop: b.is("accept_drop"),
-			AllowUnchecked: b.is("allow_unchecked")}}
-	if d := b.within("destination", "root", "dir", "category", "labels"); d != nil {
-		w.Dir = d.text("dir")
-		w.Job.Destination = &pb.Destination{ContentRootId: optional.Value(d.text("root")), Category: optional.Value(d.text("category")), Labels: d.texts("labels", 64)}
-		b.take(d)
+func (a *API) previewBatch(c *call, body deferred[shape.NewBatch]) (out shape.Batch, err error) {
+	in, checks := body.decode()
+	wish := batch.Wish{Operation: batch.Operation(in.Operation), Selection: selection(in.Select, "select", checks), Hours: in.Hours,
+		Job: job.Request{Source: in.Source.ID(), Target: in.Target.ID(), Route: in.Route.ID(), Policies: jobPolicies(in.Policies),
+			AllowLibraryLinks: in.AllowLibraryLinks, LeaveOut: in.LeaveOut, AcceptDrop: in.AcceptDrop, AllowUnchecked: in.AllowUnchecked,
+			MaxVerifyAge: time.Duration(in.MaxVerifyAgeSeconds) * time.Second}}
+	if d := in.Destination; d != nil {
+		wish.Dir, wish.Job.Destination = d.Dir, &pb.Destination{ContentRootId: d.Root, Category: d.Category, Labels: d.Labels}
 	}
-	if n := b.int("max_verify_age_seconds"); n != nil {
-		if *n < 1 {
-			b.bad("max_verify_age_seconds", "must be at least 1")
-		}
-		w.Job.MaxVerifyAge = time.Duration(*n) * time.Second
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	return w
+	id, err := a.Archive.Batches.Preview(a.auditedBatch(c, "preview", map[string]any{"operation": wish.Operation}), wish, c.who.ID)
+	if err != nil {
+		return out, inOurWords(err, "max_verify_age", "max_verify_age_seconds")
+	}
+	return a.readBatch(c, id.String())
 }
 
-// readBodyOf has read take what it needs of a body that may be absent, and returns the services if all kept its rule.
-func (a *API) readBodyOf(c *call, read func(*body)) (*Archive, error) {
-	b, err := c.bodyOr("{}")
-	if err != nil {
-		return nil, err
-	}
-	defer b.release()
-	if read(b); b.err() != nil {
-		return nil, b.err()
-	}
-	return a.archive()
-}
-
-func noFields(b *body) { b.only() }
-
-func (a *API) previewBatch(w http.ResponseWriter, c *call) error {
-	var wish batch.Wish
-	s, err := a.readBodyOf(c, func(b *body) { wish = batchWish(b) })
-	if err != nil {
-		return err
-	}
-	id, err := s.Batches.Preview(a.audited(c, "archive.batch.preview", "archive_batch", map[string]any{"operation": wish.Operation}), wish, c.who.ID)
-	if err != nil {
-		return inOurWords(err, "max_verify_age", "max_verify_age_seconds")
-	}
-	return replyBatch(w, c, http.StatusAccepted, s, id.String())
-}
-
-func (a *API) retryBatch(w http.ResponseWriter, c *call) error {
-	s, err := a.readBodyOf(c, noFields)
-	if err != nil {
-		return err
-	}
+func (a *API) retryBatch(c *call, _ shape.NoFields) (out shape.Batch, err error) {
 	ref := c.PathValue("id")
-	id, err := s.Batches.Retry(a.audited(c, "archive.batch.preview", "archive_batch", map[string]any{"retry_of": ref}), ref, c.who.ID)
+	id, err := a.Archive.Batches.Retry(a.auditedBatch(c, "preview", map[string]any{"retry_of": ref}), ref, c.who.ID)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return replyBatch(w, c, http.StatusAccepted, s, id.String())
+	return a.readBatch(c, id.String())
 }
 
-func replyBatch(w http.ResponseWriter, c *call, status int, s *Archive, ref string) error {
-	v, err := s.Batches.Show(c.Context(), ref)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, status, showBatch(&v))
+func (a *API) auditedBatch(c *call, verb string, meta map[string]any) context.Context {
+	return a.audited(c, "archive.batch."+verb, "archive_batch", meta)
 }
 
-func (a *API) getBatch(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	wait := q.wait()
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+func (a *API) readBatch(c *call, ref string) (out shape.Batch, err error) {
+	v, err := a.Archive.Batches.Show(c.Context(), ref)
 	if err != nil {
-		return err
+		return out, err
 	}
-	if wait > 0 {
-		ctx, cancel := context.WithTimeout(c.Context(), wait)
+	return showBatch(&v), nil
+}
+
+func (a *API) getBatch(c *call, q shape.WaitQuery) (shape.Batch, error) {
+	if q.Wait > 0 {
+		ctx, cancel := context.WithTimeout(c.Context(), q.Wait.Duration())
 		defer cancel()
-		_ = s.Batches.Wait(ctx, c.PathValue("id")) // what went wrong but the time goes wrong again below
+		_ = a.Archive.Batches.Wait(ctx, c.PathValue("id")) // any error but the timeout recurs below
 	}
-	return replyBatch(w, c, http.StatusOK, s, c.PathValue("id"))
+	return a.readBatch(c, c.PathValue("id"))
 }
 
-// pageLimit is the size of a page of the archive's lists.
-func (a *API) pageLimit(q *query) int {
-	return int(min(q.count("limit", 1, int64(a.opts.DefaultPage)), int64(a.opts.MaxPage)))
+func (a *API) listBatches(c *call, q shape.ArchivePageQuery) (shape.Page[shape.Batch], error) {
+	list, next, err := a.Archive.Batches.List(c.Context(), q.Cursor, a.pageLimit(q.Limit))
+	return shape.Page[shape.Batch]{Items: each(list, showBatch), NextCursor: optional.Of(next)}, err
 }
 
-func (a *API) listBatches(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	limit := a.pageLimit(q)
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+func (a *API) listBatchItems(c *call, q shape.BatchItemsQuery) (shape.Page[shape.BatchItem], error) {
+	list, next, err := a.Archive.Batches.Items(c.Context(), c.PathValue("id"), batch.ItemState(q.State), q.Cursor, a.pageLimit(q.Limit))
+	return shape.Page[shape.BatchItem]{Items: each(list, showBatchItem), NextCursor: optional.Of(next)}, err
+}
+
+// changedBatch returns the batch of the path, unless changing it failed.
+func (a *API) changedBatch(c *call, err error) (shape.Batch, error) {
 	if err != nil {
-		return err
+		return shape.Batch{}, err
 	}
-	list, next, err := s.Batches.List(c.Context(), q.values.Get("cursor"), limit)
+	return a.readBatch(c, c.PathValue("id"))
+}
+
+func (a *API) startBatch(c *call, _ shape.NoFields) (shape.Batch, error) {
+	return a.changedBatch(c, a.Archive.Batches.Start(a.auditedBatch(c, "start", map[string]any{}), c.PathValue("id"), c.who.ID))
+}
+
+func (a *API) pauseBatch(c *call, _ shape.NoFields) (shape.Batch, error) {
+	return a.changedBatch(c, a.Archive.Batches.Pause(a.auditedBatch(c, "pause", map[string]any{}), c.PathValue("id"), true))
+}
+
+func (a *API) resumeBatch(c *call, _ shape.NoFields) (shape.Batch, error) {
+	return a.changedBatch(c, a.Archive.Batches.Pause(a.auditedBatch(c, "resume", map[string]any{}), c.PathValue("id"), false))
+}
+
+// itemNumbers returns the items, which are nil for the whole batch, and the audit metadata that names them.
+func itemNumbers(in shape.BatchItemNumbers) ([]int64, map[string]any) {
+	if in.Items == nil {
+		return nil, map[string]any{}
+	}
+	items := each(in.Items, func(n *shape.ItemNumber) int64 { return int64(*n) })
+	return items, map[string]any{"items": items}
+}
+
+func (a *API) cancelBatch(c *call, in shape.BatchItemNumbers) (shape.Batch, error) {
+	items, meta := itemNumbers(in)
+	return a.changedBatch(c, a.Archive.Batches.Cancel(a.auditedBatch(c, "cancel", meta), c.PathValue("id"), items))
+}
+
+func (a *API) moveBatch(c *call, body deferred[shape.BatchMove]) (out shape.Batch, err error) {
+	in, checks := body.decode()
+	items, meta := itemNumbers(in.BatchItemNumbers)
+	switch {
+	case in.Before != "" && checks.Has("place"):
+		checks.Bad("before", "excludes place")
+	case in.Before != "":
+		meta["before"] = in.Before
+	case in.Place != nil:
+		meta["place"] = string(*in.Place)
+	case !hasProblemAt(checks, "place"):
+		checks.Bad("place", "is required")
+	}
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	to := batch.Place{Before: in.Before, First: optional.Value(in.Place) == "first"}
+	return a.changedBatch(c, a.Archive.Batches.Move(a.auditedBatch(c, "move", meta), c.PathValue("id"), items, to))
+}
+
+func (a *API) getArchiveQueue(c *call) (out shape.ArchiveQueue, err error) {
+	o, err := a.Archive.Batches.Overview(c.Context())
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, shape.Page[shape.Batch]{Items: each(list, showBatch), NextCursor: optional.Of(next)})
-}
-
-func (a *API) listBatchItems(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	state, limit := q.oneOf("state", each(batch.ItemStates, func(s *batch.ItemState) string { return string(*s) })...), a.pageLimit(q)
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	list, next, err := s.Batches.Items(c.Context(), c.PathValue("id"), batch.ItemState(state), q.values.Get("cursor"), limit)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.Page[shape.BatchItem]{Items: each(list, showBatchItem), NextCursor: optional.Of(next)})
-}
-
-// changeBatch carries a decision out and answers with the batch. read may add to the metadata of the audit row.
-func (a *API) changeBatch(w http.ResponseWriter, c *call, verb string, read func(*body, map[string]any),
-	do func(ctx context.Context, q *batch.Queue, ref string) error) error {
-	meta := map[string]any{}
-	s, err := a.readBodyOf(c, func(b *body) { read(b, meta) })
-	if err != nil {
-		return err
-	}
-	if err := do(a.audited(c, "archive.batch."+verb, "archive_batch", meta), s.Batches, c.PathValue("id")); err != nil {
-		return err
-	}
-	return replyBatch(w, c, http.StatusOK, s, c.PathValue("id"))
-}
-
-func nothingToRead(b *body, _ map[string]any) { noFields(b) }
-
-func (a *API) startBatch(w http.ResponseWriter, c *call) error {
-	return a.changeBatch(w, c, "start", nothingToRead, func(ctx context.Context, q *batch.Queue, ref string) error { return q.Start(ctx, ref, c.who.ID) })
-}
-
-func pauseBatch(paused bool) handler {
-	verb := "resume"
-	if paused {
-		verb = "pause"
-	}
-	return func(a *API, w http.ResponseWriter, c *call) error {
-		return a.changeBatch(w, c, verb, nothingToRead, func(ctx context.Context, q *batch.Queue, ref string) error { return q.Pause(ctx, ref, paused) })
-	}
-}
-
-// maxNamedItems is the most items that one request names.
-const maxNamedItems = 500
-
-// itemNumbers reads "items". An empty list is refused, since no list means the whole batch.
-func itemNumbers(b *body, meta map[string]any) (list []int64) {
-	v := b.root.Get("items")
-	if v.IsAbsent() {
-		return nil
-	}
-	if v.Kind() == rawjson.Array {
-		for _, e := range v.Each() {
-			if n, ok := e.Int64(); ok && n > 0 {
-				list = append(list, n)
-			}
-		}
-	}
-	if len(list) == 0 || len(list) != v.Len() || len(list) > maxNamedItems {
-		b.bad("items", "must be a list of 1 to %d numbers of items", maxNamedItems)
-	}
-	meta["items"] = list
-	return list
-}
-
-func (a *API) cancelBatch(w http.ResponseWriter, c *call) error {
-	var items []int64
-	return a.changeBatch(w, c, "cancel", func(b *body, meta map[string]any) { b.only("items"); items = itemNumbers(b, meta) },
-		func(ctx context.Context, q *batch.Queue, ref string) error { return q.Cancel(ctx, ref, items) })
-}
-
-func (a *API) moveBatch(w http.ResponseWriter, c *call) error {
-	var (
-		items []int64
-		to    batch.Place
-	)
-	return a.changeBatch(w, c, "move", func(b *body, meta map[string]any) {
-		b.only("items", "place", "before")
-		items = itemNumbers(b, meta)
-		if to.Before = optional.Value(b.text("before")); to.Before == "" {
-			word := oneWord(b, "place", []string{"first", "last"})
-			to.First, meta["place"] = word == "first", word
-		} else if meta["before"] = to.Before; b.has("place") {
-			b.bad("before", "excludes place")
-		}
-	}, func(ctx context.Context, q *batch.Queue, ref string) error { return q.Move(ctx, ref, items, to) })
-}
-
-func (a *API) getArchiveQueue(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	o, err := s.Batches.Overview(c.Context())
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.ArchiveQueue{Paused: o.Paused, Batches: each(o.Batches, showBatch),
+	return shape.ArchiveQueue{Paused: o.Paused, Batches: each(o.Batches, showBatch),
 		Machines: each(o.Machines, func(m *batch.Machine) shape.QueueMachine {
 			return shape.QueueMachine{JobPeer: *showMachine(m), Limit: m.Limit, Working: m.Working}
-		})})
+		})}, nil
 }
 
-func (a *API) pauseArchiveQueue(w http.ResponseWriter, c *call) error {
-	var paused *bool
-	s, err := a.readBodyOf(c, func(b *body) {
-		b.only("paused")
-		if paused = b.flag("paused"); b.root.Get("paused").IsAbsent() {
-			b.bad("paused", "is required")
-		}
-	})
-	if err != nil {
-		return err
+func (a *API) pauseArchiveQueue(c *call, in shape.ArchiveQueueChange) (out shape.ArchiveQueue, err error) {
+	ctx := a.audited(c, "archive.queue.update", "archive_queue", map[string]any{"paused": in.Paused})
+	if err := a.Archive.Batches.PauseAll(ctx, in.Paused); err != nil {
+		return out, err
 	}
-	if err := s.Batches.PauseAll(a.audited(c, "archive.queue.update", "archive_queue", map[string]any{"paused": *paused}), *paused); err != nil {
-		return err
-	}
-	return a.getArchiveQueue(w, c)
+	return a.getArchiveQueue(c)
 }
 
-func (a *API) limitDaemon(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
+func (a *API) limitDaemon(c *call, in shape.DaemonLimit) (out shape.ArchiveQueue, err error) {
+	ctx := a.audited(c, "archive.queue.limit", "daemon", map[string]any{"jobs": in.Jobs})
+	if err := a.Archive.Batches.SetLimit(ctx, c.id("id"), in.Jobs); err != nil {
+		return out, err
 	}
-	var jobs *int
-	s, err := a.readBodyOf(c, func(b *body) {
-		b.only("jobs")
-		if jobs = b.int("jobs"); b.root.Get("jobs").IsAbsent() {
-			b.bad("jobs", "is required")
-		}
-	})
-	if err != nil {
-		return err
-	}
-	if err := s.Batches.SetLimit(a.audited(c, "archive.queue.limit", "daemon", map[string]any{"jobs": *jobs}), id, *jobs); err != nil {
-		return err
-	}
-	return a.getArchiveQueue(w, c)
+	return a.getArchiveQueue(c)
 }
 
 func showMachine(m *batch.Machine) *shape.JobPeer {

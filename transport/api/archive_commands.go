@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/google/uuid"
@@ -12,32 +11,24 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) explainDaemonCommand(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) explainDaemonCommand(c *call) (out shape.DaemonCommandExplanation, err error) {
+	e, err := a.Archive.Commands.Explain(c.Context(), c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	e, err := s.Commands.Explain(c.Context(), id)
-	if err != nil {
-		return err
-	}
-	out := shape.DaemonCommandExplanation{Command: showDaemonCommand(&e.Row, e.Daemon, e.Deliveries, e.Waiting),
+	out = shape.DaemonCommandExplanation{Command: showDaemonCommand(&e.Row, e.Daemon, e.Deliveries, e.Waiting),
 		ArchiveExplanation: shape.ArchiveExplanation{Summary: e.Summary, Sentences: texts(nil), WaitsFor: e.WaitsFor, NextAction: e.NextAction}}
 	if e.Waiting != "" {
 		out.Sentences = append(out.Sentences, e.Waiting)
 	}
 	if e.Job != uuid.Nil {
-		d, err := s.Jobs.Show(c.Context(), e.Job)
+		d, err := a.Archive.Jobs.Show(c.Context(), e.Job)
 		if err != nil {
-			return err
+			return out, err
 		}
 		explainByJob(&out, &e, &d)
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 // explainByJob adds what the command's job knows: while the command is not over, what the job waits for and what is to be done.

@@ -1,9 +1,6 @@
 package api
 
 import (
-	"net/http"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -18,71 +15,33 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupCopies = "Copies"
-
 func copyRoutes() []route {
-	read, write := archiveRead(groupCopies), archiveWrite(groupCopies)
-	const maxAge = "`max_age_seconds` of a reading that counts (`archive.scrub_days`)"
-	return []route{
-		read("/copies", (*API).listCopies, doc{query: "`text`: part of the name, or beginning of the key; `daemon` id; `verdict`: any of rotten, incomplete, single, shared, unread, " +
-			"unproven, safe, separated by commas; " + maxAge + "; " + archivePage, answer: "200 list of Content, by name, and over all pages and verdicts `counts` by verdict, " +
-			"`unhashed` resources that have none yet, `max_age_seconds`, `daemons: [{id, name, online, can_scrub, misses_writes, listed_at, unhashed}]`. No daemon is asked"}),
-		read("/copies/{key}", (*API).getContent, doc{query: maxAge, answer: "200 Content: `{key, name, identity, bytes, files, verdict, reason, independent, copies: [Copy], " +
-			"pairs: [{a, b, shares_bytes, shares_disk: yes|no|unknown}]}`. Copy: `{daemon_id, daemon, online, can_scrub, resource_id, root, relative_dir, free_bytes, seen_at, " +
-			"complete, verifying, claimed, read_at, read_by_job, since_read: null|changed|touched, changed_file, rotten_files, rotten_since, " +
-			"scrub: null | {running, done_bytes, total_bytes, ended_at, edited_files, problem, " +
-			"findings: [{path, kind: rotten|unreadable|edited|removed}]}}`"}),
-		write("POST", "/copies/scrub", (*API).scrubAll, doc{body: "optional `daemon` id, default all that are online and able; `in_hours`: only within `archive.scrub_hours`",
-			answer: "202 `{daemons: [{id, name, copies, bytes, unhashed, refusal}]}`: every copy that they have listed is read back; 409 or 503 when no daemon can"}),
-		write("POST", "/copies/{key}/scrub", (*API).scrubContent, doc{body: "optional `daemon` id; default all that are online and able",
-			answer: "202 `{copies: [Copy]}` that are read back now, as they were before; 409 when the daemon is unable, 503 when it is offline"}),
-		write("POST", "/copies/{key}/mend", (*API).previewMend, doc{body: "optional `daemon` id of the rotten copy; `from` id of the daemon to mend from",
-			answer: "202 Preview and `rotten`, `from`: Copy. Nothing changes until the preview is started as a job; 409 when nothing is rotten, or there is no other copy or no route"}),
-	}
+	return archiveSection("Copies").of(
+		route{at: "GET /copies", id: "listCopies", op: withQuery[shape.CopiesQuery, shape.ContentPage]((*API).listCopies),
+			about: "List content by name, with its copies. Uses the daemons' last reports. The totals cover all pages and verdicts. " +
+				"`max_age_seconds` is how long a verification counts."},
+		route{at: "GET /copies/{key}", id: "getContent", op: withQuery[shape.ContentQuery, shape.Content]((*API).getContent),
+			about: "Get one piece of content with its copies."},
+		route{at: "POST /copies/scrub", id: "scrubAll", op: withBody[shape.ScrubAllRequest, shape.Sweeps]((*API).scrubAll), status: 202,
+			about: "Scrub every listed copy. 409 or 503 if no daemon can."},
+		route{at: "POST /copies/{key}/scrub", id: "scrubContent",
+			op: withBody[shape.ScrubRequest, shape.ScrubOrder]((*API).scrubContent), status: 202,
+			about: "Scrub the copies of one piece of content. Returns them as they were before. 409 if the daemon cannot scrub, 503 if " +
+				"it is offline."},
+		route{at: "POST /copies/{key}/mend", id: "previewRepair",
+			op: withBody[shape.RepairRequest, shape.MendPreview]((*API).previewMend), status: 202,
+			about: "Preview the repair of a corrupt copy. Nothing changes until the preview is started as a job. 409 if nothing is " +
+				"corrupt, or there is no other copy or no route."},
+	)
 }
 
-// longestAge is the most that a caller may let a reading count, in seconds.
-const longestAge = 100 * 365 * 24 * 3600
-
-func (q *query) maxAge() time.Duration {
-	n := q.count("max_age_seconds", 1, 0)
-	if n > longestAge {
-		q.bad("max_age_seconds", "must be at most %d", int64(longestAge))
-	}
-	return time.Duration(n) * time.Second
-}
-
-func (q *query) verdicts() (out []copies.Verdict) {
-	text := q.text("verdict", 256)
-	if text == "" {
-		return nil
-	}
-	for word := range strings.SplitSeq(text, ",") {
-		if !slices.Contains(copies.Verdicts(), copies.Verdict(word)) {
-			q.bad("verdict", "must be a list of rotten, incomplete, single, shared, unread, unproven, safe, separated by commas")
-			return nil
-		}
-		out = append(out, copies.Verdict(word))
-	}
-	return out
-}
-
-func (a *API) listCopies(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := copies.Filter{Text: q.text("text", maxNamed), Daemon: q.id("daemon"), Verdicts: q.verdicts(), MaxAge: q.maxAge()}
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+func (a *API) listCopies(c *call, q shape.CopiesQuery) (out shape.ContentPage, err error) {
+	f := copies.Filter{Text: q.Text, Daemon: q.Daemon.ID(), Verdicts: q.Verdict.Split(), MaxAge: time.Duration(q.MaxAgeSeconds) * time.Second}
+	page, err := a.Archive.Copies.List(c.Context(), f, q.Cursor, a.pageLimit(q.Limit))
 	if err != nil {
-		return err
+		return out, err
 	}
-	page, err := s.Copies.List(c.Context(), f, q.values.Get("cursor"), int(min(limit, int64(a.opts.MaxPage))))
-	if err != nil {
-		return err
-	}
-	out := shape.ContentPage{Page: shape.Page[shape.Content]{Items: []shape.Content{}, NextCursor: optional.Of(page.Next)},
+	out = shape.ContentPage{Page: shape.Page[shape.Content]{Items: []shape.Content{}, NextCursor: optional.Of(page.Next)},
 		ContentTotals: shape.ContentTotals{Counts: map[string]int{}, Unhashed: page.Unhashed, MaxAgeSeconds: int64(page.MaxAge / time.Second), Daemons: []shape.Holder{}}}
 	for _, content := range page.Items {
 		out.Items = append(out.Items, showContent(content))
@@ -94,114 +53,61 @@ func (a *API) listCopies(w http.ResponseWriter, c *call) error {
 		out.Daemons = append(out.Daemons, shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt),
 			MissesWrites: !m.ChecksFiles, Unhashed: m.Unhashed.Count()})
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
-func (a *API) getContent(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	maxAge := q.maxAge()
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+func (a *API) getContent(c *call, q shape.ContentQuery) (out shape.Content, err error) {
+	content, err := a.Archive.Copies.Show(c.Context(), c.PathValue("key"), time.Duration(q.MaxAgeSeconds)*time.Second)
 	if err != nil {
-		return err
+		return out, err
 	}
-	content, err := s.Copies.Show(c.Context(), c.PathValue("key"), maxAge)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showContent(content))
+	return showContent(content), nil
 }
 
-// daemonsOf reads a body that has nothing but optional ids of daemons.
-func daemonsOf(c *call, names ...string) (ids []uuid.UUID, err error) {
-	b, err := c.body()
+func (a *API) scrubContent(c *call, in shape.ScrubRequest) (out shape.ScrubOrder, err error) {
+	ordered, err := a.Archive.Copies.Scrub(a.audited(c, "content.scrub", "content", nil), c.PathValue("key"), in.Daemon.ID())
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	defer b.release()
-	b.only(names...)
-	for _, name := range names {
-		ids = append(ids, orNilID(b.id(name)))
-	}
-	return ids, b.err()
+	return shape.ScrubOrder{Copies: showCopies(ordered)}, nil
 }
 
-func (a *API) scrubContent(w http.ResponseWriter, c *call) error {
-	ids, err := daemonsOf(c, "daemon")
+func (a *API) scrubAll(c *call, in shape.ScrubAllRequest) (out shape.Sweeps, err error) {
+	sweeps, err := a.Archive.Copies.ScrubAll(a.audited(c, "content.scrub", "content", nil), in.Daemon.ID(), !in.InHours)
 	if err != nil {
-		return err
+		return out, err
 	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	ordered, err := s.Copies.Scrub(a.audited(c, "content.scrub", "content", nil), c.PathValue("key"), ids[0])
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusAccepted, shape.ScrubOrder{Copies: showCopies(ordered)})
-}
-
-func (a *API) scrubAll(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("daemon", "in_hours")
-	daemon, inHours := orNilID(b.id("daemon")), b.is("in_hours")
-	if err := b.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	sweeps, err := s.Copies.ScrubAll(a.audited(c, "content.scrub", "content", nil), daemon, !inHours)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusAccepted, shape.Sweeps{Daemons: each(sweeps, func(s *copies.Sweep) shape.Sweep {
+	return shape.Sweeps{Daemons: each(sweeps, func(s *copies.Sweep) shape.Sweep {
 		out := shape.Sweep{ID: s.Machine.ID.String(), Name: s.Machine.Name, Copies: s.Copies, Bytes: s.Bytes, Unhashed: s.Unhashed}
 		if s.Refusal != nil {
 			out.Refusal = optional.Of(fault.Message(s.Refusal))
 		}
 		return out
-	})})
+	})}, nil
 }
 
-func (a *API) previewMend(w http.ResponseWriter, c *call) error {
-	ids, err := daemonsOf(c, "daemon", "from")
+func (a *API) previewMend(c *call, in shape.RepairRequest) (out shape.MendPreview, err error) {
+	mends, err := a.Archive.Copies.Mends(c.Context(), c.PathValue("key"), in.Daemon.ID(), in.From.ID())
 	if err != nil {
-		return err
+		return out, err
 	}
-	s, err := a.archive()
+	routes, err := a.Archive.Routes.List(c.Context(), false)
 	if err != nil {
-		return err
-	}
-	mends, err := s.Copies.Mends(c.Context(), c.PathValue("key"), ids[0], ids[1])
-	if err != nil {
-		return err
-	}
-	routes, err := s.Routes.List(c.Context(), false)
-	if err != nil {
-		return err
+		return out, err
 	}
 	m, over, err := routeToMend(mends, routes)
 	if err != nil {
-		return err
+		return out, err
 	}
-	id, err := s.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), mendRequest(m, over), nil, by(c).Principal)
+	id, err := a.Archive.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), mendRequest(m, over), nil, by(c).Principal)
 	if err != nil {
-		return err
+		return out, err
 	}
-	p, err := s.Previews.Show(c.Context(), id)
+	p, err := a.Archive.Previews.Show(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusAccepted, shape.MendPreview{Preview: showPreview(&p), Rotten: showCopy(m.Rotten), From: showCopy(m.Good)})
+	return shape.MendPreview{Preview: showPreview(&p), Rotten: showCopy(m.Rotten), From: showCopy(m.Good)}, nil
 }
 
 // routeToMend takes the first source with a route that is ready, or else with any: its preview then says what is wrong.

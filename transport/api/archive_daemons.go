@@ -1,12 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"net/http"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -23,154 +24,103 @@ func versionText(major, minor uint32) string {
 	return strconv.FormatUint(uint64(major), 10) + "." + strconv.FormatUint(uint64(minor), 10)
 }
 
-func (a *API) listDaemons(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
+func (a *API) listDaemons(c *call) ([]shape.Daemon, error) {
+	list, err := a.Archive.Daemons.Daemons(c.Context())
 	if err != nil {
-		return err
+		return nil, err
 	}
-	list, err := s.Daemons.Daemons(c.Context())
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(list, showDaemon))
+	return each(list, showDaemon), nil
 }
 
-func (a *API) getDaemon(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
+func (a *API) getDaemon(c *call) (out shape.DaemonDetail, err error) {
+	id := c.id("id")
+	d, err := a.Archive.Daemons.Daemon(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	id, err := c.pathID("id")
+	alerts, err := a.Archive.Daemons.Alerts(c.Context(), registry.AlertFilter{DaemonNo: d.No})
 	if err != nil {
-		return err
+		return out, err
 	}
-	d, err := s.Daemons.Daemon(c.Context(), id)
+	views, err := a.Archive.Inventory.Views(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	alerts, err := s.Daemons.Alerts(c.Context(), registry.AlertFilter{DaemonNo: d.No})
+	storage, err := a.Archive.Inventory.Storage(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	views, err := s.Inventory.Views(c.Context(), id)
-	if err != nil {
-		return err
-	}
-	storage, err := s.Inventory.Storage(c.Context(), id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.DaemonDetail{Daemon: showDaemon(&d), Alerts: each(alerts, showAlert),
-		Views: each(views, showView), Storage: each(storage, showStorage), Notes: a.Refused.Daemons.Explain(id, d.Name)})
+	return shape.DaemonDetail{Daemon: showDaemon(&d), Alerts: each(alerts, showAlert),
+		Views: each(views, showView), Storage: each(storage, showStorage), Notes: a.Refused.Daemons.Explain(id, d.Name)}, nil
 }
 
-func (a *API) forgetDaemon(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if err := s.Daemons.Forget(a.audited(c, "daemon.forget", "daemon", nil), id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) forgetDaemon(c *call) (none, error) {
+	return none{}, a.Archive.Daemons.Forget(a.audited(c, "daemon.forget", "daemon", nil), c.id("id"))
 }
 
-func (a *API) listAlerts(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := registry.AlertFilter{Cleared: q.flag("cleared", false), Limit: int(q.count("limit", 1, 100))}
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+func (a *API) listAlerts(c *call, q shape.AlertsQuery) ([]shape.Alert, error) {
+	f := registry.AlertFilter{Cleared: q.Cleared, Limit: a.pageLimit(cmp.Or(q.Limit, 100))}
+	list, err := a.Archive.Daemons.Alerts(c.Context(), f)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	f.Limit = min(f.Limit, a.opts.MaxPage)
-	list, err := s.Daemons.Alerts(c.Context(), f)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(list, showAlert))
+	return each(list, showAlert), nil
 }
 
-func (a *API) dismissAlert(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
+func (a *API) dismissAlert(c *call) (none, error) {
 	no, err := strconv.ParseInt(c.PathValue("id"), 10, 64)
 	if err != nil || no < 1 {
-		return fault.New(fault.NotFound, "no alert %s", truncate.Runes(c.PathValue("id"), 40))
+		return none{}, fault.New(fault.NotFound, "no alert %s", truncate.Runes(c.PathValue("id"), 40))
 	}
-	if err := s.Daemons.Dismiss(a.audited(c, "alert.dismiss", "alert", nil), no); err != nil {
-		return err
+	return none{}, a.Archive.Daemons.Dismiss(a.audited(c, "alert.dismiss", "alert", nil), no)
+}
+
+// inventoryQuery converts a request and checks the rules between its fields.
+func inventoryQuery(in shape.InventoryRequest, checks *checks) (*pb.InventoryQuery, pb.InventoryPurpose) {
+	scope := shape.ProtoEnum[pb.InventoryScope](in.Scope)
+	query, purpose := &pb.InventoryQuery{Scope: scope.Proto()}, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW
+	if query.Scope == 0 && len(checks.Problems) == 0 {
+		checks.Bad("scope", "must be one of %s", strings.Join(scope.Values(), ", "))
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	if (in.Resource != "") != (scope == "content_tree") {
+		checks.Bad("resource", "is required for content_tree, and only there")
+	}
+	if in.Resource != "" {
+		query.ResourceIds = []string{in.Resource}
+	}
+	if in.Text != "" {
+		if scope != "resources" {
+			checks.Bad("text", "is for resources only")
+		}
+		query.Filter = &pb.ResourceFilter{Text: in.Text}
+	}
+	if in.Name != "" {
+		if scope != "resources" || in.Text != "" {
+			checks.Bad("name", "is for resources only, in place of text")
+		}
+		// With this purpose, a daemon does not skip content of that name which it has yet to hash.
+		query.Filter, purpose = &pb.ResourceFilter{Text: in.Name}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT
+	}
+	return query, purpose
 }
 
 // queryInventory asks a daemon, and waits as long as the caller wants for the answer.
-func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) queryInventory(c *call, body deferred[shape.InventoryRequest]) (out shape.InventoryQuery, err error) {
+	in, checks := body.decode()
+	query, purpose := inventoryQuery(in, checks)
+	timeout := shape.WaitSeconds(*cmp.Or(in.Wait, new(30)))
+	if err := timeout.Check(); err != nil {
+		checks.Bad("wait", "%v", err)
+	}
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	queryID, wait, err := a.Archive.Inventory.Query(c.Context(), c.id("id"), query, purpose)
 	if err != nil {
-		return err
+		return out, err
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("scope", "resource", "text", "name", "wait")
-	scope := enumValue(pb.InventoryScope(0).Descriptor(), b.required("scope"))
-	if scope == 0 && len(b.items) == 0 {
-		b.bad("scope", "must be one of %s", strings.Join(enumWords(pb.InventoryScope(0).Descriptor()), ", "))
-	}
-	query := &pb.InventoryQuery{Scope: pb.InventoryScope(scope)}
-	resource := optional.Value(b.text("resource"))
-	if (resource != "") != (query.Scope == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE) {
-		b.bad("resource", "is required for content_tree, and only there")
-	}
-	if resource != "" {
-		query.ResourceIds = []string{resource}
-	}
-	if text := optional.Value(b.text("text")); text != "" {
-		if query.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
-			b.bad("text", "is for resources only")
-		}
-		query.Filter = &pb.ResourceFilter{Text: text}
-	}
-	purpose := pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW
-	if name := optional.Value(b.text("name")); name != "" {
-		if query.Scope != pb.InventoryScope_INVENTORY_SCOPE_RESOURCES || query.Filter != nil {
-			b.bad("name", "is for resources only, in place of text")
-		}
-		// For this purpose a daemon does not pass over unread content of that name.
-		query.Filter, purpose = &pb.ResourceFilter{Text: name}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT
-	}
-	seconds := 30
-	if n := b.int("wait"); n != nil {
-		if seconds = *n; seconds < 0 || seconds > maxQueryWait {
-			b.bad("wait", "must be 0 to %d seconds", maxQueryWait)
-		}
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	queryID, wait, err := s.Inventory.Query(c.Context(), id, query, purpose)
-	if err != nil {
-		return err
-	}
-	out := shape.InventoryQuery{QueryID: queryID.String(), State: string(inventory.Open)}
-	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(seconds)*time.Second)
+	out = shape.InventoryQuery{QueryID: queryID.String(), State: string(inventory.Open)}
+	ctx, cancel := context.WithTimeout(c.Context(), timeout.Duration())
 	defer cancel()
 	result, err := wait(ctx)
 	var refused *inventory.QueryError
@@ -181,46 +131,33 @@ func (a *API) queryInventory(w http.ResponseWriter, c *call) error {
 		out.State, out.Error = string(inventory.Failed), showArchiveError(refused.Detail)
 	case ctx.Err() != nil && c.Context().Err() == nil: // still open: its answer will be stored all the same
 	default:
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
-func (a *API) listResources(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) listResources(c *call, q shape.ResourcesQuery) (out shape.ResourcePage, err error) {
+	id := c.id("id")
+	d, err := a.Archive.Daemons.Daemon(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	q := c.query()
-	f := inventory.Filter{Text: q.text("text", 200), Absent: q.flag("absent", false)}
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+	f := inventory.Filter{DaemonNo: d.No, Text: q.Text, Absent: q.Absent}
+	page, err := a.Archive.Inventory.Resources(c.Context(), f, q.Cursor, a.pageLimit(q.Limit))
 	if err != nil {
-		return err
+		return out, inOurWords(err, "page_token", "cursor")
 	}
-	d, err := s.Daemons.Daemon(c.Context(), id)
+	view, err := a.resourceView(c, id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	f.DaemonNo = d.No
-	page, err := s.Inventory.Resources(c.Context(), f, q.values.Get("cursor"), int(min(limit, int64(a.opts.MaxPage))))
-	if err != nil {
-		return inOurWords(err, "page_token", "cursor")
-	}
-	view, err := a.resourceView(c, s, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.ResourcePage{Page: shape.Page[shape.Resource]{Items: each(page.Resources, showResource),
-		NextCursor: optional.Of(page.Next)}, View: view})
+	return shape.ResourcePage{Page: shape.Page[shape.Resource]{Items: each(page.Resources, showResource),
+		NextCursor: optional.Of(page.Next)}, View: view}, nil
 }
 
 // resourceView tells how fresh the list of a daemon's resources is; nil: it was never told.
-func (a *API) resourceView(c *call, s *Archive, daemon uuid.UUID) (*shape.InventoryView, error) {
-	views, err := s.Inventory.Views(c.Context(), daemon)
+func (a *API) resourceView(c *call, daemon uuid.UUID) (*shape.InventoryView, error) {
+	views, err := a.Archive.Inventory.Views(c.Context(), daemon)
 	for i := range views {
 		if views[i].Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
 			v := showView(&views[i])
@@ -238,54 +175,38 @@ var treeEntries = map[string]func(*pb.FileEntry) bool{
 	"all":   func(*pb.FileEntry) bool { return true },
 }
 
-func (a *API) showTree(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
+func (a *API) showTree(c *call, query deferred[shape.TreeQuery]) (out shape.ResourceTree, err error) {
+	q, checks := query.decode()
+	if q.Resource == "" && checks.Has("resource") { // a rejected resource is also reported as missing
+		checks.Problems = slices.Insert(checks.Problems, 1, bind.Problem{Field: "resource", Rule: "is required"})
 	}
-	q := c.query()
-	resource := q.text("resource", 160)
-	if resource == "" {
-		q.bad("resource", "is required")
-	}
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	keep := treeEntries[q.text("entries", 64)]
+	keep := treeEntries[q.Entries]
 	if keep == nil {
-		q.bad("entries", "must be one of files, noted, all")
+		checks.Bad("entries", "must be one of files, noted, all")
 	}
-	revision, from, ok := strings.Cut(q.values.Get("cursor"), ".")
-	var index int64
-	if ok {
-		n, err := strconv.ParseUint(from, 10, 32)
-		if err != nil {
-			q.bad("cursor", "must be one that a page gave")
-		}
-		index = int64(n)
-	} else if revision != "" {
-		q.bad("cursor", "must be one that a page gave")
+	revision, from, _ := strings.Cut(q.Cursor, ".")
+	index, err := strconv.ParseUint(from, 10, 32)
+	if err != nil && q.Cursor != "" {
+		checks.Bad("cursor", "must be one that a page gave")
 	}
-	if err := q.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	s, err := a.archive()
+	p, err := a.Archive.Inventory.Files(c.Context(), c.id("id"), q.Resource, revision, int64(index), a.pageLimit(q.Limit), keep)
 	if err != nil {
-		return err
-	}
-	p, err := s.Inventory.Files(c.Context(), id, resource, revision, index, int(min(limit, int64(a.opts.MaxPage))), keep)
-	if err != nil {
-		return err
+		return out, err
 	}
 	var next *string
 	if p.Next >= 0 {
 		next = optional.Of(p.Tree.Version() + "." + strconv.FormatInt(p.Next, 10))
 	}
 	h := p.Tree.Header
-	return reply(w, c, http.StatusOK, shape.ResourceTree{ResourceID: h.GetResource().GetResourceId(),
+	return shape.ResourceTree{ResourceID: h.GetResource().GetResourceId(),
 		Name: h.GetResource().GetIdentity().GetDisplayName(), Identity: showIdentity(h.GetResource().GetIdentity()),
 		ContentRevision: h.GetContentRevision(), BackendState: enumText(h.GetBackendState()), LogicalBytes: h.GetTotals().GetLogical(),
 		AllocatedBytes: h.GetTotals().GetAllocated(), FileCount: h.GetTotals().GetFileCount(), MetaVersion: ofTorrent(h, h.GetTorrent().GetMetaVersion()),
 		PieceBytes: ofTorrent(h, h.GetTorrent().GetPieceBytes()), MetainfoAvailable: h.GetMetainfoAvailable(), SharedWith: texts(h.GetSharedWith()),
-		FetchedAt: shape.Time(p.Tree.FetchedAt), Files: each(p.Files, showFile), NextCursor: next})
+		FetchedAt: shape.Time(p.Tree.FetchedAt), Files: each(p.Files, showFile), NextCursor: next}, nil
 }
 
 // ofTorrent is a fact that only content with a torrent has.
@@ -296,34 +217,22 @@ func ofTorrent[T any](h *pb.ContentTree, v T) *T {
 	return &v
 }
 
-func (a *API) listStorage(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	days := q.count("days", 1, 0)
-	if days > inventory.HistoryDays {
-		q.bad("days", "must be at most %d", inventory.HistoryDays)
-	}
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listStorage(c *call, q shape.StorageQuery) ([]shape.Storage, error) {
 	id, err := c.pathID("id")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s, err := a.archive()
+	list, err := a.Archive.Inventory.Storage(c.Context(), id)
 	if err != nil {
-		return err
-	}
-	list, err := s.Inventory.Storage(c.Context(), id)
-	if err != nil {
-		return err
+		return nil, err
 	}
 	roots := each(list, showStorage)
-	if days == 0 {
-		return reply(w, c, http.StatusOK, roots)
+	if q.Days == 0 {
+		return roots, nil
 	}
-	history, err := s.Inventory.StorageHistory(c.Context(), id, int(days))
+	history, err := a.Archive.Inventory.StorageHistory(c.Context(), id, int(q.Days))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i := range roots {
 		for _, d := range history {
@@ -332,5 +241,5 @@ func (a *API) listStorage(w http.ResponseWriter, c *call) error {
 			}
 		}
 	}
-	return reply(w, c, http.StatusOK, roots)
+	return roots, nil
 }

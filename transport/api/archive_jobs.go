@@ -1,7 +1,6 @@
 package api
 
 import (
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -14,67 +13,47 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) listJobs(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := job.Filter{Open: q.flag("open", false), Daemon: q.id("daemon"),
-		Operation: pb.JobOperation(enumValue(pb.JobOperation(0).Descriptor(), q.oneOf("operation", enumWords(pb.JobOperation(0).Descriptor())...)))}
-	if word := q.oneOf("state", enumWords(pb.JobState(0).Descriptor())...); word != "" {
-		f.States = []pb.JobState{pb.JobState(enumValue(pb.JobState(0).Descriptor(), word))}
-		if f.Open {
-			q.bad("open", "is not for use beside state")
+func (a *API) listJobs(c *call, query deferred[shape.JobsQuery]) (out shape.Page[shape.Job], err error) {
+	q, checks := query.decode()
+	f := job.Filter{Open: q.Open, Daemon: q.Daemon.ID(), Operation: q.Operation.Proto()}
+	if q.State != "" {
+		f.States = []pb.JobState{q.State.Proto()}
+		if q.Open {
+			checks.Bad("open", "is not for use beside state")
 		}
 	}
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	if err := q.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	s, err := a.archive()
+	page, err := a.Archive.Jobs.List(c.Context(), f, q.Cursor, a.pageLimit(q.Limit))
 	if err != nil {
-		return err
+		return out, err
 	}
-	page, err := s.Jobs.List(c.Context(), f, q.values.Get("cursor"), int(min(limit, int64(a.opts.MaxPage))))
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.Page[shape.Job]{Items: each(page.Jobs, showJob), NextCursor: optional.Of(page.Next)})
+	return shape.Page[shape.Job]{Items: each(page.Jobs, showJob), NextCursor: optional.Of(page.Next)}, nil
 }
 
-// onJob calls fn with the job of the path.
-func (a *API) onJob(c *call, fn func(s *Archive, id uuid.UUID) error) error {
-	id, err := c.pathID("id")
+func (a *API) jobDetail(c *call, id uuid.UUID) (out shape.JobDetail, err error) {
+	d, err := a.Archive.Jobs.Show(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	return fn(s, id)
-}
-
-// replyJob answers with the job as it is now.
-func (a *API) replyJob(w http.ResponseWriter, c *call, status int, s *Archive, id uuid.UUID) error {
-	d, err := s.Jobs.Show(c.Context(), id)
-	if err != nil {
-		return err
-	}
-	out := showDetail(&d)
+	out = showDetail(&d)
 	names, err := a.Access.Names(c.Context(), out.CreatedBy)
 	if err != nil {
-		return err
+		return out, err
 	}
 	out.CreatedByName = names[out.CreatedBy]
 	if out.PolicyID != nil {
-		if out.Policy, err = a.policyOfJob(c, s, *out.PolicyID); err != nil {
-			return err
+		if out.Policy, err = a.policyOfJob(c, *out.PolicyID); err != nil {
+			return out, err
 		}
 	}
-	return reply(w, c, status, out)
+	return out, nil
 }
 
 // policyOfJob is nil for a policy that was removed. The job's reason still has its name.
-func (a *API) policyOfJob(c *call, s *Archive, id string) (*shape.JobPolicy, error) {
-	p, err := s.Policies.Show(c.Context(), id)
+func (a *API) policyOfJob(c *call, id string) (*shape.JobPolicy, error) {
+	p, err := a.Archive.Policies.Show(c.Context(), id)
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil
 	}
@@ -89,144 +68,72 @@ func (a *API) policyOfJob(c *call, s *Archive, id string) (*shape.JobPolicy, err
 	return &shape.JobPolicy{ID: id, Name: p.Name, CreatedBy: p.CreatedBy, CreatedByName: names[p.CreatedBy], CreatedByKind: kind}, err
 }
 
-func (a *API) getJob(w http.ResponseWriter, c *call) error {
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error { return a.replyJob(w, c, http.StatusOK, s, id) })
-}
+func (a *API) getJob(c *call) (shape.JobDetail, error) { return a.jobDetail(c, c.id("id")) }
 
-func (a *API) explainJob(w http.ResponseWriter, c *call) error {
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		d, err := s.Jobs.Show(c.Context(), id)
-		if err != nil {
-			return err
-		}
-		return reply(w, c, http.StatusOK, shape.JobExplanation{ArchiveExplanation: showExplained(&d.Explanation), Commands: showCommands(&d),
-			Marked: d.Explanation.Marked})
-	})
-}
-
-func (a *API) jobTimeline(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	at := a.pageCursor(q)
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	if err := q.err(); err != nil {
-		return err
-	}
-	limit = min(limit, int64(a.opts.MaxPage))
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		entries, _, err := s.Jobs.Timeline(c.Context(), id, at, int(limit))
-		if err != nil {
-			return err
-		}
-		out := shape.Page[shape.JobEntry]{Items: each(entries, a.showEntry)}
-		if len(entries) > 0 && len(entries) == int(limit) {
-			out.NextCursor = &out.Items[len(entries)-1].Cursor
-		}
-		return reply(w, c, http.StatusOK, out)
-	})
-}
-
-// pageCursor reads the cursor of a page of a job's story, which is one of its stream; absent is the beginning.
-func (a *API) pageCursor(q *query) string {
-	at, err := a.parseStreamCursor(q.values.Get("cursor"))
-	if err != nil || at.other {
-		q.bad("cursor", "must be one that a page or the stream gave")
-	}
-	return strconv.FormatInt(at.seq, 10)
-}
-
-func (a *API) startJob(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
+func (a *API) explainJob(c *call) (out shape.JobExplanation, err error) {
+	d, err := a.Archive.Jobs.Show(c.Context(), c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	defer b.release()
-	b.only("preview_id", "evict_after")
-	b.required("preview_id")
-	preview, after := b.id("preview_id"), b.flag("evict_after")
-	if err := b.err(); err != nil {
-		return err
+	return shape.JobExplanation{ArchiveExplanation: showExplained(&d.Explanation), Commands: showCommands(&d),
+		Marked: d.Explanation.Marked}, nil
+}
+
+func (a *API) jobTimeline(c *call, query deferred[shape.ArchivePageQuery]) (out shape.Page[shape.JobEntry], err error) {
+	q, checks := query.decode()
+	cursor := shape.StreamCursor(q.Cursor)
+	at, limit := a.positionOf(cursor), a.pageLimit(q.Limit)
+	if cursor.Check() != nil || at.other {
+		checks.Bad("cursor", "must be one that a page or the stream gave")
 	}
-	s, err := a.archive()
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	id, err := c.pathID("id")
 	if err != nil {
-		return err
+		return out, err
 	}
-	id, err := s.Jobs.Start(c.Context(), *preview, job.StartOptions{EvictAfter: after != nil && *after}, by(c))
+	entries, _, err := a.Archive.Jobs.Timeline(c.Context(), id, strconv.FormatInt(at.seq, 10), limit)
+	if out.Items = each(entries, a.showEntry); len(entries) == limit {
+		out.NextCursor = &out.Items[limit-1].Cursor
+	}
+	return out, err
+}
+
+func (a *API) startJob(c *call, in shape.NewJob) (out shape.JobDetail, err error) {
+	id, err := a.Archive.Jobs.Start(c.Context(), in.PreviewID.ID(), job.StartOptions{EvictAfter: in.EvictAfter}, by(c))
 	if err != nil {
-		return err
+		return out, err
 	}
-	return a.replyJob(w, c, http.StatusCreated, s, id)
+	return a.jobDetail(c, id)
 }
 
-func (a *API) cancelJob(w http.ResponseWriter, c *call) error {
-	return a.decide(w, c, []string{"reason"}, func(b *body) decision {
-		reason := optional.Value(b.text("reason"))
-		return func(s *Archive, id uuid.UUID) error { return s.Jobs.Cancel(c.Context(), id, reason, by(c)) }
+func (a *API) cancelJob(c *call, in shape.JobReason) (shape.JobDetail, error) {
+	return a.changeJob(c, func(id uuid.UUID) error { return a.Archive.Jobs.Cancel(c.Context(), id, in.Reason, by(c)) })
+}
+
+func (a *API) restoreJob(c *call, in shape.JobReason) (shape.JobDetail, error) {
+	return a.changeJob(c, func(id uuid.UUID) error { return a.Archive.Jobs.Restore(c.Context(), id, in.Reason, by(c)) })
+}
+
+func (a *API) retryJob(c *call, in shape.JobRetry) (shape.JobDetail, error) {
+	return a.changeJob(c, func(id uuid.UUID) error { return a.Archive.Jobs.Retry(c.Context(), id, int(in.Attempts), by(c)) })
+}
+
+func (a *API) resolveJob(c *call, in shape.JobResolution) (shape.JobDetail, error) {
+	return a.changeJob(c, func(id uuid.UUID) error {
+		return a.Archive.Jobs.Resolve(c.Context(), id, job.Decision(in.Decision), strings.TrimSpace(in.Reason), by(c))
 	})
 }
 
-func (a *API) restoreJob(w http.ResponseWriter, c *call) error {
-	return a.decide(w, c, []string{"reason"}, func(b *body) decision {
-		reason := optional.Value(b.text("reason"))
-		return func(s *Archive, id uuid.UUID) error { return s.Jobs.Restore(c.Context(), id, reason, by(c)) }
-	})
-}
-
-func (a *API) retryJob(w http.ResponseWriter, c *call) error {
-	return a.decide(w, c, []string{"attempts"}, func(b *body) decision {
-		attempts := 0
-		if n := b.int("attempts"); n != nil {
-			if attempts = *n; attempts < 1 {
-				b.bad("attempts", "must be at least 1")
-			}
-		}
-		return func(s *Archive, id uuid.UUID) error { return s.Jobs.Retry(c.Context(), id, attempts, by(c)) }
-	})
-}
-
-var decisions = []string{string(job.Resume), string(job.Complete), string(job.Abandon)}
-
-func (a *API) resolveJob(w http.ResponseWriter, c *call) error {
-	return a.decide(w, c, []string{"decision", "reason"}, func(b *body) decision {
-		word, reason := oneWord(b, "decision", decisions), strings.TrimSpace(b.required("reason"))
-		return func(s *Archive, id uuid.UUID) error {
-			return s.Jobs.Resolve(c.Context(), id, job.Decision(word), reason, by(c))
-		}
-	})
-}
-
-// oneWord is a required word of a list.
-func oneWord(b *body, name string, words []string) string {
-	s := b.required(name)
-	for _, w := range words {
-		if s == w {
-			return s
-		}
-	}
-	if s != "" {
-		b.bad(name, "must be one of %s", strings.Join(words, ", "))
-	}
-	return ""
-}
-
-// decision is what a person decided about a job.
-type decision func(s *Archive, id uuid.UUID) error
-
-// decide reads a decision, carries it out and answers with the job. The body may be absent where nothing is required.
-func (a *API) decide(w http.ResponseWriter, c *call, fields []string, read func(*body) decision) error {
-	b, err := c.bodyOr("{}")
+// changeJob applies a change to the job of the path and returns the result.
+func (a *API) changeJob(c *call, apply func(uuid.UUID) error) (out shape.JobDetail, err error) {
+	id, err := c.pathID("id")
 	if err != nil {
-		return err
+		return out, err
 	}
-	defer b.release()
-	b.only(fields...)
-	act := read(b)
-	if err := b.err(); err != nil {
-		return err
+	if err := apply(id); err != nil {
+		return out, err
 	}
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		if err := act(s, id); err != nil {
-			return err
-		}
-		return a.replyJob(w, c, http.StatusOK, s, id)
-	})
+	return a.jobDetail(c, id)
 }

@@ -2,112 +2,82 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
 	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/transport/api/shape"
 )
 
-const (
-	groupPolicies = "Archive policies"
-	policiesBase  = "/archive/policies"
-)
+const policiesBase = "/archive/policies"
 
 func policyRoutes() []route {
-	read, write := archiveRead(groupPolicies), archiveWrite(groupPolicies)
-	const one, planQuery = policiesBase + "/{id}", "`verdict` unmet, due, waiting or met; " + archivePage
-	return []route{
-		read(policiesBase, (*API).listPolicies, doc{answer: "200 array of Policy, oldest first: `{id, name, enabled, paused, revision, text, rule, daemons: {ID: NAME}, " +
-			"unmet, unmet_why, unmet_since, created_by, created_at, updated_at}`. Its batch has the same id"}),
-		write("POST", policiesBase, (*API).createPolicy, doc{body: "`name`; `rule: {source, select: {all, labels, categories, paths}, copies}` and in it optional `on` and `to`: " +
-			"[{daemon, root?}], `give_up: {seeded_seconds?, ratio?, retention_seconds?, allow_library_links?}`, `refresh`, `keep_free_bytes`, `hours`, `every_seconds` (3600)",
-			answer: "201 Policy, not enabled; 409 for a taken name"}),
-		read(one, (*API).getArchivePolicy, doc{query: "The path takes a name, too", answer: "200 Policy"}),
-		write("PUT", one, (*API).replacePolicy, doc{body: "`rule`, whole", answer: "200 Policy with the next revision, no longer enabled"}),
-		write("DELETE", one, (*API).removePolicy, doc{answer: "204; copies stay, its evicts are cancelled, and those in the trash are held instead of purged"}),
-		read(one+"/plan", planPolicy(false), doc{query: planQuery, answer: "200 `{policy, counts: {VERDICT: N}, work: [{operation, daemon, root, items, bytes}], notes, " +
-			"items: [{content, name, bytes, copies, at, verdict, why, step: null | {operation, source, target, root, reason}, retry_at, called_off}], next_cursor}`, by what the daemons told last; " +
-			"`called_off`: a person has cancelled its step, and `retry` allows it again"}),
-		write("POST", one+"/dry-run", planPolicy(true), doc{query: planQuery, answer: "200 the plan, after the daemons were asked. Nothing is queued by it"}),
-		write("POST", one+"/enable", (*API).enablePolicy, doc{body: "`revision` of the policy in the plan that was seen", answer: "200 Policy; 409 when it has another by now"}),
-		write("POST", one+"/disable", policyVerb("disable", (*policy.Service).Disable), doc{answer: "200 Policy; its items leave the queue"}),
-		write("POST", one+"/retry", policyVerb("retry", (*policy.Service).Retry), doc{answer: "200 Policy; failures and cancellations hold it back no longer"}),
-		write("POST", one+"/forget", policyVerb("forget", (*policy.Service).Forget), doc{answer: "200 Policy; it no longer keeps given-up content of which no sound copy is listed"}),
-	}
+	return archiveSection("Archive policies").of(
+		route{at: "GET /archive/policies", id: "listArchivePolicies", op: noInput[[]shape.ArchivePolicy]((*API).listPolicies),
+			about: "List policies, oldest first."},
+		route{at: "POST /archive/policies", id: "createArchivePolicy",
+			op: withBody[deferred[shape.NewArchivePolicy], shape.ArchivePolicy]((*API).createPolicy), status: 201, bodyOptional: true,
+			about: "Create a policy. It starts disabled. 409 if the name is taken."},
+		route{at: "GET /archive/policies/{id}", id: "getArchivePolicy", op: noInput[shape.ArchivePolicy]((*API).getArchivePolicy),
+			about: "Get a policy by id or name."},
+		route{at: "PUT /archive/policies/{id}", id: "replaceArchivePolicy",
+			op: withBody[deferred[shape.ArchivePolicyChange], shape.ArchivePolicy]((*API).replacePolicy), bodyOptional: true,
+			about: "Replace the rule of a policy. This disables it and increments its revision."},
+		route{at: "DELETE /archive/policies/{id}", id: "removeArchivePolicy", op: noInput[none]((*API).removePolicy),
+			about: "Remove a policy. Copies stay. Its evictions are cancelled, or held if their content is already in the trash."},
+		route{at: "GET /archive/policies/{id}/plan", id: "getArchivePolicyPlan",
+			op:    withQuery[shape.PolicyPlanQuery, shape.PolicyPlan](planPolicy(false)),
+			about: "Get the plan of a policy, based on the daemons' last reports."},
+		route{at: "POST /archive/policies/{id}/dry-run", id: "dryRunArchivePolicy",
+			op:    withQuery[shape.PolicyPlanQuery, shape.PolicyPlan](planPolicy(true)),
+			about: "Refresh the inventories and get the plan of a policy. Nothing is queued."},
+		route{at: "POST /archive/policies/{id}/enable", id: "enableArchivePolicy",
+			op: withBody[deferred[shape.PolicyRevision], shape.ArchivePolicy]((*API).enablePolicy), bodyOptional: true,
+			about: "Enable a policy. 409 if its revision has changed."},
+		route{at: "POST /archive/policies/{id}/disable", id: "disableArchivePolicy",
+			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("disable", (*policy.Service).Disable)), bodyOptional: true,
+			about: "Disable a policy. Its items leave the queue."},
+		route{at: "POST /archive/policies/{id}/retry", id: "retryArchivePolicy",
+			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("retry", (*policy.Service).Retry)), bodyOptional: true,
+			about: "Retry the failed and cancelled steps of a policy."},
+		route{at: "POST /archive/policies/{id}/forget", id: "forgetLostContent",
+			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("forget", (*policy.Service).Forget)), bodyOptional: true,
+			about: "Stop tracking evicted content that has no intact copy left."},
+	)
 }
 
-// span is an optional length of time of at most 100 years.
-func (b *body) span(name string, low int64) *time.Duration {
-	n := b.long(name, low)
-	if n == nil {
-		return nil
-	}
-	d := time.Duration(min(*n, 100*365*24*3600)) * time.Second
-	return &d
-}
-
-func policyPlaces(b *body, name string) (list []policy.Place) {
-	v := b.root.Get(name)
-	if v.IsAbsent() {
-		return nil
-	}
-	if v.Kind() != rawjson.Array || v.Len() > policy.MaxPlaces {
-		b.bad(name, "must be a list of at most %d places", policy.MaxPlaces)
-		return nil
-	}
-	for i, e := range v.Each() {
-		if e.Kind() != rawjson.Object {
-			b.bad(name, "must be a list of objects")
-			return nil
+// policyRule converts a rule. The error covers the whole request.
+func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
+	// The cap prevents an overflow; the service refuses far smaller values.
+	duration := func(seconds int64) time.Duration { return time.Duration(min(seconds, 100*365*24*3600)) * time.Second }
+	place := func(p *shape.PolicyPlace) policy.Place { return policy.Place{Daemon: p.Daemon.ID(), Root: p.Root} }
+	r := policy.Rule{Source: in.Source.ID(), Selection: selection(shape.BatchSelection(in.Select), "rule.select", checks),
+		Copies: in.Copies, On: each(in.On, place), To: each(in.To, place), Refresh: in.Refresh, KeepFree: uint64(in.KeepFreeBytes),
+		Hours: in.Hours, Every: duration(in.EverySeconds)}
+	if g := in.GiveUp; g != nil {
+		r.GiveUp = &policy.GiveUp{Seeded: duration(g.SeededSeconds), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
+		if g.RetentionSeconds != nil {
+			r.GiveUp.Retention = new(duration(*g.RetentionSeconds))
 		}
-		in := &body{doc: b.doc, root: e, prefix: fmt.Sprintf("%s%s[%d].", b.prefix, name, i)}
-		in.only("daemon", "root")
-		in.required("daemon")
-		list = append(list, policy.Place{Daemon: orNilID(in.id("daemon")), Root: optional.Value(in.text("root"))})
-		b.take(in)
 	}
-	return list
-}
-
-func policyRule(outer *body) (r policy.Rule) {
-	b := outer.within("rule", "source", "select", "copies", "on", "to", "give_up", "refresh", "keep_free_bytes", "hours", "every_seconds")
-	if b == nil {
-		if outer.root.Get("rule").IsAbsent() {
-			outer.bad("rule", "is required")
-		}
-		return r
-	}
-	b.required("source")
-	r = policy.Rule{Source: orNilID(b.id("source")), Selection: selection(b), Copies: optional.Value(b.int("copies")), On: policyPlaces(b, "on"),
-		To: policyPlaces(b, "to"), Refresh: b.is("refresh"), KeepFree: uint64(optional.Value(b.long("keep_free_bytes", 1))),
-		Hours: optional.Value(b.text("hours")), Every: optional.Value(b.span("every_seconds", 1))}
-	if g := b.within("give_up", "seeded_seconds", "ratio", "retention_seconds", "allow_library_links"); g != nil {
-		r.GiveUp = &policy.GiveUp{Seeded: optional.Value(g.span("seeded_seconds", 0)), Retention: g.span("retention_seconds", 0),
-			AllowLibraryLinks: g.is("allow_library_links")}
-		if v := g.root.Get("ratio"); !v.IsAbsent() {
-			var ok bool
-			if r.GiveUp.Ratio, ok = v.Float64(); !ok {
-				g.bad("ratio", "must be a number")
-			}
-		}
-		b.take(g)
-	}
-	outer.take(b)
-	return r
+	arrangeRuleProblems(checks)
+	return r, checks.err()
 }
 
 func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 	places := func(p *policy.Place) shape.PolicyPlace {
-		return shape.PolicyPlace{Daemon: p.Daemon.String(), Root: p.Root}
+		return shape.PolicyPlace{Daemon: shape.UUID(p.Daemon.String()), Root: p.Root}
 	}
-	out := shape.PolicyRule{Source: r.Source.String(), Select: r.Selection, Copies: r.Copies, On: each(r.On, places), To: each(r.To, places), Refresh: r.Refresh,
-		KeepFreeBytes: r.KeepFree, Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
+	out := shape.PolicyRule{Source: shape.UUID(r.Source.String()), Copies: r.Copies, On: each(r.On, places), To: each(r.To, places),
+		Refresh: r.Refresh, KeepFreeBytes: int64(r.KeepFree), Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
+	s := r.Selection
+	out.Select.ResourceFilter = shape.ResourceFilter{All: s.All, Labels: s.Labels, Categories: s.Categories, Paths: s.Paths}
 	if g := r.GiveUp; g != nil {
 		out.GiveUp = &shape.PolicyGiveUp{SeededSeconds: int64(g.Seeded / time.Second), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
 		if g.Retention != nil {
@@ -128,130 +98,111 @@ func showArchivePolicy(v *policy.View) shape.ArchivePolicy {
 	return out
 }
 
-func replyPolicy(w http.ResponseWriter, c *call, status int, s *Archive, ref string) error {
-	v, err := s.Policies.Show(c.Context(), ref)
+func (a *API) readArchivePolicy(c *call, ref string) (out shape.ArchivePolicy, err error) {
+	v, err := a.Archive.Policies.Show(c.Context(), ref)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, status, showArchivePolicy(&v))
+	return showArchivePolicy(&v), nil
 }
 
-func (a *API) listPolicies(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	list, err := s.Policies.List(c.Context())
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(list, showArchivePolicy))
+func (a *API) listPolicies(c *call) ([]shape.ArchivePolicy, error) {
+	list, err := a.Archive.Policies.List(c.Context())
+	return each(list, showArchivePolicy), err
 }
 
-func (a *API) getArchivePolicy(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	return replyPolicy(w, c, http.StatusOK, s, c.PathValue("id"))
+func (a *API) getArchivePolicy(c *call) (shape.ArchivePolicy, error) {
+	return a.readArchivePolicy(c, c.PathValue("id"))
 }
 
 func (a *API) auditedPolicy(c *call, verb string, meta map[string]any) context.Context {
 	return a.audited(c, "archive.policy."+verb, "archive_policy", meta)
 }
 
-func (a *API) createPolicy(w http.ResponseWriter, c *call) error {
-	var (
-		name string
-		rule policy.Rule
-	)
-	s, err := a.readBodyOf(c, func(b *body) { b.only("name", "rule"); name, rule = b.required("name"), policyRule(b) })
-	if err != nil {
-		return err
+// ruleForAudit replaces the selection by its digest if the rule would not fit into an audit entry.
+func ruleForAudit(r *policy.Rule) any {
+	rule := showPolicyRule(r)
+	if text, _ := json.Marshal(rule); len(text) <= audit.MaxMetadata-1024 { // leaves room for the name
+		return rule
 	}
-	if err := s.Policies.Create(a.auditedPolicy(c, "create", map[string]any{"name": name, "rule": showPolicyRule(&rule)}), name, rule, c.who.ID); err != nil {
-		return err
-	}
-	return replyPolicy(w, c, http.StatusCreated, s, name)
+	selected, _ := json.Marshal(rule.Select)
+	rule.Select = shape.PolicySelection{}
+	return struct {
+		shape.PolicyRule
+		SelectSHA256 string `json:"select_sha256"`
+	}{rule, fmt.Sprintf("%x", sha256.Sum256(selected))}
 }
 
-func (a *API) replacePolicy(w http.ResponseWriter, c *call) error {
-	var rule policy.Rule
-	s, err := a.readBodyOf(c, func(b *body) { b.only("rule"); rule = policyRule(b) })
+func (a *API) createPolicy(c *call, body deferred[shape.NewArchivePolicy]) (out shape.ArchivePolicy, err error) {
+	in, checks := body.decode()
+	rule, err := policyRule(in.Rule, checks)
 	if err != nil {
-		return err
+		return out, err
 	}
-	if err := s.Policies.Replace(a.auditedPolicy(c, "update", map[string]any{"rule": showPolicyRule(&rule)}), c.PathValue("id"), rule); err != nil {
-		return err
+	ctx := a.auditedPolicy(c, "create", map[string]any{"name": in.Name, "rule": ruleForAudit(&rule)})
+	if err := a.Archive.Policies.Create(ctx, in.Name, rule, c.who.ID); err != nil {
+		return out, err
 	}
-	return replyPolicy(w, c, http.StatusOK, s, c.PathValue("id"))
+	return a.readArchivePolicy(c, in.Name)
 }
 
-func (a *API) enablePolicy(w http.ResponseWriter, c *call) error {
-	var revision int64
-	s, err := a.readBodyOf(c, func(b *body) {
-		b.only("revision")
-		if revision = optional.Value(b.long("revision", 1)); b.root.Get("revision").IsAbsent() {
-			b.bad("revision", "is required: that of the dry run")
+func (a *API) replacePolicy(c *call, body deferred[shape.ArchivePolicyChange]) (out shape.ArchivePolicy, err error) {
+	in, checks := body.decode()
+	rule, err := policyRule(in.Rule, checks)
+	if err != nil {
+		return out, err
+	}
+	ctx := a.auditedPolicy(c, "update", map[string]any{"rule": ruleForAudit(&rule)})
+	if err := a.Archive.Policies.Replace(ctx, c.PathValue("id"), rule); err != nil {
+		return out, err
+	}
+	return a.getArchivePolicy(c)
+}
+
+func (a *API) enablePolicy(c *call, body deferred[shape.PolicyRevision]) (out shape.ArchivePolicy, err error) {
+	in, checks := body.decode()
+	if in.Revision == 0 && !hasProblemAt(checks, "revision") {
+		checks.Bad("revision", "is required: that of the dry run")
+	}
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	ctx := a.auditedPolicy(c, "enable", map[string]any{"revision": in.Revision})
+	if err := a.Archive.Policies.Enable(ctx, c.PathValue("id"), in.Revision, c.who.ID); err != nil {
+		return out, err
+	}
+	return a.getArchivePolicy(c)
+}
+
+type policyAction func(s *policy.Service, ctx context.Context, ref string) error
+
+func policyVerb(verb string, do policyAction) func(*API, *call, shape.NoFields) (shape.ArchivePolicy, error) {
+	return func(a *API, c *call, _ shape.NoFields) (out shape.ArchivePolicy, err error) {
+		if err := do(a.Archive.Policies, a.auditedPolicy(c, verb, nil), c.PathValue("id")); err != nil {
+			return out, err
 		}
-	})
-	if err != nil {
-		return err
+		return a.getArchivePolicy(c)
 	}
-	if err := s.Policies.Enable(a.auditedPolicy(c, "enable", map[string]any{"revision": revision}), c.PathValue("id"), revision, c.who.ID); err != nil {
-		return err
-	}
-	return replyPolicy(w, c, http.StatusOK, s, c.PathValue("id"))
 }
 
-func policyVerb(verb string, do func(*policy.Service, context.Context, string) error) handler {
-	return func(a *API, w http.ResponseWriter, c *call) error {
-		s, err := a.readBodyOf(c, noFields)
+func (a *API) removePolicy(c *call) (none, error) {
+	return none{}, a.Archive.Policies.Remove(a.auditedPolicy(c, "remove", nil), c.PathValue("id"))
+}
+
+func planPolicy(fresh bool) func(*API, *call, shape.PolicyPlanQuery) (shape.PolicyPlan, error) {
+	return func(a *API, c *call, q shape.PolicyPlanQuery) (out shape.PolicyPlan, err error) {
+		v, plan, err := a.Archive.Policies.Plan(c.Context(), c.PathValue("id"), fresh)
 		if err != nil {
-			return err
+			return out, err
 		}
-		if err := do(s.Policies, a.auditedPolicy(c, verb, nil), c.PathValue("id")); err != nil {
-			return err
-		}
-		return replyPolicy(w, c, http.StatusOK, s, c.PathValue("id"))
-	}
-}
-
-func (a *API) removePolicy(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	if err := s.Policies.Remove(a.auditedPolicy(c, "remove", nil), c.PathValue("id")); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
-}
-
-func planPolicy(fresh bool) handler {
-	return func(a *API, w http.ResponseWriter, c *call) error {
-		q := c.query()
-		verdict := policy.Verdict(q.oneOf("verdict", each(policy.Verdicts, func(v *policy.Verdict) string { return string(*v) })...))
-		from, limit := q.count("cursor", 0, 0), a.pageLimit(q)
-		if err := q.err(); err != nil {
-			return err
-		}
-		s, err := a.archive()
-		if err != nil {
-			return err
-		}
-		v, plan, err := s.Policies.Plan(c.Context(), c.PathValue("id"), fresh)
-		if err != nil {
-			return err
-		}
-		out := sumPlan(&v, plan)
+		out = sumPlan(&v, plan)
+		verdict, from, limit := policy.Verdict(q.Verdict), q.Cursor.Or(0), a.pageLimit(q.Limit)
 		list := slices.DeleteFunc(plan.Decisions, func(d policy.Decision) bool { return verdict != "" && d.Verdict != verdict })
 		if list = list[min(from, int64(len(list))):]; len(list) > limit {
 			list, out.NextCursor = list[:limit], optional.Of(strconv.FormatInt(from+int64(limit), 10))
 		}
 		out.Items = each(list, showDecision)
-		return reply(w, c, http.StatusOK, out)
+		return out, nil
 	}
 }
 

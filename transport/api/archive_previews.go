@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"signalbox/appliance/archive"
@@ -22,181 +20,108 @@ import (
 )
 
 // previewJob begins a preview and, when the caller wants, waits for it.
-func (a *API) previewJob(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	wait := q.wait()
-	if err := q.err(); err != nil {
-		return err
+func (a *API) previewJob(c *call, q shape.WaitQuery, body deferred[shape.NewPreview]) (out shape.Preview, err error) {
+	in, checks := body.decode()
+	req := jobRequest(in, checks)
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	b, err := c.body()
+	id, err := a.Archive.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), req, in.Files, by(c).Principal)
 	if err != nil {
-		return err
-	}
-	defer b.release()
-	req, patterns := jobRequest(b)
-	if err := b.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	id, err := s.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), req, patterns, by(c).Principal)
-	if err != nil {
-		return inOurWords(err, "resource_id", "source.resource", "source", "source.daemon", "target", "target.daemon",
+		return out, inOurWords(err, "resource_id", "source.resource", "source", "source.daemon", "target", "target.daemon",
 			"destination.content_root_id", "destination.root",
 			"destination.relative_dir", "destination.dir", "parent", "parent_job", "requested", "indices", "max_verify_age", "max_verify_age_seconds",
 			"policies.sparse_policy", "policies.sparse", "policies.partfile_mode", "policies.partfile", "policies.conflict_policy", "policies.conflict",
 			"policies.trash_retention", "policies.trash_retention_seconds")
 	}
-	return a.replyPreview(w, c, s, id, wait)
+	return a.awaitPreview(c, id, q.Wait.Duration())
 }
 
-func (a *API) getPreview(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	wait := q.wait()
-	if err := q.err(); err != nil {
-		return err
+func (a *API) getPreview(c *call, q shape.WaitQuery) (out shape.Preview, err error) {
+	id, err := c.pathID("id")
+	if err != nil {
+		return out, err
 	}
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error { return a.replyPreview(w, c, s, id, wait) })
+	return a.awaitPreview(c, id, q.Wait.Duration())
 }
 
-// replyPreview answers 202 while the preview runs.
-func (a *API) replyPreview(w http.ResponseWriter, c *call, s *Archive, id uuid.UUID, wait time.Duration) error {
+// awaitPreview sets the status 202 while the preview runs.
+func (a *API) awaitPreview(c *call, id uuid.UUID, wait time.Duration) (out shape.Preview, err error) {
 	if wait > 0 {
 		ctx, cancel := context.WithTimeout(c.Context(), wait)
-		_, err := s.Previews.Wait(ctx, id)
+		_, err := a.Archive.Previews.Wait(ctx, id)
 		cancel()
 		if err != nil && !(errors.Is(ctx.Err(), context.DeadlineExceeded) && c.Context().Err() == nil) {
-			return err
+			return out, err
 		}
 	}
-	p, err := s.Previews.Show(c.Context(), id)
+	p, err := a.Archive.Previews.Show(c.Context(), id)
 	if err != nil {
-		return err
+		return out, err
 	}
-	status := http.StatusOK
 	if p.State == preflight.Running {
-		status = http.StatusAccepted
+		c.status = http.StatusAccepted
 	}
-	return reply(w, c, status, showPreview(&p))
+	return showPreview(&p), nil
 }
 
-// changes reads a list of changes with commas between them.
-func (q *query) changes() (out []preflight.Change) {
-	text := q.text("change", 256)
-	if text == "" {
-		return nil
+func (a *API) listPreviewFiles(c *call, q shape.PreviewFilesQuery) (out shape.Page[shape.PlannedFile], err error) {
+	id, err := c.pathID("id")
+	if err != nil {
+		return out, err
 	}
-	known := []preflight.Change{preflight.Added, preflight.Changed, preflight.Gone, preflight.Attributes, preflight.LeftOut}
-	for word := range strings.SplitSeq(text, ",") {
-		if !slices.Contains(known, preflight.Change(word)) {
-			q.bad("change", "must be a list of new, changed, gone, attributes, left_out, separated by commas")
-			return nil
-		}
-		out = append(out, preflight.Change(word))
+	limit := a.pageLimit(q.Limit)
+	files, err := a.Archive.Previews.Files(c.Context(), id, q.Cursor.Or(-1), limit, q.Change.Split()...)
+	if out.Items = each(files, showPlanned); len(files) == limit {
+		out.NextCursor = new(strconv.FormatInt(int64(files[limit-1].Index), 10))
 	}
-	return out
+	return out, err
 }
 
-func (a *API) listPreviewFiles(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	changes := q.changes()
-	after := q.count("cursor", 0, -1)
-	limit := q.count("limit", 1, int64(a.opts.DefaultPage))
-	if err := q.err(); err != nil {
-		return err
-	}
-	limit = min(limit, int64(a.opts.MaxPage))
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		files, err := s.Previews.Files(c.Context(), id, after, int(limit), changes...)
-		if err != nil {
-			return err
-		}
-		out := shape.Page[shape.PlannedFile]{Items: each(files, showPlanned)}
-		if len(files) > 0 && len(files) == int(limit) {
-			next := strconv.FormatInt(int64(out.Items[len(files)-1].Index), 10)
-			out.NextCursor = &next
-		}
-		return reply(w, c, http.StatusOK, out)
-	})
-}
-
-// jobRequest reads what an operator asks for.
-func jobRequest(b *body) (req job.Request, patterns []string) {
-	b.only("operation", "source", "target", "route", "files", "indices", "destination", "policies", "parent_job", "evict_after",
-		"max_verify_age_seconds", "allow_library_links", "accept_drop", "leave_out", "refresh", "allow_unchecked")
-	word := oneWord(b, "operation", enumWords(pb.JobOperation(0).Descriptor()))
-	r := job.Request{Operation: pb.JobOperation(enumValue(pb.JobOperation(0).Descriptor(), word)), EvictAfter: b.is("evict_after"),
-		AllowLibraryLinks: b.is("allow_library_links"), AcceptDrop: b.is("accept_drop"), LeaveOut: b.is("leave_out"), Refresh: b.is("refresh"),
-		AllowUnchecked: b.is("allow_unchecked")}
-	patterns = b.texts("files", preflight.MaxPatterns)
-	if source := b.within("source", "daemon", "resource"); source != nil {
-		r.Source, r.ResourceID = orNilID(source.id("daemon")), source.required("resource")
-		b.take(source)
-	}
-	if target := b.within("target", "daemon"); target != nil {
-		r.Target = orNilID(target.id("daemon"))
-		b.take(target)
-	}
-	if r.Operation == pb.JobOperation_JOB_OPERATION_ADOPT && !b.has("target") {
+// jobRequest converts a request and checks the rules between its fields.
+func jobRequest(in shape.NewPreview, checks *checks) job.Request {
+	r := job.Request{Operation: shape.JobOperation(in.Operation).Proto(), Source: in.Source.Daemon.ID(), ResourceID: in.Source.Resource,
+		Target: in.Target.Daemon.ID(), Route: in.Route.ID(), Parent: in.ParentJob.ID(), Policies: jobPolicies(in.Policies),
+		EvictAfter: in.EvictAfter, AllowLibraryLinks: in.AllowLibraryLinks, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut,
+		Refresh: in.Refresh, AllowUnchecked: in.AllowUnchecked, MaxVerifyAge: time.Duration(in.MaxVerifyAgeSeconds) * time.Second}
+	if r.Operation == pb.JobOperation_JOB_OPERATION_ADOPT && !checks.Has("target") {
 		r.Target = r.Source
 	}
-	r.Route, r.Parent = orNilID(b.id("route")), orNilID(b.id("parent_job"))
-	if text := b.text("indices"); text != nil {
-		set, err := parseIndices(*text)
-		if err != nil {
-			b.bad("indices", "%v", err)
+	if in.Indices != nil {
+		var err error
+		if r.Requested, err = parseIndices(*in.Indices); err != nil {
+			checks.Bad("indices", "%v", err)
 		}
-		if patterns != nil {
-			b.bad("indices", "is not for use beside files")
+		if in.Files != nil {
+			checks.Bad("indices", "is not for use beside files")
 		}
-		r.Requested = set
 	}
-	if d := b.within("destination", "root", "dir", "category", "labels", "preserve_layout"); d != nil {
-		r.Destination = &pb.Destination{ContentRootId: d.required("root"), RelativeDir: optional.Value(d.text("dir")), Category: optional.Value(d.text("category")),
-			Labels: d.texts("labels", 64), PreserveLayout: d.is("preserve_layout")}
-		b.take(d)
+	if d := in.Destination; d != nil {
+		r.Destination = &pb.Destination{ContentRootId: d.Root, RelativeDir: d.Dir, Category: d.Category, Labels: d.Labels,
+			PreserveLayout: d.PreserveLayout}
 	}
-	r.Policies = policies(b)
-	if n := b.int("max_verify_age_seconds"); n != nil {
-		if *n < 1 {
-			b.bad("max_verify_age_seconds", "must be at least 1")
-		}
-		r.MaxVerifyAge = time.Duration(*n) * time.Second
-	}
-	return r, patterns
+	return r
 }
 
-// policies reads what of a job's policies is not as usual; nil when all of it is.
-func policies(b *body) *pb.JobPolicies {
-	p := b.within("policies", "verify_level", "sparse", "partfile", "conflict", "stage_methods", "materialize_methods", "quiesce",
-		"activation", "keep_free_bytes", "trash_retention_seconds", "cleanup")
-	if p == nil {
+func jobPolicies(in *shape.JobPolicies) *pb.JobPolicies {
+	if in == nil {
 		return nil
 	}
 	out := &pb.JobPolicies{
-		VerifyLevel:        pb.VerifyLevel(p.enum("verify_level", pb.VerifyLevel(0))),
-		SparsePolicy:       pb.SparsePolicy(p.enum("sparse", pb.SparsePolicy(0))),
-		PartfileMode:       pb.PartfileMode(p.enum("partfile", pb.PartfileMode(0))),
-		ConflictPolicy:     pb.ConflictPolicy(p.enum("conflict", pb.ConflictPolicy(0))),
-		Quiesce:            pb.QuiescePolicy(p.enum("quiesce", pb.QuiescePolicy(0))),
-		Activation:         pb.ActivationPolicy(p.enum("activation", pb.ActivationPolicy(0))),
-		Cleanup:            pb.CleanupPolicy(p.enum("cleanup", pb.CleanupPolicy(0))),
-		StageMethods:       p.methods("stage_methods"),
-		MaterializeMethods: p.methods("materialize_methods"),
+		VerifyLevel:        in.VerifyLevel.Proto(),
+		SparsePolicy:       in.Sparse.Proto(),
+		PartfileMode:       in.Partfile.Proto(),
+		ConflictPolicy:     in.Conflict.Proto(),
+		Quiesce:            in.Quiesce.Proto(),
+		Activation:         in.Activation.Proto(),
+		Cleanup:            in.Cleanup.Proto(),
+		StageMethods:       each(in.StageMethods, (*shape.MaterializeMethod).Proto),
+		MaterializeMethods: each(in.MaterializeMethods, (*shape.MaterializeMethod).Proto),
+		KeepFreeBytes:      uint64(optional.Value(in.KeepFreeBytes)),
 	}
-	if n := p.long("keep_free_bytes", 1); n != nil {
-		out.KeepFreeBytes = uint64(*n)
+	if n := in.TrashRetentionSeconds; n != nil {
+		out.TrashRetention = durationpb.New(time.Duration(*n) * time.Second)
 	}
-	if n := p.long("trash_retention_seconds", 0); n != nil {
-		if *n > int64(archive.MaxTrashRetention/time.Second) {
-			p.bad("trash_retention_seconds", "must be at most %d", int64(archive.MaxTrashRetention/time.Second))
-		} else {
-			out.TrashRetention = durationpb.New(time.Duration(*n) * time.Second)
-		}
-	}
-	b.take(p)
 	return out
 }
 
@@ -226,34 +151,6 @@ func parseIndices(text string) (*pb.IndexSet, error) {
 		set.Ranges = append(set.Ranges, &pb.IndexRange{First: uint32(first), Last: uint32(last)})
 	}
 	return set, nil
-}
-
-// The members of bodies that these requests have and others do not.
-
-// enum is an optional value of an enum; 0 when it is absent.
-func (b *body) enum(name string, of protoreflect.Enum) int32 {
-	s := b.text(name)
-	if s == nil {
-		return 0
-	}
-	n := enumValue(of.Descriptor(), *s)
-	if n == 0 {
-		b.bad(name, "must be one of %s", strings.Join(enumWords(of.Descriptor()), ", "))
-	}
-	return int32(n)
-}
-
-func (b *body) methods(name string) []pb.MaterializeMethod {
-	var out []pb.MaterializeMethod
-	for _, s := range b.texts(name, 16) {
-		n := enumValue(pb.MaterializeMethod(0).Descriptor(), s)
-		if n == 0 {
-			b.bad(name, "must be a list of %s", strings.Join(enumWords(pb.MaterializeMethod(0).Descriptor()), ", "))
-			return nil
-		}
-		out = append(out, pb.MaterializeMethod(n))
-	}
-	return out
 }
 
 func showPreview(p *preflight.Preview) shape.Preview {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"strings"
 
 	"signalbox/appliance/access"
@@ -12,69 +11,57 @@ import (
 )
 
 const (
-	// maxNamed is the longest name or id of the plane, in bytes.
-	maxNamed = 512
 	// maxJobsSearched bounds how many jobs a beginning of an id is compared with, newest first.
 	maxJobsSearched = 5000
 	jobSearchPage   = 500
 )
 
 // resolveArchive finds what a name, an id or a beginning of one stands for in the archive plane.
-func (a *API) resolveArchive(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	kind, text, daemon := q.oneOf("kind", "daemon", "route", "job", "command", "resource"), q.text("text", maxNamed), q.id("daemon")
-	for _, name := range []string{"kind", "text"} {
-		if !q.values.Has(name) {
-			q.bad(name, "is required")
-		}
+func (a *API) resolveArchive(c *call, query deferred[shape.ArchiveResolveQuery]) (out shape.Matches, err error) {
+	q, checks := query.decode()
+	if (q.Kind == "resource") != checks.Has("daemon") {
+		checks.Bad("daemon", "is required for resources, and only there")
 	}
-	if (kind == "resource") != q.values.Has("daemon") {
-		q.bad("daemon", "is required for resources, and only there")
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	m := newMatcher(text)
+	m := newMatcher(q.Text)
 	ctx := c.Context()
-	switch kind {
+	switch q.Kind {
 	case "daemon":
-		daemons, err := s.Daemons.Daemons(ctx)
+		daemons, err := a.Archive.Daemons.Daemons(ctx)
 		if err != nil {
-			return err
+			return out, err
 		}
 		for i := range daemons {
 			m.add(daemons[i].ID.String(), daemons[i].Name, daemons[i].Name)
 		}
 	case "route":
-		routes, err := s.Routes.List(ctx, false)
+		routes, err := a.Archive.Routes.List(ctx, false)
 		if err != nil {
-			return err
+			return out, err
 		}
 		for i := range routes {
 			m.add(routes[i].ID.String(), routes[i].Name, routes[i].Name)
 		}
 	case "job":
-		if err := matchJobs(ctx, s, m); err != nil {
-			return err
+		if err := matchJobs(ctx, &a.Archive, m); err != nil {
+			return out, err
 		}
 	case "command":
-		if err := matchDaemonCommands(ctx, s, m); err != nil {
-			return err
+		if err := matchDaemonCommands(ctx, &a.Archive, m); err != nil {
+			return out, err
 		}
 	case "resource":
-		d, err := s.Daemons.Daemon(ctx, daemon)
+		d, err := a.Archive.Daemons.Daemon(ctx, q.Daemon.ID())
 		if err != nil {
-			return err
+			return out, err
 		}
-		if err := matchResources(ctx, s, d.No, m); err != nil {
-			return err
+		if err := matchResources(ctx, &a.Archive, d.No, m); err != nil {
+			return out, err
 		}
 	}
-	return reply(w, c, http.StatusOK, shape.Matches{Matches: m.matches()})
+	return shape.Matches{Matches: m.matches()}, nil
 }
 
 // matchJobs looks at jobs, newest first, by their ids alone: titles repeat.

@@ -2,108 +2,133 @@ package api
 
 import (
 	"signalbox/appliance/access"
+	"signalbox/transport/api/shape"
 )
 
 // archiveResource is the resource of the scopes of the archive plane.
 const archiveResource = "archive"
 
-// The groups of the archive plane in docs/api.md.
-const (
-	groupDaemons = "Daemons and their inventory"
-	groupRoutes  = "Routes"
-	groupJobs    = "Archive jobs"
-)
-
-func archiveRead(group string) func(path string, handle handler, d doc) route {
-	return func(path string, handle handler, d doc) route {
-		d.group = group
-		return route{method: "GET", path: path, where: everywhere, resource: archiveResource, role: access.Viewer, handle: handle, doc: d}
-	}
+func archiveSection(title string) section {
+	return section{title: title, where: everywhere, resource: archiveResource, readers: access.Viewer, writers: access.Operator,
+		enabled: (*API).archiveEnabled}
 }
-
-func archiveWrite(group string) func(method, path string, handle handler, d doc) route {
-	return func(method, path string, handle handler, d doc) route {
-		d.group = group
-		return route{method: method, path: path, where: everywhere, resource: archiveResource, write: true, role: access.Operator, handle: handle, doc: d}
-	}
-}
-
-const archivePage = "`cursor`, `limit` clamped to the largest page"
 
 func daemonRoutes() []route {
-	read, write := archiveRead(groupDaemons), archiveWrite(groupDaemons)
-	forget := write("DELETE", "/daemons/{id}", (*API).forgetDaemon, doc{answer: "204; 409 while it is online, or an active job or a route names it. When it registers again it is known again"})
-	forget.role = access.Admin
-	token := write("POST", "/daemon-token", (*API).showDaemonToken, doc{answer: "200 `{token}`, which all daemons show to control; audited"})
-	token.role = access.Admin
-	return []route{
-		read("/archive/resolve", (*API).resolveArchive, doc{query: "`kind` daemon, route, job, command (to a daemon) or resource; `text`: a whole name or id, or at least 4 hex digits of the beginning " +
-			"of an id; of a resource also a part of its name in any case, or of its infohash. `daemon` id: whose resource",
-			answer: "200 `{matches: [{id, name}]}`, at most 10; beginnings and parts only when nothing matches whole. Of jobs the newest 5,000 are looked at"}),
-		read("/daemons", (*API).listDaemons, doc{answer: "200 array of Daemon, by name"}),
-		read("/daemons/{id}", (*API).getDaemon, doc{answer: "200 Daemon and `alerts`: [Alert], `views`: [{scope, revision, entries, committed_at}], `storage`: [Storage]; `notes` when it was refused lately"}),
-		forget,
-		token,
-		read("/daemon-refusals", (*API).listDaemonRefusals, doc{answer: "200 `{notes}`: why daemons that have never registered were refused in the last 15 minutes, newest first"}),
-		write("POST", "/daemons/{id}/inventory", (*API).queryInventory, doc{body: "`scope` resources, content_tree, storage, routes or active_jobs; `resource` id (content_tree); optional " +
-			"`text` (resources) or `name` (the same, but fails as `busy` while content of exactly that name is being read), `wait` 0..120 seconds (30)", answer: "200 `{query_id, state: open|complete|failed, revision, entries, error: null | ArchiveError}`. An open query goes on; 503 when the " +
-			"daemon is offline or has too many open"}),
-		read("/daemons/{id}/resources", (*API).listResources, doc{query: "`text`: part of the name; `absent=true` also those that are no longer there; " + archivePage,
-			answer: "200 list of Resource, by name, as the daemon told last, and `view: null | {scope, revision, entries, committed_at}`: when that was"}),
-		read("/daemons/{id}/tree", (*API).showTree, doc{query: "`resource` id; `entries` files (the default: files and links), noted (those with a note, and " +
-			"what cannot be carried) or all (directories too); " + archivePage, answer: "200 `{resource_id, name, identity, content_revision, backend_state, logical_bytes, " +
-			"allocated_bytes, file_count, meta_version, piece_bytes, metainfo_available, shared_with, fetched_at, files: [File], next_cursor}`; 404 until the tree was asked for; 409 when it was " +
-			"replaced between two pages"}),
-		read("/daemons/{id}/storage", (*API).listStorage, doc{query: "`days` 1..400 of history",
-			answer: "200 array of Storage; with `days` each has `history: [{day, total_bytes, free_bytes}]`, oldest first, of the days on which it was reported"}),
-		read("/alerts", (*API).listAlerts, doc{query: "`cleared=true` also closed ones; `limit`", answer: "200 array of Alert, newest first"}),
-		write("POST", "/alerts/{id}/dismiss", (*API).dismissAlert, doc{answer: "204; 404 when it is not open. Its cause may raise it again"}),
-	}
+	return archiveSection("Daemons and their inventory").of(
+		route{at: "GET /archive/resolve", id: "resolveArchiveName",
+			op: withQuery[deferred[shape.ArchiveResolveQuery], shape.Matches]((*API).resolveArchive),
+			about: "Look up a name or an id prefix in the archive. Returns at most 10 matches, and partial ones only if nothing matches " +
+				"exactly. A resource also matches by part of its name, in any case, or by a prefix of its infohash. Only the newest " +
+				"5,000 jobs are searched."},
+		route{at: "GET /daemons", id: "listDaemons", op: noInput[[]shape.Daemon]((*API).listDaemons),
+			about: "List daemons by name."},
+		route{at: "GET /daemons/{id:uuid}", id: "getDaemon", op: noInput[shape.DaemonDetail]((*API).getDaemon),
+			about: "Get a daemon with its alerts and storage."},
+		route{at: "DELETE /daemons/{id:uuid}", id: "forgetDaemon", op: noInput[none]((*API).forgetDaemon), role: access.Admin,
+			about: "Forget a daemon. 409 while it is online, or an active job or a route uses it. It can register again."},
+		route{at: "POST /daemon-token", id: "showDaemonToken", op: noInput[shape.DaemonToken]((*API).showDaemonToken),
+			role:  access.Admin,
+			about: "Get the token that all daemons authenticate with. Audited."},
+		route{at: "GET /daemon-refusals", id: "listDaemonRefusals", op: noInput[shape.DaemonRefusals]((*API).listDaemonRefusals),
+			about: "List why unregistered daemons were refused. Covers the last 15 minutes, newest first."},
+		route{at: "POST /daemons/{id:uuid}/inventory", id: "queryInventory",
+			op: withBody[deferred[shape.InventoryRequest], shape.InventoryQuery]((*API).queryInventory),
+			about: "Refresh the inventory of a daemon. A query that is still `open` after the wait continues. 503 if the daemon is " +
+				"offline or has too many open queries."},
+		route{at: "GET /daemons/{id:uuid}/resources", id: "listResources",
+			op:    withQuery[shape.ResourcesQuery, shape.ResourcePage]((*API).listResources),
+			about: "List the resources of a daemon by name. `view` says when the daemon reported them."},
+		route{at: "GET /daemons/{id:uuid}/tree", id: "getResourceTree",
+			op: withQuery[deferred[shape.TreeQuery], shape.ResourceTree]((*API).showTree), also: []int{409},
+			about: "List the files of a resource. `entries` is `files` (the default, with links), `noted` (those that have a note or " +
+				"cannot be transferred) or `all` (with directories). 404 until the `content_tree` was queried; 409 if it changed " +
+				"between two pages."},
+		route{at: "GET /daemons/{id}/storage", id: "listStorage",
+			op:    withQuery[shape.StorageQuery, []shape.Storage]((*API).listStorage),
+			about: "List the roots of a daemon. `history` has the days with a report, oldest first."},
+		route{at: "GET /alerts", id: "listAlerts", op: withQuery[shape.AlertsQuery, []shape.Alert]((*API).listAlerts),
+			about: "List archive alerts, newest first."},
+		route{at: "POST /alerts/{id}/dismiss", id: "dismissAlert", op: noInput[none]((*API).dismissAlert),
+			about: "Dismiss an alert. 404 unless it is open. It is raised again if the cause recurs."},
+	)
 }
 
 func archiveRouteRoutes() []route {
-	read, write := archiveRead(groupRoutes), archiveWrite(groupRoutes)
-	const detail = "Route and `updates` of both sides, newest first: [{side, sequence, state, error, at}]"
-	return []route{
-		read("/routes", (*API).listRoutes, doc{query: "`include_removed=true`", answer: "200 array of Route, oldest first"}),
-		write("POST", "/routes", (*API).createRoute, doc{body: "`name`, `source` and `target` daemon ids; optional `kind` (automatic, shared_directory, direct, rsync_ssh, relayed), `ssh` {host, port (22), user, host_key, key}: where the target pulls by rsync, `source_root` (outbox), `target_root` (receive): " +
-			"default the only one; `shared_marker`, `bandwidth` in bytes per second, `hours` such as 22:00-06:00", answer: "201 " + detail + ". The sides are probed then; 409 for a taken name, or a daemon that cannot"}),
-		read("/routes/{id}", (*API).getRoute, doc{query: "`wait` 0..120 seconds (0) for the verdict of a probe under way. The path takes a name, too", answer: "200 " + detail}),
-		write("PATCH", "/routes/{id}", (*API).setRoute, doc{query: "`wait` 0..120 seconds (0) until both daemons have the change", body: "`bandwidth`, `hours` or both; null takes the limit away",
-			answer: "200 " + detail + "; 409 for a target that keeps no limits"}),
-		write("POST", "/routes/{id}/test", (*API).testRoute, doc{query: "`wait` 0..120 seconds (0) for the verdict", answer: "202 the route, which is being probed anew on both sides; 409 while the probe before is not answered"}),
-		write("DELETE", "/routes/{id}", (*API).removeRoute, doc{answer: "204; 409 while an active job uses it"}),
-	}
+	return archiveSection("Routes").of(
+		route{at: "GET /routes", id: "listRoutes", op: withQuery[shape.RoutesQuery, []shape.Route]((*API).listRoutes),
+			about: "List routes, oldest first."},
+		route{at: "POST /routes", id: "createRoute", op: withBody[deferred[shape.NewRoute], shape.RouteDetail]((*API).createRoute),
+			status: 201,
+			about:  "Create a route between two daemons and probe it. 409 if the name is taken or a daemon does not support the route."},
+		route{at: "GET /routes/{id}", id: "getRoute", op: withQuery[shape.WaitQuery, shape.RouteDetail]((*API).getRoute),
+			about: "Get a route by id or name. `wait` waits for a running probe."},
+		route{at: "PATCH /routes/{id}", id: "updateRoute",
+			op: withBoth[shape.WaitQuery, deferred[shape.RouteLimits], shape.RouteDetail]((*API).setRoute),
+			about: "Change the limits of a route. At least one is required; null removes it. `wait` waits until both daemons have the " +
+				"change. 409 if the target does not support limits."},
+		route{at: "POST /routes/{id}/test", id: "testRoute", op: withQuery[shape.WaitQuery, shape.RouteDetail]((*API).testRoute),
+			status: 202,
+			about:  "Probe a route again. `wait` waits for the result. 409 while the previous probe is running."},
+		route{at: "DELETE /routes/{id:uuid}", id: "removeRoute", op: noInput[none]((*API).removeRoute),
+			about: "Remove a route. 409 while an active job uses it."},
+	)
 }
 
+// A job's id is not declared as {id:uuid} where an invalid query or body is reported before an invalid id.
 func jobRoutes() []route {
-	read, write := archiveRead(groupJobs), archiveWrite(groupJobs)
-	return []route{
-		write("POST", "/job-previews", (*API).previewJob, doc{query: "`wait` 0..120 seconds (0)", body: "`operation` transfer, adopt or evict; `source: {daemon, resource}`; `target: {daemon}` (adopt: default the " +
-			"source); `route` id (transfer); `destination: {root, dir?, category?, labels?, preserve_layout?}` (transfer, adopt); `parent_job` (evict: the completed job that made the copy which stays); " +
-			"optional `files` (patterns as of a shell over whole paths, `**` for any directories; ≤100) or `indices` (such as `0-3,7`), `evict_after`, `max_verify_age_seconds`, `allow_library_links`, " +
-			"`leave_out` (consent to what a preview refuses with `error.details.consent` = `leave_out`), `refresh` (a transfer makes the copy at its destination equal to the source), " +
-			"`allow_unchecked` (consent to evict at a daemon that is too old to check the source; `error.details.consent` = `allow_unchecked`), " +
-			"`accept_drop`, `policies: {verify_level, sparse, partfile, conflict, stage_methods, materialize_methods, quiesce, activation, keep_free_bytes, trash_retention_seconds, cleanup}`",
-			answer: "202 Preview while it runs, 200 when it is done"}),
-		read("/job-previews/{id}", (*API).getPreview, doc{query: "`wait` 0..120 seconds (0)", answer: "202 or 200 Preview"}),
-		read("/job-previews/{id}/files", (*API).listPreviewFiles, doc{query: "`change`: only these, separated by commas; " + archivePage,
-			answer: "200 list of `{index, path, action: transfer|present_at_target|synthesize|omit, method, bytes, warning, kind, change: null|new|changed|gone|attributes|left_out}`, by index"}),
-		write("POST", "/jobs", (*API).startJob, doc{body: "`preview_id`; optional `evict_after` (a transfer becomes a move: the source copy is given up when the target's is verified)",
-			answer: "201 JobDetail; 409 when the preview runs, did not pass, or was started before"}),
-		read("/jobs", (*API).listJobs, doc{query: "`state`, or `open=true`; `daemon` id, `operation`; " + archivePage, answer: "200 list of Job, newest first"}),
-		read("/jobs/{id}", (*API).getJob, doc{answer: "200 JobDetail"}),
-		read("/jobs/{id}/timeline", (*API).jobTimeline, doc{query: archivePage, answer: "200 list of JobEntry, oldest first. `cursor` of an entry is one of the stream"}),
-		read("/jobs/{id}/stream", (*API).streamJob, doc{query: "`cursor`, `follow` (true)", answer: "200 NDJSON, see Streams: `{type: job, cursor, entry: JobEntry | null, job: Job, more}` for each change " +
-			"of the story or the progress, at first the job as it is, and `{type: end, …}` when it has ended, also when it had before"}),
-		read("/archive/commands/{id}/explain", (*API).explainDaemonCommand, doc{answer: "200 `{command: {id, kind, step, step_attempt, daemon_id, daemon, state, lease, attempts, allowance, held, error, " +
-			"issued_at, …, deliveries: [{attempt, generation, claimed_at, sent_at, acked_at, outcome, reason}]}, job: null | Job, summary, sentences, waits_for, next_action}` of a command to a daemon, " +
-			"of a job or not. `generation` is of the connection that an attempt was made on"}),
-		read("/jobs/{id}/explain", (*API).explainJob, doc{answer: "200 `{summary, sentences, waits_for, next_action, commands, marked}`: every command of the job, as above. " +
-			"`marked` has `summary`, `sentences` and `next_action` again, each as a Sentence"}),
-		write("POST", "/jobs/{id}/cancel", (*API).cancelJob, doc{body: "optional `reason`", answer: "200 JobDetail; a move that is past its commit keeps the copy and the source, as `cancel_effect` says; 409 in a state that does not allow it"}),
-		write("POST", "/jobs/{id}/restore", (*API).restoreJob, doc{body: "optional `reason`", answer: "200 JobDetail of an eviction that puts its content back from the trash: `restore` is `asked`, later `done`, and the job ends as cancelled; 409 when there is nothing to put back"}),
-		write("POST", "/jobs/{id}/retry", (*API).retryJob, doc{body: "optional `attempts` to grant, of the step or of sends, 1..100", answer: "200 JobDetail; 409 in a state that does not allow it"}),
-		write("POST", "/jobs/{id}/resolve", (*API).resolveJob, doc{body: "`decision` resume, complete or abandon; `reason`, which the audit log keeps", answer: "200 JobDetail; 409 when the job is not held"}),
-	}
+	return archiveSection("Archive jobs").of(
+		route{at: "POST /job-previews", id: "previewJob",
+			op: withBoth[shape.WaitQuery, deferred[shape.NewPreview], shape.Preview]((*API).previewJob), also: []int{202},
+			about: "Preview a job. 202 while the preview runs. If it fails with `error.details.consent`, that names the field which " +
+				"allows the job: `leave_out` or `allow_unchecked`."},
+		route{at: "GET /job-previews/{id}", id: "getJobPreview", op: withQuery[shape.WaitQuery, shape.Preview]((*API).getPreview),
+			also:  []int{202},
+			about: "Get a preview. 202 while it runs."},
+		route{at: "GET /job-previews/{id}/files", id: "listPreviewFiles",
+			op:    withQuery[shape.PreviewFilesQuery, shape.Page[shape.PlannedFile]]((*API).listPreviewFiles),
+			about: "List the files of a preview by index."},
+		route{at: "POST /jobs", id: "startJob", op: withBody[shape.NewJob, shape.JobDetail]((*API).startJob), status: 201,
+			about: "Start a job from its preview. 409 if the preview is running, has failed or was already started."},
+		route{at: "GET /jobs", id: "listJobs", op: withQuery[deferred[shape.JobsQuery], shape.Page[shape.Job]]((*API).listJobs),
+			about: "List jobs, newest first."},
+		route{at: "GET /jobs/{id:uuid}", id: "getJob", op: noInput[shape.JobDetail]((*API).getJob),
+			about: "Get a job. Messages of the daemon protocol keep its field names, with enums as words and durations in seconds."},
+		route{at: "GET /jobs/{id}/timeline", id: "getJobTimeline",
+			op: withQuery[deferred[shape.ArchivePageQuery], shape.Page[shape.JobEntry]]((*API).jobTimeline), also: []int{409},
+			about: "List the events of a job, oldest first. Their cursors also work on its stream."},
+		route{at: "GET /jobs/{id}/stream", id: "streamJob", op: withQuery[shape.StreamQuery, written[none]]((*API).streamJob),
+			forms: []content{asStream(shape.JobRecord{}, shape.GapRecord{})}, also: []int{429},
+			about: "Stream the changes of a job. Sends the current job, a record for each event or progress report, and `end` once the " +
+				"job has ended."},
+		route{at: "GET /archive/commands/{id:uuid}/explain", id: "explainDaemonCommand",
+			op:    noInput[shape.DaemonCommandExplanation]((*API).explainDaemonCommand),
+			about: "Explain the state of a command to a daemon."},
+		route{at: "GET /jobs/{id:uuid}/explain", id: "explainJob", op: noInput[shape.JobExplanation]((*API).explainJob),
+			about: "Explain the state of a job. `marked` repeats each sentence in parts, whose `kind` is server, step, daemon_command, " +
+				"command_line or absent; `id` is a command line's first argument. The `code` of the summary is the wait reason or the " +
+				"state; that of the next action is `nothing` if no user is needed; others are daemon_offline, wait_detail, " +
+				"returns_to, side or empty."},
+		route{at: "POST /jobs/{id}/cancel", id: "cancelJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).cancelJob),
+			bodyOptional: true,
+			about:        "Cancel a job. A committed move keeps both copy and source; see `cancel_effect`. 409 if its state does not allow it."},
+		route{at: "POST /jobs/{id}/restore", id: "restoreJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).restoreJob),
+			bodyOptional: true,
+			about:        "Restore evicted content from the trash. The job ends as cancelled. 409 if there is nothing to restore."},
+		route{at: "POST /jobs/{id}/retry", id: "retryJob", op: withBody[shape.JobRetry, shape.JobDetail]((*API).retryJob),
+			bodyOptional: true,
+			about:        "Retry a waiting job and allow more attempts. 409 if its state does not allow it."},
+		route{at: "POST /jobs/{id}/resolve", id: "resolveJob", op: withBody[shape.JobResolution, shape.JobDetail]((*API).resolveJob),
+			bodyOptional: true,
+			about:        "Resolve a held job. 409 if it is not held."},
+	)
 }
+
+// The titles that docGroups lists.
+const (
+	groupDaemons  = "Daemons and their inventory"
+	groupCopies   = "Copies"
+	groupRoutes   = "Routes"
+	groupJobs     = "Archive jobs"
+	groupBatches  = "Archive batches and their queue"
+	groupPolicies = "Archive policies"
+)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/google/uuid"
@@ -93,12 +94,16 @@ type Archive struct {
 	Token     secret.Text // of daemons
 }
 
-// archive refuses routes of the archive plane where it is turned off.
-func (a *API) archive() (*Archive, error) {
+func (a *API) archiveEnabled() error {
 	if a.Archive.Daemons == nil {
-		return nil, fault.New(fault.NotFound, "the archive plane is turned off (archive.enabled)")
+		return fault.New(fault.NotFound, "the archive plane is turned off (archive.enabled)")
 	}
-	return &a.Archive, nil
+	return nil
+}
+
+// pageLimit applies the server's page sizes to a requested one, which may be 0.
+func (a *API) pageLimit(limit int64) int {
+	return int(min(cmp.Or(limit, int64(a.opts.DefaultPage)), int64(a.opts.MaxPage)))
 }
 
 // by is who decides, for the audit log.

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"net/http"
 	"slices"
 
 	"github.com/google/uuid"
@@ -11,32 +10,24 @@ import (
 )
 
 // showDaemonToken hands out what a new daemon needs. The audit row comes first: without it the token is not shown.
-func (a *API) showDaemonToken(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
+func (a *API) showDaemonToken(c *call) (out shape.DaemonToken, err error) {
 	e, err := c.auditEntry("daemon.token.shown", "daemon", "all", nil)
 	if err != nil {
-		return err
+		return out, err
 	}
 	if err := a.Audit.Append(c.Context(), e); err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, shape.DaemonToken{Token: s.Token.Reveal()})
+	return shape.DaemonToken{Token: a.Archive.Token.Reveal()}, nil
 }
 
 // listDaemonRefusals tells of daemons that never got in, and so have no page to carry their notes.
-func (a *API) listDaemonRefusals(w http.ResponseWriter, c *call) error {
-	s, err := a.archive()
+func (a *API) listDaemonRefusals(c *call) (out shape.DaemonRefusals, err error) {
+	known, err := a.Archive.Daemons.Daemons(c.Context())
 	if err != nil {
-		return err
+		return out, err
 	}
-	known, err := s.Daemons.Daemons(c.Context())
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.DaemonRefusals{Notes: texts(a.Refused.Daemons.ExplainStrangers("A new daemon", func(id uuid.UUID) bool {
+	return shape.DaemonRefusals{Notes: texts(a.Refused.Daemons.ExplainStrangers("A new daemon", func(id uuid.UUID) bool {
 		return slices.ContainsFunc(known, func(d registry.Daemon) bool { return d.ID == id })
-	}))})
+	}))}, nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -19,27 +20,6 @@ import (
 
 // enumText is a value of the schema as REST and CLI write it: in lower case, without the prefix of its enum.
 func enumText(e protoreflect.Enum) string { return archive.Word(e) }
-
-// enumWords are all values of an enum in that form.
-func enumWords(d protoreflect.EnumDescriptor) []string {
-	var out []string
-	for i := range d.Values().Len() {
-		if n := d.Values().Get(i).Number(); n != 0 {
-			out = append(out, archive.EnumWord(d, n))
-		}
-	}
-	return out
-}
-
-// enumValue finds the value of a word; 0 when there is none.
-func enumValue(d protoreflect.EnumDescriptor, word string) protoreflect.EnumNumber {
-	for i := range d.Values().Len() {
-		if n := d.Values().Get(i).Number(); n != 0 && archive.EnumWord(d, n) == word {
-			return n
-		}
-	}
-	return 0
-}
 
 // instant is a time that may not be there.
 func instant(t time.Time) *shape.Time {
@@ -184,4 +164,11 @@ func (a *API) showRoute(v *ways.View) shape.Route {
 func showRouteUpdate(u *ways.Update) shape.RouteUpdate {
 	return shape.RouteUpdate{Side: enumText(u.Side), Sequence: u.Sequence, State: enumText(u.Message.GetState()),
 		Error: showArchiveError(u.Message.GetError()), At: shape.Time(u.At)}
+}
+
+func showSSHLogin(m *pb.RsyncEndpoint) *shape.SSHLogin {
+	if m == nil {
+		return nil
+	}
+	return &shape.SSHLogin{Host: m.GetHost(), Port: int(cmp.Or(m.GetPort(), 22)), User: m.GetUser(), HostKey: m.GetHostKey(), Key: m.GetKeyRef()}
 }

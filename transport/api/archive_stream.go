@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"net/http"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -23,23 +22,20 @@ type jobStream struct {
 }
 
 // streamJob answers with the changes of a job: those of its story, and of its progress, until it has ended.
-func (a *API) streamJob(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	at, follow := a.streamQuery(q)
-	if err := q.err(); err != nil {
-		return err
+func (a *API) streamJob(c *call, q shape.StreamQuery) (out written[none], err error) {
+	id, err := c.pathID("id")
+	if err != nil {
+		return out, err
 	}
-	return a.onJob(c, func(s *Archive, id uuid.UUID) error {
-		return a.withStream(w, c, follow, func(ctx context.Context, out *stream) error {
-			js := &jobStream{stream: out, jobs: s.Jobs, id: id}
-			watch, change, err := js.begin(ctx, at)
-			if err != nil {
-				return err
-			}
-			defer watch.Stop()
-			js.answer(ctx, func() error { return js.run(ctx, watch, change) })
-			return nil
-		})
+	return out, a.withStream(c.w, c, q.Follows(), func(ctx context.Context, s *stream) error {
+		js := &jobStream{stream: s, jobs: a.Archive.Jobs, id: id}
+		watch, change, err := js.begin(ctx, a.positionOf(q.Cursor))
+		if err != nil {
+			return err
+		}
+		defer watch.Stop()
+		js.answer(ctx, func() error { return js.run(ctx, watch, change) })
+		return nil
 	})
 }
 

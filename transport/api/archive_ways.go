@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/google/uuid"
@@ -15,32 +14,19 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func (a *API) listRoutes(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	removed := q.flag("include_removed", false)
-	if err := q.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+func (a *API) listRoutes(c *call, q shape.RoutesQuery) ([]shape.Route, error) {
+	list, err := a.Archive.Routes.List(c.Context(), q.IncludeRemoved)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	list, err := s.Routes.List(c.Context(), removed)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(list, a.showRoute))
+	return each(list, a.showRoute), nil
 }
 
-// replyRoute answers with a route. With a wait, it waits as long for the verdict of the probe that is under way.
-func (a *API) replyRoute(w http.ResponseWriter, c *call, status int, name string, wait time.Duration) error {
-	s, err := a.archive()
+// routeDetail reads a route, after waiting that long for a running probe.
+func (a *API) routeDetail(c *call, name string, wait time.Duration) (out shape.RouteDetail, err error) {
+	v, updates, err := a.Archive.Routes.Show(c.Context(), name)
 	if err != nil {
-		return err
-	}
-	v, updates, err := s.Routes.Show(c.Context(), name)
-	if err != nil {
-		return err
+		return out, err
 	}
 	if wait > 0 && probing(&v) {
 		watch := a.Hub.Watch(archive.RouteKey(v.No))
@@ -48,8 +34,8 @@ func (a *API) replyRoute(w http.ResponseWriter, c *call, status int, name string
 		timer := a.opts.Clock.NewTimer(wait)
 		defer timer.Stop()
 		for over := false; probing(&v) && !over; {
-			if v, updates, err = s.Routes.Show(c.Context(), v.ID.String()); err != nil {
-				return err
+			if v, updates, err = a.Archive.Routes.Show(c.Context(), v.ID.String()); err != nil {
+				return out, err
 			}
 			if !probing(&v) {
 				break
@@ -59,11 +45,11 @@ func (a *API) replyRoute(w http.ResponseWriter, c *call, status int, name string
 			case <-timer.C():
 				over = true
 			case <-c.Context().Done():
-				return context.Cause(c.Context())
+				return out, context.Cause(c.Context())
 			}
 		}
 	}
-	return reply(w, c, status, shape.RouteDetail{Route: a.showRoute(&v), Updates: each(updates, showRouteUpdate)})
+	return shape.RouteDetail{Route: a.showRoute(&v), Updates: each(updates, showRouteUpdate)}, nil
 }
 
 // probing reports whether a verdict is to come: a side that is online owes an answer.
@@ -80,55 +66,34 @@ func probing(v *ways.View) bool {
 	return v.RemovedAt.IsZero() && !v.Broken && (owes(&v.Source, v.SourceSide) || owes(&v.Target, v.TargetSide))
 }
 
-func (a *API) getRoute(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	wait := q.wait()
-	if err := q.err(); err != nil {
-		return err
-	}
-	return a.replyRoute(w, c, http.StatusOK, c.PathValue("id"), wait)
+func (a *API) getRoute(c *call, q shape.WaitQuery) (shape.RouteDetail, error) {
+	return a.routeDetail(c, c.PathValue("id"), q.Wait.Duration())
 }
 
-func (a *API) createRoute(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
+func (a *API) createRoute(c *call, body deferred[shape.NewRoute]) (out shape.RouteDetail, err error) {
+	in, checks := body.decode()
+	n := ways.New{Name: in.Name, Kind: in.Kind.Proto(), Source: in.Source.ID(), Target: in.Target.ID(),
+		SourceRoot: in.SourceRoot, TargetRoot: in.TargetRoot, SharedMarker: in.SharedMarker}
+	if l := in.SSH; l != nil {
+		n.Rsync = &pb.RsyncEndpoint{Host: l.Host, Port: uint32(l.Port), User: l.User, HostKey: l.HostKey, KeyRef: l.Key}
 	}
-	defer b.release()
-	b.only("name", "kind", "source", "target", "source_root", "target_root", "shared_marker", "ssh", "bandwidth", "hours")
-	n := ways.New{Name: b.required("name"), Rsync: b.sshLogin(), SourceRoot: optional.Value(b.text("source_root")),
-		TargetRoot: optional.Value(b.text("target_root")), SharedMarker: optional.Value(b.text("shared_marker"))}
-	if word := b.text("kind"); word != nil {
-		if n.Kind = pb.RouteKind(enumValue(n.Kind.Descriptor(), *word)); n.Kind == 0 {
-			b.bad("kind", "must be automatic, shared_directory, direct, relayed or rsync_ssh")
+	if l := routeChange(in.RouteLimits, checks); optional.Value(l.Bandwidth) != 0 || optional.Value(l.Hours) != "" {
+		n.Options = &pb.RouteOptions{BandwidthBytesPerSecond: optional.Value(l.Bandwidth), Schedule: optional.Value(l.Hours)}
+	}
+	for _, side := range []string{"source", "target"} {
+		if !checks.Has(side) { // the service refuses a null
+			checks.Bad(side, "is required")
 		}
 	}
-	if c := b.routeLimits(); optional.Value(c.Bandwidth) != 0 || optional.Value(c.Hours) != "" {
-		n.Options = &pb.RouteOptions{BandwidthBytesPerSecond: optional.Value(c.Bandwidth), Schedule: optional.Value(c.Hours)}
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	for _, end := range []struct {
-		name string
-		to   *uuid.UUID
-	}{{"source", &n.Source}, {"target", &n.Target}} {
-		if id := b.id(end.name); id != nil {
-			*end.to = *id
-		} else if !b.has(end.name) {
-			b.bad(end.name, "is required")
-		}
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	s, err := a.archive()
+	a.Archive.learnRoots(c.Context(), n)
+	id, err := a.Archive.Routes.Create(a.audited(c, "route.create", "route", map[string]any{"name": n.Name}), n)
 	if err != nil {
-		return err
+		return out, err
 	}
-	s.learnRoots(c.Context(), n)
-	id, err := s.Routes.Create(a.audited(c, "route.create", "route", map[string]any{"name": n.Name}), n)
-	if err != nil {
-		return err
-	}
-	return a.replyRoute(w, c, http.StatusCreated, id.String(), 0)
+	return a.routeDetail(c, id.String(), 0)
 }
 
 // learnRoots asks for the storage of a daemon that has never told it, where the route leaves the choice of a root to control.
@@ -147,38 +112,27 @@ func (s *Archive) learnRoots(ctx context.Context, n ways.New) {
 	}
 }
 
-// routeLimits reads bandwidth and hours. null takes a limit away, as 0 and "always" do.
-func (b *body) routeLimits() (c ways.Change) {
-	if b.has("bandwidth") {
-		c.Bandwidth = new(uint64(optional.Value(b.long("bandwidth", 0))))
+func routeChange(in shape.RouteLimits, checks *checks) (c ways.Change) {
+	if in.Bandwidth.Set {
+		c.Bandwidth = new(uint64(optional.Value(in.Bandwidth.Value)))
 	}
-	if b.has("hours") {
-		h, err := hours.Parse(optional.Value(b.text("hours")))
+	if in.Hours.Set {
+		h, err := hours.Parse(optional.Value(in.Hours.Value))
 		if err != nil {
-			b.bad("hours", "%s", err)
+			checks.Bad("hours", "%s", err)
 		}
 		c.Hours = new(h.String())
 	}
 	return c
 }
 
-func (a *API) setRoute(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	wait := q.wait()
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) setRoute(c *call, q shape.WaitQuery, body deferred[shape.RouteLimits]) (out shape.RouteDetail, err error) {
 	id, err := c.pathID("id")
 	if err != nil {
-		return err
+		return out, err
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("bandwidth", "hours")
-	change, facts := b.routeLimits(), map[string]any{}
+	in, checks := body.decode()
+	change, facts := routeChange(in, checks), map[string]any{}
 	if change.Bandwidth != nil {
 		facts["bandwidth"] = *change.Bandwidth
 	}
@@ -186,53 +140,28 @@ func (a *API) setRoute(w http.ResponseWriter, c *call) error {
 		facts["hours"] = *change.Hours
 	}
 	if len(facts) == 0 {
-		b.bad("bandwidth", "or hours is required")
+		checks.Bad("bandwidth", "or hours is required")
 	}
-	if err := b.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	s, err := a.archive()
-	if err != nil {
-		return err
+	if err := a.Archive.Routes.Set(a.audited(c, "route.update", "route", facts), id, change); err != nil {
+		return out, err
 	}
-	if err := s.Routes.Set(a.audited(c, "route.update", "route", facts), id, change); err != nil {
-		return err
-	}
-	return a.replyRoute(w, c, http.StatusOK, id.String(), wait)
+	return a.routeDetail(c, id.String(), q.Wait.Duration())
 }
 
-func (a *API) testRoute(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	wait := q.wait()
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) testRoute(c *call, q shape.WaitQuery) (out shape.RouteDetail, err error) {
 	id, err := c.pathID("id")
 	if err != nil {
-		return err
+		return out, err
 	}
-	s, err := a.archive()
-	if err != nil {
-		return err
+	if err := a.Archive.Routes.Test(a.audited(c, "route.test", "route", nil), id); err != nil {
+		return out, err
 	}
-	if err := s.Routes.Test(a.audited(c, "route.test", "route", nil), id); err != nil {
-		return err
-	}
-	return a.replyRoute(w, c, http.StatusAccepted, id.String(), wait)
+	return a.routeDetail(c, id.String(), q.Wait.Duration())
 }
 
-func (a *API) removeRoute(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	s, err := a.archive()
-	if err != nil {
-		return err
-	}
-	if err := s.Routes.Remove(a.audited(c, "route.remove", "route", nil), id, true); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) removeRoute(c *call) (none, error) {
+	return none{}, a.Archive.Routes.Remove(a.audited(c, "route.remove", "route", nil), c.id("id"), true)
 }

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -39,7 +40,7 @@ var archiveStyle = []string{"archive.css"}
 
 // wholeIDInArchive is wholeID for a job, daemon or route.
 func (v *visit) wholeIDInArchive(kind string) (id string, redirect *page, err error) {
-	return v.wholeID(query("/archive/resolve", "kind", kind, "text", v.PathValue("id")))
+	return v.wholeID(apiQuery("/archive/resolve", shape.ArchiveResolveQuery{Kind: kind, Text: v.PathValue("id")}))
 }
 
 // operates reports whether the visitor may act in the archive. All routes that its pages write to want the same right.
@@ -63,31 +64,8 @@ func archiveDialog(path string, build func(*visit) (*form, error)) route {
 	})
 }
 
-// members is the body of a request.
-type members map[string]any
-
-// set adds a member, unless it is empty.
-func (m members) set(name string, value any) {
-	switch x := value.(type) {
-	case string:
-		if x == "" {
-			return
-		}
-	case bool:
-		if !x {
-			return
-		}
-	case []string:
-		if len(x) == 0 {
-			return
-		}
-	case members:
-		if len(x) == 0 {
-			return
-		}
-	}
-	m[name] = value
-}
+// apiQuery adds a query struct to a path of the API.
+func apiQuery(path string, q any) string { return withQuery(path, bind.Values(q)) }
 
 // pageUpTo is the list of a route that answers with more than its rows.
 func pageUpTo[T any](v *visit, rows []T, next *string) list[T] {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -121,7 +122,8 @@ func batchPage(v *visit) (*page, error) {
 		return goTo(withQuery(v.url("batches", b.ID), v.URL.Query())), nil
 	}
 	var items shape.Page[shape.BatchItem]
-	if err := v.get(query(path("batches", b.ID, "items"), "state", v.value("state"), "cursor", v.value("cursor"), "limit", pageRows), &items); err != nil {
+	q := shape.BatchItemsQuery{State: v.value("state"), Cursor: v.value("cursor"), Limit: pageRows}
+	if err := v.get(apiQuery(path("batches", b.ID, "items"), q), &items); err != nil {
 		return nil, err
 	}
 	tabs := v.countTabs("state", batchItemStates, func(state string) int { return b.Counts[state].Items })
@@ -159,19 +161,24 @@ func (v *visit) batchActions(b batchRow) (actions []action) {
 	return actions
 }
 
-// batchChoice reads the item that a button is about, if any.
-func (v *visit) batchChoice() (members, error) {
-	body, a := members{}, amounts{v: v}
+// batchChoice is the body of an action, with the item that its button is about, if any.
+func (v *visit) batchChoice(verb string) (any, error) {
+	items, a := shape.BatchItemNumbers{}, amounts{v: v}
 	if v.value("item") != "" {
-		body["items"] = []int{a.whole("item")}
+		items.Items = []shape.ItemNumber{shape.ItemNumber(a.whole("item"))}
 	}
-	body.set("place", v.value("place"))
-	return body, a.err
+	switch verb {
+	case "cancel":
+		return items, a.err
+	case "move":
+		return shape.BatchMove{BatchItemNumbers: items, Place: optional.Of(shape.QueuePosition(v.value("place")))}, a.err
+	}
+	return shape.NoFields{}, a.err
 }
 
 func changeBatch(verb, said string) handler {
 	return func(v *visit) (*page, error) {
-		body, err := v.batchChoice()
+		body, err := v.batchChoice(verb)
 		if err != nil {
 			return nil, err
 		}
@@ -186,6 +193,6 @@ func changeBatch(verb, said string) handler {
 
 func pauseQueue(paused bool, said string) handler {
 	return func(v *visit) (*page, error) {
-		return done(v.url("batches"), said), v.call(http.MethodPatch, "/archive/queue", members{"paused": paused}, nil)
+		return done(v.url("batches"), said), v.call(http.MethodPatch, "/archive/queue", shape.ArchiveQueueChange{Paused: paused}, nil)
 	}
 }

@@ -6,13 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // selectionFields choose resources, for a batch or a policy. prefix is the API's for them.
-func selectionFields(prefix string, s batch.Selection) []field {
+func selectionFields(prefix string, s shape.ResourceFilter) []field {
 	lines := func(name, label, placeholder, help string, values []string) field {
 		return field{Name: prefix + name, Label: label, Kind: "textarea", Placeholder: placeholder, Help: help, Value: strings.Join(values, "\n"),
 			Advanced: name != "paths" && len(values) == 0}
@@ -25,10 +26,13 @@ func selectionFields(prefix string, s batch.Selection) []field {
 	}
 }
 
-func (v *visit) selection(prefix string) (batch.Selection, error) {
-	s := batch.Selection{All: v.value(prefix+"all") != "", Paths: v.lineValues(prefix + "paths"), Labels: v.lineValues(prefix + "labels"),
-		Categories: v.lineValues(prefix + "categories"), Names: v.lineValues(prefix + "names")}
-	if !s.All && len(s.Paths)+len(s.Labels)+len(s.Categories)+len(s.Names) == 0 {
+func (v *visit) selection(prefix string) (s shape.BatchSelection, _ error) {
+	s.ResourceFilter = shape.ResourceFilter{All: v.value(prefix+"all") != "", Paths: v.lineValues(prefix + "paths"),
+		Labels: v.lineValues(prefix + "labels"), Categories: v.lineValues(prefix + "categories")}
+	if names := v.lineValues(prefix + "names"); names != nil {
+		s.Names = bind.Set(&names)
+	}
+	if !s.All && !s.HasTerms() && !s.Names.Set {
 		return s, fault.Field(prefix+"paths", "say which content is meant, or tick everything")
 	}
 	return s, nil
@@ -52,22 +56,24 @@ func newBatchForm(v *visit) (*form, error) {
 			Options: append(slices.Clone(jobOperationChoices), option{"evict", "Give up", "Put into the trash what a job has verified elsewhere."})},
 		{Name: "source", Label: "From", Kind: "select", Options: daemons, Required: true},
 		{Name: "target", Label: "To", Kind: "select", Options: append([]option{{Label: "None"}}, daemons...), Help: "To give up: the daemon that keeps the copies, or none for any."},
-	}, selectionFields("select.", batch.Selection{}), []field{
+	}, selectionFields("select.", shape.ResourceFilter{}), []field{
 		{Name: "select.names", Label: "With one of these names", Kind: "textarea", Help: "One name, path or infohash a line, in the order wanted.", Advanced: true}, hours,
 	}, jobOptionFields())
 	f.Do = func() (*page, error) {
 		operation := v.value("operation")
-		body, destination, err := v.jobOptions(operation == "move" || operation == "evict")
+		job, d, err := v.jobOptions(operation == "move" || operation == "evict")
 		if err != nil {
 			return nil, err
 		}
-		if body["select"], err = v.selection("select."); err != nil {
+		body := job.BatchOptions()
+		if body.Select, err = v.selection("select."); err != nil {
 			return nil, err
 		}
-		for _, name := range []string{"operation", "source", "target", "hours"} {
-			body.set(name, v.value(name))
+		body.Operation, body.Hours = shape.BatchOperation(operation), v.value("hours")
+		body.Source, body.Target = shape.UUID(v.value("source")), shape.UUID(v.value("target"))
+		if d.Root+d.Dir+d.Category != "" {
+			body.Destination = &shape.BatchDestination{Root: d.Root, Dir: optional.Of(d.Dir), Category: d.Category}
 		}
-		body.set("destination", destination)
 		var b shape.Batch
 		err = v.call(http.MethodPost, "/batches", body, &b)
 		return goTo(v.url("batches", b.ID)), err
@@ -86,7 +92,8 @@ func startBatchForm(v *visit) (*form, error) {
 		Do: func() (*page, error) { return changeBatch("start", "The batch is queued.")(v) }}
 	if b.Operation == "move" || b.Operation == "evict" {
 		var first shape.Page[shape.BatchItem]
-		if err := v.get(query(path("batches", b.ID, "items"), "state", "queued", "limit", 1), &first); err != nil {
+		q := shape.BatchItemsQuery{State: "queued", Limit: 1}
+		if err := v.get(apiQuery(path("batches", b.ID, "items"), q), &first); err != nil {
 			return nil, err
 		}
 		f.Danger, f.Confirm = true, short(b.ID)
@@ -127,7 +134,7 @@ func daemonLimitForm(v *visit) (*form, error) {
 			Help: "0 to 32. Jobs that you start one by one count, but are never held back."}},
 		Do: func() (*page, error) {
 			a := amounts{v: v}
-			body := members{"jobs": a.whole("jobs")}
+			body := shape.DaemonLimit{Jobs: a.whole("jobs")}
 			if a.err != nil {
 				return nil, a.err
 			}

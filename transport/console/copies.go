@@ -32,7 +32,7 @@ type contentList struct {
 }
 
 // contentListPage is what the lists of copies and of scrubs share.
-func (v *visit) contentListPage(rows int) (*page, *contentList, error) {
+func (v *visit) contentListPage(rows int64) (*page, *contentList, error) {
 	daemons, err := v.daemonChoices()
 	if err != nil {
 		return nil, nil, err
@@ -46,7 +46,9 @@ func (v *visit) contentListPage(rows int) (*page, *contentList, error) {
 		verdicts = strings.Join(copyVerdicts[:len(copyVerdicts)-1], ",")
 	}
 	var found shape.ContentPage
-	err = v.get(query("/copies", "text", v.value("text"), "daemon", v.value("daemon"), "verdict", verdicts, "cursor", v.value("cursor"), "limit", rows), &found)
+	q := shape.CopiesQuery{Text: v.value("text"), Daemon: v.chosenDaemon(), Verdict: shape.VerdictList(verdicts),
+		Cursor: v.value("cursor"), Limit: rows}
+	err = v.get(apiQuery("/copies", q), &found)
 	l.Rows, l.ContentTotals = pageUpTo(v, found.Items, found.NextCursor), found.ContentTotals
 	p := &page{Data: l, Live: true, CLI: cli(withFlags("copies list", "daemon", v.value("daemon"), "verdict", v.value("verdict"), "unsafe?", v.value("unsafe"))...)}
 	if len(daemons) > 0 {
@@ -129,7 +131,7 @@ func rottenCopies(c shape.Content) []shape.Copy {
 // findContent leads from a name or the beginning of a key to its page, or to the list of what it may mean.
 func (v *visit) findContent(text string) (*page, error) {
 	var found shape.ContentPage
-	switch err := v.get(query("/copies", "text", text, "limit", 2), &found); {
+	switch err := v.get(apiQuery("/copies", shape.CopiesQuery{Text: text, Limit: 2}), &found); {
 	case err != nil:
 		return nil, err
 	case len(found.Items) == 0 || found.Items[0].Key == text:
@@ -140,15 +142,11 @@ func (v *visit) findContent(text string) (*page, error) {
 	return goTo(query(v.url("copies"), "text", text)), nil
 }
 
-func (v *visit) chosenDaemon() members {
-	body := members{}
-	body.set("daemon", v.value("daemon"))
-	return body
-}
+func (v *visit) chosenDaemon() shape.UUID { return shape.UUID(v.value("daemon")) }
 
 func scrubContent(v *visit) (*page, error) {
 	var order shape.ScrubOrder
-	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "scrub"), v.chosenDaemon(), &order)
+	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "scrub"), shape.ScrubRequest{Daemon: v.chosenDaemon()}, &order)
 	var names []string
 	for _, x := range order.Copies {
 		names = append(names, x.Daemon)
@@ -163,8 +161,7 @@ func scrubAllForm(v *visit) (*form, error) {
 		Fields: []field{{Name: "daemon", Label: "On", Kind: "select", Options: append([]option{{Label: "All daemons that are online"}}, daemons...)},
 			{Name: "in_hours", Label: "Only within the hours that are set for scrubs", Kind: "checkbox"}}}
 	f.Do = func() (*page, error) {
-		body := v.chosenDaemon()
-		body.set("in_hours", v.value("in_hours") != "")
+		body := shape.ScrubAllRequest{Daemon: v.chosenDaemon(), InHours: v.value("in_hours") != ""}
 		var asked shape.Sweeps
 		err := v.call(http.MethodPost, "/copies/scrub", body, &asked)
 		var said []string
@@ -182,7 +179,7 @@ func scrubAllForm(v *visit) (*form, error) {
 
 func mendContent(v *visit) (*page, error) {
 	var made shape.MendPreview
-	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "mend"), v.chosenDaemon(), &made)
+	err := v.call(http.MethodPost, path("copies", v.PathValue("key"), "mend"), shape.RepairRequest{Daemon: v.chosenDaemon()}, &made)
 	return goTo(v.url("previews", made.ID)), err
 }
 
@@ -230,7 +227,8 @@ func (v *visit) proofsFor(c shape.Content, kept shape.Copy) (choices []option, e
 	others := slices.DeleteFunc(slices.Clone(c.Copies), func(x shape.Copy) bool { return x.DaemonID == kept.DaemonID })
 	for i, cursor := 0, ""; i < mostPages && len(others) > 0; i++ {
 		var jobs shape.Page[shape.Job]
-		if err := v.get(query("/jobs", "state", "completed", "daemon", kept.DaemonID, "limit", 500, "cursor", cursor), &jobs); err != nil {
+		q := shape.JobsQuery{State: "completed", Daemon: shape.UUID(kept.DaemonID), Limit: 500, Cursor: cursor}
+		if err := v.get(apiQuery("/jobs", q), &jobs); err != nil {
 			return nil, err
 		}
 		for _, j := range jobs.Items {

@@ -29,7 +29,8 @@ func (r daemonRouteRow) Status() string {
 
 func daemonRoutesPage(v *visit) (*page, error) {
 	var rows []daemonRouteRow
-	if err := v.get(query("/routes", "include_removed", v.value("include_removed")), &rows); err != nil {
+	q := shape.RoutesQuery{IncludeRemoved: v.value("include_removed") == "true"}
+	if err := v.get(apiQuery("/routes", q), &rows); err != nil {
 		return nil, err
 	}
 	ready := 0

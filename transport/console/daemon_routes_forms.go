@@ -3,6 +3,8 @@ package console
 import (
 	"net/http"
 
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -14,6 +16,18 @@ func routeLimitFields(r shape.Route) []field {
 	hours := hoursField("hours", "When files travel, by the target's clock.")
 	hours.Value = plain(r.Hours)
 	return []field{bandwidth, hours}
+}
+
+// routeLimits reads those of the fields that are to be sent. An empty one removes its limit.
+func (v *visit) routeLimits(send func(name string) bool) (limits shape.RouteLimits, _ error) {
+	a := amounts{v: v}
+	if send("bandwidth") {
+		limits.Bandwidth = bind.Set(optional.Of(a.bytes("bandwidth")))
+	}
+	if send("hours") {
+		limits.Hours = bind.Set(optional.Of(v.value("hours")))
+	}
+	return limits, a.err
 }
 
 func newRouteForm(v *visit) (*form, error) {
@@ -38,21 +52,18 @@ func newRouteForm(v *visit) (*form, error) {
 		{Name: "shared_marker", Label: "Name under which the target knows the source's directory", Advanced: true},
 	}, routeLimitFields(shape.Route{})...)
 	f.Do = func() (*page, error) {
-		body, a := members{}, amounts{v: v}
-		for _, field := range f.Fields {
-			body.set(field.Name, v.value(field.Name))
+		limits, err := v.routeLimits(func(name string) bool { return v.value(name) != "" })
+		if err != nil {
+			return nil, err
 		}
-		if body["bandwidth"] != nil {
-			body["bandwidth"] = a.bytes("bandwidth")
-		}
-		if a.err != nil {
-			return nil, a.err
-		}
+		body := shape.NewRoute{Name: v.value("name"), Source: shape.UUID(v.value("source")), Target: shape.UUID(v.value("target")),
+			Kind: shape.RouteKind(v.value("kind")), SourceRoot: v.value("source_root"), TargetRoot: v.value("target_root"),
+			SharedMarker: v.value("shared_marker"), RouteLimits: limits}
 		for _, side := range []string{"source", "target"} {
 			_ = v.askDaemon(v.value(side), "storage") // its root may be new; if it does not answer, the last report must do
 		}
 		var r shape.Route
-		err := v.call(http.MethodPost, "/routes", body, &r)
+		err = v.call(http.MethodPost, "/routes", body, &r)
 		return done(v.url("routes", r.ID), "The route is made, and is being tested."), err
 	}
 	return f, nil
@@ -67,17 +78,9 @@ func routeLimitsForm(v *visit) (*form, error) {
 		Fields: routeLimitFields(r), Verb: "Save", Cancel: v.url("routes", r.ID), CLI: cli("routes", "set", r.ID, "--bandwidth", "20MB")}
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
-		body, a := members{}, amounts{v: v}
-		for name, value := range (members{"bandwidth": a.bytes("bandwidth"), "hours": v.value("hours")}) {
-			if !edited(name) {
-				continue
-			}
-			if body[name] = value; v.value(name) == "" {
-				body[name] = nil
-			}
-		}
-		if a.err != nil || len(body) == 0 {
-			return goTo(f.Cancel), a.err
+		body, err := v.routeLimits(edited)
+		if err != nil || body == (shape.RouteLimits{}) {
+			return goTo(f.Cancel), err
 		}
 		return done(f.Cancel, "The limits are saved."), v.call(http.MethodPatch, path("routes", r.ID), body, nil)
 	}

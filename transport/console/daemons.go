@@ -15,7 +15,7 @@ func daemonRoutes() []route {
 
 // askDaemon has a daemon report anew. An answer that takes long goes on, and reaches the page when it is there.
 func (v *visit) askDaemon(id, scope string) error {
-	return v.call(http.MethodPost, path("daemons", id, "inventory"), members{"scope": scope, "wait": 5}, nil)
+	return v.call(http.MethodPost, path("daemons", id, "inventory"), shape.InventoryRequest{Scope: scope, Wait: new(5)}, nil)
 }
 
 // askDaemons asks the daemon of the query, or all that are online, for their storage and content.
@@ -107,10 +107,10 @@ func daemonPage(v *visit) (*page, error) {
 	if d.Resources, err = listOf[resourceRow](v, path("daemons", id, "resources"), nil); err != nil {
 		return nil, err
 	}
-	if err := v.get(query("/jobs", "daemon", id, "limit", 5), &d.Jobs); err != nil {
+	if err := v.get(apiQuery("/jobs", shape.JobsQuery{Daemon: shape.UUID(id), Limit: 5}), &d.Jobs); err != nil {
 		return nil, err
 	}
-	if err := v.get(query(path("daemons", id, "storage"), "days", storageDays), &d.Roots); err != nil {
+	if err := v.get(apiQuery(path("daemons", id, "storage"), shape.StorageQuery{Days: storageDays}), &d.Roots); err != nil {
 		return nil, err
 	}
 	d.Operates = v.operates()

@@ -180,12 +180,13 @@ func daemonProgressPage(v *visit) (*page, error) {
 		d.Notes = told.Notes
 		return p, err
 	}
-	list := func() error { return v.get(query(path("daemons", d.Daemon.ID, "resources"), "limit", 3), &d.Content) }
+	q := shape.ResourcesQuery{Limit: 3}
+	list := func() error { return v.get(apiQuery(path("daemons", d.Daemon.ID, "resources"), q), &d.Content) }
 	if err := list(); err != nil || len(d.Content.Items) > 0 || v.Method != http.MethodPost {
 		return p, err
 	}
 	var asked shape.InventoryQuery
-	err := v.call(http.MethodPost, path("daemons", d.Daemon.ID, "inventory"), map[string]any{"scope": "resources", "wait": 2}, &asked)
+	err := v.call(http.MethodPost, path("daemons", d.Daemon.ID, "inventory"), shape.InventoryRequest{Scope: "resources", Wait: new(2)}, &asked)
 	if d.Unlisted = asked.Error.String(); fault.Is(err, fault.Unavailable) {
 		d.Unlisted = fault.Message(err)
 	} else if err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -85,12 +86,13 @@ func jobsPage(v *visit) (*page, error) {
 		state = field{Name: "open", Kind: "hidden"}
 	}
 	f := v.filters(state, oneOf("operation", "Operation", "transfer", "adopt", "evict"), daemon)
-	jobs, err := listOf[jobRow](v, "/jobs", f.Query)
+	jobs, err := listOf[jobRow](v, "/jobs", bind.Values(shape.JobsQuery{Open: onlyOpen, State: shape.JobState(f.Query.Get("state")),
+		Operation: shape.JobOperation(v.value("operation")), Daemon: v.chosenDaemon()}))
 	if err != nil {
 		return nil, err
 	}
 	var open shape.Page[shape.Job]
-	if err := v.get(query("/jobs", "open", true, "limit", pageRows), &open); err != nil {
+	if err := v.get(apiQuery("/jobs", shape.JobsQuery{Open: true, Limit: pageRows}), &open); err != nil {
 		return nil, err
 	}
 	line := withFlags("jobs list", "open?", f.Query.Get("open"), "state", f.Query.Get("state"), "operation", v.value("operation"), "daemon", v.value("daemon"))

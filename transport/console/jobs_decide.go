@@ -113,7 +113,7 @@ func (j jobRow) choice() string {
 
 func retryJob(v *visit) (*page, error) {
 	id := v.PathValue("id")
-	return done(v.url("jobs", id), "The job is tried again."), v.call(http.MethodPost, path("jobs", id, "retry"), members{}, nil)
+	return done(v.url("jobs", id), "The job is tried again."), v.call(http.MethodPost, path("jobs", id, "retry"), shape.JobRetry{}, nil)
 }
 
 func jobDecisionForm(v *visit) (*form, error) {
@@ -126,21 +126,21 @@ func jobDecisionForm(v *visit) (*form, error) {
 	if i < 0 {
 		return nil, fault.New(fault.Conflict, "the job is %s, which does not allow this", row.Status())
 	}
-	d, verb, body := all[i], all[i].Name, members{}
+	d, verb, body := all[i], all[i].Name, any(shape.JobReason{Reason: v.value("reason")})
 	if d.Barred != "" {
 		return nil, fault.New(fault.Conflict, "%s", d.Barred)
 	}
 	f := &form{Title: d.Verb + ": " + clip(80, row.Name()), Text: []string{row.Purpose() + ".", d.Effect, d.Files}, Verb: d.Verb, Danger: d.Final,
 		Fields: []field{{Name: "reason", Label: "Reason", Help: "Kept in the audit log."}}, Cancel: v.url("jobs", j.ID), CLI: cli("jobs", d.Name, j.ID)}
 	if d.Name != cancelDecision.Name && d != restoreDecision {
-		verb, body["decision"], f.Fields[0].Required = "resolve", d.Name, true
+		verb, body = "resolve", shape.JobResolution{Decision: shape.Resolution(d.Name), Reason: v.value("reason")}
+		f.Fields[0].Required = true
 		f.CLI = cli("jobs", "resolve", j.ID, "--"+d.Name, "--reason", "WHY")
 	}
 	if d.Final {
 		f.Confirm = nameToType(row.Name())
 	}
 	f.Do = func() (*page, error) {
-		body.set("reason", v.value("reason"))
 		err := v.call(http.MethodPost, path("jobs", j.ID, verb), body, &j)
 		return done(f.Cancel, strings.TrimSpace("The job is now "+words(jobRow{j.Job}.Status())+". "+plain(j.CancelEffect))), err
 	}

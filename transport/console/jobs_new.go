@@ -102,7 +102,7 @@ func (v *visit) contentChoices() (choices []option, more bool, err error) {
 		return []option{{Value: asked.Get("what"), Label: name + " on " + d.Name}}, false, err
 	}
 	var found shape.ContentPage
-	err = v.get(query("/copies", "text", asked.Get("content"), "limit", pageRows), &found)
+	err = v.get(apiQuery("/copies", shape.CopiesQuery{Text: asked.Get("content"), Limit: pageRows}), &found)
 	for _, c := range found.Items {
 		for _, x := range c.Copies {
 			if x.Complete && x.RottenFiles == 0 {
@@ -116,7 +116,8 @@ func (v *visit) contentChoices() (choices []option, more bool, err error) {
 // resourceName falls back on the id, for content that is no longer listed.
 func (v *visit) resourceName(daemon, resource string) (string, error) {
 	var found shape.Matches
-	err := v.getIfAllowed(query("/archive/resolve", "kind", "resource", "daemon", daemon, "text", resource), &found)
+	q := shape.ArchiveResolveQuery{Kind: "resource", Daemon: shape.UUID(daemon), Text: resource}
+	err := v.getIfAllowed(apiQuery("/archive/resolve", q), &found)
 	for _, m := range found.Matches {
 		if m.ID == resource {
 			return m.Name, nil
@@ -154,36 +155,31 @@ func giveUpFields() []field {
 }
 
 // jobOptions reads those fields. The destination is apart, since an eviction has none.
-func (v *visit) jobOptions(givesUp bool) (body, destination members, err error) {
-	body, destination = members{}, members{}
-	for _, name := range []string{"root", "dir", "category"} {
-		destination.set(name, v.value("destination."+name))
-	}
-	policies, a := members{}, amounts{v: v}
-	policies.set("verify_level", v.value("policies.verify_level"))
-	policies.set("conflict", v.value("policies.conflict"))
+func (v *visit) jobOptions(givesUp bool) (*shape.NewPreview, *shape.JobDestination, error) {
+	destination := &shape.JobDestination{Root: v.value("destination.root"), Dir: v.value("destination.dir"),
+		Category: v.value("destination.category")}
+	policies := shape.JobPolicies{VerifyLevel: shape.VerifyLevel(v.value("policies.verify_level")),
+		Conflict: shape.ConflictPolicy(v.value("policies.conflict"))}
+	a := amounts{v: v}
 	switch stopped, start := v.value("stopped") != "", v.value("start") != ""; {
 	case stopped && start:
 		return nil, nil, fault.Field("start", "cannot be ticked together with “%s”", labelLeaveStopped)
 	case stopped:
-		policies["activation"] = "leave_stopped"
+		policies.Activation = "leave_stopped"
 	case start:
-		policies["activation"] = "start"
+		policies.Activation = "start"
 	}
 	if v.value("copy") != "" {
-		policies["stage_methods"] = []string{"copy_sparse"}
+		policies.StageMethods = []shape.MaterializeMethod{"copy_sparse"}
 	}
 	if name := "policies.keep_free_bytes"; v.value(name) != "" {
-		policies["keep_free_bytes"] = a.bytes(name)
+		policies.KeepFreeBytes = new(a.bytes(name))
 	}
 	if name := "policies.trash_retention_seconds"; givesUp && v.value(name) != "" {
-		policies["trash_retention_seconds"] = a.seconds(name)
+		policies.TrashRetentionSeconds = new(shape.TrashRetention(a.seconds(name)))
 	}
-	body.set("policies", policies)
-	body.set("allow_library_links", givesUp && v.value("allow_library_links") != "")
-	body.set("allow_unchecked", givesUp && v.value("allow_unchecked") != "")
-	body.set("accept_drop", v.value("accept_drop") != "")
-	body.set("leave_out", v.value("leave_out") != "")
+	body := &shape.NewPreview{Policies: policies.OrNil(), AcceptDrop: v.value("accept_drop") != "", LeaveOut: v.value("leave_out") != "",
+		AllowLibraryLinks: givesUp && v.value("allow_library_links") != "", AllowUnchecked: givesUp && v.value("allow_unchecked") != ""}
 	return body, destination, a.err
 }
 
@@ -206,7 +202,7 @@ func previewJob(v *visit) (*page, error) {
 	return goTo(withQuery(v.url("previews", made.ID), asked)), nil
 }
 
-func (v *visit) jobRequest() (members, error) {
+func (v *visit) jobRequest() (*shape.NewPreview, error) {
 	operation, what := v.value("operation"), v.value("what")
 	body, destination, err := v.jobOptions(operation == "move" || operation == "evict")
 	if err != nil {
@@ -217,15 +213,15 @@ func (v *visit) jobRequest() (members, error) {
 		parent.ID, what, _ = strings.Cut(what, "/")
 	}
 	source, resource, _ := strings.Cut(what, "/")
-	body["operation"], body["source"] = operation, members{"daemon": source, "resource": resource}
-	body.set("files", v.lineValues("files"))
+	body.Operation, body.Files = shape.PreviewOperation(operation), v.lineValues("files")
+	body.Source = shape.JobSource{Daemon: shape.UUID(source), Resource: resource}
 	target := source
 	switch operation {
 	case "evict":
 		if err := v.get(path("jobs", parent.ID), &parent); err != nil {
 			return nil, err
 		}
-		body["parent_job"], body["target"] = parent.ID, members{"daemon": cmp.Or(parent.Target, &shape.JobPeer{}).DaemonID}
+		body.ParentJob, body.Target.Daemon = shape.UUID(parent.ID), shape.UUID(cmp.Or(parent.Target, &shape.JobPeer{}).DaemonID)
 		return body, nil
 	case "adopt":
 		if err := v.whereItLies(source, resource, destination); err != nil {
@@ -241,33 +237,31 @@ func (v *visit) jobRequest() (members, error) {
 		if r.Source.DaemonID != source {
 			return nil, fault.Field("route", "must be a route that begins at the daemon with the content")
 		}
-		target, body["operation"], body["route"] = r.Target.DaemonID, "transfer", r.ID
-		body.set("evict_after", operation == "move")
-		body.set("refresh", operation == "refresh")
+		target, body.Operation, body.Route = r.Target.DaemonID, "transfer", shape.UUID(r.ID)
+		body.EvictAfter, body.Refresh = operation == "move", operation == "refresh"
 	default:
 		return nil, fault.Field("operation", "must be one of the choices")
 	}
-	if destination["root"] == nil {
-		if destination["root"], err = v.onlyContentRoot(target); err != nil {
+	if destination.Root == "" {
+		if destination.Root, err = v.onlyContentRoot(target); err != nil {
 			return nil, err
 		}
 	}
-	body["target"], body["destination"] = members{"daemon": target}, destination
+	body.Target.Daemon, body.Destination = shape.UUID(target), destination
 	return body, nil
 }
 
 // whereItLies makes a resource's own place the destination, unless a root is named.
-func (v *visit) whereItLies(daemon, resource string, destination members) error {
+func (v *visit) whereItLies(daemon, resource string, destination *shape.JobDestination) error {
 	name, err := v.resourceName(daemon, resource)
-	if err != nil || destination["root"] != nil {
+	if err != nil || destination.Root != "" {
 		return err
 	}
 	var found shape.ResourcePage
-	err = v.get(query(path("daemons", daemon, "resources"), "text", name, "limit", 1000), &found)
+	err = v.get(apiQuery(path("daemons", daemon, "resources"), shape.ResourcesQuery{Text: name, Limit: 1000}), &found)
 	for _, r := range found.Items {
 		if r.ResourceID == resource {
-			destination.set("root", r.Root)
-			destination.set("dir", cmp.Or(plain(destination["dir"]), r.RelativeDir))
+			destination.Root, destination.Dir = r.Root, cmp.Or(destination.Dir, r.RelativeDir)
 		}
 	}
 	return err

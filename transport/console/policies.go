@@ -79,7 +79,8 @@ func policyWork(plan shape.PolicyPlan) (lines []string) {
 
 func policyPage(v *visit) (*page, error) {
 	var plan shape.PolicyPlan
-	if err := v.get(query(v.policyPath("plan"), "verdict", v.value("verdict"), "cursor", v.value("cursor"), "limit", pageRows), &plan); err != nil {
+	q := shape.PolicyPlanQuery{Verdict: v.value("verdict"), Cursor: shape.IndexCursor(v.value("cursor")), Limit: pageRows}
+	if err := v.get(apiQuery(v.policyPath("plan"), q), &plan); err != nil {
 		return nil, err
 	}
 	p := policyRow{plan.Policy}
@@ -117,14 +118,14 @@ func lost(d shape.PolicyDecision) bool { return d.Verdict == "unmet" && d.Copies
 
 func changePolicy(verb, said string) handler {
 	return func(v *visit) (*page, error) {
-		return done(v.url("policies", v.PathValue("id")), said), v.call(http.MethodPost, v.policyPath(verb), members{}, nil)
+		return done(v.url("policies", v.PathValue("id")), said), v.call(http.MethodPost, v.policyPath(verb), shape.NoFields{}, nil)
 	}
 }
 
 // enablePolicyForm sends the revision that it showed, so that nobody enables a rule that they have not read.
 func enablePolicyForm(v *visit) (*form, error) {
 	var plan shape.PolicyPlan
-	if err := v.get(query(v.policyPath("plan"), "limit", 1), &plan); err != nil {
+	if err := v.get(apiQuery(v.policyPath("plan"), shape.PolicyPlanQuery{Limit: 1}), &plan); err != nil {
 		return nil, err
 	}
 	p := plan.Policy
@@ -135,7 +136,7 @@ func enablePolicyForm(v *visit) (*form, error) {
 		f.Danger, f.Confirm = true, nameToType(p.Name)
 	}
 	f.Do = func() (*page, error) {
-		body := members{"revision": (&amounts{v: v}).whole("revision")}
+		body := shape.PolicyRevision{Revision: int64((&amounts{v: v}).whole("revision"))}
 		return done(f.Cancel, "The policy is enabled."), v.call(http.MethodPost, v.policyPath("enable"), body, nil)
 	}
 	return f, nil
@@ -158,7 +159,7 @@ func policyDecisionForm(v *visit) (*form, error) {
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
 		f.Text = []string{"The policy no longer misses content whose source was given up and of which no sound copy is left."}
 		var plan shape.PolicyPlan
-		if err := v.get(query(v.policyPath("plan"), "verdict", "unmet", "limit", pageRows), &plan); err != nil {
+		if err := v.get(apiQuery(v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet", Limit: pageRows}), &plan); err != nil {
 			return nil, err
 		}
 		var names []string

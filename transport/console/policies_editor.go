@@ -36,15 +36,15 @@ func policyEditor(v *visit) (*form, error) {
 		if err != nil {
 			return nil, err
 		}
-		body := members{"rule": rule}
+		var body any = shape.ArchivePolicyChange{Rule: rule}
 		if method == http.MethodPost {
-			body["name"] = v.value("name")
+			body = shape.NewArchivePolicy{Name: v.value("name"), Rule: rule}
 		}
 		if err := v.call(method, at, body, &p); err != nil {
 			return nil, err
 		}
 		// The policy is saved in any case, and its page then shows the plan by what the daemons told last.
-		_ = v.call(http.MethodPost, query(path("archive", "policies", p.ID, "dry-run"), "limit", 1), nil, nil)
+		_ = v.call(http.MethodPost, apiQuery(path("archive", "policies", p.ID, "dry-run"), shape.PolicyPlanQuery{Limit: 1}), nil, nil)
 		return done(v.url("policies", p.ID), "Saved as a dry run."), nil
 	}
 	return f, nil
@@ -53,7 +53,7 @@ func policyEditor(v *visit) (*form, error) {
 func policyFields(r shape.PolicyRule, daemons []option) []field {
 	ids := func(places []shape.PolicyPlace) (out []string) {
 		for _, p := range places {
-			out = append(out, p.Daemon)
+			out = append(out, string(p.Daemon))
 		}
 		return out
 	}
@@ -75,8 +75,8 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 		retention = typedSpan(*g.RetentionSeconds)
 	}
 	hours.Value, hours.Advanced = r.Hours, true
-	return slices.Concat([]field{{Name: "rule.source", Label: "Content of", Kind: "select", Options: daemons, Value: r.Source, Required: true}},
-		selectionFields("rule.select.", r.Select), []field{
+	return slices.Concat([]field{{Name: "rule.source", Label: "Content of", Kind: "select", Options: daemons, Value: string(r.Source), Required: true}},
+		selectionFields("rule.select.", r.Select.ResourceFilter), []field{
 			{Name: "rule.copies", Label: "Copies to keep", Kind: "number", Value: plain(r.Copies), Required: true, Help: "The source counts while it is there."},
 			{Name: "rule.on", Label: "Machines that must have a copy", Kind: "checkboxes", Options: daemons, Values: ids(r.On)},
 			{Name: "rule.give_up", Label: "Give up the source once the copies are kept without it", Kind: "checkbox", Value: tickedIf(r.GiveUp != nil)},
@@ -87,7 +87,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 				Value: tickedIf(g.AllowLibraryLinks), Advanced: true},
 			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
 			{Name: "rule.refresh", Label: "Make copies follow a source that changes", Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
-			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(r.KeepFreeBytes), Advanced: true},
+			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
 			{Name: "rule.every_seconds", Label: "Ask the daemons every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
 		})
@@ -96,21 +96,24 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 // policyRule reads the form. Places keep the root and the order that they have in the rule as it was.
 func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error) {
 	places := func(name string, before []shape.PolicyPlace) []shape.PolicyPlace {
-		kept := slices.DeleteFunc(slices.Clone(before), func(p shape.PolicyPlace) bool { return !slices.Contains(v.PostForm[name], p.Daemon) })
+		kept := slices.DeleteFunc(slices.Clone(before), func(p shape.PolicyPlace) bool { return !slices.Contains(v.PostForm[name], string(p.Daemon)) })
 		for _, id := range v.PostForm[name] {
-			if !slices.ContainsFunc(kept, func(p shape.PolicyPlace) bool { return p.Daemon == id }) {
-				kept = append(kept, shape.PolicyPlace{Daemon: id})
+			if !slices.ContainsFunc(kept, func(p shape.PolicyPlace) bool { return string(p.Daemon) == id }) {
+				kept = append(kept, shape.PolicyPlace{Daemon: shape.UUID(id)})
 			}
 		}
 		return kept
 	}
 	a := amounts{v: v}
-	r = shape.PolicyRule{Source: v.value("rule.source"), Copies: a.whole("rule.copies"), On: places("rule.on", was.On), To: places("rule.to", was.To),
-		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: uint64(a.bytes("rule.keep_free_bytes")), Hours: v.value("rule.hours"),
+	r = shape.PolicyRule{Source: shape.UUID(v.value("rule.source")), Copies: a.whole("rule.copies"),
+		On: places("rule.on", was.On), To: places("rule.to", was.To),
+		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: a.bytes("rule.keep_free_bytes"), Hours: v.value("rule.hours"),
 		EverySeconds: a.seconds("rule.every_seconds")}
-	if r.Select, err = v.selection("rule.select."); err != nil {
+	selected, err := v.selection("rule.select.")
+	if err != nil {
 		return r, err
 	}
+	r.Select = shape.PolicySelection(selected)
 	if v.value("rule.give_up") == "" {
 		if was.GiveUp == nil && v.value("rule.give_up.seeded_seconds")+v.value("rule.give_up.ratio") != "" {
 			return r, fault.Field("rule.give_up", "tick this, or empty the conditions below")

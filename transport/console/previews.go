@@ -147,7 +147,8 @@ func previewPage(v *visit) (*page, error) {
 
 func (v *visit) readPlan(p *previewView) (err error) {
 	var notable shape.Page[shape.PlannedFile]
-	if err := v.get(query(path("job-previews", p.ID, "files"), "change", "left_out,gone", "limit", pageRows), &notable); err != nil {
+	q := shape.PreviewFilesQuery{Change: "left_out,gone", Limit: pageRows}
+	if err := v.get(apiQuery(path("job-previews", p.ID, "files"), q), &notable); err != nil {
 		return err
 	}
 	p.Notable, p.More = notable.Items, notable.NextCursor != nil
@@ -170,7 +171,7 @@ func startJobForm(v *visit, id string) (*form, error) {
 	}
 	f.Do = func() (*page, error) {
 		var j shape.Job
-		err := v.call(http.MethodPost, "/jobs", members{"preview_id": p.ID}, &j)
+		err := v.call(http.MethodPost, "/jobs", shape.NewJob{PreviewID: shape.UUID(p.ID)}, &j)
 		return done(v.url("jobs", j.ID), "The job has started."), err
 	}
 	return f, nil

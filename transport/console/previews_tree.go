@@ -50,7 +50,8 @@ func (v *visit) planTree(preview string) (*planTree, error) {
 	}
 	for read, cursor := 0, ""; ; {
 		var files shape.Page[shape.PlannedFile]
-		if err := v.get(query(path("job-previews", preview, "files"), "limit", 1000, "cursor", cursor), &files); err != nil {
+		q := shape.PreviewFilesQuery{Limit: 1000, Cursor: shape.IndexCursor(cursor)}
+		if err := v.get(apiQuery(path("job-previews", preview, "files"), q), &files); err != nil {
 			return nil, err
 		}
 		for i, f := range files.Items {

@@ -10,19 +10,19 @@ type BatchCount struct {
 
 // Batch is one operation on many resources, or all that one policy asks for.
 type Batch struct {
-	ID        string                `json:"id"` // a policy's batch has the policy's
+	ID        string                `json:"id" doc:"A policy's batch has the policy's id"`
 	Operation string                `json:"operation"`
 	Title     string                `json:"title"`
-	State     string                `json:"state"`
+	State     string                `json:"state" doc:"previewing, previewed, failed, started, finished or cancelled"`
 	Paused    bool                  `json:"paused"`
-	Place     *int                  `json:"place"`                 // in the queue, from 1
-	Waits     *string               `json:"waits"`                 // why its first queued item does not start
-	Reason    string                `json:"wait_reason,omitempty"` // waits, without the time of the next attempt
+	Place     *int                  `json:"place" doc:"Position in the queue, from 1"`
+	Waits     *string               `json:"waits" doc:"Why its first queued item does not start"`
+	Reason    string                `json:"wait_reason,omitempty" doc:"waits, without the time of the next attempt"`
 	Hours     *string               `json:"hours"`
 	Items     int                   `json:"items"`
-	Counts    map[string]BatchCount `json:"counts"` // by the state of items; all states are there
+	Counts    map[string]BatchCount `json:"counts" doc:"By item state"`
 	Preview   batch.Sums            `json:"preview"`
-	Error     *string               `json:"error"` // why there is no preview
+	Error     *string               `json:"error" doc:"Why the preview failed"`
 	CreatedBy string                `json:"created_by"`
 	StartedBy *string               `json:"started_by"`
 	CreatedAt Time                  `json:"created_at"`
@@ -39,8 +39,8 @@ type BatchItem struct {
 	Source     *JobPeer `json:"source"`
 	Target     *JobPeer `json:"target"`
 	State      string   `json:"state"`
-	Why        *string  `json:"why"`    // it waits, or has ended as it did
-	Reason     *string  `json:"reason"` // it is in the queue at all
+	Why        *string  `json:"why" doc:"Why it waits, or how it ended"`
+	Reason     *string  `json:"reason" doc:"Why it was queued"`
 	Bytes      uint64   `json:"bytes"`
 	Warnings   []string `json:"warnings"`
 	JobID      *string  `json:"job_id"`

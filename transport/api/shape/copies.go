@@ -2,17 +2,16 @@ package shape
 
 // Content is one piece of content over all daemons, and whether it is safe.
 type Content struct {
-	Key      string          `json:"key"`
-	Name     string          `json:"name"`
-	Identity ContentIdentity `json:"identity"`
-	Bytes    uint64          `json:"bytes"`
-	Files    uint32          `json:"files"`
-	Verdict  string          `json:"verdict"`
-	Reason   string          `json:"reason"`
-	// Independent counts the sound copies that would not be lost together.
-	Independent int        `json:"independent"`
-	Copies      []Copy     `json:"copies"`
-	Pairs       []CopyPair `json:"pairs"`
+	Key         string          `json:"key"`
+	Name        string          `json:"name"`
+	Identity    ContentIdentity `json:"identity"`
+	Bytes       uint64          `json:"bytes"`
+	Files       uint32          `json:"files"`
+	Verdict     string          `json:"verdict" doc:"rotten (corrupt), incomplete, single, shared, unread, unproven or safe"`
+	Reason      string          `json:"reason"`
+	Independent int             `json:"independent" doc:"Intact copies that would not be lost together"`
+	Copies      []Copy          `json:"copies"`
+	Pairs       []CopyPair      `json:"pairs"`
 }
 
 // Remedy says what would make the content safer, where the reason does not; "" otherwise.
@@ -38,14 +37,12 @@ type Copy struct {
 	FreeBytes   *uint64 `json:"free_bytes"`
 	SeenAt      Time    `json:"seen_at"`
 	Complete    bool    `json:"complete"`
-	Verifying   bool    `json:"verifying"` // by a job that has not committed it, or by its torrent client
-	Claimed     bool    `json:"claimed"`   // complete only by its torrent client's word
+	Verifying   bool    `json:"verifying" doc:"By an uncommitted job, or by its torrent client"`
+	Claimed     bool    `json:"claimed" doc:"Only its torrent client says that it is complete"`
 	ReadAt      *Time   `json:"read_at"`
-	ReadByJob   *string `json:"read_by_job"` // null: by a scrub, or never
-	// SinceRead is "changed" if the reading has ended because a file has another size or mtime or was missing, and "touched" if
-	// only an inode or ctime differs. ChangedFile is the first such file, if it is known.
-	SinceRead   *string `json:"since_read"`
-	ChangedFile *string `json:"changed_file"`
+	ReadByJob   *string `json:"read_by_job" doc:"Null if verified by a scrub, or never"`
+	SinceRead   *string `json:"since_read" doc:"changed: a file's size or mtime differs, or it is missing; touched: only inode or ctime"`
+	ChangedFile *string `json:"changed_file" doc:"The first such file, if known"`
 	RottenFiles int     `json:"rotten_files"`
 	RottenSince *Time   `json:"rotten_since"`
 	Scrub       *Scrub  `json:"scrub"`
@@ -82,7 +79,7 @@ func (x Copy) ScrubQueued() bool {
 
 // Scrub is what a daemon tells of reading one copy back.
 type Scrub struct {
-	Running     bool      `json:"running"` // asked for or begun, also while it rests
+	Running     bool      `json:"running" doc:"Requested or started, even while paused"`
 	DoneBytes   uint64    `json:"done_bytes"`
 	TotalBytes  uint64    `json:"total_bytes"`
 	EndedAt     *Time     `json:"ended_at"`
@@ -94,15 +91,15 @@ type Scrub struct {
 // Finding is a file that is not as it was.
 type Finding struct {
 	Path string `json:"path"`
-	Kind string `json:"kind"`
+	Kind string `json:"kind" doc:"rotten (corrupt), unreadable, edited or removed"`
 }
 
 // CopyPair tells what two copies share: yes, no or unknown. A and B are their places in the list.
 type CopyPair struct {
-	A           int    `json:"a"`
+	A           int    `json:"a" doc:"Index into copies"`
 	B           int    `json:"b"`
-	SharesBytes string `json:"shares_bytes"`
-	SharesDisk  string `json:"shares_disk"`
+	SharesBytes string `json:"shares_bytes" doc:"yes, no or unknown"`
+	SharesDisk  string `json:"shares_disk" doc:"yes, no or unknown"`
 }
 
 // ContentPage is a page of content, with what holds for all pages.
@@ -113,22 +110,21 @@ type ContentPage struct {
 
 // ContentTotals tell how the content that a filter chooses stands, and how old that knowledge is.
 type ContentTotals struct {
-	Counts        map[string]int `json:"counts"`   // by verdict
-	Unhashed      int            `json:"unhashed"` // resources without a verdict, for their daemons have not hashed them yet
+	Counts        map[string]int `json:"counts" doc:"By verdict"`
+	Unhashed      int            `json:"unhashed" doc:"Resources that have no verdict until they are hashed"`
 	MaxAgeSeconds int64          `json:"max_age_seconds"`
 	Daemons       []Holder       `json:"daemons"`
 }
 
 // Holder is a daemon as far as its copies are concerned.
 type Holder struct {
-	ID       string `json:"id"`
-	Name     string `json:"name"`
-	Online   bool   `json:"online"`
-	CanScrub bool   `json:"can_scrub"`
-	// MissesWrites: it is too old to notice files that were written since they were read.
-	MissesWrites bool  `json:"misses_writes"`
-	ListedAt     *Time `json:"listed_at"` // when it last told all its resources
-	Unhashed     int   `json:"unhashed"`  // resources that it left out then
+	ID           string `json:"id"`
+	Name         string `json:"name"`
+	Online       bool   `json:"online"`
+	CanScrub     bool   `json:"can_scrub"`
+	MissesWrites bool   `json:"misses_writes" doc:"Too old to notice writes since the last verification"`
+	ListedAt     *Time  `json:"listed_at" doc:"Time of its last full inventory"`
+	Unhashed     int    `json:"unhashed" doc:"Resources missing from that inventory"`
 }
 
 // ScrubOrder names the copies that are being read back, as they were before.
@@ -147,8 +143,8 @@ type Sweep struct {
 	Name     string  `json:"name"`
 	Copies   int     `json:"copies"`
 	Bytes    uint64  `json:"bytes"`
-	Unhashed int     `json:"unhashed"` // resources that are left out
-	Refusal  *string `json:"refusal"`  // why it was asked nothing
+	Unhashed int     `json:"unhashed" doc:"Resources that are skipped"`
+	Refusal  *string `json:"refusal" doc:"Why it does not scrub"`
 }
 
 // MendPreview is the preview of the job that mends a copy.

@@ -22,8 +22,8 @@ func (e *ArchiveError) String() string {
 type Daemon struct {
 	ID           string   `json:"id"`
 	Name         string   `json:"name"`
-	State        string   `json:"state"` // online, offline or paused
-	Attached     bool     `json:"attached"`
+	State        string   `json:"state" doc:"online, offline or paused"`
+	Attached     bool     `json:"attached" doc:"A connection is open"`
 	Role         string   `json:"role"`
 	Software     string   `json:"software"`
 	Version      string   `json:"version"`
@@ -67,7 +67,7 @@ type InventoryView struct {
 	Revision    uint64 `json:"revision"`
 	Entries     int64  `json:"entries"`
 	CommittedAt Time   `json:"committed_at"`
-	Unhashed    int    `json:"unhashed"` // resources that are left out until the daemon has hashed them
+	Unhashed    int    `json:"unhashed" doc:"Resources that are omitted until they are hashed"`
 }
 
 // ContentIdentity tells whether two resources are the same content.
@@ -87,16 +87,16 @@ type Resource struct {
 	SelectedBytes          uint64          `json:"selected_bytes"`
 	CompletedSelectedBytes uint64          `json:"completed_selected_bytes"`
 	FileCount              uint32          `json:"file_count"`
-	UncarriedCount         uint32          `json:"uncarried_count"`
-	NotedCount             uint32          `json:"noted_count"`
-	Problem                *string         `json:"problem"`
+	UncarriedCount         uint32          `json:"uncarried_count" doc:"Entries that cannot be transferred"`
+	NotedCount             uint32          `json:"noted_count" doc:"Those, and others with a note"`
+	Problem                *string         `json:"problem" doc:"Why its state is error"`
 	BackendState           string          `json:"backend_state"`
 	Root                   string          `json:"root"`
 	RelativeDir            string          `json:"relative_dir"`
 	Category               string          `json:"category"`
 	Labels                 []string        `json:"labels"`
 	PartialSelection       bool            `json:"partial_selection"`
-	ShareLimits            *ShareLimits    `json:"share_limits"`
+	ShareLimits            *ShareLimits    `json:"share_limits" doc:"An absent limit is the client's global one; -1 is none"`
 	Stopped                bool            `json:"stopped"`
 	Seeding                *Seeding        `json:"seeding"`
 	Absent                 bool            `json:"absent"`
@@ -108,8 +108,8 @@ type ShareLimits struct {
 	Ratio          *float64 `json:"ratio,omitempty"`
 	SeedingMinutes *float64 `json:"seeding_minutes,omitempty"`
 	IdleMinutes    *float64 `json:"idle_minutes,omitempty"`
-	Action         string   `json:"action,omitempty"` // at the limit: stop, remove, remove_with_files or super_seed
-	Mode           string   `json:"mode,omitempty"`   // any or all limits must be reached
+	Action         string   `json:"action,omitempty" doc:"stop, remove, remove_with_files or super_seed"`
+	Mode           string   `json:"mode,omitempty" doc:"Whether any or all limits must be reached"`
 }
 
 // Seeding is what a torrent client has counted of a torrent.
@@ -130,8 +130,8 @@ func (r *Resource) Unread() bool {
 // File is an entry of a resource's tree.
 type File struct {
 	Index          uint32     `json:"index"`
-	Path           string     `json:"path"`
-	Kind           string     `json:"kind"`
+	Path           string     `json:"path" doc:"Unusual bytes are escaped; see archive-content.md"`
+	Kind           string     `json:"kind" doc:"regular, padding, symlink, directory or uncarried"`
 	LogicalBytes   uint64     `json:"logical_bytes"`
 	AllocatedBytes uint64     `json:"allocated_bytes"`
 	CompletedBytes uint64     `json:"completed_bytes"`
@@ -144,13 +144,13 @@ type File struct {
 	Ownership      *Ownership `json:"ownership"`
 	SHA256         *string    `json:"sha256"`
 	LinkText       *string    `json:"link_text"`
-	LinkGroup      uint32     `json:"link_group"`
+	LinkGroup      uint32     `json:"link_group" doc:"Equal for hard links to one file; 0 if none"`
 	Note           *string    `json:"note"`
 }
 
 // Ownership is the mode and the owner of a file.
 type Ownership struct {
-	Mode string `json:"mode"` // octal
+	Mode string `json:"mode" doc:"Octal"`
 	UID  uint32 `json:"uid"`
 	GID  uint32 `json:"gid"`
 }
@@ -171,7 +171,7 @@ type StorageProfile struct {
 // Storage is a root of a daemon.
 type Storage struct {
 	RootID           string          `json:"root_id"`
-	Kind             string          `json:"kind"`
+	Kind             string          `json:"kind" doc:"content, receive or outbox"`
 	TotalBytes       uint64          `json:"total_bytes"`
 	FreeBytes        uint64          `json:"free_bytes"`
 	Writable         bool            `json:"writable"`
@@ -195,13 +195,13 @@ type RouteSide struct {
 	Daemon      string        `json:"daemon"`
 	Online      bool          `json:"online"`
 	RootID      string        `json:"root_id"`
-	State       string        `json:"state"` // "" until its daemon was asked
+	State       string        `json:"state" doc:"Empty until its daemon was asked"`
 	Sequence    uint64        `json:"sequence"`
 	Quarantined bool          `json:"quarantined"`
 	Error       *ArchiveError `json:"error"`
 	UpdatedAt   *Time         `json:"updated_at"`
 	PublicKey   *string       `json:"public_key"` // of its streams
-	Addresses   []string      `json:"addresses"`  // where the other side dials it
+	Addresses   []string      `json:"addresses" doc:"Where the other side connects to it"`
 }
 
 // Route is a way for files from one daemon to another.
@@ -209,17 +209,17 @@ type Route struct {
 	ID              string        `json:"id"`
 	Name            string        `json:"name"`
 	Kind            string        `json:"kind"`
-	State           string        `json:"state"`
+	State           string        `json:"state" doc:"provisioning, probing, ready, degraded, failed, removing or removed"`
 	Ready           bool          `json:"ready"`
 	NotReadyBecause []string      `json:"not_ready_because"`
 	SharedMarker    *string       `json:"shared_marker"`
 	SSH             *SSHLogin     `json:"ssh"`
-	Way             *string       `json:"way"`         // how a job would travel now; null while the route is not ready
-	Ways            []RouteWay    `json:"ways"`        // what the latest probe found, best first
-	FallenBack      *string       `json:"fallen_back"` // which better way is lost, and why
-	Bandwidth       *uint64       `json:"bandwidth"`   // bytes per second
+	Way             *string       `json:"way" doc:"The transport in use; null unless the route is ready"`
+	Ways            []RouteWay    `json:"ways" doc:"Results of the latest probe, best first"`
+	FallenBack      *string       `json:"fallen_back" doc:"Which better transport failed, and why"`
+	Bandwidth       *uint64       `json:"bandwidth" doc:"Bytes per second"`
 	Hours           *string       `json:"hours"`
-	OpensAt         *Time         `json:"opens_at"` // null within its hours
+	OpensAt         *Time         `json:"opens_at" doc:"Null during its hours"`
 	Source          RouteSide     `json:"source"`
 	Target          RouteSide     `json:"target"`
 	Error           *ArchiveError `json:"error"`
@@ -238,10 +238,10 @@ type SSHLogin struct {
 
 // RouteWay is what a probe found of one way of a route.
 type RouteWay struct {
-	Way    string  `json:"way"`  // shared_directory, target_dials, source_dials, rsync_ssh or relayed
+	Way    string  `json:"way" doc:"shared_directory, target_dials, source_dials, rsync_ssh or relayed"`
 	Name   string  `json:"name"` // for people
 	Works  bool    `json:"works"`
-	Reason *string `json:"reason"` // why not
+	Reason *string `json:"reason" doc:"Why it does not work"`
 }
 
 // RouteUpdate is one report of a side about its route.
@@ -259,13 +259,13 @@ type DaemonDetail struct {
 	Alerts  []Alert         `json:"alerts"`
 	Views   []InventoryView `json:"views"`
 	Storage []Storage       `json:"storage"`
-	Notes   []string        `json:"notes,omitempty"` // why it is refused
+	Notes   []string        `json:"notes,omitempty" doc:"Why it was recently refused"`
 }
 
 // InventoryQuery is how far a question to a daemon has come.
 type InventoryQuery struct {
 	QueryID  string        `json:"query_id"`
-	State    string        `json:"state"` // open, complete or failed
+	State    string        `json:"state" doc:"open, complete or failed"`
 	Revision uint64        `json:"revision"`
 	Entries  int64         `json:"entries"`
 	Error    *ArchiveError `json:"error"`
@@ -287,7 +287,7 @@ type ResourceTree struct {
 	LogicalBytes      uint64          `json:"logical_bytes"`
 	AllocatedBytes    uint64          `json:"allocated_bytes"`
 	FileCount         uint64          `json:"file_count"`
-	MetaVersion       *uint32         `json:"meta_version"` // null: no torrent
+	MetaVersion       *uint32         `json:"meta_version" doc:"Null without a torrent"`
 	PieceBytes        *uint64         `json:"piece_bytes"`
 	MetainfoAvailable bool            `json:"metainfo_available"`
 	SharedWith        []string        `json:"shared_with"`
@@ -299,5 +299,5 @@ type ResourceTree struct {
 // RouteDetail is a route with what its sides reported.
 type RouteDetail struct {
 	Route
-	Updates []RouteUpdate `json:"updates"` // of the source, then of the target; newest first
+	Updates []RouteUpdate `json:"updates" doc:"The source's, then the target's; newest first"`
 }

@@ -31,58 +31,57 @@ type JobWait struct {
 
 // JobProgress is how far a job and its active step are. Byte counts are null while the step does not know them.
 type JobProgress struct {
-	Fraction        float64 `json:"fraction"` // of the step
+	Fraction        float64 `json:"fraction" doc:"Of the active step"`
 	OverallFraction float64 `json:"overall_fraction"`
-	BytesTotal      *uint64 `json:"bytes_total"`
+	BytesTotal      *uint64 `json:"bytes_total" doc:"Byte counts are null while unknown"`
 	BytesDone       *uint64 `json:"bytes_done"`
 	AllocatedTotal  *uint64 `json:"allocated_total"`
 	AllocatedDone   *uint64 `json:"allocated_done"`
 	FilesTotal      uint32  `json:"files_total"`
 	FilesDone       uint32  `json:"files_done"`
 	BytesPerSecond  uint64  `json:"bytes_per_second"`
-	MovedAt         *Time   `json:"moved_at"` // when a byte or file counter moved last
+	MovedAt         *Time   `json:"moved_at" doc:"When a counter last changed"`
 }
 
 // Job is a job as lists and streams show it.
 type Job struct {
-	ID         string        `json:"id"`
-	Operation  string        `json:"operation"`
-	Title      string        `json:"title"`
-	State      string        `json:"state"`
-	Waiting    *JobWait      `json:"waiting"` // null: not waiting; also of a running transfer that its route holds
-	Outcome    *string       `json:"outcome"` // of one that is being wound down
-	Source     *JobPeer      `json:"source"`
-	Target     *JobPeer      `json:"target"`
-	ResourceID string        `json:"resource_id"`
-	RouteID    *string       `json:"route_id"`
-	ParentID   *string       `json:"parent_id"`
-	EvictAfter bool          `json:"evict_after"`
-	EvictJobID *string       `json:"evict_job_id"` // the evict that a move went on with
-	Refresh    bool          `json:"refresh"`
-	Mend       bool          `json:"mend"`   // a refresh that replaces rotten files only
-	Reason     *string       `json:"reason"` // why it was made, unless a person asked for this very job
-	BatchID    *string       `json:"batch_id"`
-	PolicyID   *string       `json:"policy_id"`
-	Step       *string       `json:"step"` // the active one
-	StepNumber int           `json:"step_number"`
-	Steps      int           `json:"steps"`
-	Attempt    int           `json:"attempt"`
-	Failures   int           `json:"failures"`
-	Allowance  int           `json:"allowance"`
-	Committed  bool          `json:"committed"`
-	Progress   JobProgress   `json:"progress"`
-	Error      *ArchiveError `json:"error"`
-	Revision   int64         `json:"revision"`
-	Sequence   int64         `json:"sequence"`
-	// Foreign: control did not know the job until a daemon reported it.
-	Foreign       bool    `json:"foreign"`
-	RetainUntil   *Time   `json:"retain_until"` // EVICT: earliest time that the trash is emptied
-	Restore       *string `json:"restore"`      // EVICT: asked or done, when a person wants the content back
-	CreatedBy     string  `json:"created_by"`
-	CreatedByName *string `json:"created_by_name,omitempty"` // when one job is read
-	CreatedAt     Time    `json:"created_at"`
-	StartedAt     *Time   `json:"started_at"`
-	EndedAt       *Time   `json:"ended_at"`
+	ID            string        `json:"id"`
+	Operation     string        `json:"operation"`
+	Title         string        `json:"title"`
+	State         string        `json:"state"`
+	Waiting       *JobWait      `json:"waiting" doc:"Also set for a running transfer that its route holds back"`
+	Outcome       *string       `json:"outcome" doc:"How a cancelling job will end"`
+	Source        *JobPeer      `json:"source"`
+	Target        *JobPeer      `json:"target"`
+	ResourceID    string        `json:"resource_id"`
+	RouteID       *string       `json:"route_id"`
+	ParentID      *string       `json:"parent_id"`
+	EvictAfter    bool          `json:"evict_after"`
+	EvictJobID    *string       `json:"evict_job_id" doc:"The eviction that continues a move"`
+	Refresh       bool          `json:"refresh"`
+	Mend          bool          `json:"mend" doc:"A repair: a refresh of corrupt files only"`
+	Reason        *string       `json:"reason" doc:"Why it was created, unless a user started it directly"`
+	BatchID       *string       `json:"batch_id"`
+	PolicyID      *string       `json:"policy_id"`
+	Step          *string       `json:"step" doc:"The active step"`
+	StepNumber    int           `json:"step_number"`
+	Steps         int           `json:"steps"`
+	Attempt       int           `json:"attempt"`
+	Failures      int           `json:"failures"`
+	Allowance     int           `json:"allowance"`
+	Committed     bool          `json:"committed"`
+	Progress      JobProgress   `json:"progress"`
+	Error         *ArchiveError `json:"error"`
+	Revision      int64         `json:"revision"`
+	Sequence      int64         `json:"sequence"`
+	Foreign       bool          `json:"foreign" doc:"The server learned of it from a daemon"`
+	RetainUntil   *Time         `json:"retain_until" doc:"Earliest purge of an eviction's trash"`
+	Restore       *string       `json:"restore" doc:"asked or done"`
+	CreatedBy     string        `json:"created_by"`
+	CreatedByName *string       `json:"created_by_name,omitempty"` // when one job is read
+	CreatedAt     Time          `json:"created_at"`
+	StartedAt     *Time         `json:"started_at"`
+	EndedAt       *Time         `json:"ended_at"`
 }
 
 // InTrash reports whether the job is an eviction that has given its content up and has a long wait ahead.
@@ -132,12 +131,12 @@ type Participant struct {
 // JobStep is a step of a job with its evidence.
 type JobStep struct {
 	Step         string  `json:"step"`
-	Weight       uint32  `json:"weight"` // ‰ of the job
-	State        string  `json:"state"`  // done, active or pending
+	Weight       uint32  `json:"weight" doc:"Thousandths of the job"`
+	State        string  `json:"state" doc:"done, active or pending"`
 	Role         string  `json:"role"`
 	Daemon       *string `json:"daemon"`
 	Attempts     int     `json:"attempts"`
-	Evidence     Opaque  `json:"evidence"` // null until the step is done
+	Evidence     Opaque  `json:"evidence" doc:"Null until the step is done"`
 	EvidenceSHA  *string `json:"evidence_sha256"`
 	EvidenceFrom *Time   `json:"evidence_at"`
 }
@@ -145,7 +144,7 @@ type JobStep struct {
 // DaemonDelivery is one hand-over of a command to a daemon.
 type DaemonDelivery struct {
 	Attempt    uint32  `json:"attempt"`
-	Generation int64   `json:"generation"`
+	Generation int64   `json:"generation" doc:"Of the connection that was used"`
 	ClaimedAt  Time    `json:"claimed_at"`
 	SentAt     *Time   `json:"sent_at"`
 	AckedAt    *Time   `json:"acked_at"`
@@ -166,7 +165,7 @@ type DaemonCommand struct {
 	SHA256      string           `json:"payload_sha256"`
 	Attempts    uint32           `json:"attempts"`
 	Allowance   uint32           `json:"allowance"`
-	Held        *string          `json:"held"` // why it is not sent now
+	Held        *string          `json:"held" doc:"Why it is not being sent"`
 	Error       *ArchiveError    `json:"error"`
 	IssuedAt    Time             `json:"issued_at"`
 	FirstSentAt *Time            `json:"first_sent_at"`
@@ -198,15 +197,15 @@ type JobExplanation struct {
 
 // JobDecision is something that a person can decide about a job now.
 type JobDecision struct {
-	Name   string  `json:"name"`   // retry, restore, cancel, resume, complete or abandon
-	Barred *string `json:"barred"` // why a held job cannot be resumed: no_definition, undone or ended
-	Daemon *string `json:"daemon"` // at which it has ended
+	Name   string  `json:"name" doc:"retry, restore, cancel, resume, complete or abandon"`
+	Barred *string `json:"barred" doc:"Why it cannot be resumed: no_definition, undone or ended"`
+	Daemon *string `json:"daemon" doc:"Where it has ended"`
 }
 
 // JobDetail is everything about one job but its story.
 type JobDetail struct {
 	Job
-	Definition   Opaque             `json:"definition"` // null until the job is assigned
+	Definition   Opaque             `json:"definition" doc:"Null until the job is assigned"`
 	PreviewID    *string            `json:"preview_id"`
 	Participants []Participant      `json:"participants"`
 	StepList     []JobStep          `json:"step_list"`
@@ -214,12 +213,11 @@ type JobDetail struct {
 	Reservations []Reservation      `json:"reservations"`
 	Alerts       []Alert            `json:"alerts"`
 	Explanation  ArchiveExplanation `json:"explanation"`
-	Decisions    []JobDecision      `json:"decisions"`
-	OldVersions  *OldVersions       `json:"old_versions"`
-	// KeepsSource: the job was cancelled, or its batch or policy stopped, and deletes nothing at the source whatever its state.
-	KeepsSource  bool       `json:"keeps_source"`
-	CancelEffect *string    `json:"cancel_effect"` // what the cancel does, where the state does not show it
-	Policy       *JobPolicy `json:"policy"`        // null unless a policy that still exists made the job
+	Decisions    []JobDecision      `json:"decisions" doc:"What a user can do now"`
+	OldVersions  *OldVersions       `json:"old_versions" doc:"Of a committed refresh"`
+	KeepsSource  bool               `json:"keeps_source" doc:"It, its batch or its policy was stopped, so it evicts nothing"`
+	CancelEffect *string            `json:"cancel_effect" doc:"What a cancel did, if the state does not show it"`
+	Policy       *JobPolicy         `json:"policy" doc:"The policy that created it, if that still exists"`
 }
 
 // OldVersions is where a refresh has put what it took out of the target's copy.
@@ -236,7 +234,7 @@ type JobEntry struct {
 	Cursor    string          `json:"cursor"` // of the stream, behind this entry
 	At        Time            `json:"at"`
 	Event     string          `json:"event"`
-	State     string          `json:"state"` // of the job after it
+	State     string          `json:"state" doc:"Of the job after the event"`
 	Daemon    *string         `json:"daemon"`
 	CommandID *string         `json:"command_id"`
 	Detail    json.RawMessage `json:"detail"`
@@ -297,13 +295,13 @@ func (p Participant) Says() (c *ReportedCursor) {
 type Preview struct {
 	ID           string            `json:"id"`
 	Operation    string            `json:"operation"`
-	State        string            `json:"state"` // running, passed or failed
-	Summary      preflight.Summary `json:"summary"`
+	State        string            `json:"state" doc:"running, passed or failed"`
+	Summary      preflight.Summary `json:"summary" doc:"shares_bytes means that both sides would be links to the same data"`
 	Warnings     []string          `json:"warnings"`
-	WarningCodes []string          `json:"warning_codes"` // one for each warning; most are empty
+	WarningCodes []string          `json:"warning_codes" doc:"One for each warning, such as by_digests or left_out; most are empty"`
 	Error        *ArchiveError     `json:"error"`
 	Started      bool              `json:"started"` // a job was made of it
-	JobID        *string           `json:"job_id"`  // that job; null: none
+	JobID        *string           `json:"job_id" doc:"The job that was started from it"`
 	CreatedAt    Time              `json:"created_at"`
 	FinishedAt   *Time             `json:"finished_at"`
 	Request      *PreviewRequest   `json:"request,omitempty"`
@@ -338,19 +336,19 @@ func (v *Preview) WantsUncheckedConsent() bool {
 type PlannedFile struct {
 	Index   uint32  `json:"index"`
 	Path    string  `json:"path"`
-	Action  string  `json:"action"`
+	Action  string  `json:"action" doc:"transfer, present_at_target, synthesize or omit"`
 	Method  *string `json:"method"` // expected at the target
 	Bytes   uint64  `json:"bytes"`
 	Warning *string `json:"warning"`
 	Kind    *string `json:"kind"`
-	Change  *string `json:"change"`
+	Change  *string `json:"change" doc:"new, changed, gone, attributes or left_out"`
 }
 
 // JobRecord is one change of a job, with the job as it is now.
 type JobRecord struct {
-	Type   string    `json:"type"` // job, or end for the last: the job has ended
+	Type   string    `json:"type" doc:"job, or end for the last record"`
 	Cursor string    `json:"cursor"`
-	Entry  *JobEntry `json:"entry"` // null: progress, or the job as the stream found it
+	Entry  *JobEntry `json:"entry" doc:"Null for progress and for the initial state"`
 	Job    Job       `json:"job"`
-	More   bool      `json:"more"` // another record follows at once
+	More   bool      `json:"more" doc:"Another record follows immediately"`
 }

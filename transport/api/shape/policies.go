@@ -1,46 +1,44 @@
 package shape
 
-import "signalbox/appliance/archive/control/batch"
-
 // PolicyPlace is a daemon that gets copies.
 type PolicyPlace struct {
-	Daemon string `json:"daemon"` // id
-	Root   string `json:"root,omitempty"`
+	Daemon UUID   `json:"daemon" check:"required"`
+	Root   string `json:"root,omitempty" limit:"bytes=128"`
 }
 
-// PolicyGiveUp says when the source is given up.
+// PolicyGiveUp says when the source is evicted.
 type PolicyGiveUp struct {
-	SeededSeconds     int64   `json:"seeded_seconds,omitempty"`
-	Ratio             float64 `json:"ratio,omitempty"`
-	RetentionSeconds  *int64  `json:"retention_seconds,omitempty"`
+	SeededSeconds     int64   `json:"seeded_seconds,omitempty" check:"min=0" limit:"max=315360000"`
+	Ratio             float64 `json:"ratio,omitempty" limit:"min=0,max=10000"`
+	RetentionSeconds  *int64  `json:"retention_seconds,omitempty" check:"min=0" limit:"max=7776000"`
 	AllowLibraryLinks bool    `json:"allow_library_links,omitempty"`
 }
 
-// PolicyRule is what a policy says, in the form in which it is written, too.
+// PolicyRule is the definition of a policy, in requests and responses.
 type PolicyRule struct {
-	Source        string          `json:"source"` // id of a daemon
-	Select        batch.Selection `json:"select"`
-	Copies        int             `json:"copies"`
-	On            []PolicyPlace   `json:"on,omitempty"`
-	To            []PolicyPlace   `json:"to,omitempty"`
-	GiveUp        *PolicyGiveUp   `json:"give_up,omitempty"`
+	Source        UUID            `json:"source" check:"required" doc:"A daemon"`
+	Select        PolicySelection `json:"select" limit:"required"`
+	Copies        int             `json:"copies" limit:"required,min=1,max=8"`
+	On            []PolicyPlace   `json:"on,omitempty" check:"max=32" typemsg:"must be a list of at most 32 places" doc:"Required copies"`
+	To            []PolicyPlace   `json:"to,omitempty" check:"max=32" typemsg:"must be a list of at most 32 places" doc:"Other targets"`
+	GiveUp        *PolicyGiveUp   `json:"give_up,omitempty" doc:"When to evict the source; absent: never"`
 	Refresh       bool            `json:"refresh,omitempty"`
-	KeepFreeBytes uint64          `json:"keep_free_bytes,omitempty"`
-	Hours         string          `json:"hours,omitempty"`
-	EverySeconds  int64           `json:"every_seconds,omitempty"`
+	KeepFreeBytes int64           `json:"keep_free_bytes,omitempty" check:"min=1"`
+	Hours         string          `json:"hours,omitempty" limit:"bytes=256"`
+	EverySeconds  int64           `json:"every_seconds,omitempty" check:"min=1" limit:"min=60,max=604800" doc:"Default 3600"`
 }
 
 // ArchivePolicy keeps copies by itself.
 type ArchivePolicy struct {
-	ID         string            `json:"id"` // also of its batch
+	ID         string            `json:"id" doc:"Also the id of its batch"`
 	Name       string            `json:"name"`
 	Enabled    bool              `json:"enabled"`
-	Paused     bool              `json:"paused"` // its batch is
+	Paused     bool              `json:"paused" doc:"Its batch is paused"`
 	Revision   int64             `json:"revision"`
 	Text       string            `json:"text"`
 	Rule       PolicyRule        `json:"rule"`
-	Daemons    map[string]string `json:"daemons"` // names, by the ids of the rule
-	Unmet      int               `json:"unmet"`   // pieces of content; 0 unless it is enabled
+	Daemons    map[string]string `json:"daemons" doc:"Names by id"`
+	Unmet      int               `json:"unmet" doc:"Pieces of content; 0 while disabled"`
 	UnmetWhy   *string           `json:"unmet_why"`
 	UnmetSince *Time             `json:"unmet_since"`
 	CreatedBy  string            `json:"created_by"`
@@ -67,7 +65,7 @@ func (p JobPolicy) Creator() string {
 
 // PolicyStep is a job that a policy wants.
 type PolicyStep struct {
-	Operation string  `json:"operation"` // transfer, refresh, adopt or evict
+	Operation string  `json:"operation" doc:"transfer, refresh, adopt or evict"`
 	Source    JobPeer `json:"source"`
 	Target    JobPeer `json:"target"`
 	Root      *string `json:"root"`
@@ -81,11 +79,11 @@ type PolicyDecision struct {
 	Bytes     uint64      `json:"bytes"`
 	Copies    int         `json:"copies"` // that count
 	At        []string    `json:"at"`
-	Verdict   string      `json:"verdict"`
+	Verdict   string      `json:"verdict" doc:"unmet, due, waiting or met"`
 	Why       string      `json:"why"`
 	Step      *PolicyStep `json:"step"`
 	RetryAt   *Time       `json:"retry_at"`
-	CalledOff bool        `json:"called_off"` // a person has cancelled its step; a retry of the policy allows it again
+	CalledOff bool        `json:"called_off" doc:"A user cancelled its step; retrying the policy allows it again"`
 }
 
 // PolicyWork sums up the steps of one kind at one daemon: where copies are made or verified, or given up.
@@ -100,7 +98,7 @@ type PolicyWork struct {
 // PolicyPlan is what a policy would do now, with a page of its decisions.
 type PolicyPlan struct {
 	Policy     ArchivePolicy    `json:"policy"`
-	Counts     map[string]int   `json:"counts"` // by verdict; all verdicts are there
+	Counts     map[string]int   `json:"counts" doc:"By verdict"`
 	Work       []PolicyWork     `json:"work"`
 	Notes      []string         `json:"notes"`
 	Items      []PolicyDecision `json:"items"`

@@ -14,9 +14,6 @@ import (
 	"signalbox/appliance/kit/fault"
 )
 
-// MaxTerms is the most labels, categories or paths of a Selection.
-const MaxTerms = 32
-
 // Selection chooses resources of a daemon: those that fit one entry of every list that is not empty.
 type Selection struct {
 	All        bool     `json:"all,omitempty"`

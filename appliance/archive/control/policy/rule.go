@@ -29,8 +29,6 @@ import (
 const (
 	// MaxCopies is the most copies that a policy keeps.
 	MaxCopies = 8
-	// MaxPlaces is the most daemons of On, and of To.
-	MaxPlaces = 32
 	// DefaultEvery is how old an inventory may get before a policy asks for a new one.
 	DefaultEvery = time.Hour
 
