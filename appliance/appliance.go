@@ -134,7 +134,7 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 // databaseFailed ends the appliance after its database was damaged, and tells of it: nothing else will.
 func (a *Appliance) databaseFailed(err error) {
 	if n := a.services.notifications; n != nil {
-		n.service.Direct(notify.TroubleDamage, "The server stops. Look at its log and restore a backup when the disk is sound.")
+		n.service.Direct(notify.TroubleDamage, "The server stops. Check its log, and restore a backup once the disk is healthy.")
 	}
 	a.group.fail(err)
 }

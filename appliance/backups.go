@@ -147,7 +147,7 @@ func (p *backups) collectors() []prometheus.Collector {
 			func() float64 { return float64(p.schedule.Status().LastSize) }),
 		gauge("signalbox_backup_last_duration_seconds", "How long the last good scheduled backup took, with its check.",
 			func() float64 { return p.schedule.Status().LastSeconds }),
-		gauge("signalbox_backup_last_drill_timestamp_seconds", "When a backup last passed a drill; 0 without one.",
+		gauge("signalbox_backup_last_drill_timestamp_seconds", "When a backup last passed a restore test; 0 without one.",
 			func() float64 { return unix(p.schedule.Status().LastDrill) }),
 		gauge("signalbox_backup_interval_seconds", "The setting backup.every; 0 when the schedule is off.",
 			func() float64 { return p.schedule.Status().Every.Seconds() }),

@@ -64,7 +64,7 @@ func newBase(o Options) *base {
 		clock:     o.Clock,
 		hub:       wake.New(),
 		registry:  prometheus.NewRegistry(),
-		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that their caller was not told of.", "module", "site"),
+		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that were not reported to their caller.", "module", "site"),
 
 		restored:     o.Restored,
 		cheapHashes:  o.CheapHashes,
@@ -149,7 +149,7 @@ func (b *base) loadSecrets() error {
 		return fmt.Errorf("master secret: %w", err)
 	}
 	if minted {
-		b.log.Info().Str("file", path).Msg("master secret made; losing it makes every agent's credentials void")
+		b.log.Info().Str("file", path).Msg("master secret created; losing it invalidates every agent's credentials")
 	}
 	b.master.Current = secret.NewBytes([]byte(text.Reveal()))
 	return nil

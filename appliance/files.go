@@ -99,7 +99,7 @@ func checkMasterFile(dir string) error {
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%s is missing beside an existing database: a new one would make every token and "+
-			"key void; put the file back, or set secret.secret", path)
+			"key invalid; put the file back, or set secret.secret", path)
 	case err == nil && len(text.Reveal()) < secret.MinMasterBytes:
 		return fmt.Errorf("%s: must hold at least %d bytes", path, secret.MinMasterBytes)
 	}

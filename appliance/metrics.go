@@ -37,7 +37,7 @@ func scraped(name, help string, read func(context.Context) (float64, error)) pro
 
 // serverMetrics tell what runs, and how much room it has.
 func serverMetrics(version, dataDir string) []prometheus.Collector {
-	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "signalbox_build_info", Help: "Always 1; the labels tell what runs."},
+	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "signalbox_build_info", Help: "Always 1; the labels identify the build."},
 		[]string{"version", "goversion"})
 	build.WithLabelValues(version, runtime.Version()).Set(1)
 	return []prometheus.Collector{

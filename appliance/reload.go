@@ -16,11 +16,11 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 	a.reload.Lock()
 	defer a.reload.Unlock()
 	if err := a.manager.Reloading(); err != nil {
-		a.log.Debug().Err(err).Msg("service manager not told that we reload")
+		a.log.Debug().Err(err).Msg("could not notify the service manager of the reload")
 	}
 	defer func() {
 		if err := a.manager.Ready(); err != nil {
-			a.log.Debug().Err(err).Msg("service manager not told that we are ready")
+			a.log.Debug().Err(err).Msg("could not notify the service manager of readiness")
 		}
 	}()
 	merged := config.Reload(a.effect, next)

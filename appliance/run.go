@@ -22,7 +22,7 @@ func (a *Appliance) Run(ctx context.Context, ready func()) error {
 	}
 	a.readiness.Ready()
 	if err := a.manager.Ready(); err != nil {
-		a.log.Warn().Err(err).Msg("service manager not told that we are ready")
+		a.log.Warn().Err(err).Msg("could not notify the service manager of readiness")
 	}
 	if ready != nil {
 		ready()
@@ -30,7 +30,7 @@ func (a *Appliance) Run(ctx context.Context, ready func()) error {
 	var failure error
 	select {
 	case <-ctx.Done():
-		a.log.Info().Msg("going down: connections are finished, then everything is closed")
+		a.log.Info().Msg("shutting down: draining connections")
 	case <-a.group.failed():
 		failure = a.group.err()
 	case err := <-served:
@@ -48,7 +48,7 @@ func (a *Appliance) shutdown(served <-chan error) error {
 		}
 	}
 	if err := a.manager.Stopping(); err != nil {
-		a.log.Debug().Err(err).Msg("service manager not told that we stop")
+		a.log.Debug().Err(err).Msg("could not notify the service manager of the shutdown")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), a.cfg.Server.DrainTimeout.Std())
 	defer cancel()

@@ -50,7 +50,7 @@ func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
 		why = "the server was started with --restored"
 	}
 	if why != "" {
-		p.log.Warn().Str("because", why).Msg("the database was restored: whoever resumes from a cursor is told of a gap")
+		p.log.Warn().Str("because", why).Msg("the database was restored: clients that resume from a cursor are notified of a gap")
 		if err := p.db.Update(ctx, "note restore", held.NoteRestore); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ func (b *base) loadCertificates(own func(names []string) (*certs.Own, error)) (_
 	}
 	if server.OwnAuthority() {
 		if c.Own, err = own(server.OwnNames(c.hostname)); err != nil {
-			return nil, fmt.Errorf("own authority: %w", err)
+			return nil, fmt.Errorf("built-in CA: %w", err)
 		}
 	}
 	if len(server.ACMEHosts) > 0 {
@@ -63,7 +63,7 @@ func buildTLS(ctx context.Context, b *base, s *services) (plane, error) {
 	}
 	s.certificates = c
 	expiry := prometheus.NewDesc("signalbox_tls_certificate_expiry_timestamp_seconds",
-		"When a certificate of the main listener, or the own authority, expires; 0 while a name has none.", []string{"source", "name"}, nil)
+		"When a certificate of the main listener, or the built-in CA, expires; 0 while a name has none.", []string{"source", "name"}, nil)
 	p := plane{metrics: []prometheus.Collector{expiries{expiry, &c.Keeper}}}
 	if c.Own != nil || c.ACME != nil {
 		p.runners = []runner{{"certificates", func(ctx context.Context) error { c.Run(ctx); return nil }}}
@@ -89,9 +89,9 @@ func (b *base) openAuthority(ctx context.Context, names []string) (*certs.Own, e
 	if present := a.Fingerprint(); present != former {
 		if a.Made {
 			log.Info().Str("file", place.Path(certs.KeyFile)).Str("sha256", present).
-				Msg("own authority made; back up its file, or every client needs a new one after a loss")
+				Msg("built-in CA created; back up its file, or every client needs a new one after a loss")
 		} else if former != "" {
-			log.Warn().Str("sha256", present).Str("former", former).Msg("the own authority is another than at the last start; every client needs the new one")
+			log.Warn().Str("sha256", present).Str("former", former).Msg("the built-in CA has changed since the last start; every client needs the new one")
 		}
 		if err := b.db.Update(ctx, "remember the authority", func(tx *store.Tx) error { return putAuthority(tx, present) }); err != nil {
 			return nil, err

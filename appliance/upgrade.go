@@ -19,7 +19,7 @@ func ExtendStart(manager *transport.ServiceManager, log zerolog.Logger) func(sto
 			status = ""
 		}
 		if err := manager.Starting(status); err != nil {
-			log.Warn().Err(err).Msg("service manager not told that the start takes longer")
+			log.Warn().Err(err).Msg("could not extend the service manager's start timeout")
 		}
 	}
 }

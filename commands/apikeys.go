@@ -17,7 +17,7 @@ import (
 func newAPIKeysCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "apikeys",
-		Short:   "Create, list and revoke API keys of operators",
+		Short:   "Create, list and revoke API keys",
 		Example: "  signalbox apikeys list",
 	}
 	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysRevokeCommand(opts),
@@ -43,7 +43,7 @@ func newAPIKeysCreateCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create an API key and print it once",
-		Long: `Create an API key. The key alone goes to stdout, this once; everything else goes to stderr.
+		Long: `Create an API key. Only the key goes to stdout, and it is never shown again; everything else goes to stderr.
 
 With --bind the key works in one project only: the one of --project, or the default project.`,
 		Example: `  signalbox apikeys create ci --role operator --expires-in-days 90 > ci.key
@@ -127,11 +127,11 @@ func newAPIKeysRevokeCommand(opts *options) *cobra.Command {
 	var offer disableOffer
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
-		Short: "Revoke an API key for good, with the keys that it made",
-		Long: `Revoke an API key, by its name, its prefix, or its id or the beginning of that.
+		Short: "Revoke an API key and the keys that it created",
+		Long: `Revoke an API key, by its name, its prefix, its id or an id prefix.
 
-The API keys and registration keys that it made are revoked with it, and theirs, except the key that you call with.
-With --hand-over they go on, as made by you.
+The API keys and registration keys that it created are revoked too, recursively, except the key that you are using.
+With --hand-over they stay valid, as if you had created them.
 
 ` + setupsHelp,
 		Example: `  signalbox apikeys revoke 91c4 --yes
@@ -154,7 +154,7 @@ With --hand-over they go on, as made by you.
 					return err
 				}
 				if names := keysMadeBy(keys, id); len(names) > 0 {
-					also = fmt.Sprintf(" and the keys that it made (%s), except your own", oneLine(strings.Join(names, ", ")))
+					also = fmt.Sprintf(" and the keys that it created (%s), except your own", oneLine(strings.Join(names, ", ")))
 				}
 			}
 			if err := confirm.ask(opts, revokeQuestion(cmd.Context(), c, id, also)); err != nil {
@@ -166,7 +166,7 @@ With --hand-over they go on, as made by you.
 	}
 	confirm.add(cmd)
 	offer.add(cmd)
-	cmd.Flags().BoolVar(&handOver, "hand-over", false, "keep the keys that it made, as made by you")
+	cmd.Flags().BoolVar(&handOver, "hand-over", false, "keep the keys that it created, as if you had created them")
 	return cmd
 }
 
@@ -182,7 +182,7 @@ func revokeQuestion(ctx context.Context, c *client, id, also string) string {
 		}
 	}
 	if revoked && also == "" {
-		return fmt.Sprintf("API key %s is already revoked. Go on to what it set up?", name)
+		return fmt.Sprintf("API key %s is already revoked. Review what it set up?", name)
 	}
 	return fmt.Sprintf("Revoke API key %s%s? This cannot be undone.", name, also)
 }

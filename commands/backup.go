@@ -95,23 +95,23 @@ func inUse(err error, hint string) error {
 func newBackupCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Copy the database to a new file, while the server runs or when it is stopped",
+		Short: "Back up the database of a running or stopped server",
 		Long: `Copy the database to a new file of mode 0600. The copy is one consistent state, on disk when the command ends, and
 holds everything acknowledged before it began. A running server writes the file itself, as its own user, and
-goes on serving meanwhile; of a stopped one the command copies the database under its lock. Under systemd the server
+keeps serving; if the server is stopped, the command copies the database under its lock. Under systemd the server
 writes only to its data directory and to what ReadWritePaths= of its unit allows, and its /tmp is not yours.
 
 An existing file is never overwritten. The master secret is not in the copy: keep secret.key (mode 0600) as well, but
-apart from the copy. Without it every credential in the copy is void. Files that people and agents attached to messages
+apart from the copy. Without it every credential in the copy is invalid. Files that people and agents attached to messages
 are not in it either: copy the directory media of the data directory afterwards.
 
-The server also makes backups by itself, with those files: see backup.every and backup.dir.`,
+The server also makes scheduled backups, which include those files: see backup.every and backup.dir.`,
 		Example: `  signalbox backup /var/backups/signalbox.db
   signalbox backup "/backup/signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if word := args[0]; isNearVerify(cmd, word) {
-				return usagef("%q is no command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
+				return usagef("%q is not a command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
 			}
 			path, err := filepath.Abs(args[0])
 			if err != nil {
@@ -154,7 +154,7 @@ func (o *options) checkCopyIsHere(path string) error {
 		return nil
 	}
 	if strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/") {
-		e := exitf(ExitFailed, "there is no backup at %s: the server wrote it to a temporary directory of its own, which goes when it stops", path)
+		e := exitf(ExitFailed, "there is no backup at %s: the server wrote it to a temporary directory of its own, which is deleted when it stops", path)
 		e.hint = "name a file in the data directory, or in a directory that ReadWritePaths= of the server's unit allows"
 		return e
 	}
@@ -173,10 +173,10 @@ func isNearVerify(backup *cobra.Command, word string) bool {
 func (o *options) restoreAttachments(ctx context.Context, u *localUpkeep, file string) error {
 	n, err := backup.RestoreAttachments(ctx, file, filepath.Join(u.cfg.DataDir, appliance.MediaDir))
 	if err != nil {
-		return fmt.Errorf("the database is restored, but not all of its attachments; mend the cause and restore again: %w", err)
+		return fmt.Errorf("the database is restored, but not all of its attachments; fix the cause and restore again: %w", err)
 	}
 	if n > 0 {
-		o.out.say("attachments brought back: %d", n)
+		o.out.say("attachments restored: %d", n)
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (o *options) backupLine(b *shape.BackupStatus) string {
 	case b.LastAt == nil:
 		return "none yet, first " + o.out.relative(b.NextAt)
 	}
-	return fmt.Sprintf("last %s, next %s, drilled %s", o.out.relative(b.LastAt), o.out.relative(b.NextAt), o.out.relative(b.DrilledAt))
+	return fmt.Sprintf("last %s, next %s, restore tested %s", o.out.relative(b.LastAt), o.out.relative(b.NextAt), o.out.relative(b.DrilledAt))
 }
 
 func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (shape.Backup, error) {
@@ -208,13 +208,13 @@ func (o *options) backupStopped(ctx context.Context, f *store.File, path string)
 // sayKeepSecret reminds of what no copy of the database holds.
 func (o *options) sayKeepSecret(cfg *config.Config) {
 	o.out.say("the master secret is not in it: keep %s too, but apart from the copy; without it the credentials in "+
-		"the copy are void", secretPlace(cfg))
+		"the copy are invalid", secretPlace(cfg))
 }
 
 // sayCopyFiles reminds of the files of messages, when there are any.
 func (o *options) sayCopyFiles(cfg *config.Config) {
 	if dir := filepath.Join(cfg.DataDir, appliance.MediaDir); holdsMedia(dir) {
-		o.out.say("the files of messages are not in it: copy %s too, now that the database is copied", absolute(dir))
+		o.out.say("message attachments are not in it: copy %s too, now that the database is copied", absolute(dir))
 	}
 }
 

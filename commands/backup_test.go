@@ -200,8 +200,8 @@ func TestServerThatSeesOtherFilesIsNotTakenAtItsWord(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"/tmp" + absent}, ExitFailed, "goes when it stops"},
-		{[]string{"/var/tmp" + absent}, ExitFailed, "goes when it stops"},
+		{[]string{"/tmp" + absent}, ExitFailed, "deleted when it stops"},
+		{[]string{"/var/tmp" + absent}, ExitFailed, "deleted when it stops"},
 		{[]string{absent}, ExitOK, "this command sees no such file"},
 		{[]string{"verify", "backup_test.go"}, ExitNotFound, "the server does not see this file"},
 		{[]string{"verify"}, ExitNotFound, "Back up now"},

@@ -19,13 +19,13 @@ import (
 func newBackupVerifyCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify [FILE]",
-		Short: "Restore a backup into a temporary directory and start it; exit code 1 when that fails",
+		Short: "Test that a backup restores and starts; exit code 1 if it does not",
 		Long: `Restore a backup into a temporary directory, start it, check database, audit chain and attachments, and remove it again.
-FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The server does the same by
-itself once a month.
+FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The server runs this restore test
+once a month.
 
-The started copy opens no port, sends no notification and fires no schedule. It needs the master secret, and as much room in
-backup.dir as the backup has. A running server does the work itself, as its own user.`,
+The started copy opens no port, sends no notification and runs no schedule. It needs the master secret, and as much space in
+backup.dir as the backup takes. A running server does the work itself, as its own user.`,
 		Example: `  signalbox backup verify
   signalbox backup verify /mnt/offsite/backups --json`,
 		Args: cobra.MaximumNArgs(1),
@@ -72,7 +72,7 @@ func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, e
 	if err != nil {
 		return shape.Drill{}, &usageError{err: err}
 	}
-	o.out.say("no server is running; this command does the drill itself")
+	o.out.say("no server is running; this command runs the restore test itself")
 	start := o.now()
 	found, err := appliance.Drill(ctx, appliance.Options{Config: cfg, Schema: o.assets.Schema}, path)
 	return api.DrillOf(found, o.now().Sub(start).Seconds()), err
@@ -90,10 +90,10 @@ func (o *options) showDrill(r shape.Drill) error {
 			[2]string{"attachments", fmt.Sprint(r.Attachments)})
 	}
 	if !r.OK {
-		return exitf(ExitFailed, "%s failed the drill: %s", r.Path, text(r.Problem))
+		return exitf(ExitFailed, "%s failed the restore test: %s", r.Path, text(r.Problem))
 	}
 	if r.MissingAttachments > 0 {
-		o.out.say("attachments that its messages name and that are not in the backup: %d", r.MissingAttachments)
+		o.out.say("attachments missing from the backup: %d", r.MissingAttachments)
 	}
 	return err
 }

@@ -224,7 +224,7 @@ func cleanAPIKey(origin, key string) (string, error) {
 	}
 	for _, r := range key {
 		if r <= ' ' || r > '~' {
-			return "", usagef("%s: holds a space or an unprintable character", origin)
+			return "", usagef("%s: contains a space or an unprintable character", origin)
 		}
 	}
 	return key, nil
@@ -254,7 +254,7 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 		return c.transportError(ctx, fmt.Errorf("read answer: %w", err))
 	}
 	if len(data) > maxAnswer {
-		return fmt.Errorf("%s %s: answer is larger than %d bytes", method, path, maxAnswer)
+		return fmt.Errorf("%s %s: response is larger than %d bytes", method, path, maxAnswer)
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		return c.refusal(resp, data)
@@ -263,12 +263,12 @@ func (c *client) do(ctx context.Context, method, path string, query url.Values, 
 		return nil
 	}
 	if err := json.Unmarshal(data, out); err != nil {
-		return fmt.Errorf("%s %s: answer is not what this client expects; is %s a Signalbox server? %w", method, path, c.target, err)
+		return fmt.Errorf("%s %s: unexpected response; is %s a Signalbox server? %w", method, path, c.target, err)
 	}
 	return nil
 }
 
-var errAnswerTimeout = errors.New("no answer within the request timeout")
+var errAnswerTimeout = errors.New("no response within the request timeout")
 
 // send returns the response with its body open, whatever its status.
 func (c *client) send(ctx context.Context, method, path string, query url.Values, body any) (*http.Response, error) {
@@ -316,7 +316,7 @@ func (o *options) warnOfIgnoredFields(fields string) {
 // Next steps after trouble with TLS.
 const (
 	hintHTTPS     = "the server may speak https there: write https:// instead of http://"
-	hintAuthority = "give the authority that signed the certificate with --ca-file; `signalbox tls ca` on the server prints its own"
+	hintAuthority = "give the CA that signed the certificate with --ca-file; `signalbox tls ca` on the server prints the built-in CA"
 )
 
 // refusal is the error of an answer that is none of success, with the next step that only the asking side knows.
@@ -329,7 +329,7 @@ func (c *client) refusal(resp *http.Response, body []byte) error {
 	case api.status == http.StatusUnauthorized:
 		api.hint = "the server does not know this key: wrong, revoked or expired"
 	case api.status == http.StatusRequestEntityTooLarge && api.bare:
-		api.hint = "this limit is that of a proxy in front of the server; in nginx it is client_max_body_size"
+		api.hint = "this limit is set by a proxy in front of the server; in nginx it is client_max_body_size"
 	case api.status == http.StatusBadRequest && api.bare && strings.HasPrefix(c.target, "http://"):
 		api.hint = hintHTTPS // what Go's TLS listeners answer to a plain request is no document of the API
 	}

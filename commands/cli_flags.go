@@ -46,7 +46,7 @@ func (f *filters) addSince(cmd *cobra.Command) {
 }
 
 func (f *filters) addLimit(cmd *cobra.Command) {
-	cmd.Flags().IntVar(&f.limit, "limit", 50, "most rows to show; pages are fetched as needed")
+	cmd.Flags().IntVar(&f.limit, "limit", 50, "maximum number of rows; pages are fetched as needed")
 }
 
 func (f *filters) addCursor(cmd *cobra.Command, usage string) {
@@ -54,7 +54,7 @@ func (f *filters) addCursor(cmd *cobra.Command, usage string) {
 }
 
 func (f *filters) addPartial(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.partial, "partial", false, "do not search the whole history: show what the newest rows hold, and the cursor that goes on")
+	cmd.Flags().BoolVar(&f.partial, "partial", false, "do not search the whole history: show matches in the newest rows, and a cursor to continue")
 }
 
 func (f *filters) checkLimit() error {
@@ -142,7 +142,7 @@ func (c *confirmation) ask(o *options, question string) error {
 	}
 	question = oneLine(question)
 	if !o.stdio.InIsTerminal || o.stdio.In == nil {
-		return usagef("%s Say so with --yes.", question)
+		return usagef("%s Confirm with --yes.", question)
 	}
 	return o.askOn(o.stdio.In, question)
 }

@@ -39,7 +39,7 @@ func runList[T any](o *options, l listing[T]) func(*cobra.Command, []string) err
 			return err
 		}
 		if p.SearchedBackTo != nil && !o.json {
-			o.out.say("searched back to %s; go on with --cursor %s", o.out.stamp(p.SearchedBackTo), text(p.NextCursor))
+			o.out.say("searched back to %s; continue with --cursor %s", o.out.stamp(p.SearchedBackTo), text(p.NextCursor))
 		}
 		return nil
 	}
@@ -76,7 +76,7 @@ func searchPages[T any](ctx context.Context, o *options, c getter, path string, 
 	tell := o.stdio.IsTerminal && !o.json
 	return readPages[T](ctx, c, path, query, f.limit, func(searchedBackTo *shape.Time) bool {
 		if tell && !f.partial {
-			o.out.say("searched back to %s; going on through the older ones, unlike with --partial", o.out.stamp(searchedBackTo))
+			o.out.say("searched back to %s; continuing with older rows (--partial stops here)", o.out.stamp(searchedBackTo))
 		}
 		tell = false
 		return !f.partial

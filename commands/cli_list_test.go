@@ -39,7 +39,7 @@ func TestListsSearchTheWholeHistory(t *testing.T) {
 		want(line, appliancetest.RareRows, false)
 		want(line+" --partial", appliancetest.RareRows-1, true)
 		_, talk := run(false, line+" --partial")
-		_, cursor, _ := strings.Cut(talk, "; go on with --cursor ")
+		_, cursor, _ := strings.Cut(talk, "; continue with --cursor ")
 		want(line+" --cursor "+cursor, 1, false)
 	}
 	const oldest = "00000000-0000-4000-8000-00000000cafe"

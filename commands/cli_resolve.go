@@ -209,7 +209,7 @@ func (s *scope) theAgent(ctx context.Context, arg string) (string, error) {
 	}
 	switch len(agents) {
 	case 0:
-		return "", notFound("project %s has no agent; create one with `signalbox agents mint NAME`", s.slug)
+		return "", notFound("project %s has no agent; create one with `signalbox agents create NAME`", s.slug)
 	case 1:
 		return agents[0].V.ID, nil
 	}

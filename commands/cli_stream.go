@@ -278,11 +278,11 @@ func (o *options) follow(ctx context.Context, s *stream, limit int, show func(*s
 func gapText(reason string) string {
 	switch reason {
 	case "epoch":
-		return "the cursor is of another database, or of this one before it was restored; going on from the oldest kept record"
+		return "the cursor is from another database, or from before a restore; continuing from the oldest record"
 	case "ahead":
-		return "the cursor lies beyond the newest record; going on from there"
+		return "the cursor is beyond the newest record; continuing from there"
 	case "retention":
-		return "records after the cursor are no longer kept; going on with the oldest kept one"
+		return "records after the cursor are no longer kept; continuing from the oldest record"
 	}
 	return oneLine(reason)
 }

@@ -124,7 +124,7 @@ func TestRequestTimeoutIsUnreachable(t *testing.T) {
 	defer close(release)
 	opts, _, talk := (&run{}).options("", false)
 	args := []string{"status", "--server", server.URL, "--api-key", "z4k_x", "--request-timeout", "20ms"}
-	if got := opts.execute(t.Context(), args); got != ExitUnreachable || !strings.Contains(talk.String(), "no answer within") {
+	if got := opts.execute(t.Context(), args); got != ExitUnreachable || !strings.Contains(talk.String(), "no response within") {
 		t.Errorf("exit code %d: %s", got, talk)
 	}
 }
@@ -137,7 +137,7 @@ func TestForeignAnswersAreUnderstoodByStatus(t *testing.T) {
 		want   int
 		text   string
 	}{
-		{200, "<html>", ExitFailed, "is not what this client expects"},
+		{200, "<html>", ExitFailed, "unexpected response"},
 		{502, "<html>bad gateway</html>", ExitFailed, "502 Bad Gateway"},
 		{429, `{"detail":"slow down"}`, ExitDegraded, "slow down"},
 		{422, `{"detail":[{"loc":["body","name"],"msg":"too long"}]}`, ExitUsage, "body.name: too long"},

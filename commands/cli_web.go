@@ -29,7 +29,7 @@ func (o *options) addWebFlags(root *cobra.Command, tops []string) {
 			if err != nil || len(rest) > 0 {
 				panic("webPages: no command " + name)
 			}
-			web, usual := cmd.Flags().Bool("web", false, "print the address of this in the console, and open it on a desktop"), cmd.RunE
+			web, usual := cmd.Flags().Bool("web", false, "print the URL of this page in the console, and open it on a desktop"), cmd.RunE
 			cmd.RunE = func(cmd *cobra.Command, args []string) error {
 				if *web {
 					return o.showOnWeb(&p, cmd, args)

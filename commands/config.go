@@ -96,7 +96,7 @@ func (o *options) configSources(s *settingFlags) config.LoadOptions {
 func newConfigCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "config",
-		Short:   "Show, check and start a configuration",
+		Short:   "Show, check or create the configuration",
 		Example: "  signalbox config show",
 	}
 	cmd.AddCommand(newConfigShowCommand(opts), newConfigCheckCommand(opts), newConfigInitCommand(opts))
@@ -132,7 +132,7 @@ func newConfigCheckCommand(opts *options) *cobra.Command {
 	var settings settingFlags
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Check the configuration and change nothing; every problem is told at once",
+		Short: "Validate the configuration and report all problems",
 		Example: `  signalbox config check --config /etc/signalbox/signalbox.toml
   signalbox config check --json`,
 		RunE: func(*cobra.Command, []string) error {

@@ -24,7 +24,7 @@ func newConsoleCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-const resetTwoFactorHelp = "also turn off the person's two-factor authentication"
+const resetTwoFactorHelp = "also turn off the user's two-factor authentication"
 
 func newConsoleLinkCommand(opts *options) *cobra.Command {
 	var person string
@@ -33,7 +33,7 @@ func newConsoleLinkCommand(opts *options) *cobra.Command {
 		Use:   "link",
 		Short: "Print a link that signs in to the console once",
 		Long: `Print a link that works once, within 15 minutes. It signs a browser in as this machine's administrator for 12 hours, or with
---person lets that person choose a password. It needs the admin socket, so run it on the server.`,
+--person lets that user choose a password. It needs the admin socket, so run it on the server.`,
 		Example: `  signalbox console link
   signalbox console link --person ben@example.com --reset-two-factor`,
 		Args: cobra.NoArgs,
@@ -66,8 +66,8 @@ func newPeopleResetCommand(opts *options) *cobra.Command {
 	var resetTwoFactor bool
 	cmd := &cobra.Command{
 		Use:   "reset PERSON",
-		Short: "Print a link by which a person chooses a new password",
-		Long: `Print a link by which a person chooses a new password. It works once, within 24 hours, and replaces earlier ones. The
+		Short: "Print a password reset link for a user",
+		Long: `Print a password reset link for a user. It works once, within 24 hours, and replaces earlier ones. The
 password stays the same until it is used.`,
 		Example: `  signalbox people reset ben@example.com
   signalbox people reset ben@example.com --reset-two-factor`,

@@ -14,7 +14,7 @@ import (
 func newDBCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "db",
-		Short:   "Check the database, give unused space back",
+		Short:   "Check or vacuum the database",
 		Example: "  signalbox db check",
 	}
 	cmd.AddCommand(newDBCheckCommand(opts), newDBVacuumCommand(opts))
@@ -25,7 +25,7 @@ func newDBCheckCommand(opts *options) *cobra.Command {
 	var quick bool
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Read the whole database and report damage; exit code 1 when there is any",
+		Short: "Read the whole database and report corruption; exit code 1 when there is any",
 		Long: `Read the whole database, compare indexes with tables and follow every reference, while the server runs or when it is
 stopped. Nothing is changed. On a large database it takes minutes, and the write-ahead log grows meanwhile.`,
 		Example: `  signalbox db check
@@ -75,7 +75,7 @@ func (o *options) showCheck(r shape.Check) error {
 		return e
 	}
 	if !o.json {
-		o.out.text("the database is sound (schema %d, %.1f s)", r.SchemaVersion, r.Seconds)
+		o.out.text("the database is intact (schema %d, %.1f s)", r.SchemaVersion, r.Seconds)
 	}
 	return nil
 }
@@ -83,8 +83,8 @@ func (o *options) showCheck(r shape.Check) error {
 func newDBVacuumCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "vacuum",
-		Short: "Give the space of deleted rows back to the file system",
-		Long: `Give the space of deleted rows back to the file system, in small slices between other writes while the server runs,
+		Short: "Return the space of deleted rows to the file system",
+		Long: `Return the space of deleted rows to the file system, in small steps between other writes while the server runs,
 or under the lock when it is stopped. Without it the space is used again for new rows, which is fine unless the disk is
 wanted for something else.`,
 		Example: `  signalbox db vacuum

@@ -33,15 +33,15 @@ func newDoctorCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find what is wrong with the server's machine or the way to it, and say what to do",
-		Long: `Find what is wrong, and say what to do. It changes nothing.
+		Short: "Diagnose the server's machine or the connection to it",
+		Long: `Diagnose problems and suggest fixes. It changes nothing.
 
-On the server's machine it looks at the data directory, disk, clock, limits, ports and certificate, whether or not the server
-runs. With --env-file or --server, or where Z4J_BRAIN_URL is set, it tries the way from this machine to the server instead: DNS,
+On the server's machine it checks the data directory, disk, clock, limits, ports and certificate, whether or not the server
+runs. With --env-file or --server, or where Z4J_BRAIN_URL is set, it tests the connection from this machine to the server instead: DNS,
 TLS, the clocks and the proxy. That takes an agent's token or any API key, and uploads 41 MiB.
 
-Exit code 0 when nothing is wrong, 8 for warnings, 1 for problems, 4 when the credential is refused, 6 when nothing answers at
-the address.`,
+Exit code 0 when nothing is wrong, 8 for warnings, 1 for problems, 4 when the credential is refused, 6 when the server is
+unreachable.`,
 		Example: `  signalbox doctor --config /etc/signalbox/signalbox.toml --data-dir /var/lib/signalbox
   signalbox doctor --env-file web-1.env --slow
   signalbox doctor --server https://signalbox.example.com --api-key-file ci.key --json`,
@@ -52,11 +52,11 @@ the address.`,
 			case err != nil:
 			case way != nil:
 				if way.Slow = slow; slow {
-					opts.out.say("staying silent on a connection for %s", doctor.Seconds(doctorclient.Silence))
+					opts.out.say("keeping a connection idle for %s", doctor.Seconds(doctorclient.Silence))
 				}
 				report, err = doctorclient.Examine(cmd.Context(), *way)
 			case slow:
-				err = usagef("--slow tries the way to a server: give --env-file or --server")
+				err = usagef("--slow tests the connection to a server: give --env-file or --server")
 			default:
 				report, err = opts.examineMachine(cmd.Context())
 			}
@@ -66,8 +66,8 @@ the address.`,
 			return cmp.Or(opts.showChecks(report), doctorExit(report, err))
 		},
 	}
-	cmd.Flags().StringVar(&envFile, "env-file", "", "an agent's env file, as agents mint writes it: examine the way from here to its server")
-	cmd.Flags().BoolVar(&slow, "slow", false, "also stay silent for 75 s, to find a proxy that cuts idle connections")
+	cmd.Flags().StringVar(&envFile, "env-file", "", "an agent's env file, as agents create writes it: test the connection from here to its server")
+	cmd.Flags().BoolVar(&slow, "slow", false, "also stay idle for 75 s, to find a proxy that cuts idle connections")
 	return cmd
 }
 
@@ -75,7 +75,7 @@ the address.`,
 func (o *options) findWay(envFile string) (*doctorclient.Options, error) {
 	local := o.dataDir != "" || o.configFile != ""
 	if envFile != "" && local || o.server != "" && o.dataDir != "" {
-		return nil, usagef("--env-file and --server examine the way to a server, --data-dir and --config its machine: give one kind")
+		return nil, usagef("--env-file and --server test the connection to a server, --data-dir and --config its machine: give one kind")
 	}
 	agent := o.stdio
 	if envFile != "" {
@@ -198,11 +198,11 @@ func silentServer(err error, m doctor.Machine) doctor.Result {
 	case errors.As(err, &refused) && refused.status == http.StatusNotFound:
 		return doctor.Server.Is(doctor.Note, "The server that runs is older than this program.").Do("Restart it to finish the upgrade.")
 	case refused != nil, errors.Is(err, errAnswerTimeout):
-		return doctor.Server.Is(doctor.Problem, "The server runs, but does not answer: %v.", err).Do("Look at its log, and restart it.")
+		return doctor.Server.Is(doctor.Problem, "The server runs, but does not respond: %v.", err).Do("Check its log, and restart it.")
 	case len(m.Owned) == 0:
 		return doctor.Server.Is(doctor.Note, "No server runs here, and %s is not there yet.", m.Dir).Do("If you meant another, give `--data-dir` or `--config`.")
 	}
-	return doctor.Server.Is(doctor.Note, "No server answers for %s.", m.Dir).Do("If it does not start, `signalbox config check` tells more.")
+	return doctor.Server.Is(doctor.Note, "No server answers for %s.", m.Dir).Do("If it does not start, `signalbox config check` has the details.")
 }
 
 func (o *options) showChecks(report doctor.Report) error {

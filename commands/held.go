@@ -125,7 +125,7 @@ func newHeldDecideCommand(opts *options, verb, short, long string) *cobra.Comman
 	}
 	confirm.add(cmd)
 	heldKindFlag(cmd, &kind)
-	cmd.Flags().BoolVar(&all, "all", false, "all held work, or what --kind and --project leave")
+	cmd.Flags().BoolVar(&all, "all", false, "all held work, or all that matches --kind and --project")
 	return cmd
 }
 

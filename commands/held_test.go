@@ -64,7 +64,7 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 			})
 			if way == "restore" {
 				inDatabase(t, file, twoOverdueSchedules)
-				printed(t, r, ExitUsage, `will hold.*overdue-daily.*overdue-once.*Say so with --yes`, "restore", file)
+				printed(t, r, ExitUsage, `will hold.*overdue-daily.*overdue-once.*Confirm with --yes`, "restore", file)
 				printed(t, r, ExitOK, `will hold.*overdue-daily[^\n]*held\n.*overdue-once.*signalbox held list`, "restore", file, "--yes")
 				serveAgain(t, r.dir)
 			} else {
@@ -76,7 +76,7 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 			var list struct{ Items []struct{ ID string } }
 			runJSON(t, r, ExitOK, &list, "held", "list")
 			printed(t, r, ExitUsage, "either IDs or --all", "held", "run")
-			printed(t, r, ExitUsage, `Run 2 scheduled runs\? Say so with --yes`, "held", "run", "--all")
+			printed(t, r, ExitUsage, `Run 2 scheduled runs\? Confirm with --yes`, "held", "run", "--all")
 			printed(t, r, ExitOK, "0 items", "held", "run", "--all", "--kind", "purge")
 			printed(t, r, ExitNotFound, "nothing with the id", "held", "run", list.Items[0].ID, "zzzz")
 			printed(t, r, ExitOK, "1 item skipped", "held", "skip", list.Items[0].ID[:8])

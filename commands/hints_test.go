@@ -103,7 +103,7 @@ func TestRefusedCursorIsNoPlaceToResume(t *testing.T) {
 func TestGapReasonsAreSentences(t *testing.T) {
 	t.Parallel()
 	for _, reason := range []string{"epoch", "ahead", "retention"} {
-		if got := gapText(reason); !strings.Contains(got, "; going on ") {
+		if got := gapText(reason); !strings.Contains(got, "; continuing ") {
 			t.Errorf("%s is told as %q", reason, got)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func newInvitationsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invitations",
-		Short: "Invite people by link",
+		Short: "Invite users by link",
 		Example: `  signalbox invitations create ben@example.com --role operator
   signalbox invitations list`,
 	}
@@ -37,10 +37,10 @@ func newInvitationsCreateCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create EMAIL",
 		Short: "Print a link that gives an account and a role",
-		Long: `Print a link that gives a role in the project. It works once, within 7 days; pass it on yourself. A newcomer chooses a name and
+		Long: `Print a link that gives a role in the project. It works once, within 7 days; pass it on yourself. A new user chooses a name and
 a password, and somebody who has an account enters its password.
 
-With --room a newcomer becomes a guest, who reads and posts in that room only. Promote them with: signalbox people role EMAIL user`,
+With --room a new user becomes a guest, who reads and posts in that room only. Promote them with: signalbox people role EMAIL user`,
 		Example: `  signalbox invitations create ben@example.com --role operator
   signalbox invitations create ada@example.com --role admin --all-projects
   signalbox invitations create mia@example.com --room plaza`,
@@ -99,7 +99,7 @@ With --room a newcomer becomes a guest, who reads and posts in that room only. P
 		},
 	}
 	cmd.Flags().Var(&oneOf{into: &role, words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
-	cmd.Flags().StringVar(&into, "room", "", "room that the link leads into, as a guest; without --role it gives no project")
+	cmd.Flags().StringVar(&into, "room", "", "room that the user joins, as a guest; without --role it gives no project")
 	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
 	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))

@@ -18,9 +18,9 @@ type membersOptions struct {
 func newMembersCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "Give people roles in projects, and take them away",
-		Long: `Give people roles in projects, and take them away. A role in all projects also covers future ones, the archive and the
-server itself. Rooms do not depend on it. A person is named by email, name or id.`,
+		Short: "Manage users' roles in projects",
+		Long: `Manage users' roles in projects. A role in all projects also covers future ones, the archive and the
+server itself. Rooms do not depend on it. A user is named by email, name or id.`,
 		Example: `  signalbox members set ben@example.com operator --project payments
   signalbox members list --all-projects`,
 	}
@@ -74,7 +74,7 @@ func newMembersListCommand(opts *membersOptions) *cobra.Command {
 func newMembersSetCommand(opts *membersOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set PERSON ROLE",
-		Short: "Make a person a viewer, operator, admin or auditor",
+		Short: "Make a user a viewer, operator, admin or auditor",
 		Example: `  signalbox members set ben@example.com operator --project payments
   signalbox members set ada@example.com admin --all-projects --json`,
 		Args: cobra.ExactArgs(2),
@@ -105,9 +105,9 @@ func newMembersSetCommand(opts *membersOptions) *cobra.Command {
 func newMembersRemoveCommand(opts *membersOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove PERSON",
-		Short: "Take a role away from a person and their API keys",
-		Long: `Take a role away from a person and their API keys, at once. Their other memberships stay, also with --all-projects, which
-removes only the one for all projects. To shut somebody out altogether, use signalbox people disable.`,
+		Short: "Remove a role from a user and their API keys",
+		Long: `Remove a role from a user and their API keys, at once. Their other memberships stay, also with --all-projects, which
+removes only the one for all projects. To block a user entirely, use signalbox people disable.`,
 		Example: `  signalbox members remove ben@example.com --project payments
   signalbox members remove ada@example.com --all-projects --json`,
 		Args:              cobra.ExactArgs(1),

@@ -28,13 +28,13 @@ func newRestoreCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
-		Short: "Put a backup in the place of the database of a stopped server",
-		Long: `Put a copy of a backup in the place of the database. The server must be stopped. FILE is checked first: it must be
-a whole Signalbox database that this program knows; otherwise nothing changes. FILE itself stays as it is.
+		Short: "Restore a backup to a stopped server",
+		Long: `Replace the database with a copy of a backup. The server must be stopped. FILE is checked first: it must be
+an intact Signalbox database that this version supports; otherwise nothing changes. FILE itself stays as it is.
 
-The present database is kept beside the new one as signalbox.db.before-restore-<time>; remove it when you no longer need
+The current database is kept beside the new one as signalbox.db.before-restore-<time>; remove it when you no longer need
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
-the new one. That includes revocations: revoke again the keys and agents, and disable again the people, that you shut out since.
+the new one. That includes revocations: repeat them for keys, agents and users that you revoked or disabled since.
 
 What came due after the backup may have run already: scheduled runs, open commands, retries, evictions and purges. It is
 listed, and the server holds it until you run or skip it with ` + "`signalbox held`" + `.
@@ -75,7 +75,7 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 					return err
 				}
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Put %s in the place of %s?", args[0], database)); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Restore %s over %s?", args[0], database)); err != nil {
 				return err
 			}
 			r, err := store.Restore(cmd.Context(), args[0], database, opts.now())
@@ -97,7 +97,7 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 		},
 	}
 	confirm.add(cmd)
-	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "go back to the snapshot from before the last upgrade")
+	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "roll back to the snapshot from before the last upgrade")
 	return cmd
 }
 
@@ -124,19 +124,19 @@ func (o *options) showRestored(r store.Restored, more ...field) error {
 	}
 	o.out.text("%s restored (%s, schema %d)", r.Path, bytesText(r.Bytes), r.Version)
 	if r.Kept != "" {
-		o.out.text("the former database is %s", r.Kept)
+		o.out.text("the previous database is %s", r.Kept)
 	}
 	return nil
 }
 
 // sayAfterRestore tells what a restored database still needs.
 func (o *options) sayAfterRestore(u *localUpkeep) {
-	o.out.say("keys, agents and people that were shut out after the backup work again: revoke or disable them once more")
+	o.out.say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
 	secret := filepath.Join(u.cfg.DataDir, appliance.SecretFile)
 	if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
 		o.out.say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
 			"the server does not start without it", absolute(secret))
 		return
 	}
-	o.out.say("start the server and run `signalbox audit verify`: it also tells whether the master secret is the right one")
+	o.out.say("start the server and run `signalbox audit verify`: it also checks whether the master secret is the right one")
 }

@@ -110,15 +110,15 @@ directory, or from another machine with --server and an API key.`,
 
 func (o *options) addGlobalFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.BoolVar(&o.json, "json", false, "write one JSON document (streams: one object a line)")
+	f.BoolVar(&o.json, "json", false, "write one JSON document (streams: one object per line)")
 	f.StringVar(&o.configFile, "config", "", "TOML configuration file of the local server (SIGNALBOX_CONFIG)")
 	f.StringVar(&o.dataDir, "data-dir", "", "data directory of the local server (SIGNALBOX_DATA_DIR)")
 	f.StringVar(&o.server, "server", "", "base URL of a remote server (SIGNALBOX_SERVER)")
 	f.StringVar(&o.apiKey, "api-key", "", "API key for --server (SIGNALBOX_API_KEY); prefer --api-key-file, arguments show in process lists")
 	f.StringVar(&o.apiKeyFile, "api-key-file", "", "file with the API key (SIGNALBOX_API_KEY_FILE)")
-	f.StringVar(&o.caFile, "ca-file", "", "PEM file with the authority that signed the server's certificate (SIGNALBOX_CA_FILE)")
+	f.StringVar(&o.caFile, "ca-file", "", "PEM file with the CA that signed the server's certificate (SIGNALBOX_CA_FILE)")
 	f.StringVar(&o.project, "project", "", "project slug (SIGNALBOX_PROJECT; default: the only or oldest project)")
-	durationVar(f, &o.requestTimeout, "request-timeout", 30*time.Second, "longest wait for one answer of the server")
+	durationVar(f, &o.requestTimeout, "request-timeout", 30*time.Second, "timeout for each request to the server")
 	_ = root.RegisterFlagCompletionFunc("project", o.completeProjects)
 	root.MarkFlagsMutuallyExclusive("api-key", "api-key-file")
 }
@@ -195,7 +195,7 @@ func wordArgsError(cmd *cobra.Command, args []string, err error) error {
 	case len(args) > len(names) && len(names) == 0:
 		return fmt.Errorf("%s takes no arguments, got %q", path, args[0])
 	case len(args) > len(names):
-		return fmt.Errorf("%s takes only %s, and %q is too much", path, strings.Join(names, " "), args[len(names)])
+		return fmt.Errorf("%s takes only %s; unexpected argument %q", path, strings.Join(names, " "), args[len(names)])
 	}
 	return err
 }

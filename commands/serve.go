@@ -27,9 +27,9 @@ func newServeCommand(opts *options) *cobra.Command {
 		Use:   "serve",
 		Short: "Run the server",
 		Long: `Run the server until SIGTERM or SIGINT. It then finishes what is in flight within server.drain_timeout; a second
-signal ends it at once. SIGHUP takes over the log level, the TLS files, the allowlists and the metrics token.
+signal ends it at once. SIGHUP reloads the log level, the TLS files, the allowlists and the metrics token.
 
-Without any configuration it listens on loopback and keeps everything in the data directory: database, minted secrets,
+Without any configuration it listens on loopback and keeps everything in the data directory: database, generated secrets,
 the first admin API key (admin.key), the admin socket, and, while it is ready, addresses.json.
 
 The first start of a new version may migrate the database. It takes a snapshot first, logs its progress every 5 s, and may
@@ -44,7 +44,7 @@ database by itself. It cannot notice a snapshot of the whole directory or machin
 		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), opts, &settings, restored) },
 	}
 	settings.add(cmd)
-	cmd.Flags().BoolVar(&restored, "restored", false, "the whole data directory was put back from a snapshot: hold what may have run since")
+	cmd.Flags().BoolVar(&restored, "restored", false, "the whole data directory was restored from a snapshot: hold what may have run since")
 	return cmd
 }
 
@@ -110,7 +110,7 @@ func handleSignals(ctx context.Context, log zerolog.Logger, reload func()) (cont
 			case sig == syscall.SIGHUP:
 				reload()
 			case ctx.Err() == nil:
-				log.Info().Stringer("signal", sig).Msg("stopping; once more ends at once")
+				log.Info().Stringer("signal", sig).Msg("stopping; send the signal again to exit immediately")
 				cancel()
 			default:
 				// The orderly way is taken already and somebody does not want to wait: die by the signal itself, which
@@ -138,7 +138,7 @@ func reload(opts *options, settings *settingFlags, a *appliance.Appliance, log z
 		waiting, err = a.Reload(next)
 	}
 	if err != nil {
-		log.Error().Err(err).Msg("configuration not reloaded; the one before stays in effect")
+		log.Error().Err(err).Msg("configuration not reloaded; the previous one stays in effect")
 		return
 	}
 	log.Info().Strs("waiting_for_restart", waiting).Msg("configuration reloaded")
@@ -184,8 +184,8 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 	o.offerConsole(ctx, a, program+" console link"+dir)
 	say("")
 	say("Next, in another terminal:")
-	say("  %s agents mint my-agent%s        # prints the settings that a worker connects with", program, dir)
-	say("  %s rooms create plaza%s          # makes a room to speak in", program, dir)
+	say("  %s agents create my-agent%s      # prints the settings that a worker connects with", program, dir)
+	say("  %s rooms create plaza%s          # creates a chat room", program, dir)
 	say("  %s status%s", program, dir)
 	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
 	if a.Authority().Serves(url) {

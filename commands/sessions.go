@@ -24,7 +24,7 @@ func newSessionsCommand(opts *options) *cobra.Command {
 	cmd.AddCommand(newSessionsListCommand(opts), &cobra.Command{
 		Use:   "end SESSION",
 		Short: "Sign one browser or client out",
-		Long:  "Sign one browser or client out. A session is named by its id, a unique beginning of it, or the email of a person who has only one.",
+		Long:  "Sign one browser or client out. A session is named by its id, a unique id prefix, or the email of a user who has only one.",
 		Example: `  signalbox sessions end 3c1aca06
   signalbox sessions end ben@example.com --json`,
 		Args:              cobra.ExactArgs(1),
@@ -62,7 +62,7 @@ func newSessionsListCommand(opts *options) *cobra.Command {
 			},
 		}),
 	}
-	cmd.Flags().StringVar(&person, "person", "", "only this person's: email, name or id")
+	cmd.Flags().StringVar(&person, "person", "", "only this user's: email, name or id")
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
 	return cmd
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // setupsHelp is for each command that ends a key or a user.
-const setupsHelp = `What they created or changed goes on: notification channels and rules, schedules, bulk retries, pending commands, archive
+const setupsHelp = `What they created or changed stays active: notification channels and rules, schedules, bulk retries, pending commands, archive
 policies, batches, jobs and routes, workers, room agents and users. An automation rule that they saved last stops itself when it
 next fires. All of it is listed, and on a terminal you are asked whether to disable it. In a script, use --also-disable. Run the
 command again at any time to see what is left.`
@@ -78,7 +78,7 @@ type offerResult struct {
 func (d *disableOffer) run(ctx context.Context, o *options, c *client, path string) (r offerResult) {
 	var left shape.Setups
 	if err := c.get(ctx, path+"/setups", nil, &left); err != nil {
-		o.out.say("warning: What they set up goes on, and could not be listed: %v. To see it, run this command again as an admin.", err)
+		o.out.say("warning: What they set up stays active, and could not be listed: %v. To see it, run this command again as an admin.", err)
 		if d.flagged() {
 			r.err = exitf(ExitFailed, "nothing that they set up was disabled")
 		}
@@ -100,7 +100,7 @@ func (d *disableOffer) run(ctx context.Context, o *options, c *client, path stri
 		for _, s := range r.disabled {
 			o.out.say("%s %s: %s", s.KindText(), oneLine(s.Name), doneWords[s.Action])
 			if s.Kind == string(maker.Person) {
-				o.out.say("  What they set up goes on: signalbox people setups %s", s.ID)
+				o.out.say("  What they set up stays active: signalbox people setups %s", s.ID)
 			}
 		}
 		o.sayStillActive(r.left)
@@ -227,7 +227,7 @@ func (o *options) sayStillActive(left *shape.Setups) {
 		o.out.say("    %s", oneLine(strings.Join(slices.DeleteFunc([]string{s.Detail, o.makerText(s), next}, func(t string) bool { return t == "" }), "; ")))
 	}
 	if len(left.Unknown) > 0 {
-		o.out.say("Maker unknown, because they are older than the audit log. Check these yourself:")
+		o.out.say("Creator unknown, because they are older than the audit log. Check these yourself:")
 	}
 	for _, s := range left.Unknown {
 		o.out.say("  %s %s: %s", s.KindText(), oneLine(s.Name), endCommand(s))
@@ -318,7 +318,7 @@ func (r offerResult) finish(o *options, own ...field) error {
 func newSetupsCommand(opts *options, arg, whose, example string, find func(*cobra.Command, string) (*client, string, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:     "setups " + arg,
-		Short:   "List what " + whose + " created or changed and what still acts",
+		Short:   "List what " + whose + " created or changed that is still active",
 		Example: "  " + example,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -19,9 +19,9 @@ import (
 func newStatusCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show how the server is doing; exit code 8 when it is degraded",
-		Long: `Show how the server is doing, and what needs a person: data at risk, held jobs, work held after a restore, failing
-tasks, waiting fires and commands, and whatever is offline. These leave the exit code at 0; it is 8 when
+		Short: "Show the server's status; exit code 8 when it is degraded",
+		Long: `Show the server's status and what needs attention: data at risk, held jobs, work held after a restore, failing
+tasks, pending scheduled runs and commands, and whatever is offline. These leave the exit code at 0; it is 8 when
 the server itself is degraded.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
@@ -107,11 +107,11 @@ func bytesText(n int64) string { return human.SizeUpTo(n, 1<<30) }
 func newHealthcheckCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "healthcheck",
-		Short: "Ask whether the server is ready; for container health checks",
-		Long: `Ask the readiness route of the server. It needs no API key. The address is --server, else the admin socket, else the
+		Short: "Check whether the server is ready; for container health checks",
+		Long: `Query the server's readiness endpoint. It needs no API key. The address is --server, else the admin socket, else the
 main listener named in addresses.json of the data directory.
 
-Exit code 0 when ready, 8 when it answers but is not ready, 6 when nothing answers.`,
+Exit code 0 when ready, 8 when it responds but is not ready, 6 when it is unreachable.`,
 		Example: `  signalbox healthcheck
   signalbox healthcheck --server http://127.0.0.1:7700 --request-timeout 3s
   HEALTHCHECK CMD ["signalbox", "healthcheck", "--data-dir", "/data"]`,

@@ -21,18 +21,18 @@ func FallBackToPublicRoots() { certs.FallBackToPublicRoots() }
 func newTLSCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tls",
-		Short: "Show the server's certificates, and what clients need to trust its own authority",
+		Short: "Show the server's certificates, and what clients need to trust its built-in CA",
 		Long: `Show the certificates that the server has and when they expire. With server.tls = "internal" it also prints the lines that an
-agent, a daemon and a browser need to trust the server's own authority.`,
+agent, a daemon and a browser need to trust the server's built-in CA.`,
 		Example: `  signalbox tls
   signalbox tls init --name nas.lan
   signalbox tls bundle > signalbox-bundle.pem`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return opts.showTLS(cmd.Context()) },
 	}
 	cmd.AddCommand(newTLSInitCommand(opts),
-		newTLSFileCommand(opts, "ca", "Print the certificate of the own authority, for daemons, browsers and --ca-file",
+		newTLSFileCommand(opts, "ca", "Print the certificate of the built-in CA, for daemons, browsers and --ca-file",
 			func(ca []byte) []byte { return ca }),
-		newTLSFileCommand(opts, "bundle", "Print the own authority and the public ones, for SSL_CERT_FILE of a worker", certs.Bundle))
+		newTLSFileCommand(opts, "bundle", "Print the built-in CA and the public ones, for SSL_CERT_FILE of a worker", certs.Bundle))
 	return cmd
 }
 
@@ -55,7 +55,7 @@ func newTLSFileCommand(opts *options, name, short string, content func(ca []byte
 }
 
 func errNoAuthority() error {
-	return &exitError{code: ExitNotFound, msg: "the server has no authority of its own",
+	return &exitError{code: ExitNotFound, msg: "the server has no built-in CA",
 		hint: "make one with `signalbox tls init`, or name another data directory with --data-dir"}
 }
 
@@ -122,7 +122,7 @@ func (o *options) showStoppedTLS(a *certs.Authority) error {
 	if err != nil {
 		return &usageError{err: err}
 	}
-	o.out.say("The server does not run; the address below is by the configuration that this command sees.")
+	o.out.say("The server is not running; the address below is from the configuration that this command sees.")
 	hostname, _ := os.Hostname()
 	s := &cfg.Server
 	return o.printTLS(appliance.ShowCertificates([]certs.State{a.State(o.now())}),

@@ -23,12 +23,12 @@ func newTLSInitCommand(opts *options) *cobra.Command {
 	var replace bool
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Make the server's own authority and certificate, and print the settings and what clients need",
-		Long: `Make an authority and a certificate in the data directory. Run it on the server, as the server's user. An authority that is there
-is kept. A server with server.tls = "internal" does the same at its first start, and renews the certificate by itself.
+		Short: "Create the server's built-in CA and certificate, and print the settings and what clients need",
+		Long: `Create a certificate authority (CA) and a certificate in the data directory. Run it on the server, as the server's user.
+An existing CA is kept. A server with server.tls = "internal" does the same at its first start, and renews the certificate by itself.
 
-After --replace every client needs the new authority. The former one's files are kept as tls/replaced-*, and a running server goes on
-with it until its restart.`,
+After --replace every client needs the new CA. The old one's files are kept as tls/replaced-*, and a running server keeps
+using it until its restart.`,
 		Example: `  signalbox tls init --name nas.lan --name 192.0.2.10
   signalbox tls init --replace`,
 		RunE: func(*cobra.Command, []string) (err error) {
@@ -41,7 +41,7 @@ with it until its restart.`,
 		},
 	}
 	cmd.Flags().StringSliceVar(&names, "name", nil, "host name or address that clients use; may be repeated (default: server.tls_names)")
-	cmd.Flags().BoolVar(&replace, "replace", false, "make a new authority in place of one that is lost, leaked or about to expire")
+	cmd.Flags().BoolVar(&replace, "replace", false, "replace a CA that is lost, leaked or about to expire")
 	return cmd
 }
 
@@ -71,9 +71,9 @@ func (o *options) initTLS(names []string, replace bool) error {
 		return err
 	}
 	if a.Made {
-		o.out.say("Made a new authority. Back up %s: without it, every client needs another.", place.Path(certs.KeyFile))
+		o.out.say("Created a new CA. Back up %s: without it, every client needs another.", place.Path(certs.KeyFile))
 	} else {
-		o.out.say("Kept the authority in %s.", place.Path(certs.KeyFile))
+		o.out.say("Kept the CA in %s.", place.Path(certs.KeyFile))
 	}
 	if present, _, _, err := o.loadConfig(nil); err != nil || !present.Server.OwnAuthority() || !slices.Equal(present.Server.TLSNames, s.TLSNames) {
 		o.adviseTLSSettings(s)

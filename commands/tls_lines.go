@@ -35,7 +35,7 @@ func (o *options) workerLines(a *shape.Authority) string {
 // trustLines are what each kind of client needs.
 func (o *options) trustLines(a *shape.Authority) string {
 	return strings.Join([]string{
-		"An agent, minted with --brain-url " + a.URL + ":",
+		"An agent, created with --brain-url " + a.URL + ":",
 		o.workerLines(a),
 		"",
 		"An archive daemon, or this command line on another machine:",
@@ -59,11 +59,11 @@ func authorityOf(ctx context.Context, c *client, address string) *shape.Authorit
 
 func (o *options) adviseWorkerTrust(ctx context.Context, c *client, brainURL string) {
 	if a := authorityOf(ctx, c, brainURL); a != nil {
-		o.out.say("the worker must trust the server's own authority:\n%s", o.workerLines(a))
+		o.out.say("the worker must trust the server's built-in CA:\n%s", o.workerLines(a))
 	}
 }
 
 // browserAdvice goes with a link to a server that has its own authority.
 func (o *options) browserAdvice() string {
-	return "A browser warns until it trusts the server's own authority. For the steps, run: " + o.tlsLine("")
+	return "A browser warns until it trusts the server's built-in CA. For the steps, run: " + o.tlsLine("")
 }

@@ -48,13 +48,13 @@ func TestTLSInitPreparesAServer(t *testing.T) {
 	if exists(dir) {
 		t.Fatal("a refused command made the data directory")
 	}
-	tlsSays(t, dir, ExitOK, "tls init --name NAS.lan --name 192.0.2.10", "Made a new authority", `tls_names = ["nas.lan", "192.0.2.10"]`,
+	tlsSays(t, dir, ExitOK, "tls init --name NAS.lan --name 192.0.2.10", "Created a new CA", `tls_names = ["nas.lan", "192.0.2.10"]`,
 		"SSL_CERT_FILE=", "--control wss://nas.lan:7700/daemon/v2 --ca-file", "https://nas.lan:7700/console/")
 	ca := tlsSays(t, dir, ExitOK, "tls ca")
-	tlsSays(t, dir, ExitOK, "tls init", "Kept the authority")
+	tlsSays(t, dir, ExitOK, "tls init", "Kept the CA")
 	tlsSays(t, dir, ExitOK, "tls bundle", ca)
-	tlsSays(t, dir, ExitOK, "tls", "does not run", "SSL_CERT_FILE=")
-	tlsSays(t, dir, ExitOK, "tls init --replace", "Made a new authority")
+	tlsSays(t, dir, ExitOK, "tls", "is not running", "SSL_CERT_FILE=")
+	tlsSays(t, dir, ExitOK, "tls init --replace", "Created a new CA")
 	if tlsSays(t, dir, ExitOK, "tls ca") == ca {
 		t.Error("--replace kept the authority")
 	}

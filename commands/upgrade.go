@@ -34,9 +34,9 @@ func newUpgradeRehearseCommand(opts *options) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "rehearse",
-		Short: "Migrate a copy of the database with this binary, and tell the time and the space it takes",
+		Short: "Dry-run an upgrade on a copy of the database, and report the time and space it needs",
 		Long: `Run this with the new binary before you install it. It copies the database, migrates the copy as a start would, and
-removes it. The database is only read, and the old version may go on serving; its write-ahead log grows while the copy
+removes it. The database is only read, and the old version can keep serving; its write-ahead log grows while the copy
 is made.
 
 Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade will not fit on the disk.`,
@@ -63,9 +63,9 @@ Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade 
 				}}, dir)
 			switch {
 			case err != nil && cmd.Context().Err() != nil:
-				return exitf(ExitFailed, "the rehearsal was interrupted; nothing was changed")
+				return exitf(ExitFailed, "the dry run was interrupted; nothing was changed")
 			case err != nil && began:
-				return exitf(ExitFailed, "the rehearsal failed, and nothing was changed: %v", err)
+				return exitf(ExitFailed, "the dry run failed, and nothing was changed: %v", err)
 			case err != nil:
 				return err
 			}
@@ -89,7 +89,7 @@ func (o *options) showRehearsal(r store.Rehearsal) (err error) {
 		const step = 10 * time.Millisecond
 		err = o.out.facts(
 			[2]string{"schema", fmt.Sprintf("%d to %d, migrated without error", r.From, r.To)},
-			[2]string{"time", fmt.Sprintf("%s without service, %s of it for the snapshot", took.Round(step), r.SnapshotTime.Round(step))},
+			[2]string{"time", fmt.Sprintf("%s of downtime, %s of it for the snapshot", took.Round(step), r.SnapshotTime.Round(step))},
 			[2]string{"space", fmt.Sprintf("%s, %s of it for the snapshot", bytesText(r.NeededBytes()), bytesText(r.SnapshotBytes))},
 			[2]string{"free", bytesText(r.FreeBytes)})
 	}

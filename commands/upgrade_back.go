@@ -25,7 +25,7 @@ var losses = []struct {
 	{"projects", "project", "projects", store.Tally{Table: "projects", Column: "id"}},
 	{"agents", "agent", "agents", store.Tally{Table: "agents", Column: "id"}},
 	{"api_keys", "API key", "API keys", store.Tally{Table: "api_keys", Column: "id"}},
-	{"people", "person", "people", store.Tally{Table: "people", Column: "id"}},
+	{"people", "user", "users", store.Tally{Table: "people", Column: "id"}},
 	{"rooms", "room", "rooms", store.Tally{Table: "rooms", Column: "id"}},
 	{"room_agents", "room agent", "room agents", store.Tally{Table: "room_agents", Column: "id"}},
 	{"room_items", "item in rooms", "items in rooms", store.Tally{Table: "room_items", Column: "id"}},
@@ -35,7 +35,7 @@ var losses = []struct {
 	{"revoked_api_keys", "revoked API key", "revoked API keys", store.Tally{Table: "api_keys", Column: "revoked_at", Known: true}},
 	{"revoked_registration_keys", "revoked registration key", "revoked registration keys",
 		store.Tally{Table: "registration_keys", Column: "revoked_at", Known: true}},
-	{"disabled_people", "disabled person", "disabled people", store.Tally{Table: "people", Column: "disabled_at", Known: true}},
+	{"disabled_people", "disabled user", "disabled users", store.Tally{Table: "people", Column: "disabled_at", Known: true}},
 }
 
 type wayBackResult struct {
@@ -77,7 +77,7 @@ func (o *options) rollBack(cmd *cobra.Command, confirm confirmation) error {
 		return err
 	}
 	defer w.Close()
-	o.out.say("Going back to schema %d, from the snapshot %s", w.Snapshot.Version, w.Snapshot.Path)
+	o.out.say("Rolling back to schema %d, from the snapshot %s", w.Snapshot.Version, w.Snapshot.Path)
 	lost := o.sayLosses(ctx, w)
 	if len(w.Drops) > 0 {
 		o.out.say("Left out, because the old version refuses to start with them: %s. Stop the program that made them, such as Litestream.",
@@ -90,7 +90,7 @@ func (o *options) rollBack(cmd *cobra.Command, confirm confirmation) error {
 	if err := w.Busy(); err != nil {
 		return inUse(err, "stop the server first; nothing was changed")
 	}
-	if err := confirm.ask(o, "Go back?"); err != nil {
+	if err := confirm.ask(o, "Roll back?"); err != nil {
 		return err
 	}
 	r, err := w.Take(ctx, o.now())
@@ -130,7 +130,7 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 	}
 	o.out.say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))
 	if len(shutOut) > 0 {
-		o.out.say("These will work again: %s. Shut them out once more.", strings.Join(shutOut, ", "))
+		o.out.say("These will work again: %s. Revoke or disable them again.", strings.Join(shutOut, ", "))
 	}
 	if lost["archive_jobs"] > 0 {
 		o.out.say("What archive jobs copied, moved or deleted stays as it is on the disks.")

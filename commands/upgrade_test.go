@@ -66,9 +66,9 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 		expect(t, "", ExitOK, "nothing to migrate", "upgrade", "rehearse")
 		expect(t, "y\n", ExitConflict, loss+".*stop the server first", back...)
 	})
-	expect(t, "", ExitUsage, loss+".*Say so with --yes", back...)
+	expect(t, "", ExitUsage, loss+".*Confirm with --yes", back...)
 	expect(t, "n\n", ExitFailed, loss+".*nothing changed", back...)
-	expect(t, "y\n", ExitOK, loss+`.*Go back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
+	expect(t, "y\n", ExitOK, loss+`.*Roll back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
 	expect(t, "y\n", ExitNotFound, "no snapshot of an earlier schema", back...)
 }
 

@@ -58,7 +58,7 @@ func mapError(err error) error {
 		return fault.Wrap(fault.NotFound, err, "not found")
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return fault.Wrap(fault.Canceled, err, "the request was given up by its caller")
+		return fault.Wrap(fault.Canceled, err, "the request was cancelled by its caller")
 	}
 	var s *sqlite.Error
 	if errors.As(err, &s) {

@@ -85,7 +85,7 @@ func (p *readPool) take(ctx context.Context) (*conn, error) {
 		}
 		return c, nil
 	case <-ctx.Done():
-		return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before it was read")
+		return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was cancelled before it was read")
 	case <-p.stop:
 		return nil, fault.Wrap(fault.Unavailable, fmt.Errorf("view: database closed"), "the server is stopping")
 	}

@@ -139,7 +139,7 @@ func claimStage(dir string) (*stage, error) {
 	}
 	lock, err := lockFile(filepath.Join(dir, "lock"))
 	if InUse(err) {
-		return nil, fault.New(fault.Conflict, "another rehearsal is at work in %s", dir)
+		return nil, fault.New(fault.Conflict, "another dry run is in progress in %s", dir)
 	}
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func TestRehearsalThatFailsLeavesNothing(t *testing.T) {
 		{"restore --before-upgrade", func(o *Options) { o.Migrations = scriptFS() }},
 		{"not enough disk space", func(o *Options) { o.Hooks.FreeBytes = func() int64 { return 0 } }},
 		{"differs from schema.sql", func(o *Options) { o.Schema = schemaV3 }},
-		{"another rehearsal is at work", func(o *Options) {
+		{"another dry run is in progress", func(o *Options) {
 			o.Hooks.BeforeMigrationCommit = func(int) error {
 				_, err := Rehearse(ctx, programOf(path, 4), "")
 				return err

@@ -175,7 +175,7 @@ func (w *writer) await(ctx context.Context, r *request, suspect chan struct{}) e
 }
 
 func canceled(op string, cause error) error {
-	return fault.Wrap(fault.Canceled, fmt.Errorf("%s: %w", op, cause), "the request was given up before it was applied")
+	return fault.Wrap(fault.Canceled, fmt.Errorf("%s: %w", op, cause), "the request was cancelled before it was applied")
 }
 
 func nested(op string) error {

@@ -125,7 +125,7 @@ func (a *Archive) machines(ctx context.Context, add func(Concern)) error {
 			add(c)
 		case d.Paused:
 			c.Kind, c.Level, c.Since = DaemonPaused, Held, d.EpochSince
-			c.Title, c.Detail = "archive daemon "+d.ID.String()[:8]+" gets no new jobs", "two databases answer to its id"
+			c.Title, c.Detail = "archive daemon "+d.ID.String()[:8]+" gets no new jobs", "two databases use its id"
 			add(c)
 		}
 	}

@@ -85,7 +85,7 @@ func (v survey) failures() error {
 			c.Detail += " at " + g.frame
 		}
 		if g.reopened > 0 {
-			c.Detail += ", came back " + human.Plural(g.reopened, "time", "times")
+			c.Detail += ", regressed " + human.Plural(g.reopened, "time", "times")
 			if !g.byPerson {
 				c.Since = g.stateAt
 			}
@@ -177,7 +177,7 @@ func (v survey) queues() error {
 	queues = slices.DeleteFunc(queues, func(q task.UnservedQueue) bool { return v.tx.Now().Sub(q.LastSeenAt) > overFor })
 	for _, q := range queues {
 		c := Concern{Kind: QueueUnserved, Level: Waiting, Of: "queue", ID: q.ID, Name: q.Name,
-			Title: "no worker is known to take from queue " + q.Name, Detail: "its last worker is gone", Next: "signalbox workers",
+			Title: "queue " + q.Name + " has no worker", Detail: "its last worker is gone", Next: "signalbox workers",
 			Count: 1, Since: q.Since}
 		if q.PendingCount != nil {
 			c.Count, c.Detail = *q.PendingCount, human.Plural(*q.PendingCount, "task waits", "tasks wait")+" in it"

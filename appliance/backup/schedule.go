@@ -76,7 +76,7 @@ func NewSchedule(o ScheduleOptions) *Schedule {
 	s.state.Owner, s.state.Home = takeOwner(s.saved, filepath.Dir(o.StateFile), s.state.Dir)
 	if s.saved.Owner != "" && s.saved.Owner != s.state.Owner {
 		o.Log.Warn().Str("dir", s.state.Dir).
-			Msg("the data directory was moved or copied: the backups that it made before are no longer thinned out")
+			Msg("the data directory was moved or copied: the backups that it made before are no longer pruned")
 	}
 	s.mark, s.o.Directory.Owner = Mark{Epoch: o.Epoch, Owner: s.state.Owner}, s.state.Owner
 	return s
@@ -103,7 +103,7 @@ func (s *Schedule) turn(ctx context.Context) {
 		st = s.look()
 	}
 	if ctx.Err() == nil && st.drillIsDue(s.o.Clock.Now()) && exists(st.Path) {
-		s.attempt(ctx, "drill of the last backup", func(st *state) *job { return &st.Drill }, DrillEvery, s.drill)
+		s.attempt(ctx, "restore test of the last backup", func(st *state) *job { return &st.Drill }, DrillEvery, s.drill)
 	}
 }
 
@@ -184,7 +184,7 @@ func (s *Schedule) thin(ctx context.Context, made File) (removed int, err error)
 	drop, early := s.o.Keep.Thin(weighed(ctx, made), others, free-d.reserve())
 	if early > 0 {
 		s.o.Log.Warn().Int("backups", early).Int64("free_bytes", free).
-			Msg("the oldest backups go before their time, for lack of room: free space, or set backup.dir to a larger disk")
+			Msg("the oldest backups are removed early for lack of space: free space, or set backup.dir to a larger disk")
 	}
 	for _, f := range drop {
 		if e := Remove(f); e != nil {
@@ -202,7 +202,7 @@ func (s *Schedule) drill(ctx context.Context) error {
 		err = found.err()
 	}
 	if err == nil {
-		s.o.Log.Info().Str("file", found.Path).Msg("drill passed: the last backup restores and starts")
+		s.o.Log.Info().Str("file", found.Path).Msg("restore test passed: the last backup restores and starts")
 	}
 	return err
 }
@@ -297,7 +297,7 @@ func (s *Schedule) Trouble() string {
 	}
 	switch {
 	case j.Error != "":
-		return fmt.Sprintf("%s The last try ended with: %s. Free space or set backup.dir if the disk is the cause; it is tried again.",
+		return fmt.Sprintf("%s The last attempt failed with: %s. Free space or set backup.dir if the disk is the cause; it is tried again.",
 			last, j.Error)
 	case s.late.IsZero():
 		return ""
@@ -314,9 +314,9 @@ func (s *Schedule) DrillTrouble() string {
 	const next = " Run `signalbox backup verify` to try again."
 	switch j := s.look().Drill; {
 	case j.Error != "":
-		return "The drill of the last backup failed: " + j.Error + "." + next
+		return "The restore test of the last backup failed: " + j.Error + "." + next
 	case j.Tries > 3:
-		return "The server keeps stopping before the drill of its last backup is done." + next
+		return "The server keeps stopping before the restore test of its last backup is done." + next
 	}
 	return ""
 }

@@ -199,7 +199,7 @@ func TestScheduleLeavesASmallDiskItsRoom(t *testing.T) {
 		return ctx.Err()
 	}
 	r.pass(settle)
-	r.want(1, 0, "given up: less than 256 MiB")
+	r.want(1, 0, "aborted: less than 256 MiB")
 	if left, _ := os.ReadDir(r.o.Directory.Path()); len(left) > 0 {
 		t.Errorf("left %v", left)
 	}

@@ -58,7 +58,7 @@ func (d Directory) Stage(ctx context.Context, need Need, work func(ctx context.C
 	if err := d.checkRoom(need.database+copied, need.spare); err != nil {
 		return err
 	}
-	full := fault.New(fault.Unavailable, "given up: less than %d MiB were left free in %s", d.reserve()>>20, d.Path())
+	full := fault.New(fault.Unavailable, "aborted: less than %d MiB were left free in %s", d.reserve()>>20, d.Path())
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()

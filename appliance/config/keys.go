@@ -112,8 +112,8 @@ func secret(b *binding) { b.Secret = true }
 func bindTop(c *Config) []binding {
 	return []binding{
 		key("data_dir", textValue{p: &c.DataDir, text: "a directory path", ok: checkDataDir},
-			"Directory of the database, minted secrets, the admin socket and addresses.json; created with mode 0700.",
-			"Put it on the disk whose fsync you trust; every acknowledgement waits for it."),
+			"Directory of the database, generated secrets, the admin socket and addresses.json; created with mode 0700.",
+			"Use a disk with reliable fsync; every acknowledgement waits for it."),
 	}
 }
 
@@ -121,7 +121,7 @@ func bindServer(s *Server) []binding {
 	return []binding{
 		key("server.listen", textValue{p: &s.Listen, text: "host:port; port 0 lets the system choose", ok: checkListen},
 			"TCP address of the main listener: agents, REST API and health.",
-			"Change it to be reached from other machines; off loopback it needs TLS or behind_proxy.",
+			"Change it to accept connections from other machines; off loopback it needs TLS or behind_proxy.",
 			short("SIGNALBOX_LISTEN"), z4j("Z4J_BIND_HOST", "Z4J_BIND_PORT")),
 		key("server.admin_socket", textValue{p: &s.AdminSocket, text: "a path of at most 107 bytes, or empty", ok: checkSocket},
 			"Path of the local admin socket (mode 0600); empty means signalbox.sock in the data directory.",
@@ -137,7 +137,7 @@ func bindServer(s *Server) []binding {
 			"Turn it on behind nginx, Caddy or a load balancer, and list that proxy in trusted_proxies."),
 		key("server.public_url",
 			textValue{p: &s.PublicURL, text: "an http or https URL, or empty", ok: checkPublicURL, normal: normalPublicURL},
-			"Address at which people reach this server, such as https://example.com/signalbox. A proxy may keep or strip its path.",
+			"Address at which users reach this server, such as https://example.com/signalbox. A proxy may keep or strip its path.",
 			"Set it behind a proxy, and to have notifications link to the console."),
 		key("server.allowed_hosts", hostsValue(&s.AllowedHosts),
 			"Host header allowlist; hosts other than these and that of public_url get 400. Empty allows every host.",
@@ -147,18 +147,18 @@ func bindServer(s *Server) []binding {
 			"List your proxy, or rate limits and allowlists see its address instead of the client's.",
 			z4j("Z4J_TRUSTED_PROXIES")),
 		key("server.agent_ip_allowlist", prefixesValue(&s.AgentIPAllowlist),
-			"Addresses of workers, room agents, MCP hosts and archive daemons, judged before the token. "+
+			"Addresses of workers, room agents, MCP hosts and archive daemons, checked before the token. "+
 				"Empty means no restriction; loopback is not exempt.",
 			"Set it when all of them live in known networks.", z4j("Z4J_AGENT_IP_ALLOWLIST"), reload),
 		key("server.api_ip_allowlist", prefixesValue(&s.APIIPAllowlist),
 			"Addresses that may use the REST API. Empty means no restriction; loopback is not exempt.",
 			"Set it to the networks of your operators and scripts.", z4j("Z4J_API_IP_ALLOWLIST"), reload),
 		key("server.dashboard_ip_allowlist", prefixesValue(&s.DashboardIPAllowlist),
-			"Addresses from which people may use /gateway. Empty means no restriction; loopback is not exempt.",
-			"Set it to the networks of the people who sign in.", z4j("Z4J_DASHBOARD_IP_ALLOWLIST"), reload),
+			"Addresses from which users may use /gateway. Empty means no restriction; loopback is not exempt.",
+			"Set it to the networks of the users who sign in.", z4j("Z4J_DASHBOARD_IP_ALLOWLIST"), reload),
 		key("server.drain_timeout", durationValue{&s.DrainTimeout, seconds(1), seconds(600)},
 			"How long a shutdown waits for requests and sessions before it ends them.",
-			"Keep it below the patience of your service manager."),
+			"Keep it below the stop timeout of your service manager."),
 		key("server.max_payload_size", sizeValue{&s.MaxPayloadSize, 128, 0},
 			"Largest HTTP request body; larger ones get 413. Schedules, bulk retries and batches may always have 4 MiB; "+
 				"/agent/events and the texts and files of rooms have their own limits.",
@@ -173,9 +173,9 @@ func bindMetrics(m *Metrics) []binding {
 	return []binding{
 		key("metrics.enabled", boolValue{&m.Enabled},
 			"Allows /metrics to be served. By itself it opens nothing: listen or public says where.",
-			"Turn it off to keep /metrics shut whatever listen and public say.", z4j("Z4J_METRICS_ENABLED")),
+			"Turn it off to keep /metrics closed whatever listen and public say.", z4j("Z4J_METRICS_ENABLED")),
 		key("metrics.listen", textValue{p: &m.Listen, text: "host:port, or empty", ok: optional(checkListen)},
-			"Own listener for /metrics; empty means none.",
+			"Separate listener for /metrics; empty means none.",
 			"Set it, for example to 127.0.0.1:7701, to scrape without touching the public port. Off loopback it needs auth_token."),
 		key("metrics.auth_token", secretValue{p: &m.AuthToken, text: "16 to 1024 printable characters without spaces, or empty", judge: checkToken},
 			"Bearer token that a scraper must present.",
@@ -191,7 +191,7 @@ func bindLog(l *Log) []binding {
 	return []binding{
 		key("log.level", enumValue[LogLevel]{&l.Level, &l.Level, LogLevels()},
 			"Lowest level that is written.",
-			"Use debug to follow single sessions; SIGHUP takes it without a restart.", reload),
+			"Use debug to follow single sessions; SIGHUP applies it without a restart.", reload),
 		key("log.format", enumValue[LogFormat]{&l.Format, &l.Format, LogFormats()},
 			"Form of log lines; auto is text on a terminal and JSON otherwise.",
 			"Force json when a terminal is attached but a collector reads."),
@@ -201,12 +201,12 @@ func bindLog(l *Log) []binding {
 func bindSecret(s *Secrets) []binding {
 	return []binding{
 		key("secret.secret", secretValue{p: &s.Secret, text: "at least 32 bytes, or empty", judge: masterSecretRule},
-			"Master secret behind agent tokens and project secrets; empty means one is minted into secret.key in the data directory.",
+			"Master secret behind agent tokens and project secrets; empty means one is generated in secret.key in the data directory.",
 			"Set it, best by SIGNALBOX_SECRET_FILE, to keep it apart from the data.",
 			short("SIGNALBOX_SECRET"), z4j("Z4J_SECRET"), secret),
 		key("secret.previous_secrets", secretsValue(&s.PreviousSecrets),
-			"Former master secrets, newest first; tokens and API keys made under them stay valid, and their audit rows verify.",
-			"Move the old secret here when you rotate; drop it once no token, API key or kept audit row is of its time.",
+			"Previous master secrets, newest first; tokens and API keys made under them stay valid, and their audit rows verify.",
+			"Move the old secret here when you rotate; drop it once no token, API key or kept audit row depends on it.",
 			short("SIGNALBOX_PREVIOUS_SECRETS"), z4j("Z4J_PREVIOUS_SECRETS"), secret),
 	}
 }

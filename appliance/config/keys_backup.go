@@ -28,19 +28,19 @@ func (c *Config) BackupDir() string { return cmp.Or(c.Backup.Dir, filepath.Join(
 func bindBackup(b *Backup) []binding {
 	return []binding{
 		key("backup.every", durationValue{&b.Every, 0, 31 * 24 * time.Hour},
-			"Time between two backups; 0 turns the schedule and its drill off.",
-			"Lower it to lose less with the database. Turn it off only if something else makes backups."),
+			"Time between two backups; 0 turns off scheduled backups and restore tests.",
+			"Lower it to lose less data if the database is lost. Turn it off only if something else makes backups."),
 		key("backup.dir", textValue{p: &b.Dir, text: "a directory path, or empty", ok: checkPath},
 			"Directory of the backups; empty means backups in the data directory.",
 			"Put it on another disk, to survive the loss of the database's."),
 		key("backup.keep_daily", intValue{&b.KeepDaily, 0, 1000},
-			"Days of which the last scheduled backup is kept. Only days with a backup count.",
+			"Days for which the last scheduled backup is kept. Only days with a backup count.",
 			"Lower it to save space: each backup is as large as the database."),
 		key("backup.keep_weekly", intValue{&b.KeepWeekly, 0, 1000},
-			"Weeks of which the last scheduled backup is kept.",
+			"Weeks for which the last scheduled backup is kept.",
 			"Raise it when mistakes are noticed late."),
 		key("backup.keep_monthly", intValue{&b.KeepMonthly, 0, 1000},
-			"Months of which the last scheduled backup is kept.",
+			"Months for which the last scheduled backup is kept.",
 			"Lower it when deleted data must also leave the backups soon."),
 	}
 }

@@ -22,15 +22,15 @@ func sectionDoc(section string) string {
 	case "store":
 		return "SQLite. The defaults suit a small machine with an SSD."
 	case "backup":
-		return "Backups by schedule: each is checked, and old ones are thinned out."
+		return "Scheduled backups: each is checked, and old ones are pruned."
 	case "agent":
-		return "The agent plane: commands, sessions, limits, retention."
+		return "Task queues: commands, sessions, limits, retention."
 	case "schedules":
-		return "Schedules of the agent plane: what counts as missed, and how it is caught up with."
+		return "Schedules: what counts as missed, and how it is caught up with."
 	case "room":
-		return "The rooms plane: what waits for agents, sizes, attachments."
+		return "Rooms: event queues of agents, sizes, attachments."
 	case "archive":
-		return "The archive plane: the daemons' token, liveness, and limits of their connections."
+		return "Archive: the daemons' token, liveness, and limits of their connections."
 	}
 	return ""
 }

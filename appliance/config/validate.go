@@ -127,7 +127,7 @@ func (v *validator) listeners() {
 		return
 	}
 	if m.Public {
-		v.add("metrics.public", "needs metrics.auth_token, because the main listener is open to strangers")
+		v.add("metrics.public", "needs metrics.auth_token, because the main listener may be publicly reachable")
 	}
 	if m.Listen != "" && v.fine("metrics.listen") && !isLoopback(m.Listen) {
 		v.add("metrics.listen", fmt.Sprintf("%s can be reached from other machines and needs metrics.auth_token", m.Listen))

@@ -58,7 +58,7 @@ func TestRules(t *testing.T) {
 		{"small payload", func(c *Config) { c.Server.MaxPayloadSize = 127 },
 			[]string{"server.max_payload_size: must be at least 128, got 127"}},
 		{"public metrics without token", func(c *Config) { c.Metrics.Public = true },
-			[]string{"metrics.public: needs metrics.auth_token, because the main listener is open to strangers"}},
+			[]string{"metrics.public: needs metrics.auth_token, because the main listener may be publicly reachable"}},
 		{"open metrics without token", func(c *Config) { c.Metrics.Listen = ":9" },
 			[]string{"metrics.listen: :9 can be reached from other machines and needs metrics.auth_token"}},
 		{"open metrics with token", func(c *Config) {

@@ -78,7 +78,7 @@ func judgeChain(chain []*x509.Certificate, host string, roots *x509.CertPool, no
 	case err == nil:
 		return daysLeft(leaf, now), false
 	case !unknownAuthority:
-		return TLS.Is(Problem, "The certificate's chain is not valid: %v.", err).Do("Get the present chain from its authority."), false
+		return TLS.Is(Problem, "The certificate's chain is not valid: %v.", err).Do("Get the current chain from its CA."), false
 	case lacksIntermediate(chain):
 		return TLS.Is(Problem, "The certificate comes without its intermediate; browsers forgive that, agents do not.").Do("Use fullchain.pem."), true
 	}
@@ -87,7 +87,7 @@ func judgeChain(chain []*x509.Certificate, host string, roots *x509.CertPool, no
 	if strings.HasPrefix(issuer.CommonName, "Signalbox authority ") {
 		return r.Do("Run `signalbox tls bundle` on the server, and give the agent what it prints as the file in `SSL_CERT_FILE`."), true
 	}
-	return r.Do("Give the agent a bundle with that authority in `SSL_CERT_FILE`. If it is an intermediate, serve fullchain.pem."), true
+	return r.Do("Give the agent a bundle with that CA in `SSL_CERT_FILE`. If it is an intermediate, serve fullchain.pem."), true
 }
 
 // lacksIntermediate reports a certificate that comes alone and says where its issuer can be fetched, as browsers would.

@@ -206,7 +206,7 @@ func measureSpace(database string) (free, used int64, err error) {
 	}
 	var st unix.Statfs_t
 	if err = unix.Statfs(nearest(database), &st); err == nil && st.Blocks == 0 {
-		err = errors.New("the file system tells no size")
+		err = errors.New("the file system reports no size")
 	}
 	return int64(st.Bavail) * int64(st.Bsize), used, err
 }

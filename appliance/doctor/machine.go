@@ -92,11 +92,11 @@ func (m Machine) Judge() Report {
 	}
 	switch {
 	case errors.Is(m.AuthorityErr, fs.ErrPermission):
-		r = append(r, TLS.Is(Skipped, "This user cannot read the own authority: %v.", m.AuthorityErr))
+		r = append(r, TLS.Is(Skipped, "This user cannot read the built-in CA: %v.", m.AuthorityErr))
 	case m.AuthorityErr != nil:
-		r = append(r, TLS.Is(Problem, "The server cannot start with its own authority.").Do("%v.", m.AuthorityErr))
+		r = append(r, TLS.Is(Problem, "The server cannot start with its built-in CA.").Do("%v.", m.AuthorityErr))
 	case m.ChainErr != nil:
-		r = append(r, TLS.Is(Problem, "The certificate cannot be read: %v.", m.ChainErr).Do("Run `signalbox config check`, and look at the server's log."))
+		r = append(r, TLS.Is(Problem, "The certificate cannot be read: %v.", m.ChainErr).Do("Run `signalbox config check`, and check the server's log."))
 	case len(m.Chain) > 0:
 		r = append(r, OwnCertificate(m.Chain, m.Host, m.Roots, m.Now))
 	}
@@ -110,11 +110,11 @@ func (m Master) judge() Result {
 		return Secret.Is(Skipped, "The master secret is neither in the data directory nor configured for this command.").
 			Do("Name its file; with the packaged unit, `SIGNALBOX_SECRET_FILE=/etc/signalbox/secret.key`.")
 	case m.Err != nil:
-		return Secret.Is(Skipped, "The master secret cannot be held against the database: %v.", m.Err)
+		return Secret.Is(Skipped, "The master secret cannot be checked against the database: %v.", m.Err)
 	case m.Wrong:
 		return WrongSecret()
 	}
-	return Secret.Is(OK, "The master secret fits the database.")
+	return Secret.Is(OK, "The master secret matches the database.")
 }
 
 // Judge says whether the server can use its directory. running says that UID is the server's own.
@@ -139,7 +139,7 @@ func (o Ownership) Judge(running bool) Result {
 	}
 	if o.WriteErr != nil {
 		return Owner.Is(Problem, "As %d, nothing can be written: %v.", o.UID, o.WriteErr).
-			Do("Give the server a data directory of its own, on a disk that is writable and has room.")
+			Do("Give the server a data directory of its own, on a disk that is writable and has free space.")
 	}
 	if len(o.Owned) == 0 {
 		return Owner.Is(Note, "The data directory is not there; user %d could make it.", o.UID)
@@ -168,7 +168,7 @@ func (s Storage) fileSystem() Result {
 	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
 		return FileSystem.Is(Warning, "The data directory is in memory, and is lost with the next boot.").Do("Use a path on a disk.")
 	case 0:
-		return FileSystem.Is(Skipped, "The file system does not tell its type.")
+		return FileSystem.Is(Skipped, "The file system does not report its type.")
 	}
 	return FileSystem.Is(OK, "The data directory is on a local file system.")
 }
@@ -240,7 +240,7 @@ func (m Machine) otherWriter() Result {
 
 // LitestreamBeside is the result for a database with Litestream's tables.
 func LitestreamBeside() Result {
-	return OtherWriter.Is(Note, "Litestream runs beside us, or did: that is fine.").
+	return OtherWriter.Is(Note, "Litestream replicates this database, or did: that is fine.").
 		Do("Restore its copy with `signalbox restore FILE`, never into place by hand.")
 }
 
@@ -276,9 +276,9 @@ const unsynchronized = 16 * time.Second
 func OwnClock(maxError time.Duration, err error) Result {
 	switch {
 	case err != nil:
-		return Clock.Is(Skipped, "The kernel does not tell whether the clock is synchronized: %v.", err)
+		return Clock.Is(Skipped, "The kernel does not report whether the clock is synchronized: %v.", err)
 	case maxError >= unsynchronized:
-		return Clock.Is(Warning, "Nothing keeps this clock in time, and agents are refused once theirs differs by 60 s.").
+		return Clock.Is(Warning, "This clock is not synchronized, and agents are refused once theirs differs by 60 s.").
 			Do("Turn on NTP: `timedatectl set-ntp true`, on the host if this is a container.")
 	}
 	return Clock.Is(OK, "This clock is synchronized.")

@@ -21,14 +21,14 @@ type Notice struct {
 }
 
 var titles = map[Check]string{
-	Upgrade:     "a proxy lets no WebSocket through",
+	Upgrade:     "a proxy blocks WebSockets",
 	Idle:        "connections are cut at the same age",
 	Address:     "the addresses of clients are lost",
 	Clock:       "an agent is refused for its clock",
 	FileSystem:  "the data directory is on a network file system",
 	Synced:      "the data directory is in a synced folder",
 	OtherWriter: "another program writes to the database",
-	Secret:      "the master secret is not that of the database",
+	Secret:      "the master secret does not match the database",
 }
 
 // Title is the notice in a few words.

@@ -173,7 +173,7 @@ func TestServerNoticesAnotherWriterAndKnowsLitestream(t *testing.T) {
 	w.says(text)
 	w.Clock.Advance(doctor.NoticeLasts + time.Second)
 	w.Pump(time.Minute, "the end of the notice", func(wait <-chan time.Time) bool { <-wait; return len(w.told()) == 0 })
-	writeUntil("_litestream_seq", "Litestream runs beside us")
+	writeUntil("_litestream_seq", "Litestream replicates")
 	w.saysNothing("beside Litestream")
 }
 
@@ -235,7 +235,7 @@ func TestServerNoticesAWrongMasterSecret(t *testing.T) {
 	}{{config.NewSecret(strings.Repeat("another ", 5)), true}, {right, false}} {
 		w.Config.Secret.Secret = c.secret
 		w.Restart()
-		for path, want := range map[string]string{"/status": "the master secret is not", "/doctor/machine": `"master_secret","level":"problem"`} {
+		for path, want := range map[string]string{"/status": "the master secret does not match", "/doctor/machine": `"master_secret","level":"problem"`} {
 			if code, body := w.Admin("GET", path, nil); code != http.StatusOK || strings.Contains(string(body), want) != c.told {
 				t.Errorf("%s, want it told: %v: %d %s", path, c.told, code, body)
 			}

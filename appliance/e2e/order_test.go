@@ -58,11 +58,11 @@ func TestOrderOfStopAndStart(t *testing.T) {
 	s.Issue(m, "cancel-task", cancelFields("t-0"))
 	command(t, ws)
 	holders := roleHolders(t, s)
-	h.wantInOrder(t, "log: master secret made", "log: token of archive daemons made")
+	h.wantInOrder(t, "log: master secret created", "log: token of archive daemons made")
 
 	stopUnder(t, s, holders)
 	h.wantInOrder(t,
-		"log: going down",
+		"log: shutting down",
 		"log: session closed", // of the worker and of the room agent
 		"log: session closed",
 		"write: rooms.keep_connections", // with the last cursors of their streams

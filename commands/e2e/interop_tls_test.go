@@ -158,7 +158,7 @@ func TestInteropACME(t *testing.T) {
 
 	server.start() // on a port that the authority does not look at
 	troubled(0, "for the tls-alpn-01 challenge. It must reach this server at box.example:443")
-	troubled(2, "blocked.example has no certificate. The authority refused the order")
+	troubled(2, "blocked.example has no certificate. The CA refused the order")
 	server.kill(0)
 
 	server.listen = p.listen()

@@ -108,7 +108,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		t.Fatalf("%q, %v", line, err)
 	}
 	p.signal(syscall.SIGTERM)
-	p.awaitLog("going down")
+	p.awaitLog("shutting down")
 	p.signal(syscall.SIGTERM)
 	err = p.cmd.Wait()
 	var exit *exec.ExitError

@@ -18,7 +18,7 @@ import (
 const maxPath = 4096
 
 // errUpkeep answers while other upkeep is at work.
-var errUpkeep = &fault.Error{Code: fault.Unavailable, Msg: "another backup, check or vacuum is at work", Retry: 5 * time.Second}
+var errUpkeep = &fault.Error{Code: fault.Unavailable, Msg: "another backup, check or vacuum is running", Retry: 5 * time.Second}
 
 // doUpkeep runs fn alone, until the caller goes away or the server drains, and says how long it took.
 func (a *API) doUpkeep(c *call, fn func(ctx context.Context) error) (seconds float64, err error) {
@@ -31,7 +31,7 @@ func (a *API) doUpkeep(c *call, fn func(ctx context.Context) error) (seconds flo
 	start := a.opts.Clock.Now()
 	if err := fn(ctx); err != nil {
 		if errors.Is(context.Cause(ctx), transport.ErrDraining) {
-			return 0, fault.Wrap(fault.Unavailable, err, "the server is stopping, the work was given up")
+			return 0, fault.Wrap(fault.Unavailable, err, "the server is stopping; the operation was cancelled")
 		}
 		return 0, err
 	}

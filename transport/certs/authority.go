@@ -73,7 +73,7 @@ func (a *Authority) Fingerprint() string { return digest(a.pair.Leaf.Raw) }
 func (a *Authority) State(now time.Time) State {
 	s := State{Source: SourceAuthority, Names: []string{a.pair.Leaf.Subject.CommonName}, Expires: a.pair.Leaf.NotAfter}
 	if s.Expires.Sub(now) < authorityNotice {
-		s.Trouble = "The server's own authority " + ends(s.Expires, now) +
+		s.Trouble = "The server's built-in CA " + ends(s.Expires, now) +
 			". Make a new one with `signalbox tls init --replace`, give it to every client, and restart."
 	}
 	return s
@@ -97,7 +97,7 @@ func Bundle(authority []byte) []byte {
 	return text
 }
 
-const orReplace = "or make a new authority with `signalbox tls init --replace` and give it to every client"
+const orReplace = "or create a new CA with `signalbox tls init --replace` and give it to every client"
 
 // Read returns the authority and changes nothing: fs.ErrNotExist when there is none.
 func (p Place) Read() (*Authority, error) {
@@ -111,7 +111,7 @@ func (p Place) Read() (*Authority, error) {
 	}
 	pair, err := readPair(path)
 	if err == nil && !pair.Leaf.IsCA {
-		err = fmt.Errorf("%s: its certificate is not that of an authority", path)
+		err = fmt.Errorf("%s: its certificate is not a CA certificate", path)
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -139,14 +139,14 @@ func (p Place) Check(known bool) (*Authority, error) {
 		case err != nil:
 			return nil, err
 		case a == nil:
-			return nil, lost("clients may trust the authority in " + path)
+			return nil, lost("clients may trust the CA in " + path)
 		case !bytes.Equal(text, a.PEM()) && !p.isReplaced(text):
-			return nil, fmt.Errorf("%s is not the authority of %s, and clients may trust it; put the right key back, or remove %s",
+			return nil, fmt.Errorf("%s is not the CA of %s, and clients may trust it; put the right key back, or remove %s",
 				path, p.Path(KeyFile), path)
 		}
 	}
 	if a == nil && known {
-		return nil, lost("this database was served under an authority that clients may trust")
+		return nil, lost("this database was served under a CA that clients may trust")
 	}
 	return a, p.checkBundles()
 }

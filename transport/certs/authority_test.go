@@ -142,9 +142,9 @@ func TestAnAuthorityIsNeverReplacedSilently(t *testing.T) {
 		{"trust/ca.pem; put the file back", remove("tls"), true},
 		{"this database was served under", remove("tls", "trust"), true},
 		{"from a backup", write("tls/authority.key", ""), true},
-		{"not that of an authority", write("tls/authority.key", foreign["tls/server.key"].text), true},
-		{"is not the authority of", write("tls/authority.key", foreign["tls/authority.key"].text), true},
-		{"trust/ca.pem is not the authority of", write("trust/ca.pem", foreign["tls/ca.pem"].text), true},
+		{"not a CA certificate", write("tls/authority.key", foreign["tls/server.key"].text), true},
+		{"is not the CA of", write("tls/authority.key", foreign["tls/authority.key"].text), true},
+		{"trust/ca.pem is not the CA of", write("trust/ca.pem", foreign["tls/ca.pem"].text), true},
 		{"chmod 600", func(dir string) { check(os.Chmod(filepath.Join(dir, "tls/authority.key"), 0o640)) }, true},
 		{"was not written by Signalbox", write("trust/bundle.pem", "mine"), false},
 	} {

@@ -78,7 +78,7 @@ func (k *Keeper) States() (states []State) {
 	}
 	if k.Files != nil {
 		states = append(states, stateOf(SourceFiles, k.Files().Leaf, k.Clock.Now(),
-			"Put a new one into server.tls_cert_file and server.tls_key_file; it is taken without a restart."))
+			"Put a new one into server.tls_cert_file and server.tls_key_file; it is loaded without a restart."))
 	}
 	return states
 }

@@ -83,7 +83,7 @@ func TestOwnCertificateRenewsItself(t *testing.T) {
 	if k.Trouble() != "" {
 		t.Error(k.Trouble())
 	}
-	if pass((10*365 - 161) * day); !strings.Contains(k.Trouble(), "own authority expires in 100 days") {
+	if pass((10*365 - 161) * day); !strings.Contains(k.Trouble(), "built-in CA expires in 100 days") {
 		t.Errorf("trouble: %q", k.Trouble())
 	}
 }
@@ -154,7 +154,7 @@ func TestOrdersAreRepeatedAndRenewed(t *testing.T) {
 		}
 		pass(time.Minute)
 	}
-	is(5, "box.example has no certificate. The authority could not verify the name: Timeout during connect. It must reach this server at box.example:443")
+	is(5, "box.example has no certificate. The CA could not verify the name: Timeout during connect. It must reach this server at box.example:443")
 	p.fails.Store(nil)
 	pass(2 * time.Minute)
 	is(1, "")
@@ -168,7 +168,7 @@ func TestOrdersAreRepeatedAndRenewed(t *testing.T) {
 	is(1, "")
 	p.fails.Store(unreachable)
 	pass(9 * day)
-	is(1, "box.example expires in 19 days, on 2027-04-01. The authority could not verify")
+	is(1, "box.example expires in 19 days, on 2027-04-01. The CA could not verify")
 	p.fails.Store(nil)
 	pass(time.Hour)
 	is(1, "")
@@ -238,9 +238,9 @@ func TestAnOrderSaysWhyItFailed(t *testing.T) {
 		return a.states()[0].Trouble
 	}
 	for want, got := range map[string]string{
-		"limit of the authority is reached: too many orders. ": order(t.Context(), "/limited", trusted),
-		"/page did not get through":                            order(t.Context(), "/page", trusted),
-		"Name its authority in server.acme_ca_file":            order(t.Context(), "/page", x509.NewCertPool()),
+		"limit of the CA is reached: too many orders. ": order(t.Context(), "/limited", trusted),
+		"/page did not get through":                     order(t.Context(), "/page", trusted),
+		"Name its CA in server.acme_ca_file":            order(t.Context(), "/page", x509.NewCertPool()),
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)

@@ -114,15 +114,15 @@ func explain(host, directory string, err error) string {
 	_, limited := acme.RateLimit(err)
 	switch {
 	case errors.As(err, &challenge):
-		return fmt.Sprintf("The authority could not verify the name: %s. It must reach this server at %s:443 from outside, with no proxy "+
+		return fmt.Sprintf("The CA could not verify the name: %s. It must reach this server at %s:443 from outside, with no proxy "+
 			"that ends TLS in between; check DNS, firewall and port forwarding.", reason(challenge.Detail), host)
 	case errors.As(err, &refusal) && limited:
-		return fmt.Sprintf("A limit of the authority is reached: %s. The next order waits for it.", reason(refusal.Detail))
+		return fmt.Sprintf("A rate limit of the CA is reached: %s. The next order waits for it.", reason(refusal.Detail))
 	case errors.As(err, &refusal) && refusal.StatusCode < 500:
-		return fmt.Sprintf("The authority refused the order: %s. Check server.acme_hosts, acme_email and acme_directory; a name that is "+
+		return fmt.Sprintf("The CA refused the order: %s. Check server.acme_hosts, acme_email and acme_directory; a name that is "+
 			"not public needs server.tls = \"internal\".", reason(refusal.Detail))
 	case errors.As(err, &untrusted):
-		return fmt.Sprintf("The certificate of %s is not trusted. Name its authority in server.acme_ca_file.", directory)
+		return fmt.Sprintf("The certificate of %s is not trusted. Name its CA in server.acme_ca_file.", directory)
 	}
 	return fmt.Sprintf("The order at %s did not get through: %s. Check server.acme_directory, and that this machine can reach it.",
 		directory, reason(err.Error()))

@@ -60,7 +60,7 @@ func (o *Own) current() (*tls.Certificate, error) {
 	}
 	o.pair = pair
 	clear(o.byAddress)
-	o.log.Info().Strs("names", o.Names).Time("expires", pair.Leaf.NotAfter).Msg("TLS certificate issued by the own authority")
+	o.log.Info().Strs("names", o.Names).Time("expires", pair.Leaf.NotAfter).Msg("TLS certificate issued by the built-in CA")
 	if err := writePair(o.place.Path(serverFile), pair); err != nil { // a full disk must not end TLS
 		o.log.Warn().Err(err).Msg("TLS certificate is served but not stored; the next start issues another")
 	}
@@ -106,7 +106,7 @@ func (o *Own) States() []State {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := o.clock.Now()
-	served := stateOf(SourceInternal, o.pair.Leaf, now, "The log tells why it was not renewed.")
+	served := stateOf(SourceInternal, o.pair.Leaf, now, "The log shows why it was not renewed.")
 	served.Names = o.Names
 	return []State{served, o.Authority.State(now)}
 }

@@ -64,7 +64,7 @@ func TestMemberPages(t *testing.T) {
 	ben.get("/keys").shows("No API keys").lacks("New key")
 	ada.get("/people").is(403)
 	ada.post("/p/default/members/new", "person", "nobody@example.org", "role", "viewer").is(422, "No account has this address")
-	members := ada.post("/p/default/members/new", "person", "ben@example.org", "role", "viewer").shows("2 people have access", "Invite")
+	members := ada.post("/p/default/members/new", "person", "ben@example.org", "role", "viewer").shows("2 users have access", "Invite")
 	ben.get("/p/default/audit").is(403, "role auditor")
 	ben.post(members.addressOf("Change role…"), "role", "admin").is(403)
 	ada.get(members.addressOf("Change role…")).shows(" in Default")
@@ -74,7 +74,7 @@ func TestMemberPages(t *testing.T) {
 		t.Error("the navigation lacks the project's audit log")
 	}
 	ben.get(log).shows("membership.updated", "ada"+hostile).lacks("Verify", "person.created")
-	removed := ada.post(members.addressOf("Remove")).shows("1 person has access")
+	removed := ada.post(members.addressOf("Remove")).shows("1 user has access")
 	ben.get(log).is(403, "not a member")
 	ada.post(removed.addressOf("Undo")).shows()
 	ben.get(log).shows()

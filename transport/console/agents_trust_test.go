@@ -20,5 +20,5 @@ func TestSetupFitsTheOwnAuthority(t *testing.T) {
 	}
 	admin.post(form, "name", "far", "address", "https://proxy.example").shows("Waiting for far").lacks("SSL_CERT_FILE")
 	admin.get("/p/default/agents/" + s.Mint("old").ID.String() + "/setup").shows("SSL_CERT_FILE")
-	admin.get("/system").shows("Certificate", "Own authority", "running normally")
+	admin.get("/system").shows("Certificate", "Built-in CA", "running normally")
 }

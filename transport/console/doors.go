@@ -30,7 +30,7 @@ func (v *visit) doors() (all []door) {
 	}
 	if v.project.Slug != "" {
 		add(door{"list-checks", "Watch a task queue", "See what your Celery, RQ or Django workers do, and retry what fails.",
-			v.cli("agents", "mint", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}},
+			v.cli("agents", "create", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}},
 			v.api("agents"), v.api("agents"), action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})
 	}
 	add(door{"messages-square", "Open a room", "Give people and AI agents a place to talk, and see who heard what.",
@@ -45,7 +45,7 @@ func (v *visit) doors() (all []door) {
 }
 
 func doorsPage(v *visit) (*page, error) {
-	p := &page{View: "doors", Data: v.doors(), Title: "Connect", Lead: "Choose what to connect next.", Crumbs: []link{{Label: "Now", URL: v.url()}}}
+	p := &page{View: "doors", Data: v.doors(), Title: "Connect", Lead: "Choose what to connect next.", Crumbs: []link{{Label: "Overview", URL: v.url()}}}
 	if v.c.Archive && v.may(http.MethodGet, "/daemon-refusals") {
 		p.Actions = []action{{Label: "A machine does not connect?", URL: v.url("connect", "daemon", "progress"), Link: true, Tone: "quiet"}}
 	}

@@ -42,7 +42,7 @@ func invitationsPage(v *visit) (*page, error) {
 	p := &page{View: "invitations", Data: &data, Title: "Invitations", CLI: cli("invitations", "list"), Live: true,
 		Lead: count(len(data.Open), "invitation is", "invitations are") + " waiting to be accepted."}
 	if v.may(http.MethodGet, "/people") {
-		p.Crumbs = []link{{Label: "People", URL: v.url("people")}}
+		p.Crumbs = []link{{Label: "Users", URL: v.url("people")}}
 	}
 	if data.MayEdit = v.may(http.MethodPost, "/invitations"); data.MayEdit {
 		p.Actions = []action{{Label: "Invite someone", URL: v.url("invitations", "new"), Icon: "plus", Tone: "primary"}}

@@ -83,7 +83,7 @@ func keysPage(v *visit) (*page, error) {
 	p := &page{View: "keys", Data: pageOfAll(v, rows), Title: "API keys", Live: true,
 		CLI: cli("apikeys", "list"), Lead: count(len(rows), "key") + " for scripts and the command line."}
 	if person != "" {
-		p.Lead, p.Crumbs = "This person has "+count(len(rows), "key")+".", []link{{Label: "All keys", URL: v.url("keys")}}
+		p.Lead, p.Crumbs = "This user has "+count(len(rows), "key")+".", []link{{Label: "All keys", URL: v.url("keys")}}
 	}
 	if v.may(http.MethodPost, "/api-keys") && len(v.keyProjects()) > 0 {
 		p.Actions = []action{{Label: "New key…", URL: v.url("keys", "new"), Icon: "plus", Tone: "primary"}}
@@ -134,7 +134,7 @@ func newKeyForm(v *visit) (*form, error) {
 		f.Text = []string{"The key can never do more than you can, and stops working if your account is disabled."}
 	}
 	if len(v.keyProjects()) == 0 {
-		return nil, fault.New(fault.Forbidden, "you need access to a project before you can make a key")
+		return nil, fault.New(fault.Forbidden, "you need access to a project before you can create a key")
 	}
 	return f, v.need(http.MethodPost, "/api-keys")
 }
@@ -172,7 +172,7 @@ func revokeKeyForm(v *visit) (*form, error) {
 	f := &form{Title: "Revoke " + name + "?", Verb: "Revoke key", Danger: true, Confirm: name, Cancel: v.url("keys"),
 		CLI: cli("apikeys", "revoke", id),
 		Text: []string{"Whatever uses this key stops working at once. This cannot be undone.",
-			"Webhooks, schedules, policies and whatever else it set up go on. If there are any, you can disable them next."},
+			"Webhooks, schedules, policies and whatever else it set up stay active. If there are any, you can disable them next."},
 		Do: func() (*page, error) {
 			q := shape.RevokeKeyQuery{HandOver: v.value("hand_over") == "true"}
 			if err := v.call(http.MethodDelete, withQuery(path("api-keys", id), bind.Values(q)), nil, nil); err != nil {
@@ -181,11 +181,11 @@ func revokeKeyForm(v *visit) (*form, error) {
 			return v.offerSetups(done(v.url("keys"), "Revoked "+name+"."), "keys", "api-keys", id), nil
 		}}
 	if made := v.keysMadeBy(keys, id); len(made) > 0 {
-		f.Text = append(f.Text, "This also revokes "+count(len(made), "key")+" made with it: "+clip(300, strings.Join(made, ", "))+".")
+		f.Text = append(f.Text, "This also revokes "+count(len(made), "key")+" created with it: "+clip(300, strings.Join(made, ", "))+".")
 	}
 	if keys[i].Role == string(access.Admin) { // no other makes keys
-		f.Fields = []field{{Name: "hand_over", Kind: "checkbox", Label: "Keep the API keys and registration keys made with it",
-			Help: "Leave this off if the key has leaked. Agents and accounts made with it stay either way."}}
+		f.Fields = []field{{Name: "hand_over", Kind: "checkbox", Label: "Keep the API keys and registration keys created with it",
+			Help: "Leave this off if the key has leaked. Agents and accounts created with it stay either way."}}
 	}
 	if id == v.who.ID {
 		f.Text = append(f.Text, "You signed in with this key, so you will be signed out. To disable what it set up, do that first.")

@@ -19,7 +19,7 @@ func (v *visit) offerKeys(f *form, user string) (revoke func() (said, setups str
 		return nil, err
 	}
 	boxes := field{Name: "revoke", Label: "Keys to revoke now", Kind: "checkboxes",
-		Help: "Keys keep working after a password reset. Revoking an API key also revokes the keys made with it."}
+		Help: "Keys keep working after a password reset. Revoking an API key also revokes the keys created with it."}
 	for _, k := range l.Keys {
 		facts := "Created " + k.CreatedAt.Std().UTC().Format(keyTime)
 		if k.LastUsedAt != nil {

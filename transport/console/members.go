@@ -108,7 +108,7 @@ func membersPage(v *visit) (*page, error) {
 	}
 	data.List = pageOfAll(v, rows)
 	p := &page{View: "members", Data: data, Title: "Members", Live: true, CLI: v.cli("members", "list"),
-		Lead: count(len(active), "person has", "people have") + " access to " + v.project.Name + "."}
+		Lead: count(len(active), "user has", "users have") + " access to " + v.project.Name + "."}
 	if len(active) == 0 {
 		p.Lead = "Only API keys and the local admin have access to " + v.project.Name + "."
 	}
@@ -178,7 +178,7 @@ func (v *visit) membershipOfQuery() (m shape.Membership, back string, err error)
 func changeRoleForm(v *visit) (*form, error) {
 	m, back, err := v.membershipOfQuery()
 	return &form{Title: "Role of " + m.Name + " in " + v.placeOfRole(m.ProjectSlug), Fields: []field{memberRoleField(m.Role)},
-		Text: []string{"The change applies at once, also to the API keys they made."}, Verb: "Change role", Cancel: back,
+		Text: []string{"The change applies at once, also to the API keys they created."}, Verb: "Change role", Cancel: back,
 		Do: func() (*page, error) { return v.setMembership(plain(m.ProjectSlug), m.PersonID, back) },
 	}, err
 }
@@ -187,7 +187,7 @@ func removeMemberForm(v *visit) (*form, error) {
 	m, back, err := v.membershipOfQuery()
 	api, what := membershipsAPI(plain(m.ProjectSlug)), "the "+m.Role+" role in "+v.placeOfRole(m.ProjectSlug)
 	return &form{Title: "Remove " + what + "?", Verb: "Remove role", Danger: true, Cancel: back,
-		Text: []string{m.Name + " loses it at once, and so do the API keys they made. Only an admin can give it back."},
+		Text: []string{m.Name + " loses it at once, and so do the API keys they created. Only an admin can give it back."},
 		Do: func() (*page, error) {
 			if err := v.call(http.MethodDelete, api+path(m.PersonID), nil, nil); err != nil {
 				return nil, err

@@ -31,7 +31,7 @@ var (
 	queuePlaces = []place{
 		{"Failures", "triangle-alert", "failures", "failures"},
 		{"Tasks", "list-checks", "tasks", "tasks"},
-		{"Waiting", "hourglass", "waiting", "commands"},
+		{"Pending commands", "hourglass", "waiting", "commands"},
 		{"Schedules", "calendar-clock", "schedules", "schedules"},
 		{"Automation", "play", "automation", "rules"},
 		{"Trends", "chart-line", "trends", "tasks"},
@@ -56,7 +56,7 @@ var (
 		{"Routes", "route", "routes", "routes"},
 	}
 	adminPlaces = []place{
-		{"People", "users", "people", "people"},
+		{"Users", "users", "people", "people"},
 		{"API keys", "key-round", "keys", "api-keys"},
 	}
 	memberPlaces = []place{{"Members", "user", "members", "memberships"}}
@@ -74,7 +74,7 @@ func (v *visit) navigation() navigation {
 			n.Sections = append(n.Sections, section{title, links})
 		}
 	}
-	add("", []link{{Label: "Now", URL: v.url(), Icon: "activity", Current: v.here() == v.url()}})
+	add("", []link{{Label: "Overview", URL: v.url(), Icon: "activity", Current: v.here() == v.url()}})
 	add("Task queues", v.links(queuePlaces, v.projectURL, v.api))
 	add("Rooms", v.links(roomPlaces, v.url, path))
 	if v.c.Archive {

@@ -39,7 +39,7 @@ func nowPage(v *visit) (*page, error) {
 	if err := data.read(v); err != nil {
 		return nil, err
 	}
-	p := &page{View: "now", Data: &data, Title: "Now", Live: true, Lead: count(len(a.Items), "thing needs", "things need") + " you."}
+	p := &page{View: "now", Data: &data, Title: "Overview", Live: true, Lead: count(len(a.Items), "thing needs", "things need") + " attention."}
 	switch {
 	case a.Truncated:
 		p.Lead = "More than " + p.Lead
@@ -47,9 +47,9 @@ func nowPage(v *visit) (*page, error) {
 			data.More = append(data.More, link{Label: "All failures in " + project.Name, URL: v.url("p", project.Slug, "failures")})
 		}
 	case len(a.Items) == 0 && len(data.Doors) > 0:
-		p.Lead = "Nothing needs you. Choose where to start."
+		p.Lead = "Nothing needs attention. Choose where to start."
 	case len(a.Items) == 0:
-		p.Lead = "Nothing needs you."
+		p.Lead = "Nothing needs attention."
 	}
 	if len(data.Doors) == 0 && slices.ContainsFunc(v.doors(), func(d door) bool { return !d.Action.Link }) {
 		p.Actions = []action{{Label: "Connect more", URL: v.url("connect"), Icon: "plug", Link: true}}

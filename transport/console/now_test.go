@@ -27,7 +27,7 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	admin := signedIn(t, s, "admin")
-	admin.get("/").shows("Nothing needs you.", "signalbox agents mint web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Going on")
+	admin.get("/").shows("Nothing needs attention.", "signalbox agents create web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Activity")
 	signedIn(t, s, "viewer").get("/").shows("Watch a task queue").lacks("Connect a worker")
 	admin.get("/p/default/waiting").shows("Nothing waits.")
 	admin.get("/p/default/commands").shows("No commands yet")
@@ -46,8 +46,8 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	shop.FillRooms()
 	shop.Report(hostile, "failure", "t-1")
 	operator := signedIn(t, s, "operator")
-	now := operator.get("/").shows("things need you.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Resolve Ignore Retry 37 tasks…",
-		"1 scheduled run waits for an online rq agent", "1 command waits", "No worker is known to take from queue",
+	now := operator.get("/").shows("things need attention.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Resolve Ignore Retry 37 tasks…",
+		"1 scheduled run waits for an online rq agent", "1 command waits", "has no worker",
 		"review-bot is not listening in releases", "Tasks finished", "Next scheduled run").lacks("build-bot")
 	if text := now.text(); strings.LastIndex(text, "failing ") > strings.Index(text, "waiting ") {
 		t.Errorf("what waits comes before what fails: %s", text)
@@ -64,10 +64,10 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 
 	// Neither person has a project, and only Ben is in the room.
 	stranger(t, s).post("/in", "email", sample.BenEmail, "password", sample.Password).
-		shows("1 thing needs you.", "review-bot", "You are not in any project yet").lacks("signalbox status")
+		shows("1 thing needs attention.", "review-bot", "You are not in any project yet").lacks("signalbox status")
 	shop.Call("POST", "/people", map[string]any{"name": "Kim", "email": "kim@shop.example", "password": sample.Password}, nil)
 	kim := stranger(t, s)
-	kim.post("/in", "email", "kim@shop.example", "password", sample.Password).shows("Nothing needs you.").lacks("review-bot")
+	kim.post("/in", "email", "kim@shop.example", "password", sample.Password).shows("Nothing needs attention.").lacks("review-bot")
 	kim.get(message.path).lacks("can you look at")
 }
 

@@ -78,7 +78,7 @@ func projectFields(p shape.Project) []field {
 			Advanced: isNew, Required: !isNew},
 		{Name: "timezone", Label: "Time zone", Value: p.Timezone, Help: "Such as UTC or Europe/Berlin.", Advanced: isNew, Required: !isNew},
 		{Name: "retention_days", Label: "Days of history", Kind: "number", Value: days, Advanced: isNew, Required: !isNew,
-			Help: "Older tasks and events are deleted for good."},
+			Help: "Older tasks and events are permanently deleted."},
 	}
 }
 
@@ -128,7 +128,7 @@ func editProjectForm(v *visit) (*form, error) {
 	// The form comes back with this question when it is sent with fewer days.
 	if days, _ := strconv.Atoi(v.PostForm.Get("retention_days")); days > 0 && days < p.RetentionDays {
 		f.Confirm, f.Danger = p.Slug, true
-		f.Text = []string{"Tasks and events older than " + count(days, "day") + " will be deleted for good. So far they are kept for " +
+		f.Text = []string{"Tasks and events older than " + count(days, "day") + " will be permanently deleted. So far they are kept for " +
 			count(p.RetentionDays, "day") + "."}
 	}
 	return f, v.need(http.MethodPatch, v.api())

@@ -165,7 +165,7 @@ func (s *search) names() {
 	s.list("Agent", "plug", v.api("agents"), below(v.projectURL("agents")))
 	s.list("Room", "messages-square", "/rooms", below(v.url("rooms")))
 	s.list("Room agent", "bot", "/room-agents", below(v.url("room-agents")))
-	s.list("Person", "user", "/people", below(v.url("people")))
+	s.list("User", "user", "/people", below(v.url("people")))
 	if v.c.Archive {
 		s.list("Daemon", "hard-drive", "/daemons", below(v.url("daemons")))
 		s.list("Route", "route", "/routes", below(v.url("routes")))

@@ -45,7 +45,7 @@ func sessionsPage(v *visit) (*page, error) {
 		p.Lead = "You have " + count(len(all), "active session") + "."
 	case person != "":
 		err = v.get(withQuery("/sessions", bind.Values(shape.SessionsQuery{PersonID: shape.UUID(person)})), &all)
-		p.Lead, p.CLI = "This person has "+count(len(all), "active session")+".", cli("sessions", "list", "--person", person)
+		p.Lead, p.CLI = "This user has "+count(len(all), "active session")+".", cli("sessions", "list", "--person", person)
 	default:
 		err = v.get("/sessions", &all)
 		p.Lead = count(len(all), "active session") + " on this server."

@@ -26,7 +26,7 @@ func revokedKeysPage(v *visit) (*page, error) {
 	}
 	slices.SortStableFunc(keys, func(a, b shape.APIKey) int { return b.RevokedAt.Std().Compare(a.RevokedAt.Std()) })
 	return &page{View: "keys-revoked", Data: pageOfAll(v, keys), Title: "Revoked keys", CLI: cli("apikeys", "list", "--revoked"),
-		Lead: "What a key set up goes on until somebody disables it.", Crumbs: []link{{Label: "API keys", URL: v.url("keys")}}}, nil
+		Lead: "What a key set up stays active until somebody disables it.", Crumbs: []link{{Label: "API keys", URL: v.url("keys")}}}, nil
 }
 
 // setupsForm lists what a key or a user has set up, and disables what is ticked. Its arguments are the subject's group in the
@@ -129,7 +129,7 @@ func (v *visit) disableSetups(routes []string, back string) (*page, error) {
 	text := "Disabled " + count(len(left.Disabled), "item") + "."
 	for _, s := range left.Disabled {
 		if s.Kind == "person" {
-			text += " What " + s.Name + " set up goes on: see their page."
+			text += " What " + s.Name + " set up stays active: see their page."
 		}
 	}
 	for _, s := range left.Items {

@@ -187,7 +187,7 @@ func (r *refusal) Error() string {
 	if r.code != "" {
 		return fmt.Sprintf("Signalbox answers %d: %.300s", r.status, r.message)
 	}
-	return fmt.Sprintf("the answer is %d, and not from Signalbox", r.status)
+	return fmt.Sprintf("the response is %d, and not from Signalbox", r.status)
 }
 
 // asRefusal returns the refusal in err, or one with status 0.
@@ -201,5 +201,5 @@ func asRefusal(err error) refusal {
 // unchecked is the result of a check that something else has got in the way of. It is a warning, because an exit code of 0 must
 // mean that the way works.
 func unchecked(c doctor.Check, err error) doctor.Result {
-	return c.Is(doctor.Warning, "This could not be tried: %v.", err).Do("Try again; on a slow line, raise `--request-timeout`.")
+	return c.Is(doctor.Warning, "This could not be checked: %v.", err).Do("Try again; on a slow line, raise `--request-timeout`.")
 }

@@ -169,7 +169,7 @@ func TestEachSinOfAProxyHasItsSentence(t *testing.T) {
 		{func(p *proxy, o *Options) { stripsUpgrade("/")(p, o); o.LongPoll = true }, []string{"note upgrade", "needs none"}},
 		{func(p *proxy, o *Options) { stripsUpgrade("/")(p, o); o.Token, o.Agent = r.key, false }, []string{"problem upgrade"}},
 		{answers(403, func(q *http.Request) bool { return q.Header.Get("Upgrade") != "" }), []string{"problem upgrade: No WebSocket gets through", "403"}},
-		{func(p *proxy, _ *Options) { p.ModifyResponse = r.holdBack }, []string{"warning buffering: The proxy holds answers back", "proxy_buffering off"}},
+		{func(p *proxy, _ *Options) { p.ModifyResponse = r.holdBack }, []string{"warning buffering: The proxy buffers responses", "proxy_buffering off"}},
 		{answers(413, func(q *http.Request) bool { return q.ContentLength > 1<<10 }),
 			[]string{"warning body_limit: The proxy refuses bodies of 8.0 KiB; 1.0 KiB pass.", "client_max_body_size 0"}},
 		{answers(413, func(q *http.Request) bool { return q.ContentLength > 0 }), []string{"warning body_limit: The proxy refuses bodies of 1.0 KiB."}},

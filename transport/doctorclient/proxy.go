@@ -124,7 +124,7 @@ func (e *exam) buffering(ctx context.Context) doctor.Result {
 		return unchecked(doctor.Buffering, err)
 	}
 	if now.Time.Sub(first.Time) >= streamHold {
-		return doctor.Buffering.Is(doctor.Warning, "The proxy holds answers back, so streams and the console are late.").
+		return doctor.Buffering.Is(doctor.Warning, "The proxy buffers responses, so streams and the console are late.").
 			Do("In nginx, set `proxy_buffering off`; in Caddy, `flush_interval -1`.")
 	}
 	return doctor.Buffering.Is(doctor.OK, "A stream arrives as it is sent.")

@@ -138,7 +138,7 @@ func (e *exam) explain(err error) (doctor.Result, error) {
 		return doctor.Server.Is(doctor.Problem, "%s does not answer: %v.", e.URL.Host, err).
 			Do("Check the port, and whether it speaks http or https."), ErrUnreachable
 	case code == fault.Unauthenticated && e.Agent:
-		return refused.Do("Check `Z4J_TOKEN` and that the proxy passes Authorization on, or get a new token with `signalbox agents mint NAME`."), ErrRefused
+		return refused.Do("Check `Z4J_TOKEN` and that the proxy passes Authorization on, or get a new token with `signalbox agents create NAME`."), ErrRefused
 	case code == fault.Unauthenticated:
 		return refused.Do("Check that the key is neither revoked nor expired, and that the proxy passes Authorization on."), ErrRefused
 	case code == fault.IPDenied:
@@ -153,7 +153,7 @@ func (e *exam) explain(err error) (doctor.Result, error) {
 	case r.code == "invalid_host":
 		return failed.Do("Add the name there, and have the proxy pass Host on."), nil
 	case r.code != "":
-		return failed.Do("Look at the server's log."), nil
+		return failed.Do("Check the server's log."), nil
 	case r.location != "":
 		return doctor.Server.Is(doctor.Problem, "%s redirects to %.200s, and agents follow no redirect.", e.URL.Host, r.location).
 			Do("Use that address; if it is a sign-in page, exempt `/api/` and `/ws/` from it."), nil

@@ -40,7 +40,7 @@ func (s Setup) KindText() string { return kindWords.Replace(s.Kind) }
 func (s Setup) Effect() string {
 	switch s.Action {
 	case "revoke", "remove":
-		return s.Action + " it for good"
+		return s.Action + " it permanently"
 	case "rotate":
 		return "invalidate its key and disconnect it"
 	case "restore":

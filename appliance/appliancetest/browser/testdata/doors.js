@@ -31,7 +31,7 @@ module.exports = async (browser, { link, media, client, pictures }) => {
   await click(dialog, 'Go to the room');
   await page.waitForURL(/\/rooms\//);
 
-  await click(page.locator('#side'), 'Now');
+  await click(page.locator('#side'), 'Overview');
   await click(page, 'Connect more');
   await click(page, 'Connect a NAS');
   await dialog.locator('[name=directory]').fill(media);

@@ -97,7 +97,7 @@ exports.formsWithoutScripts = async (browser, { base }) => {
 
   await page.setViewportSize({ width: 390, height: 844 });
   await page.getByLabel('Menu').click();
-  await click(page.locator('#side'), 'Now');
+  await click(page.locator('#side'), 'Overview');
   await page.waitForURL(base + '/');
   await page.locator('.menu.end summary').click();
   await click(page, 'Sign out');
