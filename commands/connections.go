@@ -3,12 +3,12 @@ package commands
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -41,15 +41,11 @@ event (LAG), how it is attached, when it was last heard, and the client's versio
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if agent != "" {
-					id, err := c.find(cmd.Context(), kindRoomAgent, agent)
-					if err != nil {
-						return nil, err
-					}
-					query.Set("agent", id)
+				var query shape.ConnectionsQuery
+				if query.Agent, err = c.findOptional(cmd.Context(), kindRoomAgent, agent); err != nil {
+					return nil, err
 				}
-				return fetchAll[shape.Connection](cmd.Context(), c, "/connections", query)
+				return fetchAll[shape.Connection](cmd.Context(), c, "/connections", bind.Values(query))
 			},
 			header: []string{"AGENT", "SCOPE/FILTER", "CLAIMS", "ATTACHED", "CURSOR", "LAG", "LAST BEAT", "CLIENT", "CONNECTION"},
 			row: func(r shape.Connection) []string {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -49,10 +49,7 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if invited {
-					query.Set("by_room_invitation", "true")
-				}
+				query := bind.Values(shape.UsersQuery{ByRoomInvitation: invited})
 				return fetchAll[shape.Person](cmd.Context(), c, "/people", query)
 			},
 			header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
@@ -116,16 +113,16 @@ other users of the machine can see. Role admin may do everything to rooms and ag
   signalbox people create ada@example.com --name Ada --role admin --password < ada.password`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := map[string]any{"email": args[0], "name": name, "role": role}
+			body := shape.NewUser{Email: args[0], Name: name, Role: role}
 			if name == "" {
-				body["name"], _, _ = strings.Cut(args[0], "@")
+				body.Name, _, _ = strings.Cut(args[0], "@")
 			}
 			c, err := opts.newClient()
 			if err != nil {
 				return err
 			}
 			if withPassword {
-				if body["password"], err = opts.readPassword(args[0]); err != nil {
+				if body.Password, err = opts.readPassword(args[0]); err != nil {
 					return err
 				}
 			}
@@ -205,7 +202,7 @@ never from the arguments, which other users of the machine can see.`,
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"password": password}
+			body := shape.SetUserPassword{Password: password}
 			if err := c.do(cmd.Context(), http.MethodPut, apiPath("people", id, "password"), nil, body, nil); err != nil {
 				return err
 			}
@@ -233,7 +230,7 @@ refused. A user also sees and changes public rooms, and has rooms and agents of 
 			return firstArg(opts.completePeople())(cmd, args, prefix)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodPut, "role", map[string]any{"role": args[1]})
+			return opts.changePerson(cmd, args[0], http.MethodPut, "role", shape.SetUserRole{Role: args[1]})
 		},
 	}
 }
@@ -270,20 +267,20 @@ change: rotate or revoke those that the disabled person still holds.
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{}
+			var query shape.HandOverQuery
 			if cmd.Flags().Changed("hand-over-to") {
 				_, id, err := opts.clientAnd(cmd.Context(), kindPerson, heir)
 				if err != nil {
 					return err
 				}
-				query.Set("hand_over_to", id)
+				query.HandOverTo = shape.UUID(id)
 			}
 			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
 			if err != nil {
 				return err
 			}
 			var p record[shape.Person]
-			if err := c.do(cmd.Context(), http.MethodPost, apiPath("people", id, "disable"), query, nil, &p); err != nil {
+			if err := c.do(cmd.Context(), http.MethodPost, apiPath("people", id, "disable"), bind.Values(query), nil, &p); err != nil {
 				return err
 			}
 			if !opts.json {

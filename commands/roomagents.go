@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -45,15 +45,11 @@ the room, it is owner-only.`,
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if room != "" {
-					id, err := c.find(cmd.Context(), kindRoom, room)
-					if err != nil {
-						return nil, err
-					}
-					query.Set("room", id)
+				var query shape.RoomAgentsQuery
+				if query.Room, err = c.findOptional(cmd.Context(), kindRoom, room); err != nil {
+					return nil, err
 				}
-				return fetchAll[shape.RoomAgent](cmd.Context(), c, "/room-agents", query)
+				return fetchAll[shape.RoomAgent](cmd.Context(), c, "/room-agents", bind.Values(query))
 			},
 			show: func(agents []shape.RoomAgent) error {
 				rows := make([][]string, 0, len(agents))
@@ -239,7 +235,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
 			path := apiPath("room-agents", id, "policy")
 			var p record[shape.AgentPolicy]
 			if change {
-				err = c.do(cmd.Context(), http.MethodPut, path, nil, map[string]any{"policy": rules}, &p)
+				err = c.do(cmd.Context(), http.MethodPut, path, nil, shape.SetAgentPolicy{Policy: rules}, &p)
 			} else {
 				err = c.get(cmd.Context(), path, nil, &p)
 			}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -49,17 +49,15 @@ read; everything else goes to stderr.`,
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"kind": "registration", "label": ""}
+			body := shape.NewRegistrationKey{Kind: "registration"}
 			if bootstrap {
-				body["kind"] = "bootstrap"
+				body.Kind = "bootstrap"
 			}
 			if len(args) == 1 {
-				body["label"] = args[0]
+				body.Label = args[0]
 			}
-			if person != "" {
-				if body["person_id"], err = c.find(cmd.Context(), kindPerson, person); err != nil {
-					return err
-				}
+			if body.PersonID, err = c.findOptional(cmd.Context(), kindPerson, person); err != nil {
+				return err
 			}
 			return opts.mintRegistrationKey(cmd.Context(), c, body, out)
 		},
@@ -72,7 +70,7 @@ read; everything else goes to stderr.`,
 }
 
 // mintRegistrationKey asks for a key and shows it once: on stdout, or in the new file. The file is made first.
-func (o *options) mintRegistrationKey(ctx context.Context, c *client, body map[string]any, out string) (err error) {
+func (o *options) mintRegistrationKey(ctx context.Context, c *client, body shape.NewRegistrationKey, out string) (err error) {
 	file, _, err := (&keyOut{path: out}).create("", false)
 	if err != nil {
 		return err
@@ -121,10 +119,7 @@ func newRegistrationKeysListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if revoked {
-					query.Set("include_revoked", "true")
-				}
+				query := bind.Values(shape.RegistrationKeysQuery{IncludeRevoked: revoked})
 				return fetchAll[shape.RegistrationKey](cmd.Context(), c, "/registration-keys", query)
 			},
 			header: []string{"LABEL", "KIND", "FOR", "CREATED", "REVOKED", "ID"},

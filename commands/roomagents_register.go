@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -83,22 +84,13 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"name": args[0], "description": description, "overwrite": overwrite}
-			if kind != "" {
-				body["type"] = kind
-			} else {
-				body["connection_model"] = model
+			body := shape.NewRoomAgent{Name: args[0], Description: description, Type: kind, DisplayName: optional.Of(display),
+				Open: open, Overwrite: overwrite}
+			if kind == "" {
+				body.ConnectionModel = model
 			}
-			if display != "" {
-				body["display_name"] = display
-			}
-			if open {
-				body["open"] = true
-			}
-			if by != "" {
-				if body["owner_id"], err = c.find(cmd.Context(), kindPerson, by); err != nil {
-					return err
-				}
+			if body.OwnerID, err = c.findOptional(cmd.Context(), kindPerson, by); err != nil {
+				return err
 			}
 			return opts.showKeyOnce(cmd.Context(), c, args[0], out, overwrite, func(into *registeredAgent) error {
 				return nameTaken(c.post(cmd.Context(), "/room-agents", body, into), args[0], overwrite)

@@ -3,11 +3,11 @@ package commands
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -45,18 +45,11 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				if archived {
-					query.Set("include_archived", "true")
+				query := shape.RoomsQuery{IncludeArchived: archived}
+				if query.Person, err = c.findOptional(cmd.Context(), kindPerson, person); err != nil {
+					return nil, err
 				}
-				if person != "" {
-					id, err := c.find(cmd.Context(), kindPerson, person)
-					if err != nil {
-						return nil, err
-					}
-					query.Set("person", id)
-				}
-				return fetchAll[shape.Room](cmd.Context(), c, "/rooms", query)
+				return fetchAll[shape.Room](cmd.Context(), c, "/rooms", bind.Values(query))
 			},
 			header: []string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"},
 			row: func(r shape.Room) []string {
@@ -211,25 +204,11 @@ func (f *roomFlags) add(cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("write", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 }
 
-func (f *roomFlags) body(cmd *cobra.Command) (map[string]any, error) {
-	body := map[string]any{}
-	set := func(flag, key string, value any) {
-		if cmd.Flags().Changed(flag) {
-			body[key] = value
-		}
-	}
+func (f *roomFlags) patch(cmd *cobra.Command) (shape.RoomPatch, error) {
 	instructions, err := textOrFile("--instructions", f.instructions)
-	if err != nil {
-		return nil, err
-	}
-	set("name", "name", f.name)
-	set("description", "description", f.description)
-	set("instructions", "instructions", instructions)
-	set("type", "channel_type", f.channel)
-	set("group", "group", f.group)
-	set("read", "read_visibility", f.read)
-	set("write", "write_visibility", f.write)
-	return body, nil
+	return shape.RoomPatch{Name: ifChanged(cmd, "name", f.name), Description: ifChanged(cmd, "description", f.description),
+		Instructions: ifChanged(cmd, "instructions", instructions), Group: ifChanged(cmd, "group", f.group),
+		ReadVisibility: ifChanged(cmd, "read", f.read), WriteVisibility: ifChanged(cmd, "write", f.write)}, err
 }
 
 func newRoomsCreateCommand(opts *options) *cobra.Command {
@@ -250,7 +229,7 @@ Agents are told of what is said from now on; each agent's own policy decides who
   signalbox rooms create docs --instructions @docs-room.md --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := flags.body(cmd)
+			instructions, err := textOrFile("--instructions", flags.instructions)
 			if err != nil {
 				return err
 			}
@@ -258,16 +237,17 @@ Agents are told of what is said from now on; each agent's own policy decides who
 			if err != nil {
 				return err
 			}
-			body["name"] = args[0]
-			if body["agent_ids"], err = c.findAll(cmd.Context(), kindRoomAgent, agents); err != nil {
+			agentIDs, err := c.findAll(cmd.Context(), kindRoomAgent, agents)
+			if err != nil {
 				return err
 			}
-			if body["person_ids"], err = c.findAll(cmd.Context(), kindPerson, people); err != nil {
+			personIDs, err := c.findAll(cmd.Context(), kindPerson, people)
+			if err != nil {
 				return err
 			}
-			if listening {
-				body["listening"] = true
-			}
+			body := shape.NewRoom{Name: args[0], Description: flags.description, Instructions: instructions, ChannelType: flags.channel,
+				ReadVisibility: flags.read, WriteVisibility: flags.write, Group: flags.group, Listening: listening,
+				AgentIDs: shape.UUIDs(agentIDs), PersonIDs: shape.UUIDs(personIDs)}
 			var r record[shape.RoomDetail]
 			if err := c.post(cmd.Context(), "/rooms", body, &r); err != nil {
 				return err
@@ -301,11 +281,11 @@ func newRoomsUpdateCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: opts.roomThen(nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := flags.body(cmd)
+			body, err := flags.patch(cmd)
 			if err != nil {
 				return err
 			}
-			if len(body) == 0 {
+			if body == (shape.RoomPatch{}) {
 				return usagef("nothing to change: give at least one of the flags")
 			}
 			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
@@ -404,4 +384,12 @@ func roomState(r shape.Room) string {
 		return "archived"
 	}
 	return "active"
+}
+
+// ifChanged is the value of a flag for an optional field: nil unless the user gave the flag.
+func ifChanged[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !cmd.Flags().Changed(flag) {
+		return nil
+	}
+	return &value
 }

@@ -2,11 +2,11 @@ package commands
 
 import (
 	"context"
-	"net/url"
 	"regexp"
 	"strings"
 
 	"signalbox/appliance/room"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -73,7 +73,7 @@ func hasFold(list []string, want string) bool {
 // adviseNamesakes says on stderr that a room's name is another's too.
 func (o *options) adviseNamesakes(ctx context.Context, c *client, id, name string) {
 	var answer shape.Matches
-	if c.get(ctx, "/resolve", url.Values{"kind": {kindRoom}, "text": {name}}, &answer) != nil {
+	if c.get(ctx, "/resolve", bind.Values(shape.ResolveNameQuery{Kind: kindRoom, Text: name}), &answer) != nil {
 		return // the room is made
 	}
 	var others []string

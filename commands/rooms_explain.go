@@ -1,10 +1,9 @@
 package commands
 
 import (
-	"net/url"
-
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -37,8 +36,9 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Deliveries are remem
 			if err != nil {
 				return err
 			}
+			query := bind.Values(shape.ExplainMessageQuery{Agent: shape.UUID(agentID)})
 			var e record[shape.ItemExplanation]
-			if err := c.get(cmd.Context(), apiPath("rooms", "messages", id, "explain"), url.Values{"agent": {agentID}}, &e); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", "messages", id, "explain"), query, &e); err != nil {
 				return err
 			}
 			if opts.json {

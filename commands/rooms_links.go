@@ -68,7 +68,7 @@ func newLinksAddCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"target_room_id": ids[1], "label": label}
+			body := shape.NewRoomLink{TargetRoomID: shape.UUID(ids[1]), Label: label}
 			var l record[shape.Link]
 			if err := c.post(cmd.Context(), apiPath("rooms", ids[0], "links"), body, &l); err != nil {
 				return err

@@ -3,11 +3,11 @@ package commands
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -54,19 +54,14 @@ An agent is told of what is said after it joined. Its own policy decides who may
 				return err
 			}
 			if len(agentIDs) > 0 {
-				body := map[string]any{"agent_ids": agentIDs}
-				if alias != "" {
-					body["alias"] = alias
-				}
-				if cmd.Flags().Changed("listening") {
-					body["listening"] = listening
-				}
+				body := shape.AddRoomAgents{AgentIDs: shape.UUIDs(agentIDs), Alias: optional.Of(alias),
+					Listening: ifChanged(cmd, "listening", listening)}
 				if err := c.post(cmd.Context(), apiPath("rooms", id, "agents"), body, nil); err != nil {
 					return blameArchive(err, args[0])
 				}
 			}
 			if len(personIDs) > 0 {
-				body := map[string]any{"person_ids": personIDs, "manager": manager}
+				body := shape.AddRoomUsers{PersonIDs: shape.UUIDs(personIDs), Manager: manager}
 				if err := c.post(cmd.Context(), apiPath("rooms", id, "people"), body, nil); err != nil {
 					return blameArchive(err, args[0])
 				}
@@ -154,7 +149,7 @@ arrives; it is not addressed, so an agent that acts only on what is addressed to
 			var answer struct {
 				Agents []record[shape.RoomPolicy] `json:"agents"`
 			}
-			if err := c.get(cmd.Context(), apiPath("rooms", id, "policy"), url.Values{}, &answer); err != nil {
+			if err := c.get(cmd.Context(), apiPath("rooms", id, "policy"), nil, &answer); err != nil {
 				return err
 			}
 			if opts.json {

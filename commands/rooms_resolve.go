@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -42,7 +43,7 @@ func (c *client) find(ctx context.Context, kind, arg string) (string, error) {
 		return "", usagef("%s: name or id is empty", kindWords[kind])
 	}
 	var answer shape.Matches
-	if err := c.get(ctx, "/resolve", url.Values{"kind": {kind}, "text": {arg}}, &answer); err != nil {
+	if err := c.get(ctx, "/resolve", bind.Values(shape.ResolveNameQuery{Kind: kind, Text: arg}), &answer); err != nil {
 		return "", err
 	}
 	if len(answer.Matches) == 0 {
@@ -65,6 +66,15 @@ func (c *client) find(ctx context.Context, kind, arg string) (string, error) {
 		candidates = append(candidates, strings.TrimSpace(m.ID+" "+oneLine(m.Name)))
 	}
 	return "", ambiguous(kindWords[kind], arg, candidates)
+}
+
+// findOptional resolves the value of a flag, or returns "" if it is empty.
+func (c *client) findOptional(ctx context.Context, kind, arg string) (shape.UUID, error) {
+	if arg == "" {
+		return "", nil
+	}
+	id, err := c.find(ctx, kind, arg)
+	return shape.UUID(id), err
 }
 
 // findAll resolves several arguments of a kind.

@@ -77,7 +77,7 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			body := map[string]any{"name": args[1], "instructions": words, "exclusive": exclusive}
+			body := shape.NewRoomRole{Name: args[1], Instructions: words, Exclusive: exclusive}
 			var r record[shape.Role]
 			if err := c.post(cmd.Context(), apiPath("rooms", id, "roles"), body, &r); err != nil {
 				return err
@@ -110,21 +110,13 @@ func newRolesEditCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: opts.roomThen(nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := map[string]any{}
 			words, err := textOrFile("--instructions", instructions)
 			if err != nil {
 				return err
 			}
-			if cmd.Flags().Changed("name") {
-				body["name"] = name
-			}
-			if cmd.Flags().Changed("instructions") {
-				body["instructions"] = words
-			}
-			if cmd.Flags().Changed("exclusive") {
-				body["exclusive"] = exclusive
-			}
-			if len(body) == 0 {
+			body := shape.RoomRolePatch{Name: ifChanged(cmd, "name", name), Instructions: ifChanged(cmd, "instructions", words),
+				Exclusive: ifChanged(cmd, "exclusive", exclusive)}
+			if body == (shape.RoomRolePatch{}) {
 				return usagef("nothing to change: give at least one of the flags")
 			}
 			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/term"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -38,13 +38,7 @@ func (o *options) newSpeaker(ctx context.Context, room, as string) (s speaker, e
 
 // say posts once. Under the same request id it can be repeated: the server answers what it stored.
 func (s speaker) say(ctx context.Context, text, thread, requestID string) (record[shape.Posted], error) {
-	body := map[string]any{"body": text, "request_id": requestID}
-	if thread != "" {
-		body["thread_id"] = thread
-	}
-	if s.as != "" {
-		body["as"] = s.as
-	}
+	body := shape.NewMessage{Body: text, RequestID: requestID, ThreadID: thread, As: s.as}
 	var p record[shape.Posted]
 	err := s.client.post(ctx, apiPath("rooms", s.room, "messages"), body, &p)
 	return p, blameArchive(err, s.called)
@@ -161,7 +155,7 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 		return "", notFound("no message %s: positions begin with 1", arg)
 	}
 	var p shape.ItemPage
-	query := url.Values{"after": {itoa(position - 1)}, "limit": {"1"}}
+	query := bind.Values(shape.MessagesQuery{After: new(position - 1), Limit: 1})
 	if err := c.get(ctx, apiPath("rooms", room, "messages"), query, &p); err != nil {
 		return "", err
 	}

@@ -3,11 +3,11 @@ package commands
 import (
 	"encoding/json"
 	"fmt"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -92,7 +92,7 @@ func roomStream(c *client, room string, w *streamFlags, last int) (*stream, erro
 	s := &stream{client: c, path: apiPath("rooms", room, "messages", "stream"), cursor: w.cursor, follow: w.follow}
 	switch {
 	case last > 0:
-		s.query = url.Values{"last": {itoa(last)}}
+		s.query = bind.Values(shape.MessageStreamQuery{Last: int64(last)})
 	case s.cursor == "" && !s.follow:
 		s.cursor = "0"
 	}

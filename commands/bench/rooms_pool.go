@@ -81,7 +81,7 @@ func (b *RoomOptions) OpenPool(ctx context.Context, target Target) (*RoomPool, e
 // not be known.
 func (p *RoomPool) register(ctx context.Context, name string) (*roomclient.Config, error) {
 	var r shape.RegisteredAgent
-	body := map[string]any{"name": name, "description": "of signalbox bench rooms", "connection_model": "always_on", "open": true}
+	body := shape.NewRoomAgent{Name: name, Description: "of signalbox bench rooms", ConnectionModel: "always_on", Open: true}
 	if err := p.target.API.post(context.WithoutCancel(ctx), "/room-agents", body, &r); err != nil {
 		return nil, fmt.Errorf("register room agent %s: %w", name, err)
 	}
@@ -109,13 +109,13 @@ func (p *RoomPool) MakeRoom(ctx context.Context, room *Room, name string) error 
 	}
 	founders := ids[:min(len(ids), MaxFounders)]
 	var r shape.RoomDetail
-	body := map[string]any{"name": name, "description": "of signalbox bench rooms", "agent_ids": founders, "request_id": name}
+	body := shape.NewRoom{Name: name, Description: "of signalbox bench rooms", AgentIDs: shape.UUIDs(founders), RequestID: name}
 	if err := p.target.API.post(context.WithoutCancel(ctx), "/rooms", body, &r); err != nil {
 		return fmt.Errorf("create room %s: %w", name, err)
 	}
 	room.ID, p.made = r.ID, append(p.made, r.ID)
 	if late := ids[len(founders):]; len(late) > 0 {
-		body := map[string]any{"agent_ids": late}
+		body := shape.AddRoomAgents{AgentIDs: shape.UUIDs(late)}
 		if err := p.target.API.post(context.WithoutCancel(ctx), "/rooms/"+room.ID+"/agents", body, nil); err != nil {
 			return fmt.Errorf("invite into room %s: %w", name, err)
 		}

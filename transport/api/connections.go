@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/google/uuid"
 
@@ -112,17 +111,12 @@ func (a *API) connectionOfPath(c *call) (connection.Info, sight, error) {
 	return info, seen, err
 }
 
-func (a *API) listConnections(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	agentID := q.id("agent")
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listConnections(c *call, q shape.ConnectionsQuery) ([]shape.Connection, error) {
 	var infos []connection.Info
-	if q.values.Has("agent") {
-		ag, err := a.agentSeen(c, agentID)
+	if q.Agent != "" {
+		ag, err := a.agentSeen(c, q.Agent.ID())
 		if err != nil {
-			return err
+			return nil, err
 		}
 		infos = a.Rooms.Connections.List(ag.No)
 	} else {
@@ -130,51 +124,50 @@ func (a *API) listConnections(w http.ResponseWriter, c *call) error {
 	}
 	seen, err := a.sightOf(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if infos, err = a.ownConnections(c.Context(), seen.by, infos); err != nil {
-		return err
+		return nil, err
 	}
 	s := connectionShower{api: a, ctx: c.Context(), seen: seen}
 	out := make([]shape.Connection, 0, len(infos))
 	for i := range infos {
 		shown, ok, err := s.show(&infos[i])
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if ok {
 			out = append(out, shown)
 		}
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
-func (a *API) getConnection(w http.ResponseWriter, c *call) error {
+func (a *API) getConnection(c *call) (out shape.Connection, err error) {
 	info, seen, err := a.connectionOfPath(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	s := connectionShower{api: a, ctx: c.Context(), seen: seen}
 	shown, ok, err := s.show(&info)
 	if err != nil {
-		return err
+		return out, err
 	}
 	if !ok {
-		return errNoConnection
+		return out, errNoConnection
 	}
-	return reply(w, c, http.StatusOK, shown)
+	return shown, nil
 }
 
-func (a *API) evictConnection(w http.ResponseWriter, c *call) error {
+func (a *API) evictConnection(c *call) (none, error) {
 	id := c.PathValue("id")
 	info, _, err := a.connectionOfPath(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
 	if !a.Rooms.Connections.Evict(id, "evicted by an operator") {
-		return errNoConnection
+		return none{}, errNoConnection
 	}
 	a.recordAct(c, "room_connection.evicted", "room_agent", info.AgentID.String(), map[string]any{"connection_id": id, "name": info.AgentName})
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, nil
 }

@@ -2,12 +2,10 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"slices"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -36,38 +34,24 @@ func (a *API) personNamed(ctx context.Context, text string) (room.Person, error)
 	return p, err
 }
 
-func (a *API) listPeople(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	invited := q.flag("by_room_invitation", false)
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listPeople(c *call, q shape.UsersQuery) ([]shape.Person, error) {
 	ctx, _, err := a.actor(c) // so that it is there to be listed
 	if err != nil {
-		return err
+		return nil, err
 	}
 	people, err := a.Rooms.Identity.People(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	people = slices.DeleteFunc(people, func(p room.Person) bool { return invited && !p.ByRoomInvitation })
-	return reply(w, c, http.StatusOK, each(people, showPerson))
+	people = slices.DeleteFunc(people, func(p room.Person) bool { return q.ByRoomInvitation && !p.ByRoomInvitation })
+	return each(people, showPerson), nil
 }
 
-func (a *API) createPerson(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	n := identity.NewPerson{Name: b.required("name"), Email: b.required("email"), Role: room.Role(optional.Value(b.text("role"))),
-		Password: secret.NewText(optional.Value(b.text("password")))}
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) createPerson(c *call, in shape.NewUser) (out shape.Person, err error) {
+	n := identity.NewPerson{Name: in.Name, Email: in.Email, Role: room.Role(in.Role), Password: secret.NewText(in.Password)}
 	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	if n.Role == room.RoleAdmin {
 		err = access.MayMakeRoomAdmin(c.who)
@@ -75,69 +59,31 @@ func (a *API) createPerson(w http.ResponseWriter, c *call) error {
 		err = access.MayMakeRoomUser(c.who)
 	}
 	if err != nil {
-		return err
+		return out, err
 	}
 	p, err := a.Rooms.Identity.CreatePerson(ctx, by, n)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, showPerson(&p))
+	return showPerson(&p), err
 }
 
-func (a *API) getPerson(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	p, err := a.Rooms.Identity.Person(c.Context(), id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showPerson(&p))
+func (a *API) getPerson(c *call) (out shape.Person, err error) {
+	p, err := a.Rooms.Identity.Person(c.Context(), c.id("id"))
+	return showPerson(&p), err
 }
 
-func (a *API) setPassword(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	password := b.required("password")
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) setPassword(c *call, in shape.SetUserPassword) (none, error) {
 	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Identity.SetPassword(ctx, by, id, secret.NewText(password)); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Identity.SetPassword(ctx, by, c.id("id"), secret.NewText(in.Password))
 }
 
-func (a *API) setPersonRole(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	role := room.Role(b.required("role"))
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) setPersonRole(c *call, in shape.SetUserRole) (out shape.Person, err error) {
+	id := c.id("id")
+	role := room.Role(in.Role)
 	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	var p room.Person
 	if err = access.MayMakeRoomAdmin(c.who); err == nil {
@@ -145,44 +91,36 @@ func (a *API) setPersonRole(w http.ResponseWriter, c *call) error {
 	} else if role == room.RoleUser && access.MayMakeRoomUser(c.who) == nil {
 		p, err = a.Rooms.Identity.PromoteGuest(ctx, by, id)
 	}
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showPerson(&p))
+	return showPerson(&p), err
 }
 
-func (a *API) disablePerson(w http.ResponseWriter, c *call) error { return a.setDisabled(w, c, true) }
-
-func (a *API) enablePerson(w http.ResponseWriter, c *call) error { return a.setDisabled(w, c, false) }
-
-func (a *API) setDisabled(w http.ResponseWriter, c *call, disabled bool) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) disablePerson(c *call, q shape.HandOverQuery) (out shape.Person, err error) {
+	id := c.id("id")
 	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	q := c.query()
-	heir := q.id("hand_over_to")
-	if err := q.err(); err != nil {
-		return err
-	}
-	if disabled && id == c.who.PersonID {
-		return fault.New(fault.Conflict, "you cannot disable your own account")
+	if id == c.who.PersonID {
+		return out, fault.New(fault.Conflict, "you cannot disable your own account")
 	}
 	var p room.Person
-	if disabled && q.values.Has("hand_over_to") {
+	if q.HandOverTo != "" {
 		if access.MayMakeRoomAdmin(c.who) != nil { // the agents keep their rooms, and get the rights of the heir
-			return fault.New(fault.Forbidden, "only an admin of rooms may give somebody's agents away").At("hand_over_to")
+			return out, fault.New(fault.Forbidden, "only an admin of rooms may give somebody's agents away").At("hand_over_to")
 		}
-		p, err = a.Rooms.Identity.DisableAndHandOver(ctx, by, id, heir)
+		p, err = a.Rooms.Identity.DisableAndHandOver(ctx, by, id, q.HandOverTo.ID())
 	} else {
-		p, err = a.Rooms.Identity.SetDisabled(ctx, by, id, disabled)
+		p, err = a.Rooms.Identity.SetDisabled(ctx, by, id, true)
 	}
+	return showPerson(&p), err
+}
+
+// enablePerson has no use for its query, but has always rejected a malformed one.
+func (a *API) enablePerson(c *call, _ shape.HandOverQuery) (out shape.Person, err error) {
+	ctx, by, err := a.peopleAdmin(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, showPerson(&p))
+	p, err := a.Rooms.Identity.SetDisabled(ctx, by, c.id("id"), false)
+	return showPerson(&p), err
 }

@@ -1,15 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
-	"net/http"
-
-	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/explain"
@@ -42,42 +38,34 @@ func overallStatus(g *room.Agent, infos []connection.Info) room.Status {
 }
 
 // listRoomAgents lists all agents, or those of a room as they stand there.
-func (a *API) listRoomAgents(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	roomID := q.id("room")
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listRoomAgents(c *call, q shape.RoomAgentsQuery) ([]shape.RoomAgent, error) {
 	seen, err := a.sightOf(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ctx, out := c.Context(), []shape.RoomAgent{}
-	if !q.values.Has("room") {
+	if q.Room == "" {
 		err = a.eachRoomAgent(ctx, seen.by, func(g *room.Agent) error {
 			rooms, err := a.Rooms.Identity.AgentRooms(ctx, g.No)
 			out = append(out, a.overall(seen, g, rooms))
 			return err
 		})
-		if err != nil {
-			return err
-		}
-		return reply(w, c, http.StatusOK, out)
+		return out, err
 	}
-	r, err := a.Rooms.Directory.Room(ctx, seen.by, roomID)
+	r, err := a.Rooms.Directory.Room(ctx, seen.by, q.Room.ID())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	members, _, err := a.Rooms.Directory.Members(ctx, r.ID)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i := range members {
 		g := &members[i].Agent
 		out = append(out, a.showRoomAgent(seen, g, a.Rooms.Connections.Status(g.No, g.Profile.ConnectionModel, r.No),
 			explain.Hearing{Agent: g, Room: &r, Member: true, Connections: covering(a.Rooms.Connections, g.No, r.No)}))
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 func (a *API) agentDetail(c *call, g *room.Agent) (shape.RoomAgentDetail, error) {
@@ -120,167 +108,106 @@ func (a *API) agentDetail(c *call, g *room.Agent) (shape.RoomAgentDetail, error)
 	return out, nil
 }
 
-func (a *API) getRoomAgent(w http.ResponseWriter, c *call) error {
-	g, err := a.roomAgent(c)
+func (a *API) getRoomAgent(c *call) (out shape.RoomAgentDetail, err error) {
+	g, err := a.agentSeen(c, c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	detail, err := a.agentDetail(c, &g)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, detail)
+	return a.agentDetail(c, &g)
 }
 
-func (a *API) roomAgent(c *call) (room.Agent, error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return room.Agent{}, err
-	}
-	return a.agentSeen(c, id)
-}
-
-func (a *API) replyRegistered(w http.ResponseWriter, c *call, status int, r identity.Registered) error {
+func (a *API) showRegistered(c *call, r identity.Registered) shape.RegisteredAgent {
 	detail, err := a.agentDetail(c, &r.Agent)
 	if err != nil { // the key exists only here: it is told whatever else cannot be
-		a.logTrouble(c.Request, err, "rooms of a registered agent not told")
+		a.logTrouble(c.Request, err, "cannot list the rooms of a registered agent")
 		detail = shape.RoomAgentDetail{RoomAgent: a.overall(sight{by: r.Agent.Actor()}, &r.Agent, nil), Rooms: []shape.AgentRoom{}, Notes: nil}
 	}
-	return reply(w, c, status, shape.RegisteredAgent{Agent: detail, APIKey: r.Key.Reveal(), Rotated: r.Rotated})
-}
-
-// newRoomAgent is what a registration asks for: a known type, or a profile.
-type newRoomAgent struct {
-	name, description, kind, model string
-	displayName, iconURL           *string
-	owner                          *uuid.UUID
-	profile                        json.RawMessage
-	open, overwrite                bool
-}
-
-func (b *body) newRoomAgent() newRoomAgent {
-	n := newRoomAgent{name: b.required("name"), description: optional.Value(b.text("description")), kind: optional.Value(b.text("type")),
-		model: optional.Value(b.text("connection_model")), displayName: b.text("display_name"), iconURL: b.text("icon_url"), owner: b.id("owner_id")}
-	if v := b.root.Get("integration_profile"); !v.IsAbsent() {
-		n.profile = append(n.profile, v.Raw()...)
-	}
-	if v := b.flag("open"); v != nil {
-		n.open = *v
-	}
-	if v := b.flag("overwrite"); v != nil {
-		n.overwrite = *v
-	}
-	ways := 0
-	for _, given := range []bool{n.kind != "", n.model != "", n.profile != nil} {
-		if given {
-			ways++
-		}
-	}
-	if ways > 1 {
-		b.bad("type", "excludes connection_model and integration_profile")
-	}
-	if ways == 0 {
-		n.model = string(room.SessionAddressable)
-	}
-	return n
+	return shape.RegisteredAgent{Agent: detail, APIKey: r.Key.Reveal(), Rotated: r.Rotated}
 }
 
 // register makes the agent.
-func (a *API) register(ctx context.Context, by identity.Registrant, n newRoomAgent) (identity.Registered, error) {
-	if n.kind != "" {
-		return a.Rooms.Identity.RegisterKnown(ctx, by, identity.NewKnownAgent{Type: n.kind, Name: n.name, Description: n.description,
-			DisplayName: n.displayName, IconURL: n.iconURL, Overwrite: n.overwrite})
+func (a *API) register(ctx context.Context, by identity.Registrant, n shape.NewRoomAgent) (identity.Registered, error) {
+	if n.Type != "" {
+		return a.Rooms.Identity.RegisterKnown(ctx, by, identity.NewKnownAgent{Type: n.Type, Name: n.Name, Description: n.Description,
+			DisplayName: n.DisplayName, IconURL: n.IconURL, Overwrite: n.Overwrite})
 	}
-	out := identity.NewAgent{Name: n.name, Description: n.description, DisplayName: n.displayName, IconURL: n.iconURL, Overwrite: n.overwrite}
-	if n.profile == nil {
-		out.Profile = room.Profile{ConnectionModel: room.ConnectionModel(n.model), MessageExchange: true, Commands: identity.NoCommands()}
+	out := identity.NewAgent{Name: n.Name, Description: n.Description, DisplayName: n.DisplayName, IconURL: n.IconURL, Overwrite: n.Overwrite}
+	if n.IntegrationProfile == nil {
+		model := cmp.Or(room.ConnectionModel(n.ConnectionModel), room.SessionAddressable)
+		out.Profile = room.Profile{ConnectionModel: model, MessageExchange: true, Commands: identity.NoCommands()}
 	} else {
-		p, err := identity.ParseProfile(n.profile)
+		p, err := identity.ParseProfile(n.IntegrationProfile)
 		if err != nil {
 			return identity.Registered{}, err
 		}
-		out.Profile, out.RawProfile = p, n.profile
+		out.Profile, out.RawProfile = p, n.IntegrationProfile
 	}
 	return a.Rooms.Identity.Register(ctx, by, out)
 }
 
-func (a *API) registerRoomAgent(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
+func (a *API) registerRoomAgent(c *call, body deferred[shape.NewRoomAgent]) (out shape.RegisteredAgent, err error) {
+	n, checks := body.decode()
+	if n.Type != "" && n.ConnectionModel != "" || n.IntegrationProfile != nil && cmp.Or(n.Type, n.ConnectionModel) != "" {
+		checks.Bad("type", "excludes connection_model and integration_profile")
 	}
-	defer b.release()
-	n := b.newRoomAgent()
-	if err := b.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	ownerID := by.ID
-	if n.owner != nil {
-		ownerID = *n.owner
+	if n.OwnerID != "" {
+		ownerID = n.OwnerID.ID()
 	}
 	if ownerID != by.ID && !by.Admin {
-		return fault.New(fault.Forbidden, "only an admin of rooms registers an agent for somebody else").At("owner_id")
+		return out, fault.New(fault.Forbidden, "only an admin of rooms registers an agent for somebody else").At("owner_id")
 	}
 	owner, err := a.Rooms.Identity.Person(ctx, ownerID)
 	if fault.Is(err, fault.NotFound) {
-		return fault.Field("owner_id", "must be the id of a person")
+		return out, fault.Field("owner_id", "must be the id of a person")
 	}
 	if err != nil {
-		return err
+		return out, err
 	}
 	r, err := a.register(ctx, identity.RegistrantOf(owner), n)
 	if err != nil {
 		err = inOurWords(err, "agent_type", "type")
-		if n.profile == nil {
+		if n.IntegrationProfile == nil {
 			err = inOurWords(err, "integration_profile.connection_model", "connection_model")
 		}
-		return err
+		return out, err
 	}
-	if n.open {
+	if n.Open {
 		opened, err := a.Rooms.Identity.SetPolicy(ctx, by, r.Agent.ID, nil)
 		if err != nil { // the answer shows that it is owner-only still, and how to open it
-			a.logTrouble(c.Request, err, "a registered agent was not opened")
+			a.logTrouble(c.Request, err, "cannot open a registered agent to everybody")
 		} else {
 			r.Agent = opened
 		}
 	}
-	return a.replyRegistered(w, c, http.StatusCreated, r)
+	return a.showRegistered(c, r), nil
 }
 
-func (a *API) rotateRoomAgent(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) rotateRoomAgent(c *call) (out shape.RegisteredAgent, err error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	r, err := a.Rooms.Identity.RotateKey(ctx, by, id)
+	r, err := a.Rooms.Identity.RotateKey(ctx, by, c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	return a.replyRegistered(w, c, http.StatusOK, r)
+	return a.showRegistered(c, r), nil
 }
 
-func (a *API) deleteRoomAgent(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) deleteRoomAgent(c *call) (none, error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Identity.DeleteAgent(ctx, by, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Identity.DeleteAgent(ctx, by, c.id("id"))
 }
 
 func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
@@ -289,47 +216,41 @@ func showPolicy(seen sight, g *room.Agent) shape.AgentPolicy {
 		OpenCommand: openCommand(seen.by, g), Policy: shape.Opaque{Value: seen.policy(g)}, PolicyWarnings: g.Policy.Warnings()}
 }
 
-func (a *API) getPolicy(w http.ResponseWriter, c *call) error {
-	g, err := a.roomAgent(c)
+func (a *API) getPolicy(c *call) (out shape.AgentPolicy, err error) {
+	g, err := a.agentSeen(c, c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
 	seen, err := a.sightOf(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, showPolicy(seen, &g))
+	return showPolicy(seen, &g), nil
 }
 
-func (a *API) setPolicy(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
+func (a *API) setPolicy(c *call, body deferred[shape.SetAgentPolicy]) (out shape.AgentPolicy, err error) {
+	in, checks := body.decode()
+	if !checks.Has("policy") {
+		checks.Bad("policy", "is required; null lets everybody address the agent")
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	if !b.has("policy") {
-		b.bad("policy", "is required; null lets everybody address the agent")
-		return b.err()
+	if err := checks.err(); err != nil {
+		return out, err
 	}
 	var p *room.Policy
-	if v := b.root.Get("policy"); v.Kind() != rawjson.Null {
-		if p, err = room.ParsePolicy(v.Raw()); err != nil {
-			return err
+	if in.Policy != nil {
+		if p, err = room.ParsePolicy(in.Policy); err != nil {
+			return out, err
 		}
 	}
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	g, err := a.Rooms.Identity.SetPolicy(ctx, by, id, p)
+	g, err := a.Rooms.Identity.SetPolicy(ctx, by, c.id("id"), p)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, showPolicy(sight{by: by}, &g))
+	return showPolicy(sight{by: by}, &g), nil
 }
 
 func showRegistrationKey(k *identity.Key) shape.RegistrationKey {
@@ -337,73 +258,43 @@ func showRegistrationKey(k *identity.Key) shape.RegistrationKey {
 		Person: showNamed(k.PersonID, k.PersonName), CreatedAt: shape.Time(k.CreatedAt), RevokedAt: maybe(k.RevokedAt)}
 }
 
-func (a *API) listRegistrationKeys(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	revoked, personID := q.flag("include_revoked", false), q.id("person_id")
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listRegistrationKeys(c *call, q shape.RegistrationKeysQuery) ([]shape.RegistrationKey, error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	owner := ownedBy(by)
-	if q.values.Has("person_id") {
-		if personID != by.ID && !by.Admin {
-			return fault.New(fault.Forbidden, "only an admin of rooms lists somebody else's registration keys").At("person_id")
+	if q.PersonID != "" {
+		if q.PersonID.ID() != by.ID && !by.Admin {
+			return nil, fault.New(fault.Forbidden, "only an admin of rooms lists somebody else's registration keys").At("person_id")
 		}
-		p, err := a.Rooms.Identity.Person(ctx, personID)
+		p, err := a.Rooms.Identity.Person(ctx, q.PersonID.ID())
 		if err != nil {
-			return err
+			return nil, err
 		}
 		owner = p.No
 	}
-	keys, err := a.Rooms.Identity.Keys(ctx, owner, revoked)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(keys, showRegistrationKey))
+	keys, err := a.Rooms.Identity.Keys(ctx, owner, q.IncludeRevoked)
+	return each(keys, showRegistrationKey), err
 }
 
-func (a *API) mintRegistrationKey(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	n := identity.NewKey{Kind: identity.KeyKind(optional.Value(b.text("kind"))), Label: optional.Value(b.text("label"))}
-	if n.Kind == "" {
-		n.Kind = identity.KeyRegistration
-	}
-	if id := b.id("person_id"); id != nil {
-		n.For = *id
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) mintRegistrationKey(c *call, in shape.NewRegistrationKey) (out shape.MintedRegistrationKey, err error) {
+	n := identity.NewKey{Kind: cmp.Or(identity.KeyKind(in.Kind), identity.KeyRegistration), Label: in.Label, For: in.PersonID.ID()}
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	k, text, err := a.Rooms.Identity.CreateKey(ctx, by, n)
 	if err != nil {
-		return inOurWords(err, "for", "person_id")
+		return out, inOurWords(err, "for", "person_id")
 	}
-	return reply(w, c, http.StatusCreated, shape.MintedRegistrationKey{RegistrationKey: showRegistrationKey(&k), Key: text.Reveal()})
+	return shape.MintedRegistrationKey{RegistrationKey: showRegistrationKey(&k), Key: text.Reveal()}, nil
 }
 
-func (a *API) revokeRegistrationKey(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) revokeRegistrationKey(c *call) (none, error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Identity.RevokeKey(ctx, by, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Identity.RevokeKey(ctx, by, c.id("id"))
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/google/uuid"
 
@@ -13,28 +12,17 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// maxRoomList bounds what is read of a list in a body; the services have the rules.
-const maxRoomList = 5000
-
-func (a *API) listRooms(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := directory.Filter{IncludeArchived: q.flag("include_archived", false), Group: q.text("group", maxPrefix), Member: q.id("person")}
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listRooms(c *call, q shape.RoomsQuery) ([]shape.Room, error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	rooms, err := a.Rooms.Directory.Rooms(ctx, by, f)
+	rooms, err := a.Rooms.Directory.Rooms(ctx, by, directory.Filter{IncludeArchived: q.IncludeArchived, Group: q.Group, Member: q.Person.ID()})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := each(rooms, showRoom)
-	if err := a.nameOwners(ctx, rooms, out); err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, out)
+	return out, a.nameOwners(ctx, rooms, out)
 }
 
 // nameOwners names the owners of rooms, all from one reading of the people.
@@ -58,138 +46,88 @@ func (a *API) nameOwners(ctx context.Context, rooms []room.Room, shown []shape.R
 	return nil
 }
 
-// replyRoom answers with all of a room.
-func (a *API) replyRoom(w http.ResponseWriter, c *call, status int, by room.Actor, r room.Room) error {
-	detail, err := a.detail(c.Context(), by, &r)
+func (a *API) getRoom(c *call) (out shape.RoomDetail, err error) {
+	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, status, detail)
+	return a.detail(ctx, by, &r)
 }
 
-func (a *API) getRoom(w http.ResponseWriter, c *call) error {
-	_, by, r, err := a.inRoom(c)
-	if err != nil {
-		return err
+func (a *API) createRoom(c *call, in shape.NewRoom) (out shape.RoomDetail, err error) {
+	n := directory.NewRoom{Name: in.Name, Description: in.Description, Instructions: in.Instructions,
+		Channel: room.ChannelType(in.ChannelType), ReadVisibility: room.Visibility(in.ReadVisibility),
+		WriteVisibility: room.Visibility(in.WriteVisibility), Group: in.Group, RequestID: in.RequestID, NoAgents: true}
+	for _, id := range in.AgentIDs {
+		n.Agents = append(n.Agents, directory.Invitation{AgentID: id.ID(), Listening: in.Listening})
 	}
-	return a.replyRoom(w, c, http.StatusOK, by, r)
-}
-
-func (a *API) createRoom(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	n := directory.NewRoom{Name: b.required("name"), Description: optional.Value(b.text("description")),
-		Instructions: optional.Value(b.text("instructions")), Channel: room.ChannelType(optional.Value(b.text("channel_type"))),
-		ReadVisibility:  room.Visibility(optional.Value(b.text("read_visibility"))),
-		WriteVisibility: room.Visibility(optional.Value(b.text("write_visibility"))), Group: optional.Value(b.text("group")),
-		RequestID: optional.Value(b.text("request_id")), NoAgents: true}
-	listening := b.flag("listening")
-	for _, id := range b.ids("agent_ids", maxRoomList) {
-		n.Agents = append(n.Agents, directory.Invitation{AgentID: id, Listening: listening != nil && *listening})
-	}
-	for _, id := range b.ids("person_ids", maxRoomList) {
-		n.People = append(n.People, directory.Introduction{PersonID: id})
-	}
-	if err := b.err(); err != nil {
-		return err
+	for _, id := range in.PersonIDs {
+		n.People = append(n.People, directory.Introduction{PersonID: id.ID()})
 	}
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	r, err := a.Rooms.Directory.Create(ctx, by, n)
 	if err != nil {
-		return inOurWords(err, "agents", "agent_ids", "people", "person_ids")
+		return out, inOurWords(err, "agents", "agent_ids", "people", "person_ids")
 	}
-	return a.replyRoom(w, c, http.StatusCreated, by, r)
+	return a.detail(ctx, by, &r)
 }
 
-func (a *API) updateRoom(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	change := directory.RoomChange{Name: b.text("name"), Description: b.text("description"), Instructions: b.text("instructions"),
-		Group: b.text("group")}
-	if v := b.text("read_visibility"); v != nil {
-		change.ReadVisibility = (*room.Visibility)(v)
-	}
-	if v := b.text("write_visibility"); v != nil {
-		change.WriteVisibility = (*room.Visibility)(v)
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) updateRoom(c *call, in shape.RoomPatch) (out shape.RoomDetail, err error) {
+	change := directory.RoomChange{Name: in.Name, Description: in.Description, Instructions: in.Instructions, Group: in.Group,
+		ReadVisibility: (*room.Visibility)(in.ReadVisibility), WriteVisibility: (*room.Visibility)(in.WriteVisibility)}
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	r, err := a.Rooms.Directory.Update(ctx, by, id, change)
+	r, err := a.Rooms.Directory.Update(ctx, by, c.id("id"), change)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return a.replyRoom(w, c, http.StatusOK, by, r)
+	return a.detail(ctx, by, &r)
 }
 
-func (a *API) archiveRoom(w http.ResponseWriter, c *call) error {
-	return a.setArchived(w, c, a.Rooms.Directory.Archive)
+func (a *API) archiveRoom(c *call) (shape.RoomDetail, error) {
+	return a.setArchived(c, a.Rooms.Directory.Archive)
 }
 
-func (a *API) unarchiveRoom(w http.ResponseWriter, c *call) error {
-	return a.setArchived(w, c, a.Rooms.Directory.Unarchive)
+func (a *API) unarchiveRoom(c *call) (shape.RoomDetail, error) {
+	return a.setArchived(c, a.Rooms.Directory.Unarchive)
 }
 
-func (a *API) deleteRoom(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) deleteRoom(c *call) (none, error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Directory.Delete(ctx, by, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Directory.Delete(ctx, by, c.id("id"))
 }
 
-func (a *API) inviteAgents(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	ids, alias, listening := b.ids("agent_ids", maxRoomList), b.text("alias"), b.flag("listening")
+func (a *API) inviteAgents(c *call, body deferred[shape.AddRoomAgents]) (out shape.RoomDetail, err error) {
+	in, checks := body.decode()
+	ids, alias, listening := shape.IDs(in.AgentIDs), in.Alias, in.Listening
 	switch {
-	case len(ids) == 0 && len(b.items) == 0:
-		b.bad("agent_ids", "must name at least one agent")
+	case len(ids) == 0 && len(checks.Problems) == 0:
+		checks.Bad("agent_ids", "must name at least one agent")
 	case alias != nil && len(ids) > 1:
-		b.bad("alias", "is for one agent")
+		checks.Bad("alias", "is for one agent")
 	}
-	if err := b.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	list := make([]directory.Invitation, 0, len(ids))
 	for _, id := range ids {
-		list = append(list, directory.Invitation{AgentID: id, Alias: optional.Value(alias), Listening: listening != nil && *listening})
+		list = append(list, directory.Invitation{AgentID: id, Alias: optional.Value(alias), Listening: optional.Value(listening)})
 	}
 	joined, err := a.Rooms.Directory.Invite(ctx, by, r.ID, list)
 	if err != nil {
-		return inOurWords(err, "agents[0].alias", "alias", "agents", "agent_ids")
+		return out, inOurWords(err, "agents[0].alias", "alias", "agents", "agent_ids")
 	}
 	isNew := make(map[uuid.UUID]bool, len(joined))
 	for i := range joined {
@@ -201,238 +139,155 @@ func (a *API) inviteAgents(w http.ResponseWriter, c *call) error {
 		}
 		if alias != nil {
 			if _, err := a.Rooms.Directory.SetAlias(ctx, by, r.ID, id, *alias); err != nil {
-				return err
+				return out, err
 			}
 		}
 		if listening != nil {
 			if _, err := a.Rooms.Directory.SetListening(ctx, by, r.ID, id, *listening); err != nil {
-				return err
+				return out, err
 			}
 		}
 	}
-	return a.replyRoom(w, c, http.StatusOK, by, r)
+	return a.detail(ctx, by, &r)
 }
 
-func (a *API) patchMember(w http.ResponseWriter, c *call) error {
-	agentID, err := c.pathID("agent")
-	if err != nil {
-		return err
+func (a *API) patchMember(c *call, body deferred[shape.RoomMemberPatch]) (out shape.RoomDetail, err error) {
+	agentID := c.id("agent")
+	in, checks := body.decode()
+	if !in.Alias.Set && in.Listening == nil && len(checks.Problems) == 0 {
+		checks.Bad("alias", "or listening must be given")
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	alias, listening := b.text("alias"), b.flag("listening")
-	if alias == nil && b.has("alias") && len(b.items) == 0 { // null takes it away
-		alias = new(string)
-	}
-	if alias == nil && listening == nil && len(b.items) == 0 {
-		b.bad("alias", "or listening must be given")
-	}
-	if err := b.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	if alias != nil {
-		if _, err := a.Rooms.Directory.SetAlias(ctx, by, r.ID, agentID, *alias); err != nil {
-			return err
+	if in.Alias.Set {
+		if _, err := a.Rooms.Directory.SetAlias(ctx, by, r.ID, agentID, optional.Value(in.Alias.Value)); err != nil {
+			return out, err
 		}
 	}
-	if listening != nil {
-		if _, err := a.Rooms.Directory.SetListening(ctx, by, r.ID, agentID, *listening); err != nil {
-			return err
+	if in.Listening != nil {
+		if _, err := a.Rooms.Directory.SetListening(ctx, by, r.ID, agentID, *in.Listening); err != nil {
+			return out, err
 		}
 	}
-	return a.replyRoom(w, c, http.StatusOK, by, r)
+	return a.detail(ctx, by, &r)
 }
 
-func (a *API) removeAgent(w http.ResponseWriter, c *call) error {
-	agentID, err := c.pathID("agent")
+func (a *API) removeAgent(c *call) (none, error) {
+	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return none{}, err
+	}
+	return none{}, a.Rooms.Directory.Remove(ctx, by, r.ID, c.id("agent"))
+}
+
+func (a *API) addPeople(c *call, in shape.AddRoomUsers) (out shape.RoomDetail, err error) {
+	if len(in.PersonIDs) == 0 {
+		return out, fault.Field("person_ids", "must name at least one person")
 	}
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	if err := a.Rooms.Directory.Remove(ctx, by, r.ID, agentID); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
-}
-
-func (a *API) addPeople(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	ids, manager := b.ids("person_ids", maxRoomList), b.flag("manager")
-	if len(ids) == 0 && len(b.items) == 0 {
-		b.bad("person_ids", "must name at least one person")
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return err
-	}
-	list := make([]directory.Introduction, 0, len(ids))
-	for _, id := range ids {
-		list = append(list, directory.Introduction{PersonID: id, Manager: manager != nil && *manager})
-	}
+	list := each(in.PersonIDs, func(id *shape.UUID) directory.Introduction {
+		return directory.Introduction{PersonID: id.ID(), Manager: in.Manager}
+	})
 	if _, err := a.Rooms.Directory.AddPeople(ctx, by, r.ID, list); err != nil {
-		return inOurWords(err, "people", "person_ids")
+		return out, inOurWords(err, "people", "person_ids")
 	}
-	return a.replyRoom(w, c, http.StatusOK, by, r)
+	return a.detail(ctx, by, &r)
 }
 
-func (a *API) removePerson(w http.ResponseWriter, c *call) error {
-	personID, err := c.pathID("person")
-	if err != nil {
-		return err
-	}
+func (a *API) removePerson(c *call) (none, error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Directory.RemovePerson(ctx, by, r.ID, personID); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Directory.RemovePerson(ctx, by, r.ID, c.id("person"))
 }
 
-func (a *API) listRoles(w http.ResponseWriter, c *call) error {
+func (a *API) listRoles(c *call) ([]shape.Role, error) {
 	ctx, _, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	roles, err := a.roles(ctx, &r)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, roles)
+	return a.roles(ctx, &r)
 }
 
-func (a *API) defineRole(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	exclusive := b.flag("exclusive")
-	n := directory.NewRole{Name: b.required("name"), Instructions: optional.Value(b.text("instructions")),
-		Exclusive: exclusive != nil && *exclusive}
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) defineRole(c *call, in shape.NewRoomRole) (out shape.Role, err error) {
+	n := directory.NewRole{Name: in.Name, Instructions: in.Instructions, Exclusive: in.Exclusive}
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	def, err := a.Rooms.Directory.DefineRole(ctx, by, r.ID, n)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusCreated, a.showRole(&r, &def))
+	return a.showRole(&r, &def), nil
 }
 
-func (a *API) editRole(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	change := directory.RoleChange{Name: b.text("name"), Instructions: b.text("instructions"), Exclusive: b.flag("exclusive")}
-	if err := b.err(); err != nil {
-		return err
-	}
+func (a *API) editRole(c *call, in shape.RoomRolePatch) (out shape.Role, err error) {
+	change := directory.RoleChange{Name: in.Name, Instructions: in.Instructions, Exclusive: in.Exclusive}
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	def, err := a.Rooms.Directory.EditRole(ctx, by, r.ID, c.PathValue("role"), change)
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, a.showRole(&r, &def))
+	return a.showRole(&r, &def), nil
 }
 
-func (a *API) deleteRole(w http.ResponseWriter, c *call) error {
+func (a *API) deleteRole(c *call) (none, error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Directory.DeleteRole(ctx, by, r.ID, c.PathValue("role")); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Directory.DeleteRole(ctx, by, r.ID, c.PathValue("role"))
 }
 
-func (a *API) listLinks(w http.ResponseWriter, c *call) error {
+func (a *API) listLinks(c *call) ([]shape.Link, error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	links, err := a.Rooms.Directory.Links(ctx, by, r.ID)
+	return each(links, showLink), err
+}
+
+func (a *API) addLink(c *call, in shape.NewRoomLink) (out shape.Link, err error) {
+	if in.TargetRoomID == "" {
+		return out, fault.Field("target_room_id", "is required")
+	}
+	ctx, by, r, err := a.inRoom(c)
+	if err != nil {
+		return out, err
+	}
+	if err := a.Rooms.Directory.Link(ctx, by, r.ID, directory.NewLink{Target: in.TargetRoomID.ID(), Label: in.Label}); err != nil {
+		return out, err
 	}
 	links, err := a.Rooms.Directory.Links(ctx, by, r.ID)
 	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(links, showLink))
-}
-
-func (a *API) addLink(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	target, label := b.id("target_room_id"), optional.Value(b.text("label"))
-	if target == nil && len(b.items) == 0 {
-		b.bad("target_room_id", "is required")
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	ctx, by, r, err := a.inRoom(c)
-	if err != nil {
-		return err
-	}
-	if err := a.Rooms.Directory.Link(ctx, by, r.ID, directory.NewLink{Target: *target, Label: label}); err != nil {
-		return err
-	}
-	links, err := a.Rooms.Directory.Links(ctx, by, r.ID)
-	if err != nil {
-		return err
+		return out, err
 	}
 	for i := range links {
-		if links[i].Target.ID == *target {
-			return reply(w, c, http.StatusCreated, showLink(&links[i]))
+		if links[i].Target.ID == in.TargetRoomID.ID() {
+			return showLink(&links[i]), nil
 		}
 	}
-	return fault.New(fault.NotFound, "link not found: it was removed meanwhile")
+	return out, fault.New(fault.NotFound, "link not found: it was removed meanwhile")
 }
 
-func (a *API) removeLink(w http.ResponseWriter, c *call) error {
-	target, err := c.pathID("target")
-	if err != nil {
-		return err
-	}
+func (a *API) removeLink(c *call) (none, error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	if err := a.Rooms.Directory.Unlink(ctx, by, r.ID, target); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Directory.Unlink(ctx, by, r.ID, c.id("target"))
 }

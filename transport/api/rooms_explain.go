@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/google/uuid"
 
@@ -21,41 +20,25 @@ func agentPage(by room.Actor, after string) identity.AgentFilter {
 	return identity.AgentFilter{SeenBy: by, After: after, Limit: identity.MaxAgentPage}
 }
 
-func (a *API) getItem(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) getItem(c *call) (out shape.Item, err error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	item, r, err := a.roomOfItem(ctx, by, id)
+	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, showItem(r.ID, &item))
+	return showItem(r.ID, &item), nil
 }
 
-func (a *API) explainItem(w http.ResponseWriter, c *call) error {
-	itemID, err := c.pathID("id")
+func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
+	f, queued, err := a.explainFacts(c, c.id("id"), q.Agent.ID())
 	if err != nil {
-		return err
-	}
-	q := c.query()
-	agentID := q.id("agent")
-	if !q.values.Has("agent") {
-		q.bad("agent", "is required")
-	}
-	if err := q.err(); err != nil {
-		return err
-	}
-	f, queued, err := a.explainFacts(c, itemID, agentID)
-	if err != nil {
-		return err
+		return out, err
 	}
 	e := explain.Explain(f)
-	out := shape.ItemExplanation{Item: showItem(f.Room.ID, &f.Item), Agent: shape.Named{ID: f.Agent.ID.String(), Name: f.Agent.Name},
+	out = shape.ItemExplanation{Item: showItem(f.Room.ID, &f.Item), Agent: shape.Named{ID: f.Agent.ID.String(), Name: f.Agent.Name},
 		Code:    string(e.Code),
 		Summary: e.Summary, Sentences: e.Sentences, Queued: queued, DroppedThrough: f.Dropped,
 		Deliveries: each(f.Deliveries, func(d *explain.Delivery) shape.RoomDelivery {
@@ -68,7 +51,7 @@ func (a *API) explainItem(w http.ResponseWriter, c *call) error {
 	if e.Addressed != nil {
 		out.Addressed = &shape.Addressed{Value: e.Addressed.Value, Rule: string(e.Addressed.Rule), Text: e.Addressed.Text}
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, nil
 }
 
 // explainFacts gathers what an explanation looks at. The parts are read one after the other: an answer is of a moment.

@@ -26,26 +26,29 @@ var allRooms = directory.Filter{IncludeArchived: true}
 // maxItemPage is the most items of one page.
 const maxItemPage = 200
 
-func (a *API) listItems(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	want := timeline.Range{Thread: q.id("thread"), Forward: q.values.Has("after"), From: max(q.count("after", 0, 0), q.count("before", 1, 0)),
-		Limit: int(min(q.count("limit", 1, int64(a.opts.DefaultPage)), maxItemPage))}
-	wait := q.wait()
-	if want.Forward && q.values.Has("before") {
-		q.bad("before", "excludes after")
+func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape.ItemPage, err error) {
+	q, checks := query.decode()
+	want := timeline.Range{Thread: q.Thread.ID(), Forward: checks.Has("after"), From: max(optional.Value(q.After), optional.Value(q.Before)),
+		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage))}
+	wait := shape.WaitSeconds(q.Wait)
+	if err := wait.Check(); err != nil { // the binder would zero it, which hides "needs after"
+		checks.Bad("wait", "%v", err)
+	}
+	if want.Forward && checks.Has("before") {
+		checks.Bad("before", "excludes after")
 	}
 	if wait > 0 && !want.Forward {
-		q.bad("wait", "needs after")
+		checks.Bad("wait", "needs after")
 	}
-	if err := q.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	var p timeline.Page
-	err = a.awaitNews(c, wait, func(watch func(any)) (news bool, err error) {
+	err = a.awaitNews(c, wait.Duration(), func(watch func(any)) (news bool, err error) {
 		watch(timeline.RoomKey{RoomNo: r.No})
 		if p, err = a.Rooms.Timeline.Page(ctx, r.No, want); err != nil && !fault.Is(err, fault.NotFound) {
 			return false, err
@@ -54,9 +57,9 @@ func (a *API) listItems(w http.ResponseWriter, c *call) error {
 		return len(p.Items) > 0 || p.Head < want.From, cmp.Or(refused, err)
 	})
 	if err != nil {
-		return err
+		return out, err
 	}
-	return reply(w, c, http.StatusOK, shape.ItemPage{Head: p.Head, More: p.More, Epoch: a.epoch,
+	return shape.ItemPage{Head: p.Head, More: p.More, Epoch: a.epoch,
 		Items: each(p.Items, func(i *room.Item) shape.Item {
 			out := showItem(r.ID, i)
 			if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
@@ -66,65 +69,51 @@ func (a *API) listItems(w http.ResponseWriter, c *call) error {
 		}),
 		Threads: each(p.Threads, func(t *timeline.Thread) shape.Thread {
 			return shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies}
-		})})
+		})}, nil
 }
 
 // say posts as the caller, or for an admin key as somebody else.
-func (a *API) say(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) say(c *call, in shape.NewMessage) (out shape.Posted, err error) {
+	id := c.id("id")
+	d := timeline.Draft{RoomID: id, Body: in.Body, ThreadID: in.ThreadID, RequestID: in.RequestID}
+	ctx, by, err := a.speaker(c, in.As)
 	if err != nil {
-		return err
+		return out, err
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	uploads := b.texts("upload_ids", a.Rooms.Media.MaxFiles())
-	d := timeline.Draft{RoomID: id, Body: b.required("body"), ThreadID: optional.Value(b.text("thread_id")), RequestID: b.required("request_id")}
-	as := optional.Value(b.text("as"))
-	if err := b.err(); err != nil {
-		return err
-	}
-	ctx, by, err := a.speaker(c, as)
-	if err != nil {
-		return err
-	}
-	if d.Actor = by; len(uploads) > 0 {
-		if d.Attachments, d.RefuseNew, err = a.Rooms.Media.Attachments(ctx, by, id, uploads); err != nil {
-			return inOurWords(err, "uploadIds", "upload_ids")
+	if d.Actor = by; len(in.UploadIDs) > 0 {
+		if d.Attachments, d.RefuseNew, err = a.Rooms.Media.Attachments(ctx, by, id, in.UploadIDs); err != nil {
+			return out, inOurWords(err, "uploadIds", "upload_ids")
 		}
 		d.RefuseNew = inOurWords(d.RefuseNew, "uploadIds", "upload_ids")
 	}
-	if as != "" { // the item itself does not say who spoke for its sender
+	if in.As != "" { // the item itself does not say who spoke for its sender
 		ctx = a.opts.Acts.WithAct(ctx, func(item string) (audit.Entry, error) {
 			return c.auditEntry("room_message.said_for", "person", by.ID.String(), map[string]any{"room_id": id.String(), "item_id": item})
 		})
 	}
 	p, err := a.Rooms.Timeline.Post(ctx, d)
 	if err != nil {
-		return err
+		return out, err
 	}
 	show := func(i *room.Item) shape.Item { return showItem(id, i) }
-	out := shape.Posted{Item: show(&p.Item), Repeated: p.Repeated, Statuses: []shape.AddressedAgent{}, Answers: each(p.Answers, show)}
+	out = shape.Posted{Item: show(&p.Item), Repeated: p.Repeated, Statuses: []shape.AddressedAgent{}, Answers: each(p.Answers, show)}
 	for no, s := range p.Statuses {
 		ag, err := a.Rooms.Identity.AgentByNo(ctx, no)
 		switch {
 		case fault.Is(err, fault.NotFound): // deleted since
 			continue
 		case err != nil: // the post is stored: its answer must not fail for this
-			a.logTrouble(c.Request, err, "status of an addressed agent not told")
+			a.logTrouble(c.Request, err, "cannot report the status of an addressed agent")
 			continue
 		}
 		out.Statuses = append(out.Statuses, shape.AddressedAgent{AgentID: ag.ID.String(), Name: ag.Name, Status: string(s),
 			Covering: hearers(covering(a.Rooms.Connections, no, p.Item.RoomNo))})
 	}
 	sortBy(out.Statuses, func(s *shape.AddressedAgent) string { return s.Name })
-	status := http.StatusCreated
 	if p.Repeated {
-		status = http.StatusOK
+		c.status = http.StatusOK
 	}
-	return reply(w, c, status, out)
+	return out, nil
 }
 
 // hearers counts the connections that pass on what is said.
@@ -178,21 +167,16 @@ func (a *API) personFolded(ctx context.Context, text string) (found room.Person,
 	return room.Person{}, fault.New(fault.Conflict, "several people are called %q: use the email address or the id", text)
 }
 
-func (a *API) streamItems(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	at, follow := a.streamQuery(q)
-	last := q.count("last", 1, 0)
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) streamItems(c *call, q shape.MessageStreamQuery) (out written[none], err error) {
 	r, err := a.hearing(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	if last > 0 && at.head {
-		at = position{seq: max(0, r.LastPosition-last)}
+	at := a.positionOf(q.Cursor)
+	if q.Last > 0 && at.head {
+		at = position{seq: max(0, r.LastPosition-q.Last)}
 	}
-	return a.serveStream(w, c, at, follow, logReader{
+	return out, a.serveStream(c.w, c, at, q.Follows(), logReader{
 		key: timeline.RoomKey{RoomNo: r.No},
 		head: func(ctx context.Context) (int64, error) {
 			_, head, err := a.Rooms.Timeline.Since(ctx, r.No, math.MaxInt64, 1)

@@ -2,7 +2,6 @@ package api
 
 import (
 	"mime/multipart"
-	"net/http"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
@@ -10,46 +9,44 @@ import (
 )
 
 // uploadMedia keeps files for a message that names them in upload_ids, all or none.
-func (a *API) uploadMedia(w http.ResponseWriter, c *call) error {
+func (a *API) uploadMedia(c *call, _ deferred[shape.MediaUpload]) (out shape.Uploads, err error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	up, err := a.Rooms.Media.Begin(ctx, by, r.ID)
 	if err != nil {
-		return err
+		return out, err
 	}
 	defer up.Close()
-	if _, err := roomhttp.Upload(w, c.Request, nil, func(part *multipart.Part) error {
+	if _, err := roomhttp.Upload(c.w, c.Request, nil, func(part *multipart.Part) error {
 		return up.Add(ctx, part.FileName(), part.Header.Get("Content-Type"), part)
 	}); err != nil {
-		return err
+		return out, err
 	}
 	files, err := up.Save(ctx)
 	if err != nil {
-		return err
+		return out, err
 	}
-	var out shape.Uploads
 	for _, f := range files {
 		out.IDs = append(out.IDs, f.Media)
 	}
-	return reply(w, c, http.StatusCreated, out)
+	return out, nil
 }
 
-func (a *API) downloadMedia(w http.ResponseWriter, c *call) error {
+func (a *API) downloadMedia(c *call, q shape.MediaQuery) (out written[none], err error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	key := c.URL.Query().Get("mxc")
-	if key == "" {
-		return fault.Field("mxc", "is required: the mxc of an attachment")
+	if q.MXC == "" {
+		return out, fault.Field("mxc", "is required: the mxc of an attachment")
 	}
-	f, err := a.Rooms.Media.Open(ctx, by, r.ID, key)
+	f, err := a.Rooms.Media.Open(ctx, by, r.ID, q.MXC)
 	if err != nil {
-		return err
+		return out, err
 	}
 	defer func() { _ = f.Close() }()
-	roomhttp.SaveMedia(w, c.Request, f)
-	return nil
+	roomhttp.SaveMedia(c.w, c.Request, f)
+	return out, nil
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"strings"
 
 	"github.com/google/uuid"
@@ -15,31 +14,27 @@ import (
 )
 
 // setArchived archives a room or opens it again.
-func (a *API) setArchived(w http.ResponseWriter, c *call, change func(context.Context, room.Actor, uuid.UUID) (room.Room, error)) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) setArchived(c *call, change func(context.Context, room.Actor, uuid.UUID) (room.Room, error)) (shape.RoomDetail, error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return shape.RoomDetail{}, err
 	}
-	r, err := change(ctx, by, id)
+	r, err := change(ctx, by, c.id("id"))
 	if err != nil {
-		return err
+		return shape.RoomDetail{}, err
 	}
-	return a.replyRoom(w, c, http.StatusOK, by, r)
+	return a.detail(ctx, by, &r)
 }
 
 // roomPolicy says of every agent of a room who of the others may address it.
-func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
+func (a *API) roomPolicy(c *call) (out shape.RoomPolicies, err error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return out, err
 	}
 	members, people, err := a.Rooms.Directory.Members(ctx, r.ID)
 	if err != nil {
-		return err
+		return out, err
 	}
 	var senders []room.Actor
 	for i := range people {
@@ -48,7 +43,7 @@ func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 	for i := range members {
 		senders = append(senders, members[i].Agent.Actor())
 	}
-	out := each(members, func(m *room.Member) shape.RoomPolicy {
+	agents := each(members, func(m *room.Member) shape.RoomPolicy {
 		p := shape.RoomPolicy{AgentID: m.Agent.ID.String(), Name: m.Agent.Name, Addressable: explain.Addressable(&m.Agent),
 			OpenCommand: openCommand(by, &m.Agent), Senders: []shape.Admitted{}, PolicyWarnings: m.Agent.Policy.Warnings()}
 		for _, s := range senders {
@@ -59,7 +54,7 @@ func (a *API) roomPolicy(w http.ResponseWriter, c *call) error {
 		}
 		return p
 	})
-	return reply(w, c, http.StatusOK, shape.RoomPolicies{RoomID: r.ID.String(), Agents: out})
+	return shape.RoomPolicies{RoomID: r.ID.String(), Agents: agents}, nil
 }
 
 // maxMatches bounds what resolve answers with.
@@ -106,22 +101,12 @@ func (m *matcher) matches() []shape.Named {
 }
 
 // resolveNamed finds what a name, an email, an id or the beginning of an id stands for.
-func (a *API) resolveNamed(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	kind, text := q.oneOf("kind", "room", "room_agent", "person", "registration_key", "connection"), q.text("text", maxNameLen)
-	for _, name := range []string{"kind", "text"} {
-		if !q.values.Has(name) {
-			q.bad(name, "is required")
-		}
+func (a *API) resolveNamed(c *call, q shape.ResolveNameQuery) (out shape.Matches, err error) {
+	m := newMatcher(q.Text)
+	if err := a.match(c, q.Kind, m); err != nil {
+		return out, err
 	}
-	if err := q.err(); err != nil {
-		return err
-	}
-	m := newMatcher(text)
-	if err := a.match(c, kind, m); err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.Matches{Matches: m.matches()})
+	return shape.Matches{Matches: m.matches()}, nil
 }
 
 func (a *API) match(c *call, kind string, m *matcher) error {

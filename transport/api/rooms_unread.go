@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -58,18 +57,12 @@ func (a *API) awaitNews(c *call, wait time.Duration, look func(watch func(key an
 	}
 }
 
-func (a *API) listUnread(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	seen, wait := q.text("mark", 16), q.wait()
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listUnread(c *call, q shape.UnreadQuery) (out shape.UnreadRooms, err error) {
 	ctx, by, err := a.actor(c)
 	if err != nil {
-		return err
+		return out, err
 	}
-	var out shape.UnreadRooms
-	err = a.awaitNews(c, wait, func(watch func(any)) (bool, error) {
+	err = a.awaitNews(c, q.Wait.Duration(), func(watch func(any)) (bool, error) {
 		watch(timeline.PersonKey{PersonNo: by.No})
 		watch(timeline.ReadKey{PersonNo: by.No})
 		rooms, err := a.Rooms.Timeline.Unread(ctx, by)
@@ -79,12 +72,9 @@ func (a *API) listUnread(w http.ResponseWriter, c *call) error {
 			fmt.Fprintln(mark, u.RoomID, u.Head, u.Read)
 		}
 		out = shape.UnreadRooms{Rooms: each(rooms, showUnread), Mark: strconv.FormatUint(mark.Sum64(), 16)}
-		return out.Mark != seen, err
+		return out.Mark != q.Mark, err
 	})
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, out)
+	return out, err
 }
 
 func showUnread(u *timeline.Unread) shape.UnreadRoom {
@@ -95,28 +85,16 @@ func showUnread(u *timeline.Unread) shape.UnreadRoom {
 	return out
 }
 
-func (a *API) markRead(w http.ResponseWriter, c *call) error {
+func (a *API) markRead(c *call, body deferred[shape.ReadMarker]) (none, error) {
 	ctx, by, r, err := a.inRoom(c)
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	b, err := c.body()
+	in, err := body.get()
 	if err != nil {
-		return err
+		return none{}, err
 	}
-	defer b.release()
-	position := b.long("position", 0)
-	if b.root.Get("position").IsAbsent() {
-		b.bad("position", "is required")
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	if err := a.Rooms.Timeline.MarkRead(ctx, by.No, r.No, *position); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return none{}, a.Rooms.Timeline.MarkRead(ctx, by.No, r.No, in.Position)
 }
 
 // standing is what the caller is to a room.

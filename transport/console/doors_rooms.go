@@ -67,16 +67,16 @@ func (v *visit) registerRoomAgent(authority *shape.Authority, rooms []shape.Name
 		return nil, fault.Field("room", "several rooms have this name: use the id")
 	}
 	var made shape.RegisteredAgent
-	if err := v.call(http.MethodPost, "/room-agents", map[string]any{"name": v.value("name"), "description": v.value("description"),
-		"open": v.value("open") != ""}, &made); err != nil {
+	body := shape.NewRoomAgent{Name: v.value("name"), Description: v.value("description"), Open: v.value("open") != ""}
+	if err := v.call(http.MethodPost, "/room-agents", body, &made); err != nil {
 		return nil, err
 	}
 	var room shape.Named
-	ids := []string{made.Agent.ID}
+	ids := []shape.UUID{shape.UUID(made.Agent.ID)}
 	if len(rooms) == 1 {
-		err = v.call(http.MethodPost, path("rooms", rooms[0].ID, "agents"), map[string]any{"agent_ids": ids}, &room)
+		err = v.call(http.MethodPost, path("rooms", rooms[0].ID, "agents"), shape.AddRoomAgents{AgentIDs: ids}, &room)
 	} else {
-		err = v.call(http.MethodPost, "/rooms", map[string]any{"name": v.value("room"), "agent_ids": ids}, &room)
+		err = v.call(http.MethodPost, "/rooms", shape.NewRoom{Name: v.value("room"), AgentIDs: ids}, &room)
 	}
 	if err != nil { // nobody has seen its key, and it would keep the name from the next try
 		if left := v.call(http.MethodDelete, path("room-agents", made.Agent.ID), nil, nil); left != nil || fault.CodeOf(err) == fault.Internal {
@@ -126,7 +126,7 @@ func roomAgentSetupPage(v *visit) (*page, error) {
 	}
 	d.Told = v.maySetPolicy(d.RoomAgent)
 	var open []shape.Connection
-	if err := v.getIfAllowed(query("/connections", "agent", d.ID), &open); err != nil {
+	if err := v.getIfAllowed(apiQuery("/connections", shape.ConnectionsQuery{Agent: shape.UUID(d.ID)}), &open); err != nil {
 		return nil, err
 	}
 	for i := range open {
@@ -137,7 +137,7 @@ func roomAgentSetupPage(v *visit) (*page, error) {
 	if len(d.Rooms) > 0 {
 		d.Room = &d.Rooms[0]
 		var said shape.ItemPage
-		if err := v.getIfAllowed(query(path("rooms", d.Room.ID, "messages"), "limit", pageRows), &said); err != nil {
+		if err := v.getIfAllowed(apiQuery(path("rooms", d.Room.ID, "messages"), shape.MessagesQuery{Limit: pageRows}), &said); err != nil {
 			return nil, err
 		}
 		for i, item := range said.Items {

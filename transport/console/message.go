@@ -44,7 +44,8 @@ func messagePage(v *visit) (*page, error) {
 	data.Unasked, data.Invite = members[asked:], cli("rooms", "invite", data.Room.Name, "AGENT")
 	for _, m := range members[:asked] {
 		var e shape.ItemExplanation
-		if err := v.get(query(path("rooms", "messages", data.Item.ID, "explain"), "agent", m.AgentID), &e); err != nil {
+		q := shape.ExplainMessageQuery{Agent: shape.UUID(m.AgentID)}
+		if err := v.get(apiQuery(path("rooms", "messages", data.Item.ID, "explain"), q), &e); err != nil {
 			return nil, err
 		}
 		data.Listeners = append(data.Listeners, messageListener{e, messageFate(e.Code), query(v.here(), "agent", m.AgentID)})

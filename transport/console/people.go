@@ -105,7 +105,7 @@ type personView struct {
 }
 
 func personPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeID(query("/resolve", "kind", "person", "text", v.PathValue("id")))
+	id, redirect, err := v.wholeID(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "person", Text: v.PathValue("id")}))
 	if id == "" {
 		return redirect, err
 	}
@@ -127,7 +127,7 @@ func personPage(v *visit) (*page, error) {
 	if data.Role == "guest" && v.may(http.MethodPut, path("people", id, "role")) && access.MayMakeRoomUser(v.who) == nil {
 		data.RoomRole = append(data.RoomRole, action{Label: "Promote to user", URL: v.url("people", id, "promote"), Post: true})
 	}
-	if err := v.getIfAllowed(query("/rooms", "person", id, "include_archived", true), &data.Rooms); err != nil {
+	if err := v.getIfAllowed(apiQuery("/rooms", shape.RoomsQuery{Person: shape.UUID(id), IncludeArchived: true}), &data.Rooms); err != nil {
 		return nil, err
 	}
 	for _, l := range []struct{ label, api, page, by string }{{"Sessions", "/sessions", "sessions", "person_id"},
@@ -210,7 +210,7 @@ func personAccessForm(v *visit) (*form, error) {
 
 func promoteGuest(v *visit) (*page, error) {
 	var p shape.Person
-	err := v.call(http.MethodPut, path("people", v.PathValue("id"), "role"), map[string]any{"role": "user"}, &p)
+	err := v.call(http.MethodPut, path("people", v.PathValue("id"), "role"), shape.SetUserRole{Role: "user"}, &p)
 	return done(v.url("people", p.ID), p.Name+" is now a user."), err
 }
 
@@ -223,7 +223,7 @@ func personRoomsForm(v *visit) (*form, error) {
 			{"admin", "Admin", "Reads and manages every room, private chats included. Gives no access to projects."}}}},
 		Do: func() (*page, error) {
 			return done(back, p.Name+" now has the "+v.value("role")+" role in rooms."),
-				v.call(http.MethodPut, path("people", p.ID, "role"), map[string]any{"role": v.value("role")}, nil)
+				v.call(http.MethodPut, path("people", p.ID, "role"), shape.SetUserRole{Role: v.value("role")}, nil)
 		},
 	}, cmp.Or(err, v.managesRoomAdmins(p.ID))
 }
@@ -244,8 +244,9 @@ func handOverForm(v *visit) (*form, error) {
 		Text: []string{"Their agents and registration keys go on with the new owner’s rights, while " + p.Name + " is disabled.",
 			"The keys do not change. Rotate any that " + p.Name + " still has."},
 		Do: func() (*page, error) {
+			q := shape.HandOverQuery{HandOverTo: shape.UUID(v.value("hand_over_to"))}
 			return done(back, "Handed over the agents of "+p.Name+"."),
-				v.call(http.MethodPost, query(path("people", p.ID, "disable"), "hand_over_to", v.value("hand_over_to")), nil, nil)
+				v.call(http.MethodPost, apiQuery(path("people", p.ID, "disable"), q), nil, nil)
 		},
 	}, nil
 }

@@ -63,7 +63,7 @@ type roomView struct {
 }
 
 func roomPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeID(query("/resolve", "kind", "room", "text", v.PathValue("id")))
+	id, redirect, err := v.wholeID(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "room", Text: v.PathValue("id")}))
 	if id == "" {
 		return redirect, err
 	}
@@ -119,7 +119,7 @@ func nearest(rooms []shape.UnreadRoom) (out []shape.UnreadRoom) {
 }
 
 func (r *roomView) readLog(v *visit) (err error) {
-	r.Log, err = v.roomLog(r.RoomDetail, messagesShown, "")
+	r.Log, err = v.roomLog(r.RoomDetail, messagesShown, 0)
 	if r.MembersOnly = fault.Is(err, fault.Forbidden); err != nil && !r.MembersOnly {
 		return err
 	}
@@ -152,10 +152,8 @@ func say(v *visit) (*page, error) {
 	if typedBy := v.value("visitor"); typedBy != "" && typedBy != v.who.ID {
 		return nil, fault.New(fault.Forbidden, "somebody else has signed in since this was typed")
 	}
-	body := map[string]any{"body": v.lines("body"), "request_id": v.requestID(), "upload_ids": append([]string{}, v.PostForm["upload_ids"]...)}
-	if thread := v.value("thread_id"); thread != "" {
-		body["thread_id"] = thread
-	}
+	body := shape.NewMessage{Body: v.lines("body"), RequestID: v.requestID(), ThreadID: v.value("thread_id"),
+		UploadIDs: v.PostForm["upload_ids"]}
 	var posted shape.Posted
 	if err := v.call(http.MethodPost, v.roomAPI("messages"), body, &posted); err != nil {
 		return nil, err
@@ -178,7 +176,7 @@ func markRead(v *visit) (*page, error) {
 	if err != nil {
 		return nil, fault.Field("position", "must be a whole number")
 	}
-	if err := v.call(http.MethodPut, v.roomAPI("read"), map[string]any{"position": position}, nil); err != nil || !v.scripted {
+	if err := v.call(http.MethodPut, v.roomAPI("read"), shape.ReadMarker{Position: position}, nil); err != nil || !v.scripted {
 		return goTo(v.roomURL()), err
 	}
 	v.w.WriteHeader(http.StatusNoContent)

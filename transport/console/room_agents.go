@@ -17,7 +17,7 @@ func hearingOf(a shape.RoomAgent) hearing {
 
 func roomAgentsPage(v *visit) (*page, error) {
 	var rows []roomAgentRow
-	if err := v.get(query("/room-agents", "room", v.value("room")), &rows); err != nil {
+	if err := v.get(apiQuery("/room-agents", shape.RoomAgentsQuery{Room: shape.UUID(v.value("room"))}), &rows); err != nil {
 		return nil, err
 	}
 	all := make([]hearing, len(rows))
@@ -41,7 +41,7 @@ func roomAgentsPage(v *visit) (*page, error) {
 }
 
 func roomAgentPage(v *visit) (*page, error) {
-	id, redirect, err := v.wholeID(query("/resolve", "kind", "room_agent", "text", v.PathValue("id")))
+	id, redirect, err := v.wholeID(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "room_agent", Text: v.PathValue("id")}))
 	if id == "" {
 		return redirect, err
 	}
@@ -54,7 +54,7 @@ func roomAgentPage(v *visit) (*page, error) {
 	if err := v.get(path("room-agents", id), &a.RoomAgentDetail); err != nil {
 		return nil, err
 	}
-	if err := v.getIfAllowed(query("/connections", "agent", id), &a.Open); err != nil {
+	if err := v.getIfAllowed(apiQuery("/connections", shape.ConnectionsQuery{Agent: shape.UUID(id)}), &a.Open); err != nil {
 		return nil, err
 	}
 	for _, r := range a.Rooms {

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"html/template"
-	"strconv"
+	"net/url"
 	"strings"
 
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -52,23 +54,30 @@ func logPiece(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, err := v.roomLog(r, messagesInLoad, v.value("wait"))
+	var q shape.WaitQuery
+	if err := v.readQuery(&q, "wait"); err != nil {
+		return nil, err
+	}
+	log, err := v.roomLog(r, messagesInLoad, int64(q.Wait))
 	return &page{View: "room-log", Data: log, Title: r.Name}, err
 }
 
 // roomLog reads what the query's "thread", "before" and "after" ask for.
-func (v *visit) roomLog(r shape.RoomDetail, limit int, wait string) (roomLog, error) {
-	var p shape.ItemPage
-	thread, forward := v.value("thread"), v.value("after") != ""
-	if err := v.get(query(v.roomAPI("messages"), "limit", limit, "thread", thread, "before", v.value("before"), "after", v.value("after"),
-		"wait", wait), &p); err != nil {
+func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) {
+	q := shape.MessagesQuery{Limit: limit, Wait: wait}
+	if err := v.readQuery(&q, "thread", "before", "after"); err != nil {
 		return roomLog{}, err
 	}
-	log := roomLog{Earlier: p.More || forward && v.value("after") != "0", Through: p.Head, Head: p.Head, Epoch: p.Epoch}
-	if n := len(p.Items); n > 0 && (forward && p.More || v.value("before") != "") {
+	var p shape.ItemPage
+	thread, forward := q.Thread, q.After != nil
+	if err := v.get(apiQuery(v.roomAPI("messages"), q), &p); err != nil {
+		return roomLog{}, err
+	}
+	log := roomLog{Earlier: p.More || forward && *q.After != 0, Through: p.Head, Head: p.Head, Epoch: p.Epoch}
+	if n := len(p.Items); n > 0 && (forward && p.More || q.Before != nil) {
 		log.Through = p.Items[n-1].Position
-	} else if before, err := strconv.ParseInt(v.value("before"), 10, 64); err == nil { // all messages come later
-		log.Through = min(before-1, p.Head)
+	} else if q.Before != nil { // all messages come later
+		log.Through = min(*q.Before-1, p.Head)
 	}
 	threads := map[string]*shape.Thread{}
 	for i := range p.Threads {
@@ -103,3 +112,17 @@ func (v *visit) roomLog(r shape.RoomDetail, limit int, wait string) (roomLog, er
 
 // browserPictures are the kinds of file that every browser draws, and that hold no script.
 var browserPictures = map[string]bool{"image/png": true, "image/jpeg": true, "image/gif": true, "image/webp": true, "image/avif": true}
+
+// readQuery copies parameters of the page into a query struct of the API. Empty ones count as absent.
+func (v *visit) readQuery(into any, names ...string) error {
+	values := url.Values{}
+	for _, name := range names {
+		if value := v.value(name); value != "" {
+			values.Set(name, value)
+		}
+	}
+	if problems := bind.Query(values, into).Problems; len(problems) > 0 {
+		return fault.Field(problems[0].Field, "%s", problems[0].Rule)
+	}
+	return nil
+}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -25,7 +27,11 @@ func joinRoom(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	return goTo(v.roomURL()), v.call(http.MethodPost, v.roomAPI("people"), map[string]any{"person_ids": []string{r.You.PersonID}}, nil)
+	return goTo(v.roomURL()), v.addToRoom(r.You.PersonID, false)
+}
+
+func (v *visit) addToRoom(userID string, manager bool) error {
+	return v.call(http.MethodPost, v.roomAPI("people"), shape.AddRoomUsers{PersonIDs: []shape.UUID{shape.UUID(userID)}, Manager: manager}, nil)
 }
 
 // addPeopleForm adds somebody who has an account at once, and makes a link for anybody else.
@@ -53,7 +59,7 @@ func addPeopleForm(v *visit) (*form, error) {
 		CLI: cli("invitations", "create", "ben@example.com", "--room", r.ID)}
 	f.Do = func() (*page, error) {
 		var found shape.Matches
-		if err := v.get(query("/resolve", "kind", "person", "text", v.value("email")), &found); err != nil {
+		if err := v.get(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "person", Text: v.value("email")}), &found); err != nil {
 			return nil, err
 		}
 		found.Matches = slices.DeleteFunc(found.Matches, func(m shape.Named) bool { // the beginning of an id is no name
@@ -65,15 +71,14 @@ func addPeopleForm(v *visit) (*form, error) {
 		switch {
 		case mayInvite && (len(found.Matches) == 0 || cannotSignIn):
 			var made shape.Invitation
-			err := v.call(http.MethodPost, "/invitations", map[string]any{"email": v.value("email"), "room_id": r.ID}, &made)
+			err := v.call(http.MethodPost, "/invitations", shape.NewInvitation{Email: v.value("email"), RoomID: shape.UUID(r.ID)}, &made)
 			return v.handOutLink("Invitation ready", made.Email, made.URL, "7 days", v.roomURL()), err
 		case len(found.Matches) == 0:
 			return nil, fault.Field("email", "nobody here has this email or name")
 		case len(found.Matches) > 1:
 			return nil, fault.Field("email", "several people have this name: use the email")
 		}
-		return done(v.roomURL(), found.Matches[0].Name+" is in the room."), v.call(http.MethodPost, v.roomAPI("people"),
-			map[string]any{"person_ids": []string{found.Matches[0].ID}, "manager": v.value("manager") != ""}, nil)
+		return done(v.roomURL(), found.Matches[0].Name+" is in the room."), v.addToRoom(found.Matches[0].ID, v.value("manager") != "")
 	}
 	if r.You.Manages {
 		f.Fields = append(f.Fields, field{Name: "manager", Kind: "checkbox", Label: "Make them a manager", Advanced: true,
@@ -129,7 +134,8 @@ func addAgentsForm(v *visit) (*form, error) {
 	f.Verb, f.Fields, f.CLI = "Add agent", []field{choice}, cli("rooms", "invite", r.ID, choice.Options[0].Label)
 	f.Text = []string{"It gets every message from now on, and can read the room's history."}
 	f.Do = func() (*page, error) {
-		return goTo(v.roomURL()), v.call(http.MethodPost, v.roomAPI("agents"), map[string]any{"agent_ids": v.PostForm["agent_ids"]}, nil)
+		body := shape.AddRoomAgents{AgentIDs: shape.UUIDs(v.PostForm["agent_ids"])}
+		return goTo(v.roomURL()), v.call(http.MethodPost, v.roomAPI("agents"), body, nil)
 	}
 	return f, nil
 }
@@ -154,10 +160,8 @@ func memberAgentForm(v *visit) (*form, error) {
 		Fields: []field{{Name: "alias", Label: "Alias", Value: plain(m.Alias), Help: "Another name to mention it by, here."},
 			{Name: "listening", Label: "Tell it when somebody joins", Kind: "checkbox", Value: tickedIf(m.Listening)}},
 		Do: func() (*page, error) {
-			body := map[string]any{"alias": nil, "listening": v.value("listening") != ""}
-			if alias := strings.TrimPrefix(v.value("alias"), "@"); alias != "" {
-				body["alias"] = alias
-			}
+			alias := strings.TrimPrefix(v.value("alias"), "@")
+			body := shape.RoomMemberPatch{Alias: bind.Set(optional.Of(alias)), Listening: new(v.value("listening") != "")}
 			return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI("agents", m.AgentID), body, nil)
 		}}, err
 }

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
 
@@ -120,8 +121,12 @@ func (v *visit) saveAddressing(agentID, back string) (*page, error) {
 			said += " Warning: " + room.NullPolicyWarning + "."
 		}
 	}
+	rules, err := transport.EncodeJSON(policy)
+	if err != nil {
+		return nil, err
+	}
 	var saved shape.AgentPolicy
-	err := v.call(http.MethodPut, path("room-agents", agentID, "policy"), map[string]any{"policy": policy}, &saved)
+	err = v.call(http.MethodPut, path("room-agents", agentID, "policy"), shape.SetAgentPolicy{Policy: rules}, &saved)
 	for _, w := range saved.PolicyWarnings {
 		said += " Warning: " + w + "."
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -47,7 +48,7 @@ func roomSettingsPage(v *visit) (*page, error) {
 	if err := v.getIfAllowed(v.roomAPI("policy"), &policies); err != nil {
 		return nil, err
 	}
-	if err := v.get(query("/room-agents", "room", r.ID), &agents); err != nil {
+	if err := v.get(apiQuery("/room-agents", shape.RoomAgentsQuery{Room: shape.UUID(r.ID)}), &agents); err != nil {
 		return nil, err
 	}
 	for _, m := range r.Members {
@@ -90,25 +91,20 @@ func roomFields(r shape.Room) []field {
 	}
 }
 
-func (v *visit) roomBody() map[string]any {
-	body := map[string]any{}
-	for _, f := range roomFields(shape.Room{}) {
-		if value := v.value(f.Name); value != "" || f.Kind != "radio" {
-			body[f.Name] = value
-		}
+func (v *visit) roomVisibility() (read, write string) {
+	if read = v.value("read_visibility"); read == "private" { // whoever may change a room can also read it
+		return read, read
 	}
-	if body["read_visibility"] == "private" { // who may change a room can read it
-		body["write_visibility"] = "private"
-	}
-	return body
+	return read, v.value("write_visibility")
 }
 
 func newRoomForm(v *visit) (*form, error) {
 	return &form{Title: "New room", Verb: "Create room", Cancel: v.url("rooms"), CLI: cli("rooms", "create", "plaza"),
 		Fields: roomFields(shape.Room{ReadVisibility: "public", WriteVisibility: "public"}),
 		Do: func() (*page, error) {
-			body := v.roomBody()
-			body["request_id"] = v.requestID()
+			read, write := v.roomVisibility()
+			body := shape.NewRoom{Name: v.value("name"), Description: v.value("description"), Instructions: v.value("instructions"),
+				ReadVisibility: read, WriteVisibility: write, RequestID: v.requestID()}
 			var made shape.RoomDetail
 			err := v.call(http.MethodPost, "/rooms", body, &made)
 			return goTo(v.url("rooms", made.ID)), err
@@ -133,9 +129,11 @@ func editRoomForm(v *visit) (*form, error) {
 	f := &form{Title: "Edit " + r.Name, Verb: "Save", Cancel: v.roomURL("settings"), Fields: roomFields(r.Room)}
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
-		body := v.roomBody()
-		if !edited("instructions") { // else the room would be told of a change that the visitor did not make
-			delete(body, "instructions")
+		read, write := v.roomVisibility()
+		body := shape.RoomPatch{Name: new(v.value("name")), Description: new(v.value("description")),
+			ReadVisibility: optional.Of(read), WriteVisibility: optional.Of(write)}
+		if edited("instructions") { // otherwise the room would be notified of a change that the visitor did not make
+			body.Instructions = new(v.value("instructions"))
 		}
 		return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI(), body, nil)
 	}
@@ -169,21 +167,25 @@ func roleForm(v *visit) (*form, error) {
 	f := &form{Title: "New role", Verb: "Add role", Cancel: v.roomURL("settings"),
 		Text: []string{"An agent takes a role by itself, and holds it while it is connected. Mention the role to address whoever holds it."}}
 	var role shape.Role
-	method, target := http.MethodPost, v.roomAPI("roles")
 	if err == nil && v.URL.Query().Has("of") {
 		role, err = v.namedRole(r)
-		f.Title, f.Verb, method, target = "Role "+role.Name, "Save", http.MethodPatch, v.roomAPI("roles", role.Name)
+		f.Title, f.Verb = "Role "+role.Name, "Save"
 	}
 	f.Fields = []field{{Name: "name", Label: "Name", Value: role.Name, Required: true},
 		{Name: "instructions", Label: "Instructions for its holder", Kind: "textarea", Value: role.Instructions},
 		{Name: "exclusive", Label: "Only one agent at a time", Kind: "checkbox", Value: tickedIf(role.Exclusive)}}
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
-		body := map[string]any{"name": v.value("name"), "exclusive": v.value("exclusive") != ""}
-		if edited("instructions") {
-			body["instructions"] = v.value("instructions")
+		in := shape.NewRoomRole{Name: v.value("name"), Instructions: v.value("instructions"), Exclusive: v.value("exclusive") != ""}
+		saved := done(v.roomURL("settings"), "Role saved.")
+		if role.Name == "" {
+			return saved, v.call(http.MethodPost, v.roomAPI("roles"), in, nil)
 		}
-		return done(v.roomURL("settings"), "Role saved."), v.call(method, target, body, nil)
+		patch := shape.RoomRolePatch{Name: &in.Name, Exclusive: &in.Exclusive}
+		if edited("instructions") {
+			patch.Instructions = &in.Instructions
+		}
+		return saved, v.call(http.MethodPatch, v.roomAPI("roles", role.Name), patch, nil)
 	}
 	return f, err
 }

@@ -34,8 +34,12 @@ func roomState(r shape.Room) string {
 }
 
 func roomsPage(v *visit) (*page, error) {
+	var q shape.RoomsQuery
+	if err := v.readQuery(&q, "include_archived"); err != nil {
+		return nil, err
+	}
 	var rooms []shape.Room
-	if err := v.get(query("/rooms", "include_archived", v.value("include_archived")), &rooms); err != nil {
+	if err := v.get(apiQuery("/rooms", q), &rooms); err != nil {
 		return nil, err
 	}
 	var unread shape.UnreadRooms
@@ -47,7 +51,7 @@ func roomsPage(v *visit) (*page, error) {
 	for _, r := range shown.Items {
 		row := roomRow{Room: r, State: roomState(r), Unread: unreadIn(unread, r.ID)}
 		var latest shape.ItemPage
-		if err := v.getIfAllowed(query(path("rooms", r.ID, "messages"), "limit", 1), &latest); err != nil {
+		if err := v.getIfAllowed(apiQuery(path("rooms", r.ID, "messages"), shape.MessagesQuery{Limit: 1}), &latest); err != nil {
 			return nil, err
 		}
 		if len(latest.Items) > 0 {

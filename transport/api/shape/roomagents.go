@@ -7,15 +7,15 @@ import (
 // Connection is a live connection of a room agent.
 type Connection struct {
 	ID            string      `json:"id"`
-	ConnectionID  string      `json:"connection_id"`
+	ConnectionID  string      `json:"connection_id" doc:"Same as id"`
 	Agent         Named       `json:"agent"`
 	Scope         string      `json:"scope"`
 	Filter        string      `json:"filter"`
 	SpawnCapable  bool        `json:"spawn_capable"`
-	Cursor        int64       `json:"cursor"`    // written or passed over
-	Processed     int64       `json:"processed"` // last reported by the client
-	Head          int64       `json:"head"`      // last number issued to the agent
-	Lag           int64       `json:"lag"`       // head − cursor
+	Cursor        int64       `json:"cursor" doc:"Last event sent or skipped"`
+	Processed     int64       `json:"processed" doc:"Last event acknowledged by the client"`
+	Head          int64       `json:"head" doc:"The agent's newest event"`
+	Lag           int64       `json:"lag" doc:"head minus cursor"`
 	Generation    int64       `json:"generation"`
 	Claims        []Named     `json:"claims"`
 	Placements    []Placement `json:"placements"`
@@ -25,8 +25,8 @@ type Connection struct {
 	LastBeatAt    Time        `json:"last_beat_at"`
 	LastBeatAgeMS int64       `json:"last_beat_age_ms"`
 	Beats         int64       `json:"beats"`
-	Protocol      int         `json:"protocol"` // in force
-	Declared      *int        `json:"declared"` // newest revision of the client; null: it declared none
+	Protocol      int         `json:"protocol" doc:"Negotiated revision"`
+	Declared      *int        `json:"declared" doc:"The client's newest revision; null if it declared none"`
 	Client        *string     `json:"client"`
 	ClientVersion *string     `json:"client_version"`
 	OpenedAt      Time        `json:"opened_at"`
@@ -73,7 +73,7 @@ type RoomAgent struct {
 type RoomAgentDetail struct {
 	RoomAgent
 	Rooms []AgentRoom `json:"rooms"`
-	Notes []string    `json:"notes,omitempty"` // why it is refused
+	Notes []string    `json:"notes,omitempty" doc:"Why its recent requests were rejected"`
 }
 
 // AgentRoom is a room of an agent, and what the agent hears there.
@@ -97,11 +97,11 @@ type RegisteredAgent struct {
 // AgentPolicy says who may address an agent.
 type AgentPolicy struct {
 	AgentID        string   `json:"agent_id"`
-	Addressable    string   `json:"addressable"`
+	Addressable    string   `json:"addressable" doc:"everybody, owner or some"`
 	OwnerOnly      bool     `json:"owner_only"`
 	OpenCommand    *string  `json:"open_command"`
 	Policy         Opaque   `json:"policy"`
-	PolicyWarnings []string `json:"policy_warnings,omitempty"`
+	PolicyWarnings []string `json:"policy_warnings,omitempty" doc:"Rules that allow more than they seem to"`
 }
 
 // RegistrationKey is a key that registers agents, without the key.
@@ -132,7 +132,7 @@ type Admitted struct {
 type RoomPolicy struct {
 	AgentID        string     `json:"agent_id"`
 	Name           string     `json:"name"`
-	Addressable    string     `json:"addressable"`
+	Addressable    string     `json:"addressable" doc:"everybody, owner or some"`
 	OpenCommand    *string    `json:"open_command"`
 	Senders        []Admitted `json:"senders"`
 	PolicyWarnings []string   `json:"policy_warnings,omitempty"`

@@ -9,14 +9,14 @@ type Person struct {
 	ID          string `json:"id"`
 	Name        string `json:"name"`
 	Email       string `json:"email"`
-	Kind        string `json:"kind"`
-	Role        string `json:"role"`
+	Kind        string `json:"kind" doc:"person, operator or bootstrap"`
+	Role        string `json:"role" doc:"The role in rooms: guest, user or admin"`
 	HasPassword bool   `json:"has_password"`
 	DisabledAt  *Time  `json:"disabled_at"`
 	CreatedAt   Time   `json:"created_at"`
 	UpdatedAt   Time   `json:"updated_at"`
 
-	ByRoomInvitation bool `json:"by_room_invitation"` // a room's invitation created the account
+	ByRoomInvitation bool `json:"by_room_invitation" doc:"The account was created by an invitation to a room"`
 }
 
 // ItemExplanation says what became of an item for an agent.
@@ -66,24 +66,23 @@ type DeliveryPath struct {
 
 // AddressedAgent is an agent that a message is for.
 type AddressedAgent struct {
-	AgentID string `json:"agent_id"`
-	Name    string `json:"name"`
-	Status  string `json:"status"`
-	// Covering counts the connections that are attached and cover the room: what is said reaches the agent over these.
-	Covering int `json:"covering"`
+	AgentID  string `json:"agent_id"`
+	Name     string `json:"name"`
+	Status   string `json:"status"`
+	Covering int    `json:"covering" doc:"Number of attached connections that cover the room"`
 }
 
 // Posted is a stored message, whom it is for, and the automatic answers to it.
 type Posted struct {
 	Item     Item             `json:"item"`
 	Repeated bool             `json:"repeated"`
-	Statuses []AddressedAgent `json:"statuses"` // of the agents that it is for
-	Answers  []Item           `json:"answers"`
+	Statuses []AddressedAgent `json:"statuses" doc:"Of the agents that the message addresses"`
+	Answers  []Item           `json:"answers" doc:"Automatic replies"`
 }
 
 // ItemRecord is one item of a stream.
 type ItemRecord struct {
-	Type   string `json:"type"` // item
+	Type   string `json:"type" limit:"enum=item"`
 	Cursor string `json:"cursor"`
 	Item   Item   `json:"item"`
 }
@@ -93,8 +92,8 @@ type ItemPage struct {
 	Items   []Item   `json:"items"`
 	Head    int64    `json:"head"`
 	More    bool     `json:"more"`
-	Threads []Thread `json:"threads"` // that the items begin or belong to
-	Epoch   string   `json:"epoch"`   // positions of another epoch are those of another database
+	Threads []Thread `json:"threads" doc:"The threads that the items start or belong to"`
+	Epoch   string   `json:"epoch" doc:"Identifies the database; positions are valid within one epoch"`
 }
 
 // Thread is a message that has replies.
@@ -117,7 +116,7 @@ type Standing struct {
 	Name      string `json:"name"`
 	Member    bool   `json:"member"`
 	MayChange bool   `json:"may_change"`
-	Manages   bool   `json:"manages"` // decides about its people
+	Manages   bool   `json:"manages" doc:"May add and remove users"`
 	MayDelete bool   `json:"may_delete"`
 }
 
@@ -140,7 +139,7 @@ type Room struct {
 	ReadVisibility  string `json:"read_visibility"`
 	WriteVisibility string `json:"write_visibility"`
 	InternalOnly    bool   `json:"internal_only"`
-	Head            int64  `json:"head"` // position of the newest item
+	Head            int64  `json:"head" doc:"Position of the newest item"`
 	ArchivedAt      *Time  `json:"archived_at"`
 	CreatedAt       Time   `json:"created_at"`
 	UpdatedAt       Time   `json:"updated_at"`
@@ -165,12 +164,12 @@ type DeafReason struct {
 
 // Hearing says whom an agent listens to, by its policy and as things stand.
 type Hearing struct {
-	Addressable    string       `json:"addressable"` // everybody, owner or some
+	Addressable    string       `json:"addressable" doc:"everybody, owner or some"`
 	OwnerOnly      bool         `json:"owner_only"`
-	OpenCommand    *string      `json:"open_command"` // of an owner-only agent
-	ReactsTo       string       `json:"reacts_to"`    // addressable, or nobody
-	Deaf           []DeafReason `json:"deaf"`
-	PolicyWarnings []string     `json:"policy_warnings,omitempty"` // where the policy admits more than it seems to
+	OpenCommand    *string      `json:"open_command" doc:"The command that opens an owner-only agent to everybody"`
+	ReactsTo       string       `json:"reacts_to" doc:"The value of addressable, or nobody"`
+	Deaf           []DeafReason `json:"deaf" doc:"Reasons why the agent would not respond"`
+	PolicyWarnings []string     `json:"policy_warnings,omitempty" doc:"Rules that allow more than they seem to"`
 }
 
 // Member is an agent in a room.
@@ -179,7 +178,7 @@ type Member struct {
 	Name      string  `json:"name"`
 	Alias     *string `json:"alias"`
 	Listening bool    `json:"listening"`
-	Role      *string `json:"role"` // that it live-holds here
+	Role      *string `json:"role" doc:"The role that the agent currently holds in this room"`
 	Status    string  `json:"status"`
 	Hearing
 	JoinedPosition int64 `json:"joined_position"`
@@ -190,7 +189,7 @@ type Member struct {
 type PersonMember struct {
 	PersonID string `json:"person_id"`
 	Name     string `json:"name"`
-	Email    string `json:"email"`
+	Email    string `json:"email" doc:"Empty if a guest asks about somebody else"`
 	Manager  bool   `json:"manager"`
 	Guest    bool   `json:"guest"`
 	JoinedAt Time   `json:"joined_at"`
@@ -219,14 +218,14 @@ type Item struct {
 	ID          string          `json:"id"`
 	RoomID      string          `json:"room_id"`
 	Position    int64           `json:"position"`
-	Kind        string          `json:"kind"`
+	Kind        string          `json:"kind" doc:"message, command or room_join"`
 	Sender      Sender          `json:"sender"`
 	OnBehalfOf  *string         `json:"on_behalf_of"`
 	Body        string          `json:"body"`
 	ThreadID    *string         `json:"thread_id"`
-	Attachments json.RawMessage `json:"attachments"`
+	Attachments json.RawMessage `json:"attachments" limit:"type=array"`
 	Automatic   bool            `json:"automatic"`
-	RequestID   string          `json:"request_id,omitempty"` // in a page, of the caller's own messages
+	RequestID   string          `json:"request_id,omitempty" doc:"Only in a page, and only for the caller's own messages"`
 	At          Time            `json:"at"`
 }
 

@@ -3,7 +3,7 @@ package shape
 // UnreadRooms is what the caller has not read in the rooms that they are in.
 type UnreadRooms struct {
 	Rooms []UnreadRoom `json:"rooms"`
-	Mark  string       `json:"mark"` // changes with any room's head or read mark
+	Mark  string       `json:"mark" doc:"Changes with any room's head or read marker"`
 }
 
 // UnreadRoom counts up to 100 of the newest messages of others.

@@ -1,0 +1,29 @@
+package shape
+
+// UsersQuery filters the list of users.
+type UsersQuery struct {
+	ByRoomInvitation bool `json:"by_room_invitation" doc:"Only accounts created by an invitation to a room"`
+}
+
+// NewUser creates a user.
+type NewUser struct {
+	Name     string `json:"name" check:"required" limit:"min=1,max=200"`
+	Email    string `json:"email" check:"required" limit:"bytes=254"`
+	Role     string `json:"role,omitzero" limit:"enum=guest|user|admin" doc:"The role in rooms. Default: user"`
+	Password string `json:"password,omitzero" limit:"min=8,bytes=1024" doc:"Without one the user cannot sign in"`
+}
+
+// SetUserPassword replaces a user's password.
+type SetUserPassword struct {
+	Password string `json:"password" check:"required" limit:"min=8,bytes=1024"`
+}
+
+// SetUserRole changes a user's role in rooms.
+type SetUserRole struct {
+	Role string `json:"role" check:"required" limit:"enum=guest|user|admin"`
+}
+
+// HandOverQuery says what happens to the agents and registration keys of a user who is being disabled.
+type HandOverQuery struct {
+	HandOverTo UUID `json:"hand_over_to" doc:"When disabling: the new owner of the user's agents and registration keys"`
+}
