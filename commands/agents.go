@@ -15,7 +15,7 @@ import (
 func newAgentsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "agents",
-		Short:   "Mint, list, show and revoke agents, and show their signing secret",
+		Short:   "Manage the agents that connect task workers",
 		Example: "  signalbox agents list",
 	}
 	cmd.AddCommand(newAgentsMintCommand(opts), newAgentsListCommand(opts), newAgentsShowCommand(opts), newAgentsSecretCommand(opts),
@@ -156,11 +156,11 @@ func capabilityText(caps map[string][]string) string {
 func newAgentsSecretCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "secret AGENT",
-		Short: "Show the signing secret an agent must be configured with now",
-		Long: `Show the signing secret (Z4J_HMAC_SECRET) that an agent must be configured with now.
+		Short: "Show an agent's current signing secret",
+		Long: `Show an agent's current signing secret (Z4J_HMAC_SECRET).
 
-After the master secret was rotated an agent's token goes on working and its signing secret does not: give the agent this
-one and restart it. All agents of a project have the same. Showing it leaves an audit row.`,
+After the master secret is rotated, an agent's token still works but its old signing secret does not: give the agent
+the new one and restart it. All agents of a project share the secret. This command is recorded in the audit log.`,
 		Example: `  signalbox agents secret web-1
   signalbox agents secret web-1 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -191,7 +191,7 @@ func newAgentsRevokeCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:   "revoke AGENT",
-		Short: "Revoke an agent's token for good and close its connections",
+		Short: "Permanently revoke an agent's token and close its connections",
 		Example: `  signalbox agents revoke web-1 --yes
   signalbox agents revoke 3f1c --yes --json`,
 		Args:              cobra.ExactArgs(1),

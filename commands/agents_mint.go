@@ -23,17 +23,18 @@ func newAgentsMintCommand(opts *options) *cobra.Command {
 	var to mintTo
 	var ifMissing bool
 	cmd := &cobra.Command{
-		Use:   "mint NAME",
-		Short: "Create an agent and print the environment it connects with",
+		Use:     "mint NAME",
+		Aliases: []string{"create"},
+		Short:   "Create an agent and print the environment it connects with",
 		Long: `Create an agent and print its environment: as lines to paste into a shell, or with --format env as NAME=VALUE lines for
 the EnvironmentFile of a unit or the env file of a container.
 
-The token is shown this once; the HMAC secret can be shown again with "agents secret". With --out they go to a new file that only its owner can read, and not
-to the terminal. The address is the one given with --brain-url, else the server's own.
+The token is shown only once; "agents secret" shows the HMAC secret again. --out writes both to a new file that only its
+owner can read, instead of the terminal. The server URL is detected unless you set --brain-url.
 
 With --if-missing the command can run at every start: it succeeds and changes nothing when the agent exists and the file of
 --out is that agent's. It never replaces a file or an agent, so one without the other is a conflict.`,
-		Example: `  signalbox agents mint web-1
+		Example: `  signalbox agents create web-1
   signalbox agents mint web-1 --brain-url https://signalbox.example.com --format env --out web-1.env
   signalbox agents mint web-1 --if-missing --out /agent/web-1.env --group-readable
   signalbox agents mint web-1 --json`,
@@ -60,11 +61,11 @@ With --if-missing the command can run at every start: it succeeds and changes no
 			return opts.mint(cmd.Context(), s, args[0], to)
 		},
 	}
-	cmd.Flags().StringVar(&to.brainURL, "brain-url", "", "address the agent will use, when it differs from what this command sees")
+	cmd.Flags().StringVar(&to.brainURL, "brain-url", "", "server URL for the agent, if it differs from the one this command uses")
 	cmd.Flags().StringVar(&to.format, "format", formatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
 	cmd.Flags().StringVar(&to.path, "out", "", "new file for the environment, readable by its owner only; never overwrites")
 	cmd.Flags().BoolVar(&to.groupReadable, "group-readable", false, "let the group of the --out file read it too, for a worker that runs as another user")
-	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed and change nothing if this was done before")
+	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed and change nothing if the agent already exists")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{formatShell, formatEnv}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -135,7 +136,7 @@ func (o *options) mint(ctx context.Context, s *scope, name string, to mintTo) (e
 func createPrivate(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, exitf(ExitConflict, "%s exists already; it was left as it is, and no agent was minted", path)
+		return nil, exitf(ExitConflict, "%s already exists; it was not changed, and no agent was created", path)
 	}
 	if err != nil {
 		return nil, usagef("--out: %w", err)
@@ -173,11 +174,11 @@ func writeEnvironment(w io.Writer, format string, env envList) error {
 }
 
 func (o *options) adviseMinted(name, brainURL string) {
-	o.out.say("agent %s minted; the token is not shown again", oneLine(name))
+	o.out.say("agent %s created; the token is not shown again", oneLine(name))
 	if brainURL == "" {
-		o.out.say("set Z4J_BRAIN_URL to the address the agent reaches this server at")
+		o.out.say("set Z4J_BRAIN_URL to the server URL that the agent can reach")
 	} else if strings.HasPrefix(brainURL, "http://") {
-		o.out.say("agents accept plain http only to a loopback host, and long-poll needs https always")
+		o.out.say("agents accept plain http only to a loopback host, and long-poll always needs https")
 	}
 }
 

@@ -41,12 +41,12 @@ func (o *options) mintIfMissing(ctx context.Context, s *scope, name string, to m
 		return o.mint(ctx, s, name, to)
 	case i < 0:
 		return exitf(ExitConflict, "%s is for agent %s, but project %s has no agent %s: it was revoked, or this is another database; "+
-			"remove the file to have a new one minted", to.path, held, s.slug, oneLine(name))
+			"remove the file to create a new one", to.path, held, s.slug, oneLine(name))
 	case to.path != "" && held != agents[i].V.ID:
-		return exitf(ExitConflict, "agent %s exists, but %s does not hold its token, which cannot be shown again; to have a new one minted, "+
+		return exitf(ExitConflict, "agent %s exists, but %s does not hold its token, which cannot be shown again; to create a new one, "+
 			"run `signalbox agents revoke %s --project %s` and remove the file if it is there", oneLine(name), to.path, agents[i].V.ID, s.slug)
 	}
-	o.out.say("agent %s exists already; nothing was changed", oneLine(name))
+	o.out.say("agent %s already exists; nothing was changed", oneLine(name))
 	switch {
 	case o.json && to.path != "":
 		return o.out.document(field{"agent", agents[i]}, field{"path", to.path}, field{"minted", false})
@@ -76,7 +76,7 @@ func agentInFile(path string) (string, error) {
 		return m[1], nil
 	}
 	if text != "" {
-		return "", exitf(ExitConflict, "%s exists and has no Z4J_AGENT_ID; it was left as it is, and no agent was minted", path)
+		return "", exitf(ExitConflict, "%s exists and has no Z4J_AGENT_ID; it was not changed, and no agent was created", path)
 	}
 	return "", nil
 }

@@ -28,9 +28,9 @@ func newAuditListCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List audit rows, newest first",
-		Long: `List audit rows, newest first: of one project when --project or SIGNALBOX_PROJECT names it, else of the whole server
-with the rows that belong to no project.`,
+		Short: "List audit entries, newest first",
+		Long: `List audit entries, newest first. With --project or SIGNALBOX_PROJECT, only that project's entries are listed; otherwise
+all of them, including those without a project.`,
 		Example: `  signalbox audit list --since 1d
   signalbox audit list --project payments --action command.issue --outcome deny --json`,
 		RunE: runList(opts, listing[shape.AuditEntry]{
@@ -59,7 +59,7 @@ with the rows that belong to no project.`,
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
 	cmd.Flags().StringVar(&outcome, "outcome", "", "only this outcome: allow, deny, error, failure")
-	cmd.Flags().StringVar(&user, "user", "", "only rows of this user or key id")
+	cmd.Flags().StringVar(&user, "user", "", "only entries of this user or key id")
 	return cmd
 }
 
@@ -86,7 +86,7 @@ const verifyPatience = 10 * time.Minute
 func newAuditVerifyCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
-		Short: "Verify the chain of the audit log; exit code 1 names the first broken row",
+		Short: "Verify the audit log's hash chain; exit code 1 if it is broken",
 		Example: `  signalbox audit verify
   signalbox audit verify --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -115,7 +115,7 @@ func newAuditVerifyCommand(opts *options) *cobra.Command {
 				return exitf(ExitFailed, "audit chain is broken")
 			}
 			if !opts.json {
-				opts.out.text("the chain is whole")
+				opts.out.text("the chain is intact")
 			}
 			return nil
 		},

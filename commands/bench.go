@@ -20,8 +20,8 @@ import (
 func newBenchCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Load a server and measure it",
-		Long: `Load a server with real traffic, signed where the protocol has it so, and measure what it acknowledges and delivers.
+		Short: "Benchmark a server",
+		Long: `Load a server with real traffic, signed where the protocol requires it, and measure what it acknowledges and delivers.
 
 Bench writes real rows. Use a server that you can throw away, or for agents at least a project.`,
 		Example: `  signalbox bench agents --agents 50 --duration 30s
@@ -64,10 +64,10 @@ func newBenchAgentsCommand(opts *options) *cobra.Command {
 counts when the batch it came in was acknowledged. Then --commands commands are issued one after the other, and the time
 from issue to receipt, and to the stored result, is measured.
 
-Agents are minted in the project and revoked at the end. Against a server where this key may not mint, give the
-environment files of existing agents with --agent-env instead; without an API there, use --commands 0.
+Agents are created in the project and revoked at the end. If your key may not create agents, pass the environment files
+of existing ones with --agent-env; if the API is not reachable, use --commands 0.
 
-The authority of --ca-file counts for the connections of the agents too, also when the API is asked over the local socket.`,
+The CA in --ca-file also applies to the agents' connections, even when the API is called over the local socket.`,
 		Example: `  signalbox bench agents --agents 50 --duration 30s
   signalbox bench agents --transport longpoll --agents 20 --batch 10 --window 50
   signalbox bench agents --server https://signalbox.example.com --api-key-file admin.key --json
@@ -76,14 +76,14 @@ The authority of --ca-file counts for the connections of the agents too, also wh
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd.Context(), opts) },
 	}
 	f := cmd.Flags()
-	f.IntVar(&b.agents, "agents", 10, "agents to mint and connect")
+	f.IntVar(&b.agents, "agents", 10, "agents to create and connect")
 	f.StringVar(&b.Transport, "transport", "ws", "ws or longpoll")
 	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to ingest; 0 skips it")
 	f.IntVar(&b.Batch, "batch", 1, "events in one event_batch; the published agent sends 1")
 	f.IntVar(&b.Window, "window", 256, "ws: batches sent and not acknowledged, per agent; longpoll: batches in one upload (at most 500)")
 	f.IntVar(&b.Commands, "commands", 200, "commands to issue after the ingest; 0 skips it")
 	f.StringVar(&b.url, "agent-url", "", "base URL for the agents, when it differs from the server's own")
-	f.StringArrayVar(&b.envFiles, "agent-env", nil, "environment file of an existing agent, as agents mint prints it; repeat for more")
+	f.StringArrayVar(&b.envFiles, "agent-env", nil, "environment file of an existing agent, as printed by agents create; repeat for more")
 	return cmd
 }
 
@@ -171,7 +171,7 @@ func (b *benchAgents) openPool(ctx context.Context, opts *options) (*bench.Agent
 		return pool, nil
 	}
 	if pool.Target.URL = cmp.Or(b.url, opts.findBrainURL(s.client)); pool.Target.URL == "" {
-		return nil, usagef("--agent-url: needed, for the server's own address is not known here")
+		return nil, usagef("--agent-url: required because the server URL is unknown")
 	}
 	if err := pool.Create(ctx, b.agents); err != nil {
 		return nil, errors.Join(err, pool.Close())
@@ -224,7 +224,7 @@ func (o *options) benchTLS() (*tls.Config, error) {
 func (o *options) benchTarget(c *client, flag, value string) (bench.Target, error) {
 	address := cmp.Or(value, o.findBrainURL(c))
 	if address == "" {
-		return bench.Target{}, usagef("%s: needed, for the server's own address is not known here", flag)
+		return bench.Target{}, usagef("%s: required because the server URL is unknown", flag)
 	}
 	base, err := parseServer(address)
 	if err != nil {

@@ -36,20 +36,19 @@ func newBenchDaemonsCommand(opts *options) *cobra.Command {
 things, one after the other:
 
   registrations  all daemons register at once
-  inventory      each is asked for --entries resources, then for one tree of --files files; entries count when the answer
+  inventory      each is asked for --entries resources, then for one tree of --files files; entries count when the response
                  was complete and committed
   commands       for --duration, --jobs TRANSFER jobs at a time run between pairs of daemons, previewed and started as an
-  and events     operator would; each step is acknowledged at once, tells --progress PROGRESS events and is done. A
-                 command counts when it was acknowledged, an event when control acknowledged it, which is after its commit
+  and events     operator would; each step is acknowledged at once, reports --progress PROGRESS events and is done. A
+                 command counts when it was acknowledged, an event when the server committed and acknowledged it
 
-Step to step is the time from the end of a step, as its daemon sends it, until the command of the next step has come to its
-daemon: the event and the command are committed, then the attempt, then it is sent. Commit to stored answer is the server's
-own word for it, of some of the jobs.
+"Step to step" is the time from a daemon reporting the end of a step until the next step's command arrives. It includes
+two commits: the event with the command, then the delivery attempt. "To stored ack" is the server's own measurement, for a
+sample of the jobs.
 
-With --own-server a server is started in a new directory, below --dir or the usual one for temporary files, and taken away at
-the end. Its run ends with raw ceilings: the same bytes appended to a file in that directory, as many records for each
-sync as could at most share a commit. Without it the server at hand is used: its routes of the run are removed at the
-end, its daemons stay listed as offline, and its jobs stay listed as ended.`,
+--own-server starts a temporary server under --dir or the system's temporary directory. The run then ends with a raw disk
+baseline: the same bytes appended to a file, with as many records per sync as could share a commit. Otherwise the
+configured server is used: the run's routes are removed at the end, but its daemons and jobs stay listed.`,
 		Example: `  signalbox bench daemons --own-server
   signalbox bench daemons --own-server --daemons 50 --jobs 100 --duration 30s
   signalbox bench daemons --own-server --daemons 2 --jobs 1 --files 200000 --json
@@ -62,12 +61,12 @@ end, its daemons stay listed as offline, and its jobs stay listed as ended.`,
 	f.IntVar(&b.Jobs, "jobs", 20, "jobs that run at a time; 0 skips them")
 	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to start jobs; those that run are finished")
 	f.IntVar(&b.Entries, "entries", 1000, "resources that each daemon lists; 0 skips them")
-	f.IntVar(&b.Files, "files", 5000, "files of the one tree that each daemon tells; 0 skips it")
+	f.IntVar(&b.Files, "files", 5000, "files in the tree that each daemon reports; 0 skips it")
 	f.IntVar(&b.Progress, "progress", 20, "PROGRESS events of each step")
 	f.IntVar(&b.Window, "window", 1, "events of one job sent and not acknowledged")
 	f.BoolVar(&b.own, "own-server", false, "start a server for the run, and measure raw ceilings beside it")
-	f.StringVar(&b.ownDir, "dir", "", "where --own-server makes its directory; it tells which disk is measured")
-	f.StringVar(&b.tokenFile, "token-file", "", "file with the token of daemons (default: daemon.token in the data directory)")
+	f.StringVar(&b.ownDir, "dir", "", "where --own-server creates its directory; this decides which disk is measured")
+	f.StringVar(&b.tokenFile, "token-file", "", "file with the daemon token (default: daemon.token in the data directory)")
 	f.StringVar(&b.url, "daemon-url", "", "base URL for the daemons, when it differs from the server's own")
 	return cmd
 }
@@ -89,9 +88,9 @@ func (b *benchDaemons) check(opts *options) error {
 	case b.Window < 1 || b.Window > 64:
 		return usagef("--window: must be 1 to 64, got %d", b.Window)
 	case b.own && (opts.server != "" || opts.dataDir != "" || opts.configFile != "" || b.tokenFile != "" || b.url != ""):
-		return usagef("--own-server: is not for use beside flags that name a server or its token")
+		return usagef("--own-server: cannot be combined with flags that name a server or its token")
 	case !b.own && b.ownDir != "":
-		return usagef("--dir: is for --own-server")
+		return usagef("--dir: needs --own-server")
 	}
 	return nil
 }
@@ -158,7 +157,7 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 		return err
 	}
 	if r.Trouble > 0 {
-		return exitf(ExitFailed, "%d commands were not what a daemon without trouble gets", r.Trouble)
+		return exitf(ExitFailed, "the daemons received %d unexpected commands", r.Trouble)
 	}
 	return nil
 }
@@ -211,7 +210,7 @@ func (b *benchDaemons) newLoad(opts *options, c *client) (*bench.DaemonLoad, err
 	token := b.tokenFile
 	if token == "" {
 		if strings.HasPrefix(c.target, "http") {
-			return nil, usagef("--token-file: needed, for the token of daemons of a remote server is not known here")
+			return nil, usagef("--token-file: required for a remote server")
 		}
 		cfg, err := opts.localConfig()
 		if err != nil {

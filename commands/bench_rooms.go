@@ -51,9 +51,9 @@ command fail. The load comes from this process: on the server's own machine it t
 	f.BoolVar(&b.SSE, "sse", false, "receive Server-Sent Events instead of over WebSocket")
 	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to post; 0 skips it")
 	f.Float64Var(&b.Rate, "rate", 0, "posts a second, of all senders together; 0: as fast as they are acknowledged")
-	f.IntVar(&b.Size, "size", 100, "bytes of a message, about")
-	f.IntVar(&b.storms, "resume-storms", 0, "how often all receivers drop and come back")
-	f.IntVar(&b.Behind, "behind", 100, "posts in each room that a storm's receivers come back to")
+	f.IntVar(&b.Size, "size", 100, "approximate message size in bytes")
+	f.IntVar(&b.storms, "resume-storms", 0, "how often all receivers disconnect and resume")
+	f.IntVar(&b.Behind, "behind", 100, "posts in each room that the receivers miss during a storm")
 	f.StringVar(&b.url, "agent-url", "", "base URL for the agents, when it differs from the server's own")
 	return cmd
 }

@@ -39,7 +39,7 @@ func bulkProgress(b *shape.BulkRetry) string {
 func newBulkRetriesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bulk-retries",
-		Short: "Retry many tasks, each with a command of its own, through restarts",
+		Short: "Retry tasks in bulk and track the progress",
 		Example: `  signalbox bulk-retries start --engine celery --name app.mail --since 2h --dry-run
   signalbox bulk-retries watch 7d2a`,
 	}
@@ -74,7 +74,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 			},
 		}),
 	}
-	cmd.Flags().BoolVar(&open, "open", false, "only those that have not ended")
+	cmd.Flags().BoolVar(&open, "open", false, "only unfinished ones")
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
 	return cmd
@@ -106,8 +106,8 @@ func newBulkRetriesShowCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show BULK_RETRY",
 		Short: "Show one bulk retry with its counts, or its tasks",
-		Long: `Show one bulk retry with its counts; with --tasks, its tasks and how each stands. A task that is cancelled was never handed
-to an agent and can be retried again; one that timed out was, and may have been retried: look before you retry it.`,
+		Long: `Show one bulk retry with its counts; with --tasks, its tasks and their states. A cancelled task was never sent to an agent
+and is safe to retry. A task that timed out was sent and may have run: check before you retry it.`,
 		Example: `  signalbox bulk-retries show 7d2a
   signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
 		Args: cobra.ExactArgs(1),
@@ -152,9 +152,9 @@ to an agent and can be retried again; one that timed out was, and may have been 
 func newBulkRetriesWatchCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch BULK_RETRY",
-		Short: "Follow a bulk retry until its end",
-		Long: `Follow a bulk retry until its end: a line each time its counts changed. The exit code is 0 when every task was retried, 1 when
-some were not, 7 when it timed out. Interrupting leaves it going.`,
+		Short: "Follow a bulk retry until it finishes",
+		Long: `Follow a bulk retry until it finishes, printing a line whenever its counts change. The exit code is 0 if every task was
+retried, 1 if some were not, 7 if it timed out. Ctrl-C stops watching; the bulk retry continues.`,
 		Example: `  signalbox bulk-retries watch 7d2a
   signalbox bulk-retries watch 7d2a --json`,
 		Args: cobra.ExactArgs(1),
@@ -225,7 +225,7 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 			return look(ctx)
 		})
 		if ctx.Err() != nil {
-			return exitf(ExitFailed, "stopped watching; bulk retry %s goes on", b.V.ID)
+			return exitf(ExitFailed, "stopped watching; bulk retry %s continues", b.V.ID)
 		}
 		if err != nil {
 			return err
@@ -252,9 +252,9 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 func newBulkRetriesPauseCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause BULK_RETRY",
-		Short: "Stop handing over tasks until it is resumed",
-		Long: `Pause a bulk retry: no further task is handed to an agent, and it does not time out. What an agent has goes on, and is still
-counted. Exit code 5 when it has ended.`,
+		Short: "Pause a bulk retry",
+		Long: `Pause a bulk retry: no more retries are sent, and it does not time out. Retries that were already sent continue and are
+still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries pause 7d2a`,
 		Args:    cobra.ExactArgs(1),
 		RunE:    opts.steerBulkRetry,
@@ -264,7 +264,7 @@ counted. Exit code 5 when it has ended.`,
 func newBulkRetriesResumeCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume BULK_RETRY",
-		Short:   "Go on with a paused bulk retry",
+		Short:   "Resume a paused bulk retry",
 		Example: `  signalbox bulk-retries resume 7d2a`,
 		Args:    cobra.ExactArgs(1),
 		RunE:    opts.steerBulkRetry,
@@ -288,9 +288,9 @@ func newBulkRetriesCancelCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:   "cancel BULK_RETRY",
-		Short: "Cancel what a bulk retry has not handed over yet",
-		Long: `Cancel a bulk retry: tasks that wait and commands that no agent has taken are given up. What an agent has goes on, and is
-still counted. Exit code 5 when it has ended.`,
+		Short: "Cancel the rest of a bulk retry",
+		Long: `Cancel a bulk retry: waiting tasks and undelivered commands are cancelled. Retries that were already sent continue and
+are still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries cancel 7d2a --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

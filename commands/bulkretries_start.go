@@ -29,10 +29,10 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
 	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
 	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
-	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this group of failures: id or unique id prefix")
-	fs.StringVar(&f.since, "since", "", "only tasks first heard of since then: a duration back from now (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
-	fs.StringVar(&f.until, "until", "", "only tasks first heard of before then: as --since (default: now)")
-	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this whole id, or ENGINE:TASK_ID; repeat for more")
+	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
+	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
+	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
+	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
 	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "priority", "failure")
 }
 
@@ -64,7 +64,7 @@ func bareTaskIDs(engine string, args []string) (string, []string, error) {
 }
 
 func leftOutText(p *shape.BulkPlan) string {
-	return fmt.Sprintf("%d left out: their retry is under way, has succeeded or may have run", p.LeftOut)
+	return fmt.Sprintf("%d skipped: their retry is in progress, has succeeded or may have run", p.LeftOut)
 }
 
 func newBulkRetriesStartCommand(opts *options) *cobra.Command {
@@ -83,19 +83,19 @@ func newBulkRetriesStartCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "start",
-		Short: "Retry every task that a filter matches",
-		Long: `Retry every task that a filter matches: the server settles which ones these are, writes them down, and has each retried by a
-command of its own, a few at a time, until every one was answered for. It goes on when the server or an agent restarts.
+		Short: "Retry every task that matches a filter",
+		Long: `Retry every task that matches a filter. The server records the matching tasks and sends one retry command for each, a few
+at a time. The bulk retry survives restarts of the server and of agents.
 
-First the tasks are counted and shown, the oldest first; nothing is written yet. --dry-run ends there. --count N starts only
-when exactly N tasks match, for scripts that have looked before.
+The tasks are first counted and listed, oldest first; --dry-run stops there. For scripts, --count N starts only if exactly
+N tasks match.
 
-A bulk retry retries a task at most once: where an agent took the command and did not answer, the task is reported as timeout
-and not tried again. What a retry makes is a new task; the old one stays in its state. A task whose retry by another bulk retry is
-under way or has succeeded is left out, so that the same filter retries nothing twice. Only a job that keeps its id, as in RQ,
-can fail again and be retried again. Tasks first heard of after the count are not part of it: see --until.
+Each task is retried at most once: if an agent receives the command and does not respond, the task is reported as timeout.
+A retry creates a new task, and the original keeps its state. A task is skipped if its retry by another bulk retry is in
+progress or has succeeded, so the same filter retries nothing twice. Only a job that keeps its id, as in RQ, can fail and
+be retried again. Tasks first seen after the count are not included: see --until.
 
-While no agent can retry them the bulk retry waits, and says why. With --wait the exit code is 0 when every task was retried, 1
+If no agent is eligible, the bulk retry waits and reports why. With --wait the exit code is 0 when every task was retried, 1
 when some were not, 7 when it timed out.`,
 		Example: `  signalbox bulk-retries start --engine celery --name app.mail --since 2h --dry-run
   signalbox bulk-retries start --engine celery --queue mail --wait
@@ -126,10 +126,10 @@ when some were not, 7 when it timed out.`,
 				return err
 			}
 			if keys := plan.V.RejectedKeys; len(keys) > 0 {
-				return usagef("--%s: this server cannot choose tasks by it; nothing is retried", oneLine(keys[0]))
+				return usagef("--%s: this server does not support this filter; nothing is retried", oneLine(keys[0]))
 			}
 			if n := plan.V.Unconfirmed; n > 0 {
-				opts.out.say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed leaves such tasks out",
+				opts.out.say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed skips such tasks",
 					human.Plural(n, "task", "tasks"))
 			}
 			if dryRun {
@@ -143,7 +143,7 @@ when some were not, 7 when it timed out.`,
 			}
 			if plan.V.Count == 0 && key == "" {
 				if n := plan.V.LeftOut; n > 0 {
-					return notFound("no task matches but %d whose retry is under way, has succeeded or may have run", n)
+					return notFound("no task matches except %d whose retry is in progress, has succeeded or may have run", n)
 				}
 				return notFound("no task matches")
 			}
@@ -175,14 +175,14 @@ when some were not, 7 when it timed out.`,
 	confirm.add(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&agentName, "agent", "", "agent that retries them: name, id or unique id prefix (default: any that can)")
-	fs.StringVar(&key, "idempotency-key", "", "repeat-safe key, 1 to 200 characters, unique in the project")
-	fs.IntVar(&most, "max", 1000, "most tasks to retry, 1 to 10000; the oldest are taken")
+	fs.StringVar(&key, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
+	fs.IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000; oldest first")
 	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
-	fs.BoolVar(&skip, "skip-retried", false, "also leave out tasks that were retried one by one")
-	fs.BoolVar(&careful, "skip-unconfirmed", false, "also leave out tasks whose retry an agent took and never confirmed")
-	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or cut")
-	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, and retry none")
-	fs.BoolVar(&wait, "wait", false, "show the progress and wait for the end")
+	fs.BoolVar(&skip, "skip-retried", false, "also skip tasks that were retried individually")
+	fs.BoolVar(&careful, "skip-unconfirmed", false, "also skip tasks whose retry was sent but never confirmed")
+	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
+	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
+	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)
 	return cmd
 }
@@ -192,7 +192,7 @@ func matching(n int) string { return human.Plural(n, "task matches", "tasks matc
 func (o *options) planText(p shape.BulkPlan) string {
 	s := matching(p.Count)
 	if p.More {
-		s += "; more do, the oldest are taken: see --max"
+		s += " (the oldest; raise --max for more)"
 	}
 	if p.LeftOut > 0 {
 		s += "; " + leftOutText(&p)
@@ -210,7 +210,7 @@ func (o *options) planText(p shape.BulkPlan) string {
 func (o *options) showPlan(p shape.BulkPlan) error {
 	more := ""
 	if p.More {
-		more = " (and more: the oldest are taken, see --max)"
+		more = " (the oldest; raise --max for more)"
 	}
 	o.out.text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
 	if p.LeftOut > 0 {

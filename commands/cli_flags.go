@@ -42,7 +42,7 @@ func (f *filters) addAction(cmd *cobra.Command) {
 }
 
 func (f *filters) addSince(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.since, "since", "", "only newer than this: a duration back from now (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
+	cmd.Flags().StringVar(&f.since, "since", "", "only newer than this: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 }
 
 func (f *filters) addLimit(cmd *cobra.Command) {

@@ -92,7 +92,7 @@ func (s *stream) run(ctx context.Context, handle func(*streamRecord) error) erro
 			delay = s.delay
 		}
 		if reached && s.cursor == "" && s.opened == nil {
-			s.notice("gap: the server did not say where the stream began; what happens until it is back is not shown")
+			s.notice("gap: the server sent no starting cursor; records are missed until the stream reconnects")
 		}
 		pause := delay/2 + rand.N(delay/2+1)
 		var api *apiError
@@ -190,7 +190,7 @@ func (s *stream) once(ctx context.Context, handle func(*streamRecord) error) (co
 func (s *stream) take(line []byte, handle func(*streamRecord) error) error {
 	rec := &streamRecord{raw: line}
 	if line[0] != '{' {
-		return errors.New("read stream record: it is no object")
+		return errors.New("read stream record: not a JSON object")
 	}
 	if err := json.Unmarshal(line, rec); err != nil {
 		return fmt.Errorf("read stream record: %w", err)
@@ -249,7 +249,7 @@ func (o *options) follow(ctx context.Context, s *stream, limit int, show func(*s
 	s.reached = func() {
 		accepted = true
 		if o.stdio.IsTerminal && s.follow {
-			o.out.say("waiting; Ctrl-C ends")
+			o.out.say("waiting; press Ctrl-C to stop")
 		}
 	}
 	err := s.run(ctx, func(rec *streamRecord) error {

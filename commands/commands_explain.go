@@ -9,10 +9,10 @@ import (
 func newCommandsExplainCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain COMMAND",
-		Short: "Say why a command waits, who could take it, and what happens next",
-		Long: `Say in sentences where a command stands: why it waits, who could take it, what happens next and when, and every attempt
-to hand it over. Commands to archive daemons and archive jobs are explained, too: of those, each attempt names the generation
-of the connection that it was made on. A beginning of an id must be unique among all of them.`,
+		Short: "Explain a command's state and what happens next",
+		Long: `Explain a command's state: why it is waiting, which sessions are eligible, what happens next, and every delivery attempt.
+This also works for archive jobs and commands to archive daemons, whose attempts show the connection's generation. An id
+prefix must be unique across all three.`,
 		Example: `  signalbox commands explain 7d2a
   signalbox commands explain 7d2a --json`,
 		Args: cobra.ExactArgs(1),
@@ -48,7 +48,7 @@ func (o *options) showExplanation(e shape.CommandExplanation) error {
 		}
 	}
 	if len(e.Candidates) > 0 {
-		o.out.text("\nWho could take it:")
+		o.out.text("\nCandidates:")
 		rows := make([][]string, 0, len(e.Candidates))
 		for _, c := range e.Candidates {
 			rows = append(rows, []string{c.Transport, dash(text(c.WorkerID)), c.SessionID, yesNo(c.Eligible), c.Reason})

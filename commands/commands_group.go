@@ -199,8 +199,8 @@ func newCommandsCancelCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel COMMAND",
 		Short: "Cancel a command that is not finished",
-		Long: `Cancel a command that is pending or dispatched. A dispatched command may already run on its agent: cancelling it here
-only settles the record, and a result that comes later changes nothing. Exit code 5 when it is already finished.`,
+		Long: `Cancel a command that is pending or dispatched. A dispatched command may already be running: cancelling it only
+updates the record, and a later result is ignored. Exit code 5 when it is already finished.`,
 		Example: `  signalbox commands cancel 7d2a --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -55,8 +55,8 @@ func (f *issueFlags) add(cmd *cobra.Command, opts *options, defaultAgent string)
 	fs := cmd.Flags()
 	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: "+defaultAgent+")")
 	fs.BoolVar(&f.wait, "wait", false, "wait for the result")
-	durationVar(fs, &f.timeout, "timeout", time.Minute, "longest wait of --wait; then exit code 7, and the command lives on. --deadline adds to the default")
-	durationVar(fs, &f.deadline, "deadline", 0, "time for an agent to take the command, and again to answer; 1s to 24h (default: agent.command_timeout, 60s)")
+	durationVar(fs, &f.timeout, "timeout", time.Minute, "how long --wait waits before exit code 7; the command continues. --deadline adds to the default")
+	durationVar(fs, &f.deadline, "deadline", 0, "time for an agent to receive the command, and again to respond; 1s to 24h (default: agent.command_timeout, 60s)")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)
 }
 
@@ -84,9 +84,9 @@ type issueVerb struct {
 
 const issueLong = `Issue a command to an agent. The command is stored before this returns and survives restarts of either side.
 
-Without --wait the exit code says how it was taken: 0 when the agent is online; 8 when the agent is offline and the
+Without --wait the exit code is 0 when the agent is online; 8 when the agent is offline and the
 command stays pending (its id is printed). With --wait it says how the command ended: 0 completed, 1 failed or cancelled,
-7 not finished within --timeout, or the server gave the agent up (state timeout). A bulk-retry that completed exits
+7 not finished within --timeout, or the command itself timed out. A bulk-retry that completed exits
 with 1 when the agent could not retry one of its tasks.
 
 A command has a deadline: 60 seconds, unless --deadline or agent.command_timeout says otherwise.
@@ -140,7 +140,7 @@ func newIssueVerbCommand(opts *options, verb issueVerb) *cobra.Command {
 		confirm.add(cmd)
 	}
 	f.add(cmd, opts, "the project's only agent")
-	cmd.Flags().StringVar(&f.idempotencyKey, "idempotency-key", "", "repeat-safe key, 1 to 200 characters, unique in the project")
+	cmd.Flags().StringVar(&f.idempotencyKey, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
 	return cmd
 }
 
@@ -169,7 +169,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 	}
 	if f.wait {
 		if offline {
-			o.out.say("the agent is offline; waiting for it to take command %s", c.V.ID)
+			o.out.say("the agent is offline; waiting for it to receive command %s", c.V.ID)
 		}
 		if req.timeToShow() > 0 && o.stdio.IsTerminal {
 			o.out.say("a Celery worker takes about a minute to show whether it has restarted")
@@ -183,7 +183,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 		return err
 	}
 	exit := exitf(ExitDegraded, "the agent is offline: command %s stays pending", c.V.ID)
-	exit.hint = "`signalbox commands explain " + c.V.ID + "` says what it waits for"
+	exit.hint = "`signalbox commands explain " + c.V.ID + "` shows what it is waiting for"
 	return exit
 }
 
@@ -226,7 +226,7 @@ func (o *options) waitFor(ctx context.Context, s *scope, c record[shape.Command]
 		return err
 	}
 	if ctx.Err() != nil {
-		return exitf(ExitFailed, "stopped waiting; command %s goes on", c.V.ID)
+		return exitf(ExitFailed, "stopped waiting; command %s continues", c.V.ID)
 	}
 	if err := o.showCommand(ctx, s, c, field{"timed_out", !c.V.Terminal()}); err != nil {
 		return err
@@ -275,7 +275,7 @@ func outcome(c shape.Command, waited time.Duration) error {
 		return exitf(ExitTimeout, "command %s timed out: %s", c.ID, oneLine(text(c.Error)))
 	}
 	exit := exitf(ExitTimeout, "command %s is still %s after %s", c.ID, c.Status, waited)
-	exit.hint = "`signalbox commands explain " + c.ID + "` says what it waits for"
+	exit.hint = "`signalbox commands explain " + c.ID + "` shows what it is waiting for"
 	return exit
 }
 

@@ -29,9 +29,9 @@ func scheduleFireVerb() issueVerb {
 		kwargs                                            = jsonFlag{kind: '{', raw: []byte("{}")}
 	)
 	return issueVerb{
-		use: "schedule-fire", short: "Run the task of a schedule once, as a fire",
-		long: `Run the task of a schedule once, as a fire. An agent runs each fire id once, however often it is delivered.
-The fire id is made up when --fire-id is not given.`,
+		use: "schedule-fire", short: "Run a schedule's task once",
+		long: `Run a schedule's task once. An agent executes each run id once, however often it is delivered.
+The id is generated unless you set --fire-id.`,
 		example: `  signalbox commands issue schedule-fire --agent web-1 --schedule-id 5b1e… --name nightly --task app.nightly --engine celery`,
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&scheduleID, "schedule-id", "", "id of the schedule")
@@ -41,7 +41,7 @@ The fire id is made up when --fire-id is not given.`,
 			cmd.Flags().StringVar(&queue, "queue", "", "queue to submit to")
 			cmd.Flags().Var(&args, "args", "positional arguments as a JSON list")
 			cmd.Flags().Var(&kwargs, "kwargs", "keyword arguments as a JSON object")
-			cmd.Flags().StringVar(&fireID, "fire-id", "", "UUID of the fire")
+			cmd.Flags().StringVar(&fireID, "fire-id", "", "UUID of the scheduled run")
 			cmd.Flags().StringVar(&at, "scheduled-for", "", "ISO 8601 time of the tick, UTC without an offset (default: now)")
 			mustRequire(cmd, "schedule-id", "task", "engine")
 		},
@@ -99,13 +99,13 @@ func scheduleTriggerVerb() issueVerb {
 func scheduleSwitchVerb(word string) issueVerb {
 	var ref scheduleRef
 	verb := issueVerb{
-		use: "schedule-" + word, short: "Let a schedule fire again",
+		use: "schedule-" + word, short: "Enable a schedule",
 		example: "  signalbox commands issue schedule-" + word + " --agent web-1 --scheduler celery-beat --schedule-id 12",
 		flags:   ref.add,
 		request: func(*cobra.Command) (issueRequest, error) { return ref.request("schedule." + word) },
 	}
 	if word == "disable" {
-		verb.short = "Keep a schedule from firing"
+		verb.short = "Disable a schedule"
 	}
 	return verb
 }

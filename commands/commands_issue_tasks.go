@@ -28,7 +28,7 @@ type taskRef struct{ engine, taskID string }
 
 func (t *taskRef) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&t.engine, "engine", "", "engine of a bare task id that is unknown here, or not unique")
-	cmd.Flags().StringVar(&t.taskID, "task-id", "", "the task: ENGINE:TASK_ID, or a whole id")
+	cmd.Flags().StringVar(&t.taskID, "task-id", "", "the task: ENGINE:TASK_ID, or a full id")
 	mustRequire(cmd, "task-id")
 }
 
@@ -92,7 +92,7 @@ func retryTaskVerb() issueVerb {
 func cancelTaskVerb() issueVerb {
 	var ref taskRef
 	return issueVerb{
-		use: "cancel-task", short: "Revoke a task that waits or runs",
+		use: "cancel-task", short: "Cancel a queued or running task",
 		example:  "  signalbox commands issue cancel-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --yes",
 		question: "Cancel the task?",
 		flags:    ref.add,
@@ -126,20 +126,20 @@ func bulkRetryVerb() issueVerb {
 		taskIDs []string
 	)
 	return issueVerb{
-		use: "bulk-retry", short: "Retry several tasks with one command; the published adapters want their ids",
-		long: `Retry several tasks with one command, which one agent executes as a whole. See bulk-retries for a command per task that goes
-on through restarts and shows its progress.`,
+		use: "bulk-retry", short: "Retry several tasks with one command; the z4j adapters need their ids",
+		long: `Retry several tasks with one command, which one agent executes as a whole. See bulk-retries for a command per task that
+survives restarts and shows progress.`,
 		example: `  signalbox commands issue bulk-retry --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --task-id 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes
   signalbox commands issue bulk-retry --agent web-1 --filter '{"engine":"celery","task_ids":["3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10","77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b"]}' --yes`,
 		question: "Retry every matching task?",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Var(&filter, "filter", "filter as a JSON object of engine, state, status, queue, name, since, until, task_ids, in place of the other flags")
 			cmd.Flags().StringVar(&engine, "engine", "", "only tasks of this engine, such as celery")
-			cmd.Flags().StringArrayVar(&taskIDs, "task-id", nil, "only this task: ENGINE:TASK_ID, or a whole id; repeat for more")
-			cmd.Flags().StringVar(&state, "state", "", "only tasks in this state, such as failure; needs an adapter that selects by itself")
-			cmd.Flags().StringVar(&queue, "queue", "", "only tasks of this queue; needs an adapter that selects by itself")
-			cmd.Flags().StringVar(&name, "name", "", "only tasks of this name; needs an adapter that selects by itself")
-			cmd.Flags().IntVar(&most, "max", 1000, "most tasks to retry, 1 to 10000")
+			cmd.Flags().StringArrayVar(&taskIDs, "task-id", nil, "only this task: ENGINE:TASK_ID, or a full id; repeat for more")
+			cmd.Flags().StringVar(&state, "state", "", "only tasks in this state, such as failure; needs an adapter that supports filters")
+			cmd.Flags().StringVar(&queue, "queue", "", "only tasks of this queue; needs an adapter that supports filters")
+			cmd.Flags().StringVar(&name, "name", "", "only tasks of this name; needs an adapter that supports filters")
+			cmd.Flags().IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000")
 			for _, other := range []string{"engine", "task-id", "state", "queue", "name"} {
 				cmd.MarkFlagsMutuallyExclusive("filter", other)
 			}
@@ -223,7 +223,7 @@ func orNull(s string) any {
 func reconcileTaskVerb() issueVerb {
 	var ref taskRef
 	return issueVerb{
-		use: "reconcile-task", short: "Ask the engine for the true state of a task",
+		use: "reconcile-task", short: "Ask the engine for the current state of a task",
 		example: "  signalbox commands issue reconcile-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait",
 		flags:   ref.add,
 		request: func(*cobra.Command) (issueRequest, error) {

@@ -17,7 +17,7 @@ func purgeQueueVerb() issueVerb {
 	return issueVerb{
 		use: "purge-queue", short: "Delete all waiting tasks of a queue",
 		long: `Delete all waiting tasks of a queue. The agent measures the queue again and refuses when the depth differs from the one
-the confirmation token was made for; --force leaves that check out. Needs the admin role.`,
+the confirmation token was made for; --force skips that check. Needs the admin role.`,
 		example: `  signalbox commands issue purge-queue --agent web-1 --queue mail --confirm-token 9b2f… --observed-depth 120 --yes
   signalbox commands issue purge-queue --agent web-1 --queue mail --force --yes --wait`,
 		question: "Delete every waiting task of the queue?",
@@ -26,7 +26,7 @@ the confirmation token was made for; --force leaves that check out. Needs the ad
 			cmd.Flags().StringVar(&token, "confirm-token", "", "confirmation token made for the observed depth")
 			cmd.Flags().IntVar(&depth, "observed-depth", 0, "queue depth the confirmation token was made for")
 			addEngine(cmd, &engine)
-			cmd.Flags().BoolVar(&force, "force", false, "purge whatever the depth is now")
+			cmd.Flags().BoolVar(&force, "force", false, "purge regardless of the current depth")
 			mustRequire(cmd, "queue")
 			cmd.MarkFlagsOneRequired("confirm-token", "observed-depth", "force")
 		},
@@ -174,7 +174,7 @@ func deadLetterListVerb() issueVerb {
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&engine, "engine", "", "engine of the queue, such as celery")
 			cmd.Flags().StringVar(&queue, "queue", "", "only this queue (default: all)")
-			cmd.Flags().IntVar(&limit, "limit", 100, "most entries, 1 to 200")
+			cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of entries, 1 to 200")
 			cmd.Flags().StringVar(&cursor, "cursor", "", "next_cursor of an earlier result")
 			mustRequire(cmd, "engine")
 		},

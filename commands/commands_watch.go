@@ -16,9 +16,9 @@ type streamFlags struct {
 }
 
 func (f *streamFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.cursor, "cursor", "", "go on after this cursor; 0 starts at the oldest kept record (default: from now on)")
-	cmd.Flags().BoolVar(&f.follow, "follow", true, "wait for more; --follow=false ends after what is there")
-	cmd.Flags().IntVar(&f.limit, "limit", 0, "end after this many records; 0: no limit")
+	cmd.Flags().StringVar(&f.cursor, "cursor", "", "resume after this cursor; 0 starts at the oldest record (default: new records only)")
+	cmd.Flags().BoolVar(&f.follow, "follow", true, "wait for new records; --follow=false exits after the existing ones")
+	cmd.Flags().IntVar(&f.limit, "limit", 0, "exit after this many records; 0: no limit")
 }
 
 // stream makes the stream of a path with the flags applied. Without --follow and --cursor "from now on" would be nothing
@@ -36,8 +36,8 @@ func (f *streamFlags) stream(s *scope, path string) (*stream, error) {
 
 const streamLong = `
 
-A lost connection is taken up again after the last record seen. At the end the last cursor is written to stderr; --cursor
-goes on from there. A gap record says that records in between are no longer kept. Interrupting is a normal end: exit code 0.`
+If the connection drops, the stream resumes after the last record. On exit the last cursor is printed to stderr; pass it
+to --cursor to resume. A gap record means that some records are no longer kept. Ctrl-C exits with code 0.`
 
 func newCommandsWatchCommand(opts *options) *cobra.Command {
 	var (

@@ -15,7 +15,7 @@ import (
 func newDeadLettersCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dead-letters",
-		Short: "List dead letters as an agent sees them now, and put them back",
+		Short: "List and requeue dead letters",
 		Example: `  signalbox dead-letters list --engine rq
   signalbox dead-letters requeue rq 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait`,
 	}
@@ -29,9 +29,9 @@ func newDeadLettersListCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "Ask an agent for an engine's dead letters",
-		Long: `Ask an agent for an engine's dead letters, as they are now: the server keeps none. An agent that reports to list them is
-asked, otherwise one that reports nothing, as long-poll agents do. Exit code 5 when no agent can answer, with the reason for
-each; 7 when none answered within 15 seconds; 1 when the agent failed.`,
+		Long: `Fetch an engine's dead letters from an agent; the server does not store them. It prefers an agent that reports this
+capability, then one that reports none, such as a long-poll agent. Exit code 5 if no agent is eligible, with the reason for
+each; 7 if there is no response within 15 seconds; 1 if the agent failed.`,
 		Example: `  signalbox dead-letters list --engine rq
   signalbox dead-letters list --engine celery --queue mail --limit 20 --json`,
 		Args: cobra.NoArgs,
@@ -68,7 +68,7 @@ each; 7 when none answered within 15 seconds; 1 when the agent failed.`,
 	fs := cmd.Flags()
 	fs.StringVar(&engine, "engine", "", "engine, such as celery")
 	fs.StringVar(&queue, "queue", "", "only this queue (default: all)")
-	fs.IntVar(&limit, "limit", 100, "most entries, 1 to 200")
+	fs.IntVar(&limit, "limit", 100, "maximum number of entries, 1 to 200")
 	fs.StringVar(&cursor, "cursor", "", "next_cursor of an earlier page")
 	mustRequire(cmd, "engine")
 	return cmd
@@ -91,7 +91,7 @@ func explainCandidates(err error) error {
 }
 
 func newDeadLettersRequeueCommand(opts *options) *cobra.Command {
-	b := taskBatch{action: "requeue_dead_letter", things: "dead letters", done: "put back"}
+	b := taskBatch{action: "requeue_dead_letter", things: "dead letters", done: "requeued"}
 	cmd := &cobra.Command{
 		Use:   "requeue [ENGINE] TASK...",
 		Short: "Put dead letters back on their queues",

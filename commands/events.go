@@ -28,7 +28,7 @@ type eventFilters struct {
 
 func (f *eventFilters) add(cmd *cobra.Command, o *options) {
 	cmd.Flags().StringVar(&f.engine, "engine", "", "only this engine, such as celery")
-	cmd.Flags().StringVar(&f.taskID, "task-id", "", "only this task: ENGINE:TASK_ID, or a whole id")
+	cmd.Flags().StringVar(&f.taskID, "task-id", "", "only this task: ENGINE:TASK_ID, or a full id")
 	cmd.Flags().StringVar(&f.kind, "kind", "", "only this kind, such as task.failed")
 	f.addAgent(cmd, o)
 }

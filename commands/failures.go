@@ -21,20 +21,20 @@ func newFailuresCommand(opts *options) *cobra.Command {
 		Short: "Group failed tasks by what failed and where",
 		Long: `Group failed tasks by what failed and where.
 
-Failures of one task belong together when they raise the same class of exception in the same place of the code; messages,
-line numbers and where the code is installed make no difference. A group is open until somebody resolves or ignores it. A
-failure that happens after a group was resolved opens it again; an ignored group stays ignored and is counted on.`,
+Failures of a task are grouped if they raise the same exception class at the same place in the code; messages, line
+numbers and install paths are ignored. A group is open until you resolve or ignore it. A new failure reopens a resolved
+group as regressed; an ignored group stays ignored, but its failures are still counted.`,
 		Example: `  signalbox failures list --state open
   signalbox failures show 5d1a
   signalbox failures resolve 5d1a`,
 	}
 	cmd.AddCommand(newFailuresListCommand(opts), newFailuresShowCommand(opts),
-		newFailuresStateCommand(opts, "resolve", "Say that a group is mended",
-			"Say that a group is mended. A failure that happens later opens it again."),
-		newFailuresStateCommand(opts, "ignore", "Say that a group does not matter",
-			"Say that a group does not matter. Its failures are counted on; it stays ignored, and nobody is notified of it."),
-		newFailuresStateCommand(opts, "reopen", "Take back that a group is resolved or ignored",
-			"Take back that a group is resolved or ignored."))
+		newFailuresStateCommand(opts, "resolve", "Mark a group as resolved",
+			"Mark a group as resolved. A later failure reopens it."),
+		newFailuresStateCommand(opts, "ignore", "Ignore a group",
+			"Ignore a group. Its failures are still counted, but they do not reopen it or send notifications."),
+		newFailuresStateCommand(opts, "reopen", "Reopen a resolved or ignored group",
+			"Reopen a resolved or ignored group."))
 	return cmd
 }
 
@@ -45,7 +45,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List groups of failed tasks, the last seen first",
+		Short: "List failure groups, most recently seen first",
 		Example: `  signalbox failures list --state open
   signalbox failures list --name billing.charge --since 1d --json`,
 		RunE: runList(opts, listing[shape.Failure]{
@@ -122,7 +122,7 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 			return opts.showFailure(&g.V)
 		},
 	}
-	cmd.Flags().IntVar(&latest, "latest", 20, "most failures to show, newest first; 0 for none")
+	cmd.Flags().IntVar(&latest, "latest", 20, "number of failures to show, newest first; 0 for none")
 	return cmd
 }
 
@@ -162,7 +162,7 @@ func (o *options) showFailure(g *shape.FailureDetail) error {
 	if len(g.Latest) == 0 {
 		return nil
 	}
-	o.out.text("\nFailures, newest first; `signalbox tasks show TASK` tells more of one:")
+	o.out.text("\nFailures, newest first; `signalbox tasks show TASK` shows details:")
 	table := make([][]string, 0, len(g.Latest))
 	for _, f := range g.Latest {
 		table = append(table, []string{o.out.when(&f.OccurredAt), f.Engine + ":" + f.TaskID, dash(text(f.TaskName)),

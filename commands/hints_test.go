@@ -83,7 +83,7 @@ func TestFollowingOnATerminalSaysThatItWaits(t *testing.T) {
 			r.fake.refuse = &reply{status: 404, code: "not_found", message: "project not found"}
 		}
 		opts.execute(t.Context(), strings.Fields(tt.args))
-		if got := strings.Contains(talk.String(), "waiting; Ctrl-C ends\n"); got != tt.want {
+		if got := strings.Contains(talk.String(), "waiting; press Ctrl-C to stop\n"); got != tt.want {
 			t.Errorf("terminal %t, %s: says %q", tt.terminal, tt.args, talk)
 		}
 	}

@@ -24,11 +24,11 @@ func newQueuesPurgeCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge QUEUE",
 		Short: "Delete all waiting tasks of a queue, after showing how many there are",
-		Long: `Delete all waiting tasks of a queue. Its depth as last measured is shown, and the name of the queue asked for; the server
-turns the depth into a confirmation. The agent measures again and refuses when the depth has changed meanwhile: then look and
-purge again. --force purges whatever the depth is. For scripts: --yes, with --depth N or --force. Needs the admin role.
+		Long: `Delete all waiting tasks of a queue. The command shows the last reported depth and asks you to type the queue's name. The
+agent counts again and refuses if the depth has changed: check the queue and try again, or skip the check with --force.
+In scripts, use --yes with --depth N or --force. Needs the admin role.
 
-The exit code is 0 when the queue was purged, 1 when the agent refused or failed, 7 without an answer within --timeout.`,
+The exit code is 0 when the queue was purged, 1 when the agent refused or failed, 7 without a response within --timeout.`,
 		Example: `  signalbox queues purge mail
   signalbox queues purge mail --engine celery --agent web-1 --depth 120 --yes`,
 		Args: cobra.ExactArgs(1),
@@ -41,7 +41,7 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 			}
 			given := cmd.Flags().Changed("depth")
 			if yes && !given && !force {
-				return usagef("--yes needs --depth, the number of tasks that you have seen, or --force")
+				return usagef("--yes needs --depth, the number of tasks that you expect, or --force")
 			}
 			s, err := opts.newScope(cmd.Context())
 			if err != nil {
@@ -60,7 +60,7 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 			}
 			opts.out.say("%s", opts.depthText(name, q))
 			if !given && q.PendingCount == nil && !force {
-				return usagef("--depth: nobody has measured the queue; give the number of tasks that wait in it, or --force")
+				return usagef("--depth: the queue's depth is unknown; give the number of waiting tasks, or --force")
 			}
 			if err := opts.askName(yes, name, depth, force); err != nil {
 				return err
@@ -75,10 +75,10 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 	fs := cmd.Flags()
 	fs.StringVar(&engine, "engine", "", "engine of the queue, when several have one of this name")
 	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: the project's only agent)")
-	fs.IntVar(&depth, "depth", 0, "number of waiting tasks that you have seen (default: as last measured)")
+	fs.IntVar(&depth, "depth", 0, "number of waiting tasks that you expect (default: as last measured)")
 	fs.BoolVarP(&yes, "yes", "y", false, "do not ask for the name of the queue")
-	fs.BoolVar(&force, "force", false, "purge whatever the depth is now")
-	durationVar(fs, &f.timeout, "timeout", time.Minute, "longest wait for the result")
+	fs.BoolVar(&force, "force", false, "purge regardless of the current depth")
+	durationVar(fs, &f.timeout, "timeout", time.Minute, "how long to wait for the result")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)
 	return cmd
 }
@@ -116,7 +116,7 @@ func (o *options) depthText(name string, q shape.Queue) string {
 	if !q.LastSeenAt.Std().IsZero() {
 		age = ", measured " + human.Relative(q.LastSeenAt.Std().Sub(o.now()))
 	}
-	return fmt.Sprintf("queue %s of %s: %d tasks wait%s", q.Name, q.Engine, *q.PendingCount, age)
+	return fmt.Sprintf("queue %s of %s: %d tasks waiting%s", q.Name, q.Engine, *q.PendingCount, age)
 }
 
 // askName asks for the name of the queue, unless yes says that this was settled.
@@ -125,13 +125,13 @@ func (o *options) askName(yes bool, name string, depth int, force bool) error {
 		return nil
 	}
 	if !o.stdio.InIsTerminal || o.stdio.In == nil {
-		return usagef("Purge queue %s? Say so with --yes, and --depth %d or --force.", oneLine(name), depth)
+		return usagef("Purge queue %s? Confirm with --yes, and --depth %d or --force.", oneLine(name), depth)
 	}
 	what := fmt.Sprintf("its %d waiting tasks", depth)
 	if force {
 		what = "every waiting task"
 	}
-	fmt.Fprintf(o.stdio.Err, "This deletes %s for good. Type the name of the queue to go on: ", what)
+	fmt.Fprintf(o.stdio.Err, "This permanently deletes %s. Type the name of the queue to continue: ", what)
 	line, err := input.NewLines(o.stdio.In, 1024).Next()
 	if err != nil && err != io.EOF {
 		return fmt.Errorf("read confirmation: %w", err)
@@ -153,7 +153,7 @@ func (o *options) purge(ctx context.Context, s *scope, body shape.PurgeQueue, f 
 	if err := s.post(ctx, s.path("commands", "purge-queue"), body, &c); err != nil {
 		if fault.Is(err, fault.AgentOffline) {
 			if kept, kerr := s.keptCommand(ctx, err); kerr == nil {
-				o.out.say("the command stays pending until its time is over: `signalbox commands cancel %s` takes it back", kept.V.ID)
+				o.out.say("the command stays pending until it times out; cancel it with `signalbox commands cancel %s`", kept.V.ID)
 			}
 		}
 		return err

@@ -14,7 +14,7 @@ func TestPurgeOnATerminal(t *testing.T) {
 	measured := object{"id": "q", "name": "mail", "engine": "celery", "broker_type": "redis", "pending_count": 120,
 		"last_seen_at": time.Now().Add(-2 * time.Minute).UTC().Format(time.RFC3339)}
 	unknown := object{"id": "q", "name": "mail", "engine": "celery", "broker_type": "redis", "pending_count": nil, "last_seen_at": nil}
-	const asked = "Type the name of the queue to go on: "
+	const asked = "Type the name of the queue to continue: "
 	for name, tt := range map[string]struct {
 		queue  object
 		answer string

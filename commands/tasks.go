@@ -15,7 +15,7 @@ import (
 func newTasksCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tasks",
-		Short:   "List, show, retry and cancel the tasks that events tell of",
+		Short:   "List, show, retry and cancel tasks reported by agents",
 		Example: "  signalbox tasks list --state failure",
 	}
 	cmd.AddCommand(newTasksListCommand(opts), newTasksShowCommand(opts), newTasksTreeCommand(opts),
@@ -73,15 +73,15 @@ func newTasksListCommand(opts *options) *cobra.Command {
 	cmd.Flags().StringVar(&queue, "queue", "", "only this queue")
 	cmd.Flags().StringVar(&worker, "worker", "", "only this worker")
 	cmd.Flags().StringVar(&priority, "priority", "", "only this priority: critical, high, normal, low")
-	cmd.Flags().StringVar(&group, "failure", "", "only the failed tasks of this group of failures: id or unique id prefix")
-	cmd.Flags().StringVar(&until, "until", "", "only older than this: as --since")
+	cmd.Flags().StringVar(&group, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
+	cmd.Flags().StringVar(&until, "until", "", "only older than this; same format as --since")
 	return cmd
 }
 
 var engineName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 
 const taskForms = `TASK is ENGINE:TASK_ID as lists print it, the bare TASK_ID when only one engine has it, or the id of the task's JSON.
-Ids must be whole.`
+Id prefixes are not accepted.`
 
 // split takes the engine off an id that is written ENGINE:TASK_ID.
 func (t taskRef) split() taskRef {
@@ -113,7 +113,7 @@ func (s *scope) findTask(ctx context.Context, given taskRef) (t record[shape.Tas
 		err = s.get(ctx, s.path("tasks", given.taskID), nil, &t)
 	}
 	if fault.Is(err, fault.NotFound) && !isUnknownProject(err) {
-		err = notFound("no task %s in project %s; task ids must be whole, try %q", task, s.slug, "tasks list --search "+oneLine(task.taskID))
+		err = notFound("no task %s in project %s; use the full task id, or try %q", task, s.slug, "tasks list --search "+oneLine(task.taskID))
 	}
 	return t, err
 }
@@ -154,7 +154,7 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
-	cmd.Flags().IntVar(&events, "events", 50, "most events to show, newest first; 0 for none")
+	cmd.Flags().IntVar(&events, "events", 50, "number of events to show, newest first; 0 for none")
 	return cmd
 }
 
@@ -188,7 +188,7 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
 	var engine string
 	cmd := &cobra.Command{
 		Use:   "tree TASK",
-		Short: "Show the tasks that belong together as a tree",
+		Short: "Show a task's workflow as a tree",
 		Example: `  signalbox tasks tree celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10
   signalbox tasks tree celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		Args: cobra.ExactArgs(1),
@@ -252,6 +252,6 @@ func (o *options) showTree(t shape.TaskTree) {
 		walk(n, 0)
 	}
 	if t.Truncated {
-		o.out.say("the tree is larger; it is cut at %d tasks", t.NodeCount)
+		o.out.say("the tree is truncated to %d tasks", t.NodeCount)
 	}
 }

@@ -22,7 +22,7 @@ import (
 const taskBatchLong = `
 
 ` + taskForms + ` Each task gets one command. Without --agent it goes to
-the agent that last told of the task or, when that one is away, to the only one that can take it.
+the agent that last reported the task or, if that one is offline, to the only eligible one.
 
 The exit code is 0 when every command was issued, with --wait when every one completed; 1 when one failed; 7 when one did
 not end in time; 8 when an agent is offline and its commands stay pending.`
@@ -78,7 +78,7 @@ func (s *scope) warnIfRetried(ctx context.Context, o *options, task taskRef) boo
 			return true
 		}
 		if !command.Status(r.Status).Terminal() {
-			o.out.say("warning: a retry of %s is under way; with this one it runs twice", oneLine(task.String()))
+			o.out.say("warning: a retry of %s is in progress; with this one it runs twice", oneLine(task.String()))
 			return true
 		}
 	}
@@ -90,8 +90,8 @@ func newTasksCancelCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:   "cancel TASK...",
-		Short: "Revoke tasks that wait or run",
-		Long:  "Revoke tasks that wait or run. Not every engine can stop one that runs: then its command fails." + taskBatchLong,
+		Short: "Cancel queued or running tasks",
+		Long:  "Cancel queued or running tasks. Not every engine can stop a running task; the command then fails." + taskBatchLong,
 		Example: `  signalbox tasks cancel celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -128,7 +128,7 @@ type taskOutcome struct {
 }
 
 func (b *taskBatch) add(cmd *cobra.Command, opts *options) {
-	b.issueFlags.add(cmd, opts, "one that can take it")
+	b.issueFlags.add(cmd, opts, "an eligible one")
 	cmd.Flags().StringVar(&b.engine, "engine", "", "engine of bare task ids that are unknown here, or not unique")
 }
 
@@ -230,7 +230,7 @@ func (s *scope) targetTask(ctx context.Context, o *options, given taskRef) (task
 		return task, err
 	case fault.Is(err, fault.NotFound):
 		if whole, ok := s.wholeID(ctx, task); ok {
-			return task, notFound("no task %s: task ids must be whole, as in %s", task, whole)
+			return task, notFound("no task %s: use the full task id, as in %s", task, whole)
 		}
 		o.out.say("no task %s is known here; sent as it is", task)
 	case !fault.Is(err, fault.Forbidden):
@@ -317,9 +317,9 @@ func (b *taskBatch) exit(out []taskOutcome, offline bool) error {
 	case failed > 0:
 		return exitf(ExitFailed, "%d of %d %s were not %s", failed, len(out), b.things, b.done)
 	case b.wait && open > 0 && offline:
-		return exitf(ExitTimeout, "the agent was offline: no answer came in time for %d of %d %s", open, len(out), b.things)
+		return exitf(ExitTimeout, "the agent was offline: timed out waiting for %d of %d %s", open, len(out), b.things)
 	case b.wait && open > 0:
-		return exitf(ExitTimeout, "no answer came in time for %d of %d %s", open, len(out), b.things)
+		return exitf(ExitTimeout, "timed out waiting for %d of %d %s", open, len(out), b.things)
 	case offline && open > 0:
 		return exitf(ExitDegraded, "the agent is offline: the commands stay pending")
 	}

@@ -10,9 +10,9 @@ func newTasksExplainCommand(opts *options) *cobra.Command {
 	var engine string
 	cmd := &cobra.Command{
 		Use:   "explain TASK",
-		Short: "Say why a task does not run, and which workers could take it",
-		Long: `Say why a task has not started or not ended: no worker takes from its queue, its worker or agent is gone, it is not due, it
-is behind others, or a retry is pending. Signalbox does not see the broker, so it goes by what agents have reported.
+		Short: "Explain why a task is not running, and which workers could run it",
+		Long: `Explain why a task has not started or finished: its queue has no worker or a backlog, its worker or agent is offline, it is
+not due, or a retry is pending. Signalbox cannot see the broker and relies on what agents report.
 
 ` + taskForms,
 		Example: `  signalbox tasks explain celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10
@@ -52,7 +52,7 @@ func (o *options) showTaskExplanation(e shape.TaskExplanation) error {
 	if len(e.Candidates) == 0 {
 		return nil
 	}
-	o.out.text("\nWho could take it:")
+	o.out.text("\nCandidates:")
 	var rows [][]string
 	for _, c := range e.Candidates {
 		rows = append(rows, []string{c.Worker, yesNo(c.Eligible), c.Reason})

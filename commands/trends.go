@@ -54,13 +54,13 @@ func newTrendsCommand(opts *options) *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&f.since, "since", "", "start: a duration back from now such as 7d, or a time (default: 24h before the end)")
-	fs.StringVar(&f.until, "until", "", "end: a duration back from now, or a time (default: now)")
+	fs.StringVar(&f.since, "since", "", "start: an age such as 7d, or a time (default: 24h before the end)")
+	fs.StringVar(&f.until, "until", "", "end: an age, or a time (default: now)")
 	durationVar(fs, &f.step, "step", 0, "1m, 10m, 1h or 6h (default: the finest that fits)")
 	fs.StringVar(&f.by, "by", "", "one row for each task, queue or worker")
 	fs.StringVar(&f.name, "name", "", "only this task, queue or worker; needs --by")
 	fs.StringVar(&f.sort, "sort", "", "order of the rows: finished (default), failed, runtime or depth")
-	fs.IntVar(&f.limit, "limit", 10, "most named rows, 1 to 250")
+	fs.IntVar(&f.limit, "limit", 10, "maximum number of named rows, 1 to 250")
 	fs.BoolVar(&f.points, "points", false, "one row for each step of the total")
 	for flag, words := range map[string][]string{"by": {"task", "queue", "worker"}, "sort": {"finished", "failed", "runtime", "depth"}} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))

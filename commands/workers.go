@@ -89,10 +89,10 @@ func (o *options) showQueues(queues []shape.Queue) error {
 		return err
 	}
 	if len(untold) > 0 {
-		o.out.say("not reported: no agent has told how many tasks wait there, so the queue may not be empty")
+		o.out.say("not reported: no agent reports this queue's depth, so the queue may not be empty")
 	}
 	if untold["celery"] {
-		o.out.say("z4j-celery 1.13 does not tell it; ask the broker, for Redis with `redis-cli LLEN QUEUE`")
+		o.out.say("z4j-celery 1.13 does not report it; ask the broker, for Redis with `redis-cli LLEN QUEUE`")
 	}
 	return nil
 }

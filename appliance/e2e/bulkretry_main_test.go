@@ -342,7 +342,7 @@ func TestBulkRetryChildrenComeFirst(t *testing.T) {
 		t.Errorf("explained as %s", text)
 	}
 	s.Do("GET", "/projects/default/commands/"+b.ID+"/explain", nil, http.StatusOK, &e)
-	if text := strings.Join(e.Sentences, " "); !strings.Contains(text, "waits for 3 of its children") {
+	if text := strings.Join(e.Sentences, " "); !strings.Contains(text, "waiting for 3 of its retries") {
 		t.Errorf("explained as %s", text)
 	}
 	var page struct {

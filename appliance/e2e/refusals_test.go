@@ -61,7 +61,7 @@ func TestServerSaysWhyAnAgentIsRefused(t *testing.T) {
 				{"ahead", off(2 * time.Minute), "clock is 120 s ahead", "NTP"},
 				{"behind", off(-time.Hour), "clock is 3600 s behind", "NTP"},
 				{"stale", func(c *agentclient.Config) { c.ProjectSecret = secret.NewBytes(make([]byte, 32)) }, "secret is stale", "agents secret stale"},
-				{"revoked", nil, "token is revoked", "agents mint"},
+				{"revoked", nil, "token is revoked", "agents create"},
 				{"mistyped", func(c *agentclient.Config) { c.Token = secret.NewText(c.Token.Reveal() + "x") }, "belongs to no agent", "Check Z4J_TOKEN"},
 			} {
 				m := s.Mint(c.name)

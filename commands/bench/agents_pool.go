@@ -36,7 +36,7 @@ func (p *AgentPool) Create(ctx context.Context, n int) error {
 		name := fmt.Sprintf("bench-%s-%d", run, i+1)
 		var m shape.MintedAgent
 		if err := p.Target.API.post(ctx, p.path("agents"), shape.NewAgent{Name: name}, &m); err != nil {
-			return fmt.Errorf("mint %s: %w", name, err)
+			return fmt.Errorf("create agent %s: %w", name, err)
 		}
 		p.minted = append(p.minted, m.Agent.ID)
 		if err := p.Add(m.Agent.ID, p.Target.URL, m.Token, m.HMACSecret); err != nil {

@@ -161,7 +161,7 @@ func (l *DaemonLoad) OpenRoutes(ctx context.Context) error {
 		p.route = r.ID
 		wait := url.Values{"wait": {fmt.Sprint(int(benchAnswer / time.Second))}}
 		if err := l.Target.API.get(ctx, "/routes/"+p.route, wait, &r); err != nil {
-			return fmt.Errorf("look at route: %w", err)
+			return fmt.Errorf("check route: %w", err)
 		}
 		if !r.Ready {
 			return fmt.Errorf("route %d is not ready: %s", i+1, strings.Join(r.NotReadyBecause, "; "))

@@ -87,7 +87,7 @@ func StartServer(ctx context.Context, dir string) (_ *Server, err error) {
 // failed is an error with the end of the server's log.
 func (s *Server) failed(what string) error {
 	text, _ := os.ReadFile(s.log.Name())
-	return fmt.Errorf("the server of the run: %s: %s", what, strings.TrimSpace(string(text[max(len(text)-500, 0):])))
+	return fmt.Errorf("benchmark server: %s: %s", what, strings.TrimSpace(string(text[max(len(text)-500, 0):])))
 }
 
 // Stop ends the server and removes its directory.

@@ -69,7 +69,7 @@ func (r *rig) cancelsOnlyWhatWaits(engine, flags string) {
 	running, release := r.holdWork(engine, flags)
 	r.awaitOutput(`"state":"started"`, "tasks show "+running)
 	r.says(commands.ExitOK, "completed", "tasks cancel %s --yes --wait", r.submitWork(engine, "cancelled", flags))
-	r.says(commands.ExitFailed, "is running and goes on", "tasks cancel %s --yes --wait", running)
+	r.says(commands.ExitFailed, "is still running", "tasks cancel %s --yes --wait", running)
 	r.submitWork(engine, "after", flags)
 	release()
 	r.awaitOutput(`"state":"success"`, "tasks show "+running)

@@ -275,7 +275,7 @@ func (a *feed) deliver(ctx context.Context, c *wsConn, claimed []command.Claimed
 	}
 	if len(sent) > 0 {
 		if err := a.feeds.ws.commands.MarkSent(ctx, sent...); err != nil {
-			a.feeds.ws.log.Warn().Err(err).Msg("delivery not stamped as sent")
+			a.feeds.ws.log.Warn().Err(err).Msg("delivery not marked as sent")
 		}
 	}
 }
@@ -294,7 +294,7 @@ func (a *feed) handOver(ctx context.Context, c *wsConn, cmd command.Claimed) (qu
 		return true
 	}
 	if err != nil {
-		ws.log.Warn().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("failed hand-over not recorded")
+		ws.log.Warn().Err(err).Str(fieldCommand, cmd.Command.ID.String()).Msg("failed delivery not recorded")
 	}
 	return false
 }

@@ -192,7 +192,7 @@ func (l *LongPoll) markSent(deliveries []int64) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
 	if err := l.commands.MarkSent(ctx, deliveries...); err != nil {
-		l.log.Warn().Err(err).Msg("delivery not stamped as sent")
+		l.log.Warn().Err(err).Msg("delivery not marked as sent")
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 // What the operator is told of an agent that is turned away.
 var (
 	wrongToken = refusal.Reason{Cause: "token", Why: "its token is missing or belongs to no agent",
-		Remedy: "Check Z4J_TOKEN, or get a new one with `signalbox agents mint NAME`; a token from before a rotation needs secret.previous_secrets."}
+		Remedy: "Check Z4J_TOKEN, or get a new one with `signalbox agents create NAME`; a token from before a rotation needs secret.previous_secrets."}
 	revokedToken = refusal.Reason{Cause: "revoked", Why: "its token is revoked",
-		Remedy: "Stop it, or give it a new Z4J_TOKEN from `signalbox agents mint NAME`."}
+		Remedy: "Stop it, or give it a new Z4J_TOKEN from `signalbox agents create NAME`."}
 	archivedProject = refusal.Reason{Cause: "archived", Why: "its project is archived",
 		Remedy: "Stop it, or run `signalbox projects activate SLUG`."}
 	deniedAddress = refusal.Reason{Cause: "address", Why: "its address is not in server.agent_ip_allowlist",
@@ -34,7 +34,7 @@ func frameTooLarge(limit int) refusal.Reason {
 
 func tooManyWorkers(limit int) refusal.Reason {
 	return refusal.Reason{Cause: "capacity", Why: fmt.Sprintf("it has reached its limit of connected workers, %d", limit),
-		Remedy: "Raise agent.ws_per_agent_cap, or mint more agents.", Lasting: true}
+		Remedy: "Raise agent.ws_per_agent_cap, or create more agents.", Lasting: true}
 }
 
 func tooManySessions(l LPLimits) refusal.Reason {
@@ -57,9 +57,9 @@ func unverified(err error, name string) refusal.Reason {
 		return refusal.Reason{Cause: CauseClock, Remedy: "Synchronize the clocks of both machines, for example with NTP.",
 			Why: fmt.Sprintf("its clock is %.0f s %s the server's, and %.0f s are allowed", off.Ahead.Abs().Seconds(), direction, agentwire.MaxSkew.Seconds())}
 	case errors.Is(err, agentwire.ErrSignature):
-		return refusal.Reason{Cause: "secret", Why: "its token is good, but its signing secret is stale or that of another project",
+		return refusal.Reason{Cause: "secret", Why: "its token is valid, but its signing secret is stale or belongs to another project",
 			Remedy: "Set Z4J_HMAC_SECRET to what `signalbox agents secret " + name + "` prints, and restart it."}
 	}
 	return refusal.Reason{Cause: "replay", Why: "it sent a frame twice or out of order (" + err.Error() + ")",
-		Remedy: "It starts a new session by itself; if this goes on, look for a proxy that repeats requests."}
+		Remedy: "It starts a new session by itself; if this persists, look for a proxy that repeats requests."}
 }

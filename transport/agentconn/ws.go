@@ -256,7 +256,7 @@ func (w *WebSocket) offline(conn *wsConn, last bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
 	if err := w.directory.WorkerOffline(ctx, conn.peer, last, conn.rowAt); err != nil {
-		w.log.Warn().Err(err).Str(fieldAgent, conn.peer.AgentID.String()).Msg("end of a worker not written")
+		w.log.Warn().Err(err).Str(fieldAgent, conn.peer.AgentID.String()).Msg("worker disconnect not recorded")
 	}
 }
 

@@ -326,7 +326,7 @@ func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 			continue
 		}
 		if err := c.ws.commands.SendFailed(ctx, cmd, "connection ended before the agent acknowledged: "+closed.Reason.String()); err != nil {
-			c.ws.log.Warn().Err(err).Str(fieldCommand, id).Msg("unacknowledged command not given back")
+			c.ws.log.Warn().Err(err).Str(fieldCommand, id).Msg("unacknowledged command not requeued")
 		}
 	}
 }

@@ -140,7 +140,7 @@ func (d *agentData) lead() string {
 	case d.LastSeenAt == nil:
 		return "It has never connected."
 	}
-	return "It is not connected. Commands for it wait until it is back, or time out."
+	return "It is not connected. Commands for it wait until it reconnects, or time out."
 }
 
 // lossText words the figures that are not zero. Agents report zeros too.

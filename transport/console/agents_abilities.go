@@ -20,7 +20,7 @@ var abilities = []struct{ capability, text string }{
 	{"pool_grow", "grow a worker’s pool"},
 	{"pool_shrink", "shrink a worker’s pool"},
 	{"add_consumer", "add a queue to a worker"},
-	{"cancel_consumer", "take a queue from a worker"},
+	{"cancel_consumer", "remove a queue from a worker"},
 	{"list", "list schedules"},
 	{"create", "create schedules"},
 	{"update", "edit schedules"},

@@ -21,7 +21,7 @@ var celeryExample string
 type firstAgent struct{ URL, CLI string }
 
 func (v *visit) firstAgent() firstAgent {
-	start := firstAgent{CLI: v.cli("agents", "mint", "web-1", "--out", "web-1.env")}
+	start := firstAgent{CLI: v.cli("agents", "create", "web-1", "--out", "web-1.env")}
 	if v.may(http.MethodPost, v.api("agents")) {
 		start.URL = v.projectURL("agents", "new")
 	}
@@ -56,7 +56,7 @@ func newAgentForm(v *visit) (*form, error) {
 	name := freeName("web-1", "web", func(name string) bool {
 		return slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.Name == name })
 	})
-	return &form{Title: "New agent", Verb: "Create agent", Cancel: v.projectURL("agents"), CLI: v.cli("agents", "mint", name, "--out", name+".env"),
+	return &form{Title: "New agent", Verb: "Create agent", Cancel: v.projectURL("agents"), CLI: v.cli("agents", "create", name, "--out", name+".env"),
 		Text: []string{"An agent is the name and token that your workers connect with. Next you get the lines to copy, and an " +
 			"example to try."},
 		Fields: []field{

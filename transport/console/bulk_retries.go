@@ -69,7 +69,7 @@ func bulkRetriesPage(v *visit) (*page, error) {
 	if open > 0 {
 		p.Lead = count(open, "bulk retry has", "bulk retries have") + " not finished."
 	} else if len(rows) > 0 {
-		p.Lead = "All of these have ended."
+		p.Lead = "All of these have finished."
 	}
 	return p, nil
 }
@@ -89,7 +89,7 @@ type bulkTaskRow struct {
 }
 
 // bulkTaskLabels replace the words that would read as states of the task itself.
-var bulkTaskLabels = map[string]string{"completed": "retried", "failed": "not retried", "issued": "on its way", "timeout": "no answer"}
+var bulkTaskLabels = map[string]string{"completed": "retried", "failed": "not retried", "issued": "in progress", "timeout": "timed out"}
 
 func bulkRetryPage(v *visit) (*page, error) {
 	id, redirect, err := v.wholeIDInProject("command")
@@ -111,8 +111,8 @@ func bulkRetryPage(v *visit) (*page, error) {
 	for _, c := range []struct {
 		status, label string
 		n             int
-	}{{"", "All", b.Total}, {"completed", "Retried", b.Completed}, {"issued", "On their way", b.InFlight}, {"waiting", "Waiting", b.Waiting},
-		{"failed", "Not retried", b.Failed}, {"timeout", "No answer", b.TimedOut}, {"refused", "Refused", b.Refused}, {"cancelled", "Cancelled", b.Cancelled}} {
+	}{{"", "All", b.Total}, {"completed", "Retried", b.Completed}, {"issued", "In progress", b.InFlight}, {"waiting", "Waiting", b.Waiting},
+		{"failed", "Not retried", b.Failed}, {"timeout", "Timed out", b.TimedOut}, {"refused", "Refused", b.Refused}, {"cancelled", "Cancelled", b.Cancelled}} {
 		if current := c.status == v.value("status"); c.n > 0 || current {
 			view.Counts = append(view.Counts, link{Label: c.label + " " + number(c.n), URL: query(view.URL, "status", c.status), Current: current})
 		}

@@ -20,7 +20,7 @@ func commandRoutes() []route {
 var commandLabels = map[string]string{
 	"add_consumer": "Start consuming", "bulk_retry": "Bulk retry", "cancel_consumer": "Stop consuming", "cancel_task": "Cancel task",
 	"dlq.list": "List dead letters", "pool_grow": "Grow pool", "pool_shrink": "Shrink pool", "purge_queue": "Purge queue",
-	"rate_limit": "Set rate limit", "reconcile_task": "Check on task", "requeue_dead_letter": "Requeue dead letter",
+	"rate_limit": "Set rate limit", "reconcile_task": "Reconcile task", "requeue_dead_letter": "Requeue dead letter",
 	"restart_worker": "Restart worker", "retry_task": "Retry task", "schedule.fire": "Run schedule", "schedule.resync": "Sync schedules",
 	"submit_task": "Submit task",
 }
@@ -91,7 +91,7 @@ func commandsPage(v *visit) (*page, error) {
 		Table   commandTable
 		First   string
 	}{f, l, v.commandTable(l.Items, agents), v.cli("tasks", "retry", "TASK")}
-	return &page{View: "commands", Data: data, Title: "Commands", Lead: "What agents were asked to do, and how it went.", Live: true,
+	return &page{View: "commands", Data: data, Title: "Commands", Lead: "Commands sent to agents, and their results.", Live: true,
 		CLI: v.cli(line...)}, nil
 }
 

@@ -114,7 +114,7 @@ func (view *failureView) lead() string {
 	case view.State != string(failure.Open) && view.StateBy != nil:
 		return text + ". " + sentence(view.State+" by "+actor(view.StateBy))
 	case view.CameBack():
-		return text + ". It came back after being resolved."
+		return text + ". It regressed after being resolved."
 	}
 	return text + "."
 }
@@ -129,7 +129,7 @@ func (view *failureView) actions(v *visit) (actions []action) {
 	}
 	actions = append(actions, v.failureStateActions(view.Failure)...)
 	if view.State != string(failure.Ignored) && v.may(http.MethodPost, v.api("notifications", "rules")) {
-		actions = append(actions, action{Label: "Tell me when it happens again…", Icon: "bell",
+		actions = append(actions, action{Label: "Notify me when it happens again…", Icon: "bell",
 			URL: query(v.projectURL("notifications", "rules", "new"), "trigger", "task_failed", "task", view.TaskName)})
 	}
 	if !view.CatchAll && v.may(http.MethodPost, v.api("rules")) {

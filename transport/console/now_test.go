@@ -29,7 +29,7 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 	admin := signedIn(t, s, "admin")
 	admin.get("/").shows("Nothing needs attention.", "signalbox agents create web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Activity")
 	signedIn(t, s, "viewer").get("/").shows("Watch a task queue").lacks("Connect a worker")
-	admin.get("/p/default/waiting").shows("Nothing waits.")
+	admin.get("/p/default/waiting").shows("Nothing is pending.")
 	admin.get("/p/default/commands").shows("No commands yet")
 	s.Mint(hostile)
 	admin.get("/").shows("Agent " + hostile + " has not connected yet")

@@ -60,7 +60,7 @@ func queuesPage(v *visit) (*page, error) {
 	case len(queues) == 0:
 		lead = "No queue has been reported yet."
 	case measured == 0:
-		lead = count(len(queues), "queue") + " in use. No agent reports how many tasks wait."
+		lead = count(len(queues), "queue") + " in use. No agent reports queue depths."
 	}
 	if unserved > 0 {
 		lead += " " + count(unserved, "queue has", "queues have") + " no worker."
@@ -100,7 +100,7 @@ func purgeQueueForm(v *visit) (*form, error) {
 	if i < 0 {
 		return nil, fault.New(fault.NotFound, "there is no such queue")
 	}
-	q, measured := queues[i], "Nobody has reported how many there are."
+	q, measured := queues[i], "Its depth is unknown."
 	if q.PendingCount != nil {
 		measured = "It held " + count(q.PendingCount, "task") + " at the last report."
 	}

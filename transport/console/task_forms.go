@@ -164,7 +164,7 @@ func retryEffect(t shape.Task, last *shape.TaskRetry) string {
 	case status == command.Pending || status == command.Dispatched:
 		return "A retry by " + actor(last.IssuedByName) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
-		return "The last retry got no answer. If it did go through, the task runs twice."
+		return "The last retry timed out. If it did go through, the task runs twice."
 	case !task.Terminal(t.State):
 		return "This task has not ended. Retry it only if it is lost, or it runs twice."
 	case t.State == task.Success:

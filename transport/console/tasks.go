@@ -50,7 +50,7 @@ func tasksPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	view := tasksView{Filters: f, State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "mint", "web-1", "--out", "web-1.env")}
+	view := tasksView{Filters: f, State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "create", "web-1", "--out", "web-1.env")}
 	q := bind.Values(shape.TasksQuery{Brief: true})
 	maps.Copy(q, f.Query)
 	if view.List, err = searchOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {

@@ -16,7 +16,7 @@ import (
 func TestTaskAndFailurePages(t *testing.T) {
 	t.Parallel()
 	r := newTaskRig(t)
-	r.get(tasksAt).shows("No tasks yet", "signalbox agents mint web-1")
+	r.get(tasksAt).shows("No tasks yet", "signalbox agents create web-1")
 	r.get("/p/default/failures").shows("No open failures")
 	r.get("/p/default/bulk-retries").shows("No bulk retries")
 
@@ -56,7 +56,7 @@ func TestTaskAndFailurePages(t *testing.T) {
 	group := r.failureOf("mail.send")
 	r.get(group[:len(group)-28]).shows("Failed 2 times, in send() of app/mail.py.", "Last 24 hours 2", "Only web@vm", "Only mail",
 		"after web-1 connected", "Retry 2 failed tasks")
-	signedIn(t, r.s, "admin").get(group).shows("Tell me when it happens again")
+	signedIn(t, r.s, "admin").get(group).shows("Notify me when it happens again")
 	r.post(group + "/ignore").shows("Ignored by operator")
 	if p := r.post(group + "/resolve").shows("Resolved by operator"); !strings.Contains(p.html, group+`/ignore">Undo`) {
 		t.Error("Undo does not lead back to ignored")
@@ -64,11 +64,11 @@ func TestTaskAndFailurePages(t *testing.T) {
 	r.get("/p/default/failures").shows("1 open failure.").lacks("mail.send")
 	r.get("/p/default/failures?state=any").shows("2 failures.", "resolved")
 	r.fail("celery:third", "mail.send", "to")
-	r.get(group).shows("It came back")
+	r.get(group).shows("It regressed")
 
 	viewer := signedIn(t, r.s, "viewer")
 	for _, path := range []string{tasksAt, tasksAt + "/celery/child", "/p/default/failures", group} {
-		viewer.get(path).shows().lacks("Retry", "Resolve Ignore", "Cancel task", "Tell me")
+		viewer.get(path).shows().lacks("Retry", "Resolve Ignore", "Cancel task", "Notify me")
 	}
 	for _, path := range []string{group + "/retry", group + "/resolve", tasksAt + "/celery/first/retry", tasksAt + "/celery/child/cancel"} {
 		viewer.post(path).is(http.StatusForbidden)
@@ -193,9 +193,9 @@ func TestUndoIsNoComeback(t *testing.T) {
 		r.raise("celery:"+uuid.NewString(), "mail.send")
 		return r.s.Count(`SELECT reopened FROM failure_groups`) == 1
 	})
-	r.get(group).shows("Came back")
+	r.get(group).shows("Regressed")
 	r.post(group + "/ignore").shows()
-	r.post(group+"/reopen").shows("First seen").lacks("Came back", "came back")
+	r.post(group+"/reopen").shows("First seen").lacks("Regressed", "regressed")
 	var g shape.Failure
 	var now shape.Attention
 	r.s.Do("GET", "/projects"+strings.TrimPrefix(group, "/p"), nil, http.StatusOK, &g)

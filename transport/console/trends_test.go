@@ -21,7 +21,7 @@ func TestTrendsPage(t *testing.T) {
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().Truncate(time.Hour)))
 	v := signedIn(t, s, "viewer")
 	const page = "/p/default/trends"
-	v.get(page).shows("Nothing to chart", "signalbox agents mint").lacks("count from")
+	v.get(page).shows("Nothing to chart", "signalbox agents create").lacks("count from")
 
 	d := deploy(t, s, s.Mint("web").Config)
 	failed := d.ended("failed", "mail.send", "a@vm", time.Minute)

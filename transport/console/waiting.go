@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -32,7 +33,7 @@ func waitingPage(v *visit) (*page, error) {
 		v.get(firstRows(v.api("commands"), shape.CommandFilter{Status: "dispatched"}, waitingRows), &data.Dispatched),
 		v.get(firstRows(v.api("bulk-retry-requests"), shape.BulkRetriesQuery{Open: true}, waitingRows), &data.Retries),
 		v.getIfAllowed(query(v.api("fires"), "status", "buffered", "limit", waitingRows), &data.Fires),
-		v.get(query("/attention", "project", v.project.Slug), &causes))
+		v.get(withQuery("/attention", bind.Values(shape.AttentionQuery{Project: v.project.Slug})), &causes))
 	if err != nil {
 		return nil, err
 	}
@@ -58,9 +59,9 @@ func waitingPage(v *visit) (*page, error) {
 	add(len(data.Retries.Items), data.Retries.NextCursor != nil, "bulk retry", "bulk retries")
 	add(len(slices.DeleteFunc(causes.Items, func(c shape.Concern) bool { return plain(c.Of) != "queue" })), false,
 		"queue without a worker", "queues without a worker")
-	lead := "Nothing waits."
+	lead := "Nothing is pending."
 	if len(parts) > 0 {
 		lead = strings.Join(parts, ", ") + "."
 	}
-	return &page{View: "waiting", Data: data, Title: "Waiting", Lead: lead, Live: true, CLI: v.cli("commands", "list", "--state", "pending")}, nil
+	return &page{View: "waiting", Data: data, Title: "Pending commands", Lead: lead, Live: true, CLI: v.cli("commands", "list", "--state", "pending")}, nil
 }

@@ -36,14 +36,6 @@ type workerRow struct {
 	Day     *trendRow
 }
 
-// Badge calls a worker silent that stopped reporting without saying goodbye.
-func (w workerRow) Badge() string {
-	if w.State == "unknown" {
-		return "silent"
-	}
-	return w.State
-}
-
 type queueKey struct{ engine, name string }
 
 // backlogs are the queues in which tasks are known to wait.
@@ -100,8 +92,7 @@ func workersPage(v *visit) (*page, error) {
 			*rows = append(*rows, row)
 		}
 	}
-	state := oneOf("state", "State", "online", "offline", "draining")
-	state.Options = append(state.Options, option{Value: "unknown", Label: "silent"})
+	state := oneOf("state", "State", "online", "offline", "draining", "unknown")
 	p := &page{View: "workers", Title: "Workers", Live: true, Lead: "No worker has reported yet.",
 		CLI:  v.cliWith("workers", "state", v.value("state"), "engine", v.value("engine")),
 		Data: fleetOf(v, len(workers), append(present, gone...), state, field{Name: "queue", Label: "Queue"})}
@@ -179,7 +170,7 @@ func workerPage(v *visit) (*page, error) {
 	if len(w.Metadata) > len("null") {
 		d.Settings = w.Metadata
 	}
-	p := &page{View: "worker", Data: d, Title: w.Name, State: d.Badge(), Lead: d.lead(), Live: true, CLI: v.cli("workers"),
+	p := &page{View: "worker", Data: d, Title: w.Name, State: d.State, Lead: d.lead(), Live: true, CLI: v.cli("workers"),
 		Crumbs: []link{{Label: "Workers", URL: v.projectURL("workers")}}}
 	if err := d.readWork(v); err != nil {
 		return nil, err

@@ -134,7 +134,7 @@ func resizePoolForm(v *visit, w *shape.Worker) control {
 func addConsumerForm(v *visit, w *shape.Worker) control {
 	return control{route: "add-consumer", capability: "add_consumer", flags: []any{"--queue", "QUEUE"},
 		form: form{Title: "Add a queue to " + w.Name, Verb: "Add queue",
-			Text:   []string{"The worker also takes tasks from this queue, until it restarts."},
+			Text:   []string{"The worker also consumes this queue until it restarts."},
 			Fields: []field{{Name: "queue", Label: "Queue", Required: true, Value: v.value("queue"), Options: v.busiest("queue")}}},
 		body: func() (shape.CommandRequest, error) {
 			return &shape.ConsumerCommand{WorkerCommand: workerCommand(w), Queue: v.value("queue")}, nil
@@ -145,7 +145,7 @@ func cancelConsumerForm(v *visit, w *shape.Worker) control {
 	queue := v.Form.Get("queue")
 	return control{route: "cancel-consumer", capability: "cancel_consumer", flags: []any{"--queue", queue},
 		form: form{Title: "Stop consuming " + queue + "?", Verb: "Stop consuming", Danger: true,
-			Text: []string{w.Name + " takes no more tasks from this queue until it restarts. They stay in the queue for other workers."}},
+			Text: []string{w.Name + " stops consuming this queue until it restarts. Tasks stay in the queue for other workers."}},
 		body: func() (shape.CommandRequest, error) {
 			return &shape.ConsumerCommand{WorkerCommand: workerCommand(w), Queue: queue}, nil
 		}}

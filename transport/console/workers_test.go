@@ -88,7 +88,7 @@ func TestWorkerPages(t *testing.T) {
 	s := appliancetest.Start(t)
 	operator, viewer := signedIn(t, s, "operator"), signedIn(t, s, "viewer")
 	const all = "/p/default/workers"
-	viewer.get(all).shows("No workers yet", "signalbox agents mint").lacks("Connect a worker")
+	viewer.get(all).shows("No workers yet", "signalbox agents create").lacks("Connect a worker")
 
 	m := s.Mint("web")
 	d := deploy(t, s, m.Config)
@@ -147,7 +147,7 @@ func TestQueuePages(t *testing.T) {
 	m := s.Mint("web")
 	d := deploy(t, s, m.Config)
 	d.report(d.ended("succeeded", "mail.send", "web@vm", 0))
-	admin.get(all).shows("No agent reports how many tasks wait", "may not be empty", "Purge").lacks("no worker")
+	admin.get(all).shows("No agent reports queue depths", "may not be empty", "Purge").lacks("no worker")
 	d.consumes("web@vm", 12)
 	operator.get(all).shows("12 tasks waiting in 2 queues. 1 queue has no worker.", "12 1 worker", hostile).lacks("Purge", "unknown")
 

@@ -31,9 +31,9 @@ func (s *Service) CommandAnswered(tx *store.Tx, cmd command.Command, success boo
 	if err != nil {
 		return err
 	}
-	text := command.TimeoutError + "; later it said that it had retried the task"
+	text := command.TimeoutError + "; it later reported that it had retried the task"
 	if !success {
-		text = command.TimeoutError + "; later it said that it could not retry the task"
+		text = command.TimeoutError + "; it later reported that it could not retry the task"
 		if errText != nil {
 			text += ": " + *errText
 		}
@@ -108,7 +108,7 @@ func (s *Service) parentEnded(tx *store.Tx, cmd command.Command) error {
 	if err != nil {
 		return err
 	}
-	reason := "never handed to an agent: the bulk retry " + endedAs(cmd.Status)
+	reason := "never sent to an agent: the bulk retry " + endedAs(cmd.Status)
 	if b.IsOpen {
 		if err := closeBulkRetry(tx, b.No, reason); err != nil {
 			return err

@@ -61,8 +61,8 @@ func TestLateAnswers(t *testing.T) {
 	want := []struct {
 		status bulkretry.TaskStatus
 		say    string
-	}{{bulkretry.TimedOut, "later it said that it had retried the task"},
-		{bulkretry.TimedOut, "later it said that it could not retry the task: no such task"}, {bulkretry.Completed, ""}, {bulkretry.Completed, ""}}
+	}{{bulkretry.TimedOut, "it later reported that it had retried the task"},
+		{bulkretry.TimedOut, "it later reported that it could not retry the task: no such task"}, {bulkretry.Completed, ""}, {bulkretry.Completed, ""}}
 	for i, row := range r.tasks(b) {
 		text := ""
 		if row.Error != nil {

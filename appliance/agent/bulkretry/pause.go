@@ -54,7 +54,7 @@ func (s *Service) pause(tx *store.Tx, b BulkRetry) error {
 		if err := updateBulkRetryTask(tx, row); err != nil {
 			return err
 		}
-		if err := s.commands.CancelIn(tx, row.CommandNo, "never handed to an agent: the bulk retry was paused"); err != nil {
+		if err := s.commands.CancelIn(tx, row.CommandNo, "never sent to an agent: the bulk retry was paused"); err != nil {
 			return err
 		}
 	}

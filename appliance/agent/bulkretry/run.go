@@ -282,10 +282,10 @@ func (s *Service) targets(ctx context.Context, b *BulkRetry) (targets []command.
 			if a.Able {
 				return []command.Standing{a}, "", nil
 			}
-			return nil, truncate.Runes("the agent that was named cannot take it now: "+a.Reason, 500), nil
+			return nil, truncate.Runes("the chosen agent is not available: "+a.Reason, 500), nil
 		}
 	}
-	return nil, "the agent that was named is revoked", nil
+	return nil, "the chosen agent is revoked", nil
 }
 
 // issue stores the next children of a bulk retry, and with each what says that it is there.
@@ -416,7 +416,7 @@ func (s *Service) expire(tx *store.Tx, b BulkRetry) error {
 	if err != nil {
 		return nil // it has ended, or its time has been moved
 	}
-	text := "no task was answered for within " + s.opts.ParentTimeout.String()
+	text := "no retry finished within " + s.opts.ParentTimeout.String()
 	if b.WaitReason != "" {
 		text += ": " + b.WaitReason
 	}

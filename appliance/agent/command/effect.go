@@ -102,7 +102,7 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 	case state != task.Started:
 		return effect{}, nil
 	case waitingOnly:
-		return noEffect("the task is running and goes on: the agent of %s only keeps waiting tasks from starting", engine), nil
+		return noEffect("the task is still running: the agent of %s only keeps waiting tasks from starting", engine), nil
 	case t.WorkerName == nil:
 		return effect{}, nil
 	}
@@ -111,7 +111,7 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 		return effect{}, err
 	}
 	if worker.Report.Rigid() {
-		return noEffect("the task is running and goes on: a %s pool cannot stop a task; that needs --pool prefork", worker.Report.Pool), nil
+		return noEffect("the task is still running: a %s pool cannot stop a task; that needs --pool prefork", worker.Report.Pool), nil
 	}
 	return effect{}, noteChurn(tx, cmd.ProjectNo, *t.WorkerName, worker.Report)
 }

@@ -55,7 +55,7 @@ func (c Command) Caveat() string {
 	case isBroadcast(c, result) && !isTrue(result.Get("confirmed")):
 		return "broadcast, but not confirmed by the worker: " + broadcastCondition(c.Action)
 	case c.Action == "cancel_task" && isTrue(result.Get("soft")):
-		return "the worker was told to stop the job, but has not confirmed it"
+		return "the worker was asked to stop the job, but has not confirmed it"
 	case c.Action == "restart_worker" && result.Get("restarted_via").StrEqual("self_exit"):
 		return "the agent's own process exits, whichever worker was named; its supervisor has to start it again"
 	case c.Action == "submit_task" || c.Action == "retry_task":

@@ -156,7 +156,7 @@ func (e *explanation) issued() {
 		return
 	}
 	if e.rule.name != "" {
-		by = fmt.Sprintf("automation rule %s, with the rights of %s,", e.rule.name, by)
+		by = fmt.Sprintf("automation rule %s, with the permissions of %s,", e.rule.name, by)
 	}
 	e.say("%s for agent %s was issued by %s at %s.", e.cmd.Action, e.agentName(), by, e.when(e.cmd.IssuedAt))
 	if e.rule.name != "" {
@@ -171,7 +171,7 @@ func (e *explanation) issued() {
 			because(d.Reason))
 	}
 	if t := e.last(EventReverted); t != nil {
-		e.say("At %s it went back into the queue%s.", e.when(t.At), because(t.Detail))
+		e.say("At %s it was requeued%s.", e.when(t.At), because(t.Detail))
 	}
 }
 
@@ -232,7 +232,7 @@ func (e *explanation) judge(s SessionInfo) (eligible bool, reason string) {
 	case s.Polling:
 		return true, "its poll is waiting"
 	}
-	return true, "it is not polling right now: its next poll takes the command"
+	return true, "it is not polling right now: its next poll receives the command"
 }
 
 // judgeRedispatch reports whether a session can get a dispatched command once more.
@@ -240,11 +240,11 @@ func (e *explanation) judgeRedispatch(s SessionInfo) (eligible bool, reason stri
 	due, until, ok := e.redispatch()
 	switch {
 	case !Redeliverable(e.cmd.Action):
-		return false, e.cmd.Action + " is handed over at most once"
+		return false, e.cmd.Action + " is delivered at most once"
 	case s.Transport != agent.LongPoll:
-		return false, "only long polls get a command again"
+		return false, "commands are redelivered only over long-poll"
 	case !ok || until.Before(e.now):
-		return false, "the time for another delivery is over"
+		return false, "the redelivery window has closed"
 	case due.After(e.now):
 		return false, "another delivery is due at " + e.when(due)
 	}
@@ -268,20 +268,20 @@ func (e *explanation) redispatch() (due, until time.Time, ok bool) {
 func (e *explanation) deadline() {
 	at := e.cmd.TimeoutAt
 	if at.Before(e.now) {
-		e.out.Next = NextStep{Code: term.CodeOverdue, What: "it ends as timeout: its deadline has passed"}
-		e.say("Its deadline passed at %s: the next sweep ends it as timeout.", e.when(at))
+		e.out.Next = NextStep{Code: term.CodeOverdue, What: "it times out: its deadline has passed"}
+		e.say("Its deadline passed at %s: it is about to time out.", e.when(at))
 		return
 	}
 	if e.out.Next.What == "" {
-		e.out.Next = NextStep{Code: term.CodeTimeout, What: "it ends as timeout", At: &at}
+		e.out.Next = NextStep{Code: term.CodeTimeout, What: "it times out", At: &at}
 	}
-	e.out.Sentences.AddAs(term.CodeTimeout, fmt.Sprintf("Without %s it ends as timeout at %s.", e.missing(), e.when(at)))
+	e.out.Sentences.AddAs(term.CodeTimeout, fmt.Sprintf("Without %s it times out at %s.", e.missing(), e.when(at)))
 }
 
 // missing names what the deadline cuts short.
 func (e *explanation) missing() string {
 	if e.cmd.Status == Pending {
-		return "a session that takes it"
+		return "an eligible session"
 	}
 	return "a result"
 }

@@ -14,7 +14,7 @@ func (e *explanation) parent() {
 		e.ended()
 		e.counts()
 		if b.InFlight > 0 {
-			e.say("%s that an agent had taken may still be answered for: the counts follow.", human.Count(b.InFlight, "child"))
+			e.say("Results may still arrive for %s already delivered, and will update the counts.", human.Count(b.InFlight, "child"))
 		}
 		return
 	}
@@ -29,24 +29,24 @@ func (e *explanation) parent() {
 	switch {
 	case b.WaitReason != "" && b.InFlight == 0:
 		e.out.WaitingFor = WaitsForAgent
-		e.out.Summary = fmt.Sprintf("It waits for an agent: %s.", b.WaitReason)
+		e.out.Summary = fmt.Sprintf("It is waiting for an agent: %s.", b.WaitReason)
 	case b.WaitReason != "":
-		e.out.Summary = fmt.Sprintf("It waits for %d of its children to end; no further one is issued: %s.", b.InFlight, b.WaitReason)
+		e.out.Summary = fmt.Sprintf("It is waiting for %d of its retries to finish and cannot send more: %s.", b.InFlight, b.WaitReason)
 	case b.InFlight == 0:
-		e.out.Summary = "It is about to issue its next children."
+		e.out.Summary = "It is about to send its next retries."
 	default:
-		e.out.Summary = fmt.Sprintf("It waits for %d of its children to end; each that ends makes room for the next.", b.InFlight)
+		e.out.Summary = fmt.Sprintf("It is waiting for %d of its retries to finish before it sends more.", b.InFlight)
 	}
 	e.say("%s", e.out.Summary)
 	e.counts()
 	at := e.cmd.TimeoutAt
-	e.out.Next = NextStep{Code: term.CodeBulkTimeout, What: "it ends as timeout unless one of its children ends before", At: &at}
-	e.say("Unless one of its children ends before, it ends as timeout at %s.", e.when(at))
+	e.out.Next = NextStep{Code: term.CodeBulkTimeout, What: "it times out unless one of its retries finishes first", At: &at}
+	e.say("Unless one of its retries finishes first, it times out at %s.", e.when(at))
 }
 
 // counts says how the tasks of a bulk retry stand.
 func (e *explanation) counts() {
 	b := &e.bulk
-	e.say("Of %s, %d were retried, %d failed, %d timed out at their agent, %d were refused, %d were cancelled, %d are under way and %d wait.",
+	e.say("Of %s, %d were retried, %d failed, %d timed out at their agent, %d were refused, %d were cancelled, %d are in progress and %d are waiting.",
 		human.Count(b.Total, "task"), b.Completed, b.Failed, b.TimedOut, b.Refused, b.Cancelled, b.InFlight, b.Waiting())
 }

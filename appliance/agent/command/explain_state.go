@@ -18,14 +18,14 @@ func (e *explanation) pending() {
 	e.out.WaitingFor, e.out.Summary = e.whyPending()
 	e.say("%s", e.out.Summary)
 	for _, c := range e.out.Candidates {
-		verb := "cannot take it"
+		verb := "is not eligible"
 		if c.Eligible {
-			verb = "can take it"
+			verb = "is eligible"
 		}
 		e.say("%s %s: %s.", describeSession(c), verb, c.Reason)
 	}
 	if e.ready() {
-		e.out.Next = NextStep{What: "it is handed over"}
+		e.out.Next = NextStep{What: "it is delivered"}
 	}
 	e.deadline()
 }
@@ -45,24 +45,24 @@ func (e *explanation) whyPending() (waits, summary string) {
 	a := &e.agent
 	switch {
 	case a.RevokedAt != nil:
-		return WaitsForAgent, fmt.Sprintf("It waits in vain: agent %s was revoked at %s.", a.Name, e.when(*a.RevokedAt))
+		return WaitsForAgent, fmt.Sprintf("It cannot be delivered: agent %s was revoked at %s.", a.Name, e.when(*a.RevokedAt))
 	case !a.ProjectActive:
-		return WaitsForAgent, fmt.Sprintf("It waits for agent %s, which is refused while its project is archived.", a.Name)
+		return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which is refused while its project is archived.", a.Name)
 	case len(e.sessions) == 0:
 		return e.whyAbsent()
 	case e.ready():
-		return WaitsForAgent, fmt.Sprintf("It is about to be handed to agent %s, which is there to take it.", a.Name)
+		return WaitsForAgent, fmt.Sprintf("It is about to be delivered to agent %s, which is connected.", a.Name)
 	}
 	for _, c := range e.out.Candidates {
 		if c.Eligible {
-			return WaitsForPoll, fmt.Sprintf("It waits for the next poll of agent %s, which is not polling right now.", a.Name)
+			return WaitsForPoll, fmt.Sprintf("It is waiting for the next poll of agent %s, which is not polling right now.", a.Name)
 		}
 	}
 	engine := e.cmd.RetryEngine
 	if a.ReportedInventory() && !slices.Contains(a.Engines, engine) {
-		return WaitsForEngine, fmt.Sprintf("It waits for agent %s to run the engine %s, which it does not report any more.", a.Name, engine)
+		return WaitsForEngine, fmt.Sprintf("It is waiting for agent %s to run the engine %s, which it does not report any more.", a.Name, engine)
 	}
-	return WaitsForRetryContract, fmt.Sprintf("It waits for a session of agent %s that states the retry contract of %s; none of its %s does.",
+	return WaitsForRetryContract, fmt.Sprintf("It is waiting for a session of agent %s that states the retry contract of %s; none of its %s does.",
 		a.Name, engine, human.Count(len(e.sessions), "session"))
 }
 
@@ -71,13 +71,13 @@ func (e *explanation) whyAbsent() (waits, summary string) {
 	a := &e.agent
 	switch {
 	case a.LastSeenAt == nil && a.LastConnectAt == nil:
-		return WaitsForAgent, fmt.Sprintf("It waits for agent %s, which has never connected.", a.Name)
+		return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which has never connected.", a.Name)
 	case a.LastSeenAt == nil:
-		return WaitsForAgent, fmt.Sprintf("It waits for agent %s, which is %s and last connected at %s.", a.Name, a.State, e.when(*a.LastConnectAt))
+		return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which is %s and last connected at %s.", a.Name, a.State, e.when(*a.LastConnectAt))
 	case a.State == agent.Online:
-		return WaitsForAgent, fmt.Sprintf("It waits for agent %s, which has no session right now and was last heard at %s.", a.Name, e.when(*a.LastSeenAt))
+		return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which has no session right now and was last seen at %s.", a.Name, e.when(*a.LastSeenAt))
 	}
-	return WaitsForAgent, fmt.Sprintf("It waits for agent %s, which is %s and was last heard at %s.", a.Name, a.State, e.when(*a.LastSeenAt))
+	return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which is %s and was last seen at %s.", a.Name, a.State, e.when(*a.LastSeenAt))
 }
 
 // dispatched explains a command that was handed over and has no result.
@@ -87,25 +87,25 @@ func (e *explanation) dispatched() {
 	switch {
 	case e.agent.RevokedAt != nil:
 		e.out.WaitingFor = WaitsForAgent
-		e.out.Summary = fmt.Sprintf("It was handed over, but agent %s was revoked at %s: its result is not accepted any more.", e.agent.Name,
+		e.out.Summary = fmt.Sprintf("It was delivered, but agent %s was revoked at %s: its result is not accepted any more.", e.agent.Name,
 			e.when(*e.agent.RevokedAt))
 	case !e.agent.ProjectActive:
 		e.out.WaitingFor = WaitsForAgent
-		e.out.Summary = fmt.Sprintf("It was handed over, but agent %s is refused while its project is archived.", e.agent.Name)
+		e.out.Summary = fmt.Sprintf("It was delivered, but agent %s is refused while its project is archived.", e.agent.Name)
 	case e.cmd.awaitsEffect():
 		e.out.WaitingFor = WaitsForResult
-		e.out.Summary = fmt.Sprintf("Agent %s has broadcast it. It waits for the worker to report new processes, which takes about a minute; %s.",
+		e.out.Summary = fmt.Sprintf("Agent %s has broadcast it. It is waiting for the worker to report new processes, which takes about a minute; %s.",
 			e.agent.Name, restartSetting)
 	case e.cmd.AckedAt != nil:
 		e.out.WaitingFor = WaitsForResult
-		e.out.Summary = fmt.Sprintf("Agent %s accepted it at %s and has sent no result: it is executing it, or has it behind others.", e.agent.Name,
+		e.out.Summary = fmt.Sprintf("Agent %s accepted it at %s and has sent no result: the command is running or queued there.", e.agent.Name,
 			e.when(*e.cmd.AckedAt))
 	case d != nil && d.Outcome == DeliverySendFailed:
 		e.out.WaitingFor = WaitsForResult
-		e.out.Summary = fmt.Sprintf("%s%s; nobody knows whether agent %s got it.", lostFrame(d), because(d.Reason), e.agent.Name)
+		e.out.Summary = fmt.Sprintf("%s%s; agent %s may or may not have received it.", lostFrame(d), because(d.Reason), e.agent.Name)
 	default:
 		e.out.WaitingFor = WaitsForAck
-		e.out.Summary = fmt.Sprintf("It was handed to agent %s at %s, which has not acked it.", e.agent.Name, e.when(*e.cmd.DispatchedAt))
+		e.out.Summary = fmt.Sprintf("It was sent to agent %s at %s, which has not acked it.", e.agent.Name, e.when(*e.cmd.DispatchedAt))
 	}
 	e.say("%s", e.out.Summary)
 	e.again()
@@ -118,7 +118,7 @@ func (e *explanation) handOver(d *Delivery) {
 		e.say("It was acked without a recorded attempt: the ack overtook its claim.")
 		return
 	}
-	sent := "; that its frame left is not recorded"
+	sent := "; there is no record that it was sent"
 	if d.SentAt != nil {
 		sent = " and sent at " + e.when(*d.SentAt)
 	}
@@ -134,7 +134,7 @@ func (e *explanation) handOver(d *Delivery) {
 // again says whether, when and to whom the command will be handed over once more.
 func (e *explanation) again() {
 	if !Redeliverable(e.cmd.Action) {
-		e.say("%s is handed over at most once: it will not be sent again.", e.cmd.Action)
+		e.say("%s is delivered at most once: it will not be sent again.", e.cmd.Action)
 		return
 	}
 	due, until, ok := e.redispatch()
@@ -142,7 +142,7 @@ func (e *explanation) again() {
 	case !ok:
 		e.say("It will not be sent again: its deadline comes before another delivery would be due.")
 	case until.Before(e.now):
-		e.say("It will not be sent again: the time for another delivery ended at %s.", e.when(until))
+		e.say("It will not be sent again: the redelivery window closed at %s.", e.when(until))
 	case due.After(e.now):
 		e.say("A long poll of the agent gets it again from %s until %s.", e.when(due), e.when(until))
 		e.nextRedelivery(&due)
@@ -199,14 +199,14 @@ func (e *explanation) ended() {
 		e.say("Caveat: %s.", caveat)
 	}
 	e.afterwards(d)
-	e.out.Next = NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
+	e.out.Next = NextStep{Code: term.CodeNothing, What: "nothing: it has finished"}
 }
 
 // whyTimeout says what had not happened at the deadline.
 func (e *explanation) whyTimeout(d *Delivery) string {
 	switch {
 	case e.cmd.DispatchedAt == nil:
-		return "no session of the agent had taken it"
+		return "it was never delivered to the agent"
 	case e.cmd.Action == "restart_worker" && e.cmd.Result != nil:
 		return restartUnseen
 	case e.cmd.AckedAt != nil:
@@ -223,7 +223,7 @@ func (e *explanation) afterwards(d *Delivery) {
 		return
 	}
 	if d != nil {
-		e.say("The agent may have executed it all the same: a result that comes now is counted as late and changes nothing.")
+		e.say("The agent may have executed it anyway; a late result does not change its state.")
 	}
 	if e.cmd.Status != TimedOut {
 		return
@@ -234,7 +234,7 @@ func (e *explanation) afterwards(d *Delivery) {
 	case Redeliverable(e.cmd.Action):
 		e.say("%s is safe to issue again.", e.cmd.Action)
 	case d != nil:
-		e.say("%s is handed over at most once: make sure it did not take effect before you issue it again.", e.cmd.Action)
+		e.say("%s is delivered at most once: make sure it did not take effect before you issue it again.", e.cmd.Action)
 	}
 }
 

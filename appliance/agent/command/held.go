@@ -51,7 +51,7 @@ func (c *Commands) DecideHeld(tx *store.Tx, no int64, run bool) error {
 const WaitsForDecision = "decision"
 
 // HeldSummary explains work that is held after a restore.
-const HeldSummary = "It is held because the database was restored and it may have run already. It waits for a user to run or skip it."
+const HeldSummary = "It is held because the database was restored and it may have run already. It is waiting for a user to run or skip it."
 
 // onHold explains a held command.
 func (e *explanation) onHold() {

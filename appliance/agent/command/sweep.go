@@ -80,11 +80,11 @@ func (c *Commands) expire(tx *store.Tx, no int64) error {
 	if err := finishDeliveries(tx, no, tx.Now(), DeliveryTimeout, nil); err != nil {
 		return err
 	}
-	detail := "nobody had taken it"
+	detail := "never delivered"
 	if cmd.awaitsEffect() {
 		detail = "the worker did not confirm it"
 	} else if cmd.Status == Dispatched {
-		detail = "no result came"
+		detail = "no result received"
 	}
 	return c.put(tx, cmd, next, EventTimedOut, &detail)
 }

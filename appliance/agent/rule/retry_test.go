@@ -192,7 +192,7 @@ func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
 
 	const reason = "task mail.send (t0) failed with smtplib.SMTPError"
 	said := strings.Join(testkit.Must(r.o.Commands.Explain(t.Context(), r.project.No, c.ID)).Sentences.Texts(), " ")
-	if !strings.Contains(said, "issued by automation rule r, with the rights of local,") || !strings.Contains(said, reason) {
+	if !strings.Contains(said, "issued by automation rule r, with the permissions of local,") || !strings.Contains(said, reason) {
 		t.Errorf("explain says: %s", said)
 	}
 	if n := r.count(`SELECT count(*) FROM audit_log WHERE action IN ('rule.run.acted', 'rule.run.helped') AND metadata ->> 'reason' = ?`, reason); n != 3 {

@@ -133,21 +133,21 @@ func (e *explanation) started() {
 	const lookFirst = "Check the worker. Before you retry the task, make sure that it is not running and did not finish."
 	switch {
 	case w.State == "offline":
-		e.conclude(WaitsForWorker, "Its worker %s went offline%s without reporting an end.", w.Name, atTime(w.LastHeartbeat))
+		e.conclude(WaitsForWorker, "Its worker %s went offline%s without reporting a result.", w.Name, atTime(w.LastHeartbeat))
 		e.Advice = lookFirst
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
 	case w.State == "unknown":
-		e.conclude(WaitsForWorker, "Its worker %s was last heard%s. The task may still run, or be lost.", w.Name, atTime(w.LastHeartbeat))
+		e.conclude(WaitsForWorker, "Its worker %s was last seen%s. The task may still run, or be lost.", w.Name, atTime(w.LastHeartbeat))
 		e.Advice = lookFirst
 	default:
-		e.conclude(WaitsForResult, "It has started, and no end has been reported yet.")
+		e.conclude(WaitsForResult, "It has started, and no result has been reported yet.")
 	}
 }
 
 func (e *explanation) agentGone() {
-	e.conclude(WaitsForAgent, "Agent %s, which reported it, went away%s. What became of the task is not known.", e.news.agent, atTime(&e.news.goneAt))
-	e.Advice = "Start the worker or application that runs agent " + e.news.agent + ". It then sends the events that it has kept."
+	e.conclude(WaitsForAgent, "Agent %s, which reported it, went offline%s. The task's outcome is unknown.", e.news.agent, atTime(&e.news.goneAt))
+	e.Advice = "Start the worker or application that runs agent " + e.news.agent + ". It then sends its buffered events."
 }
 
 func (e *explanation) unstarted() {
@@ -163,24 +163,24 @@ func (e *explanation) unstarted() {
 		e.DueAt = &due
 		e.conclude(WaitsForETA, "It is not due yet: it is set to run%s.", atTime(&due))
 		if unserved {
-			e.say("So far no worker is known to take from %s.", queue)
+			e.say("There is no worker for %s yet.", queue)
 		}
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
 	case unserved:
-		e.conclude(WaitsForConsumer, "No worker is known to take from %s.", queue)
-		e.say("Only workers that an agent reports are known.")
+		e.conclude(WaitsForConsumer, "There is no worker for %s.", queue)
+		e.say("Signalbox sees only the workers that an agent reports.")
 		e.Advice = "Start a worker for " + queue + "."
 	case e.Task.State == Retry:
-		e.conclude(WaitsForRetry, "An attempt failed, and %s has scheduled another. The agent did not say for when.", e.Task.Engine)
+		e.conclude(WaitsForRetry, "An attempt failed, and %s has scheduled another. The agent did not report when.", e.Task.Engine)
 	case len(c.taking) > 0 && len(c.maybe) == 0 && !slices.ContainsFunc(c.taking, func(w Worker) bool { return !w.full() }):
 		e.conclude(WaitsForBacklog, "Every worker of %s was busy when it last reported.", queue)
 		e.Advice = "Wait, or add a worker for " + queue + "."
 	case e.depth > 1:
-		e.conclude(WaitsForBacklog, "It may be behind others: %s held %d tasks when it was last counted.", queue, e.depth)
+		e.conclude(WaitsForBacklog, "There may be a backlog: %s held %d tasks when it was last counted.", queue, e.depth)
 		e.Advice = "Wait, or add a worker for " + queue + "."
 	default:
-		e.conclude(WaitsForUnknown, "No start has been reported, and nothing that is known says why.")
+		e.conclude(WaitsForUnknown, "No start has been reported, and the cause is unknown.")
 		e.say("A countdown or a rate limit may hold it back: most agents report neither.")
 		if e.Task.Engine == "celery" {
 			e.Advice = "If no task ever shows as started, set `worker_send_task_events = True` in the Celery app."
@@ -195,20 +195,20 @@ func (e *explanation) candidates(c consumers) {
 		}
 	}
 	for _, w := range c.taking {
-		reason := "it takes from the queue"
+		reason := "it consumes the queue"
 		if w.Concurrency != nil {
 			reason += fmt.Sprintf(", with %d of %d slots in use", w.ActiveTasks, *w.Concurrency)
 		}
 		add(w, true, reason)
 	}
 	for _, w := range c.maybe {
-		add(w, true, "it is online; whether it takes from the queue is not reported")
+		add(w, true, "it is online; whether it consumes the queue is not reported")
 	}
 	for _, w := range c.others {
-		add(w, false, "it takes only from "+truncate.Runes(strings.Join(w.Queues, ", "), 200))
+		add(w, false, "it consumes only "+truncate.Runes(strings.Join(w.Queues, ", "), 200))
 	}
 	for _, w := range c.gone {
-		add(w, false, "it was last heard"+atTime(w.LastHeartbeat))
+		add(w, false, "it was last seen"+atTime(w.LastHeartbeat))
 	}
 }
 
