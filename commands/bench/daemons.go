@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/archiveclient"
 	"signalbox/transport/sim/archivesim"
@@ -109,17 +110,17 @@ func (l *DaemonLoad) Connect(ctx context.Context) (*RegistrationsResult, error) 
 
 // ListResources asks all daemons for their resources.
 func (l *DaemonLoad) ListResources(ctx context.Context) (*Rate, error) {
-	return l.inventory(ctx, map[string]any{"scope": "resources"}, l.b.Entries)
+	return l.inventory(ctx, shape.InventoryRequest{Scope: "resources"}, l.b.Entries)
 }
 
 // ListTree asks all daemons for the files of one resource.
 func (l *DaemonLoad) ListTree(ctx context.Context) (*Rate, error) {
-	return l.inventory(ctx, map[string]any{"scope": "content_tree", "resource": archivesim.ResourceID(0)}, l.b.Files)
+	return l.inventory(ctx, shape.InventoryRequest{Scope: "content_tree", Resource: archivesim.ResourceID(0)}, l.b.Files)
 }
 
 // inventory asks all daemons the same at once; each must tell so many entries.
-func (l *DaemonLoad) inventory(ctx context.Context, question map[string]any, entries int) (*Rate, error) {
-	question["wait"] = int(benchAnswer / time.Second)
+func (l *DaemonLoad) inventory(ctx context.Context, question shape.InventoryRequest, entries int) (*Rate, error) {
+	question.Wait = new(int(benchAnswer / time.Second))
 	begun := time.Now()
 	err := InParallel(ctx, len(l.daemons), len(l.daemons), func(ctx context.Context, i int) error {
 		var a shape.InventoryQuery
@@ -147,20 +148,24 @@ func (l *DaemonLoad) EventBytes() int64 {
 	return l.Recorder.EventBytes.Load() / max(l.Recorder.Sent.Load(), 1)
 }
 
+func waitQuery() url.Values {
+	return bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(benchAnswer / time.Second)})
+}
+
 // OpenRoutes makes a route for each pair and waits until all are ready.
 func (l *DaemonLoad) OpenRoutes(ctx context.Context) error {
 	return InParallel(ctx, len(l.pairs), benchParallel, func(ctx context.Context, i int) error {
 		p := l.pairs[i]
-		body := map[string]any{"name": fmt.Sprintf("%s-route-%d", l.run, i+1), "source": p.source.ID(), "target": p.target.ID(),
-			"source_root": archivesim.OutboxRoot, "target_root": archivesim.ReceiveRoot}
+		body := shape.NewRoute{Name: fmt.Sprintf("%s-route-%d", l.run, i+1),
+			Source: shape.UUID(p.source.ID().String()), SourceRoot: archivesim.OutboxRoot,
+			Target: shape.UUID(p.target.ID().String()), TargetRoot: archivesim.ReceiveRoot}
 		var r shape.RouteDetail
 		// Not broken off by an interrupt: what it made would not be known.
 		if err := l.Target.API.post(context.WithoutCancel(ctx), "/routes", body, &r); err != nil {
 			return fmt.Errorf("create route: %w", err)
 		}
 		p.route = r.ID
-		wait := url.Values{"wait": {fmt.Sprint(int(benchAnswer / time.Second))}}
-		if err := l.Target.API.get(ctx, "/routes/"+p.route, wait, &r); err != nil {
+		if err := l.Target.API.get(ctx, "/routes/"+p.route, waitQuery(), &r); err != nil {
 			return fmt.Errorf("check route: %w", err)
 		}
 		if !r.Ready {
@@ -208,11 +213,11 @@ func (l *DaemonLoad) Work(ctx context.Context, r *DaemonsReport) error {
 func (l *DaemonLoad) Job(ctx context.Context, n int) error {
 	p := l.pairs[n%len(l.pairs)]
 	var v shape.Preview
-	body := map[string]any{"operation": "transfer", "source": map[string]any{"daemon": p.source.ID(),
-		"resource": archivesim.ResourceID(int(p.next.Add(1)))}, "target": map[string]any{"daemon": p.target.ID()}, "route": p.route,
-		"destination": map[string]any{"root": archivesim.ContentRoot}}
+	body := shape.NewPreview{Operation: "transfer", Route: shape.UUID(p.route), Destination: &shape.JobDestination{Root: archivesim.ContentRoot},
+		Source: shape.JobSource{Daemon: shape.UUID(p.source.ID().String()), Resource: archivesim.ResourceID(int(p.next.Add(1)))},
+		Target: shape.JobTarget{Daemon: shape.UUID(p.target.ID().String())}}
 	at := time.Now()
-	if err := l.Target.API(ctx, http.MethodPost, "/job-previews", url.Values{"wait": {fmt.Sprint(int(benchAnswer / time.Second))}}, body, &v); err != nil {
+	if err := l.Target.API(ctx, http.MethodPost, "/job-previews", waitQuery(), body, &v); err != nil {
 		return fmt.Errorf("preview: %w", err)
 	}
 	if v.State != "passed" {
@@ -221,7 +226,7 @@ func (l *DaemonLoad) Job(ctx context.Context, n int) error {
 	l.previews.record(time.Since(at))
 	at = time.Now()
 	var j shape.Job
-	if err := l.Target.API.post(context.WithoutCancel(ctx), "/jobs", map[string]any{"preview_id": v.ID}, &j); err != nil {
+	if err := l.Target.API.post(context.WithoutCancel(ctx), "/jobs", shape.NewJob{PreviewID: shape.UUID(v.ID)}, &j); err != nil {
 		return fmt.Errorf("start: %w", err)
 	}
 	final, err := l.await(ctx, p, j.ID)
@@ -345,7 +350,7 @@ func (l *DaemonLoad) Close() error {
 	var errs []error
 	for id := range left {
 		// One that has committed or ended meanwhile refuses, and comes to its end.
-		_ = l.Target.API.post(ctx, "/jobs/"+id+"/cancel", map[string]any{"reason": "the bench was ended"}, nil)
+		_ = l.Target.API.post(ctx, "/jobs/"+id+"/cancel", shape.JobReason{Reason: "the benchmark was stopped"}, nil)
 	}
 	for id, end := range left {
 		if !l.awaitCancelled(ctx, id, end) {

@@ -46,10 +46,7 @@ func newWhy(tone, summary string, sentences []string, next shape.NextStep) *why 
 }
 
 var nextStepLabels = map[string]string{
-	term.CodeTimeout:     "it times out",
-	term.CodeOverdue:     "it times out: its deadline has passed",
-	term.CodeBulkTimeout: "it times out unless one of its retries finishes first",
-	term.CodeExpiry:      "it expires",
+	term.CodeExpiry: "it expires",
 }
 
 // withoutCodes drops the sentences that the page shows elsewhere. codes has one entry for each sentence.
