@@ -2,13 +2,13 @@ package commands
 
 import (
 	"context"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -51,17 +51,15 @@ func newFiresListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				setNonEmpty(query, "status", f.state)
-				setNonEmpty(query, "since", since)
+				query := shape.FiresQuery{Status: f.state, Since: shape.Timestamp(since)}
 				if schedule != "" {
 					id, err := s.resolve(cmd.Context(), "schedule", schedule)
 					if err != nil {
 						return nil, err
 					}
-					query.Set("schedule_id", id)
+					query.ScheduleID = shape.UUID(id)
 				}
-				return fetchPages[shape.Fire](cmd.Context(), s, s.path("fires"), query, &f)
+				return fetchPages[shape.Fire](cmd.Context(), s, s.path("fires"), bind.Values(query), &f)
 			},
 			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"},
 			row: func(r shape.Fire) []string {

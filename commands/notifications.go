@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -49,16 +50,15 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := map[string][]string{}
-				setNonEmpty(query, "state", f.state)
+				query := shape.NotificationsQuery{State: f.state}
 				if channel != "" {
 					c, err := s.channel(cmd.Context(), channel)
 					if err != nil {
 						return nil, err
 					}
-					query["channel_id"] = []string{c.V.ID}
+					query.ChannelID = shape.UUID(c.V.ID)
 				}
-				return fetchPages[shape.Notification](cmd.Context(), s, s.path("notifications"), query, &f)
+				return fetchPages[shape.Notification](cmd.Context(), s, s.path("notifications"), bind.Values(query), &f)
 			},
 			header: []string{"ID", "STATE", "CHANNEL", "TRIGGER", "SUBJECT", "ATTEMPTS", "CREATED", "LAST ERROR"},
 			row: func(n shape.Notification) []string {
@@ -184,7 +184,7 @@ func (o *options) notification(ctx context.Context, arg string) (*scope, string,
 		return nil, "", usagef("%q is not an id: give a UUID or at least its first four hex digits", arg)
 	}
 	const newest = 5000
-	rows, _, err := list[shape.Notification](ctx, s, s.path("notifications"), map[string][]string{}, newest)
+	rows, _, err := list[shape.Notification](ctx, s, s.path("notifications"), bind.Values(shape.NotificationsQuery{}), newest)
 	if err != nil {
 		return nil, "", err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -112,7 +113,7 @@ slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover:/
 				return err
 			}
 			var c record[shape.MadeChannel]
-			body := map[string]any{"name": args[0], "kind": kind, "settings": settings, "is_enabled": !off}
+			body := shape.NewChannel{Name: args[0], Kind: kind, Settings: settings, IsEnabled: new(!off)}
 			if err := s.post(cmd.Context(), s.path("notifications", "channels"), body, &c); err != nil {
 				return err
 			}
@@ -157,10 +158,7 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
   signalbox notifications channels update phone --url-file ntfy.url`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := map[string]any{}
-			if name != "" {
-				body["name"] = name
-			}
+			body := shape.ChannelPatch{Name: optional.Of(name)}
 			if name == "" && !f.changed() {
 				return usagef("nothing to change: give --name or settings")
 			}
@@ -169,7 +167,7 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 				return err
 			}
 			if f.changed() {
-				if body["settings"], err = f.settings(opts, c.V.Kind); err != nil {
+				if body.Settings, err = f.settings(opts, c.V.Kind); err != nil {
 					return err
 				}
 			}
@@ -203,7 +201,7 @@ func newChannelsSwitchCommand(opts *options, verb string, on bool) *cobra.Comman
 			}
 			var out record[shape.MadeChannel]
 			if err := s.do(cmd.Context(), http.MethodPatch, s.path("notifications", "channels", c.V.ID), nil,
-				map[string]any{"is_enabled": on}, &out); err != nil {
+				shape.ChannelPatch{IsEnabled: &on}, &out); err != nil {
 				return err
 			}
 			return opts.showChannel(out, "turned "+onOff(on))

@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -97,19 +100,16 @@ func (f *ruleFlags) add(cmd *cobra.Command) {
 }
 
 // body is what was given.
-func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (map[string]any, error) {
-	body := map[string]any{}
-	if f.trigger != "" {
-		body["trigger"] = f.trigger
-	}
+func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (*shape.NotificationRulePatch, error) {
+	body := &shape.NotificationRulePatch{Trigger: optional.Of(f.trigger)}
 	if cmd.Flags().Changed("pattern") {
-		body["pattern"] = f.pattern
+		body.Pattern = bind.Set(&f.pattern)
 	}
 	if cmd.Flags().Changed("group") {
 		if f.group < time.Second || f.group%time.Second != 0 {
 			return nil, usagef("--group: must be whole seconds, from 10s to 24h, got %s", human.Duration(f.group))
 		}
-		body["group_seconds"] = int(f.group / time.Second)
+		body.GroupSeconds = new(int(f.group / time.Second))
 	}
 	if len(f.channels) > 0 {
 		all, err := s.channels(ctx)
@@ -124,7 +124,7 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (map
 			}
 			ids = append(ids, c.V.ID)
 		}
-		body["channels"] = ids
+		body.Channels = shape.UUIDs(ids)
 	}
 	return body, nil
 }
@@ -166,9 +166,9 @@ in one message. Failures of tasks are of one kind when they have the same cause,
 			if err != nil {
 				return err
 			}
-			body["name"], body["is_enabled"] = args[0], !off
+			body.Name, body.IsEnabled = &args[0], new(!off)
 			var r record[shape.Rule]
-			if err := s.post(cmd.Context(), s.path("notifications", "rules"), body, &r); err != nil {
+			if err := s.post(cmd.Context(), s.path("notifications", "rules"), body.AsNew(), &r); err != nil {
 				return err
 			}
 			return opts.showRule(r, "created")
@@ -199,10 +199,8 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if name != "" {
-				body["name"] = name
-			}
-			if len(body) == 0 {
+			body.Name = optional.Of(name)
+			if reflect.ValueOf(*body).IsZero() {
 				return usagef("nothing to change: give at least one flag")
 			}
 			return opts.patchRule(cmd.Context(), s, r.V.ID, body, "changed")
@@ -213,7 +211,7 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) patchRule(ctx context.Context, s *scope, id string, body map[string]any, what string) error {
+func (o *options) patchRule(ctx context.Context, s *scope, id string, body *shape.NotificationRulePatch, what string) error {
 	var out record[shape.Rule]
 	if err := s.do(ctx, http.MethodPatch, s.path("notifications", "rules", id), nil, body, &out); err != nil {
 		return err
@@ -236,7 +234,7 @@ func newRulesSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return opts.patchRule(cmd.Context(), s, r.V.ID, map[string]any{"is_enabled": on}, "turned "+onOff(on))
+			return opts.patchRule(cmd.Context(), s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, "turned "+onOff(on))
 		},
 	}
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // maxSendWait is the longest that the server waits for a message.
-const maxSendWait = 2 * time.Minute
+const maxSendWait = shape.MaxWait * time.Second
 
 func newNotificationsSendCommand(opts *options) *cobra.Command {
 	var (
@@ -34,9 +35,9 @@ given up, and 7 that it still waits.`,
 			if timeout < time.Second || timeout > maxSendWait {
 				return usagef("--timeout: must be 1s to 2m")
 			}
-			body := map[string]string{"subject": subject, "text": args[1]}
+			body := shape.NewNotification{Subject: subject, Text: args[1]}
 			if args[1] == "-" {
-				if body["text"], err = opts.readText("TEXT", "-", maxTextFile); err != nil {
+				if body.Text, err = opts.readText("TEXT", "-", maxTextFile); err != nil {
 					return err
 				}
 			}
@@ -47,7 +48,7 @@ given up, and 7 that it still waits.`,
 			patient, query := *s.client, url.Values{}
 			if wait {
 				patient.timeout += timeout
-				query.Set("wait", itoa(int(timeout/time.Second)))
+				query = bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(timeout / time.Second)})
 			}
 			var n record[shape.NotificationDetail]
 			if err := patient.do(cmd.Context(), http.MethodPost, s.path("notifications", "channels", c.V.ID, "send"), query, body, &n); err != nil {

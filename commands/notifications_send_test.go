@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -35,6 +36,7 @@ func TestNotificationsSend(t *testing.T) {
 		{"send ops refused --wait --timeout 2m", "", ExitFailed, "answered 400"},
 		{"send ops unconfirmed --wait --timeout 1s", "", ExitTimeout, "still waits"},
 		{"send ops later --json", "", ExitOK, `"state":"pending"`},
+		{"send ops -", strings.Repeat("😀", 10001), ExitUsage, "1..10000 characters"},
 		{"send ops -", "\n", ExitUsage, "blank"},
 		{"send ops -", "caf\xe9", ExitUsage, "UTF-8"},
 		{"send nobody text", "", ExitNotFound, "nobody"},
@@ -49,4 +51,19 @@ func TestNotificationsSend(t *testing.T) {
 			t.Errorf("%s: exit code %d: %s", c.line, code, &out)
 		}
 	}
+}
+
+func TestNotificationsSendDeliversTheLongestText(t *testing.T) {
+	t.Parallel()
+	longest := strings.Repeat("😀", 10000)
+	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var got struct{ Text string }
+		if err := json.NewDecoder(r.Body).Decode(&got); err != nil || got.Text != longest {
+			t.Errorf("the webhook received %d of %d bytes: %v", len(got.Text), len(longest), err)
+		}
+	}))
+	t.Cleanup(webhook.Close)
+	run := commandsOnNewServer(t)
+	run("notifications channels create ops --kind webhook --url "+webhook.URL, "")
+	run("notifications send ops - --wait --timeout 2m", longest)
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -65,8 +66,8 @@ func (f *channelFlags) given(s notify.Field) bool {
 func (f *channelFlags) changed() bool { return slices.ContainsFunc(f.fields, f.given) }
 
 // settings returns the kind's settings, as the server takes them.
-func (f *channelFlags) settings(o *options, kind string) (out map[string]any, err error) {
-	out = map[string]any{}
+func (f *channelFlags) settings(o *options, kind string) (_ json.RawMessage, err error) {
+	out := map[string]any{}
 	for _, s := range f.fields {
 		switch {
 		case !f.given(s):
@@ -85,7 +86,7 @@ func (f *channelFlags) settings(o *options, kind string) (out map[string]any, er
 			return nil, err
 		}
 	}
-	return out, nil
+	return marshal(out)
 }
 
 // settingFile reads a document whole, and of anything else the first line.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -25,9 +25,9 @@ breaker, and acts with the rights of whoever saved it last. To be told of things
 	}
 	cmd.AddCommand(newAutomationCreateCommand(opts), newAutomationUpdateCommand(opts), newAutomationListCommand(opts),
 		newAutomationShowCommand(opts), newAutomationRunsCommand(opts), newAutomationDryRunCommand(opts),
-		newAutomationSwitchCommand(opts, "enable", "Turn an automation rule on", "turned on", map[string]any{"is_enabled": true}),
+		newAutomationSwitchCommand(opts, "enable", "Turn an automation rule on", "turned on", shape.EnableAutomation(true)),
 		newAutomationSwitchCommand(opts, "disable", "Turn an automation rule off; runs that wait are skipped", "turned off",
-			map[string]any{"is_enabled": false}),
+			shape.EnableAutomation(false)),
 		newAutomationSwitchCommand(opts, "reset", "Let a rule act again that its circuit breaker has stopped", "reset", nil),
 		newAutomationDeleteCommand(opts), newAutomationImportCommand(opts), newAutomationExportCommand(opts))
 	return cmd
@@ -117,20 +117,19 @@ func newAutomationRunsCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.RuleRun]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, args []string) (*page[shape.RuleRun], error) {
-				query := url.Values{}
-				setNonEmpty(query, "state", f.state)
+				query := shape.RuleRunsQuery{State: f.state}
 				if len(args) > 0 {
 					_, r, err := opts.automationRule(cmd.Context(), args[0])
 					if err != nil {
 						return nil, err
 					}
-					query.Set("rule_id", r.V.ID)
+					query.RuleID = shape.UUID(r.V.ID)
 				}
 				s, err := opts.newScope(cmd.Context())
 				if err != nil {
 					return nil, err
 				}
-				return fetchPages[shape.RuleRun](cmd.Context(), s, s.path("rules", "runs"), query, &f)
+				return fetchPages[shape.RuleRun](cmd.Context(), s, s.path("rules", "runs"), bind.Values(query), &f)
 			},
 			header: []string{"FIRED", "RULE", "STATE", "COMMAND", "BECAUSE", "OUTCOME"},
 			row: func(u shape.RuleRun) []string {
@@ -146,7 +145,7 @@ func newAutomationRunsCommand(opts *options) *cobra.Command {
 }
 
 // newAutomationSwitchCommand sends the change; without one it posts to the route of the verb.
-func newAutomationSwitchCommand(opts *options, verb, short, did string, change map[string]any) *cobra.Command {
+func newAutomationSwitchCommand(opts *options, verb, short, did string, change *shape.AutomationPatch) *cobra.Command {
 	return &cobra.Command{
 		Use:     verb + " RULE",
 		Short:   short,

@@ -14,8 +14,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// maxRulesFile bounds what is read of a file of rules.
-const maxRulesFile = 1 << 20
+// maxRulesFile bounds what is read of a file of rules. An export of the largest rules fits.
+const maxRulesFile = 4 << 20
 
 func newAutomationExportCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
@@ -86,7 +86,9 @@ that the file leaves out gets its default. Doing it again changes nothing. ` + "
 			}
 			var done shape.RulesImported
 			send := func(dry bool) error {
-				return s.post(cmd.Context(), s.path("rules")+":import", map[string]any{"rules": rules, "prune": prune, "dry_run": dry}, &done)
+				body := shape.RawAutomationImport{Rules: rules}
+				body.Prune, body.DryRun = prune, dry
+				return s.post(cmd.Context(), s.path("rules")+":import", body, &done)
 			}
 			if prune && !dry {
 				if err := send(true); err != nil {

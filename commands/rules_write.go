@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/rule"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -33,7 +34,7 @@ func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
 		switch {
 		case f.Name == "is_enabled" || slices.Contains(without, f.Name):
 		case f.Name == "trigger" || f.Name == "action":
-			words, value := rule.Actions(""), new(string)
+			words, value := append(rule.Actions(""), rule.Notify), new(string)
 			if f.Name == "trigger" {
 				words = rule.Triggers()
 			}
@@ -57,11 +58,10 @@ func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
 func valueAt[T any](p *T) func() any { return func() any { return *p } }
 
 // given are the fields whose flags were typed.
-func (flags definitionFlags) given(cmd *cobra.Command) map[string]any {
-	body := map[string]any{}
+func (flags definitionFlags) given(cmd *cobra.Command) (body shape.AutomationPatch) {
 	for name, value := range flags {
 		if cmd.Flags().Changed(flagOfRuleField(name)) {
-			body[name] = value()
+			body.Set(name, value())
 		}
 	}
 	return body
@@ -106,8 +106,8 @@ func newAutomationCreateCommand(opts *options) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		body := flags.given(cmd)
-		if body["name"], body["is_enabled"] = args[0], !off; dry {
+		body := flags.given(cmd).AsNew()
+		if body.Name, body.IsEnabled = args[0], bind.Set(new(!off)); dry {
 			return opts.dryRunAutomation(cmd.Context(), s, body)
 		}
 		return opts.saveAutomation(cmd.Context(), s, http.MethodPost, s.path("rules"), body, "created")
@@ -126,7 +126,7 @@ func newAutomationUpdateCommand(opts *options) *cobra.Command {
 	flags := addDefinitionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		body := flags.given(cmd)
-		if len(body) == 0 {
+		if body == (shape.AutomationPatch{}) {
 			return usagef("nothing to change: give at least one flag")
 		}
 		s, r, err := opts.automationRule(cmd.Context(), args[0])

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -43,7 +43,7 @@ To export schedules, save what "list --json" prints: import takes it.`,
 
 func newSchedulesListCommand(opts *options) *cobra.Command {
 	var f filters
-	var engine, scheduler, source string
+	var query shape.SchedulesQuery
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List schedules by name",
@@ -56,14 +56,10 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := url.Values{}
-				for key, value := range map[string]string{"engine": engine, "scheduler": scheduler, "source": source} {
-					setNonEmpty(query, key, value)
-				}
 				if f.state != "" {
-					query.Set("enabled", fmt.Sprint(f.state == "enabled"))
+					query.Enabled = new(f.state == "enabled")
 				}
-				return fetchPages[shape.Schedule](cmd.Context(), s, s.path("schedules"), query, &f)
+				return fetchPages[shape.Schedule](cmd.Context(), s, s.path("schedules"), bind.Values(query), &f)
 			},
 			header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID"},
 			row: func(v shape.Schedule) []string {
@@ -73,9 +69,9 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 		}),
 	}
 	f.addState(cmd, "enabled", "disabled")
-	cmd.Flags().StringVar(&engine, "engine", "", "only this engine, such as celery")
-	cmd.Flags().StringVar(&scheduler, "scheduler", "", "only schedules of this scheduler, such as signalbox")
-	cmd.Flags().StringVar(&source, "source", "", "only schedules of this source, such as that of an import")
+	cmd.Flags().StringVar(&query.Engine, "engine", "", "only this engine, such as celery")
+	cmd.Flags().StringVar(&query.Scheduler, "scheduler", "", "only schedules of this scheduler, such as signalbox")
+	cmd.Flags().StringVar(&query.Source, "source", "", "only schedules of this source, such as that of an import")
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
 	return cmd
@@ -132,7 +128,7 @@ const lookedFires = 1000
 // openFires are the fires that have not ended, newest first.
 func (s *scope) openFires(ctx context.Context, id string) ([]record[shape.Fire], error) {
 	var all []record[shape.Fire]
-	if err := s.get(ctx, s.path("schedules", id, "fires"), url.Values{"limit": {fmt.Sprint(lookedFires)}}, &all); err != nil {
+	if err := s.get(ctx, s.path("schedules", id, "fires"), bind.Values(shape.ScheduleFiresQuery{Limit: lookedFires}), &all); err != nil {
 		return nil, err
 	}
 	open := []record[shape.Fire]{}
@@ -230,10 +226,7 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 				return err
 			}
 			var r record[shape.WrittenSchedule]
-			var query url.Values
-			if withdraw {
-				query = url.Values{"withdraw": {"true"}}
-			}
+			query := bind.Values(shape.DisableScheduleQuery{Withdraw: withdraw})
 			if err := s.do(cmd.Context(), http.MethodPost, s.path("schedules", id, verb), query, nil, &r); err != nil {
 				return err
 			}
@@ -274,10 +267,7 @@ func newSchedulesTriggerCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			body := map[string]any{}
-			if fireID != "" {
-				body["fire_id"] = fireID
-			}
+			body := shape.ScheduleTrigger{FireID: shape.UUID(fireID)}
 			var r record[shape.TriggeredSchedule]
 			if err := s.post(cmd.Context(), s.path("schedules", id, "trigger"), body, &r); err != nil {
 				return err
@@ -319,10 +309,7 @@ that lists the scheduler; --forget removes the record here alone. A run that was
 			if err := confirm.ask(opts, fmt.Sprintf("Delete schedule %s with its fires?", args[0])); err != nil {
 				return err
 			}
-			query := url.Values{}
-			if forget {
-				query.Set("forget", "true")
-			}
+			query := bind.Values(shape.DeleteScheduleQuery{Forget: forget})
 			var asked shape.Asked
 			if err := s.do(cmd.Context(), http.MethodDelete, s.path("schedules", id), query, nil, &asked); err != nil {
 				return err

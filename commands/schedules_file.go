@@ -16,15 +16,16 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/shape"
 )
 
-// maxScheduleFile bounds what is read of a file: the server takes 4 MiB.
-const maxScheduleFile = 4 << 20
+// maxScheduleFile bounds what is read of a file; it is the body limit of an import.
+const maxScheduleFile = 16 << 20
 
 // scheduleFile is a file of schedules. Values stay JSON text, so that numbers are passed on as they were written.
 type scheduleFile struct {
 	path      string
-	source    any // nil: the file names none; the server judges what is no text
+	source    *string // nil if the file names none
 	schedules []map[string]json.RawMessage
 	printed   bool // by list or show, or cut out of that: its schedules may name their own sources
 	partial   bool // it is a single schedule, or a page that has a next one
@@ -79,10 +80,10 @@ func (f *scheduleFile) unpack(data []byte) error {
 	for _, s := range f.schedules {
 		maps.DeleteFunc(s, func(key string, _ json.RawMessage) bool { return slices.Contains(printedOnly, key) })
 	}
-	if top["source"] == nil {
-		return nil
+	if top["source"] != nil && json.Unmarshal(top["source"], &f.source) != nil {
+		return errors.New("source: must be a string")
 	}
-	return json.Unmarshal(top["source"], &f.source)
+	return nil
 }
 
 // stringIn is the text that a JSON string holds; "" for any other value.
@@ -94,11 +95,16 @@ func stringIn(value json.RawMessage) (text string) {
 }
 
 // request is the body that imports the file.
-func (f *scheduleFile) request(flags *importFlags) (map[string]any, error) {
+func (f *scheduleFile) request(flags *importFlags) (*shape.RawScheduleImport, error) {
 	if flags.prune && f.partial {
 		return nil, usagef("--prune: %s may hold only some of its source's schedules; list them all, with a higher --limit", f.path)
 	}
-	body := map[string]any{"schedules": f.schedules, "prune": flags.prune, "adopt": flags.adopt}
+	list, err := marshal(f.schedules)
+	if err != nil {
+		return nil, err
+	}
+	body := &shape.RawScheduleImport{Schedules: list}
+	body.Prune, body.Adopt = flags.prune, flags.adopt
 	sources := map[string]bool{}
 	for _, s := range f.schedules {
 		sources[stringIn(s["source"])] = true
@@ -106,18 +112,18 @@ func (f *scheduleFile) request(flags *importFlags) (map[string]any, error) {
 	own := f.printed && len(sources) > 0 && !sources[""]
 	switch {
 	case flags.source != "":
-		body["source"] = flags.source
+		body.Source = flags.source
 	case f.source != nil:
-		body["source"] = f.source
+		body.Source = *f.source
 	case own && !flags.prune: // each keeps its own
 	case own && len(sources) == 1:
-		body["source"] = stringIn(f.schedules[0]["source"])
+		body.Source = stringIn(f.schedules[0]["source"])
 	case own:
 		return nil, usagef("--prune: works on one source, and %s holds schedules of %d", f.path, len(sources))
 	case f.path == "-":
 		return nil, usagef("--source is required: neither a file nor its content names one")
 	default:
-		body["source"] = filepath.Base(f.path)
+		body.Source = filepath.Base(f.path)
 	}
 	return body, nil
 }

@@ -1,13 +1,12 @@
 package commands
 
 import (
-	"fmt"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -21,11 +20,9 @@ func newSchedulesPreviewCommand(opts *options) *cobra.Command {
   signalbox schedules preview nightly --limit 20`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{"limit": {itoa(limit)}}
-			for name, value := range flags.body(cmd) {
-				query.Set(name, fmt.Sprint(value))
-			}
-			if len(args) == 0 && !query.Has("kind") {
+			t := flags.body(cmd)
+			query := shape.SchedulePreviewQuery{Kind: t.Kind, Expression: t.Expression, Timezone: t.Timezone, DayRule: t.DayRule, Limit: &limit}
+			if len(args) == 0 && t.Kind == nil {
 				return usagef("give a schedule, --cron, --every or --at")
 			}
 			s, err := opts.newScope(cmd.Context())
@@ -37,10 +34,10 @@ func newSchedulesPreviewCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				query.Set("schedule_id", id)
+				query.ScheduleID = shape.UUID(id)
 			}
 			var p record[shape.SchedulePreview]
-			if err := s.get(cmd.Context(), s.path("schedules:preview"), query, &p); err != nil {
+			if err := s.get(cmd.Context(), s.path("schedules:preview"), bind.Values(query), &p); err != nil {
 				return err
 			}
 			return opts.showNextRuns(p)

@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -46,24 +49,26 @@ func (f *scheduleFlags) addTiming(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("cron", "every", "at")
 }
 
-func (f *scheduleFlags) body(cmd *cobra.Command) map[string]any {
-	body := map[string]any{}
-	for _, v := range []struct {
-		flag, key string
-		value     any
-	}{{"engine", "engine", f.engine}, {"task", "task_name", f.task}, {"timezone", "timezone", f.timezone}, {"queue", "queue", f.queue},
-		{"priority", "priority", f.priority}, {"args", "args", f.args.raw}, {"kwargs", "kwargs", f.kwargs.raw}, {"catch-up", "catch_up", f.catchUp},
-		{"source", "source", f.source}, {"external-id", "external_id", f.externalID}, {"day-rule", "day_rule", f.dayRule}} {
-		if cmd.Flags().Changed(v.flag) {
-			body[v.key] = v.value
+func (f *scheduleFlags) body(cmd *cobra.Command) (p shape.SchedulePatch) {
+	given := func(flag, value string) *string {
+		if cmd.Flags().Changed(flag) {
+			return &value
 		}
+		return nil
 	}
+	nullable := func(flag, value string) bind.Nullable[string] {
+		return bind.Nullable[string]{Set: cmd.Flags().Changed(flag), Value: given(flag, value)}
+	}
+	p.Engine, p.TaskName = given("engine", f.engine), given("task", f.task)
+	p.ScheduleOptions = shape.ScheduleOptions{Timezone: given("timezone", f.timezone), Queue: nullable("queue", f.queue),
+		Priority: given("priority", f.priority), Args: f.args.raw, Kwargs: f.kwargs.raw, Source: given("source", f.source),
+		CatchUp: given("catch-up", f.catchUp), DayRule: given("day-rule", f.dayRule), ExternalID: nullable("external-id", f.externalID)}
 	for flag, timing := range map[string][2]string{"cron": {"cron", f.cron}, "every": {"interval", f.every}, "at": {"clocked", f.at}} {
 		if cmd.Flags().Changed(flag) {
-			body["kind"], body["expression"] = timing[0], timing[1]
+			p.Kind, p.Expression = &timing[0], &timing[1]
 		}
 	}
-	return body
+	return p
 }
 
 func newSchedulesCreateCommand(opts *options) *cobra.Command {
@@ -78,18 +83,17 @@ func newSchedulesCreateCommand(opts *options) *cobra.Command {
   signalbox schedules create launch --engine celery --task app.launch --at 2027-06-01T08:00:00+02:00`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := flags.body(cmd)
-			body["name"] = args[0]
-			for flag, key := range map[string]string{"engine": "engine", "task": "task_name", "cron, --every or --at": "kind"} {
-				if body[key] == nil {
-					return usagef("--%s is required", flag)
-				}
-			}
-			if scheduler != "" {
-				body["scheduler"] = scheduler
-			}
-			if disabled {
-				body["is_enabled"] = false
+			body := flags.body(cmd).AsNew(scheduler)
+			body.Name = &args[0]
+			switch {
+			case body.Engine == nil:
+				return usagef("--engine is required")
+			case body.TaskName == nil:
+				return usagef("--task is required")
+			case body.Kind == nil:
+				return usagef("--cron, --every or --at is required")
+			case disabled:
+				body.IsEnabled = new(false)
 			}
 			s, err := opts.newScope(cmd.Context())
 			if err != nil {
@@ -119,10 +123,8 @@ func newSchedulesUpdateCommand(opts *options) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := flags.body(cmd)
-			if name != "" {
-				body["name"] = name
-			}
-			if len(body) == 0 {
+			body.Name = optional.Of(name)
+			if reflect.ValueOf(body).IsZero() {
 				return usagef("nothing to change: give at least one flag")
 			}
 			s, id, err := opts.resolveSchedule(cmd, args[0])
@@ -224,11 +226,11 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 	}
 	err = s.post(cmd.Context(), s.path("schedules")+verb, body, &done)
 	if n, asked := unconfirmed(err); asked {
-		question := fmt.Sprintf("Delete %s, more than half of the source %v?", human.Plural(n, "schedule", "schedules"), body["source"])
+		question := fmt.Sprintf("Delete %s, more than half of the source %v?", human.Plural(n, "schedule", "schedules"), body.Source)
 		if err := flags.confirm.ask(o, question); err != nil {
 			return err
 		}
-		body["confirm_count"] = n
+		body.ConfirmCount = &n
 		err = s.post(cmd.Context(), s.path("schedules")+verb, body, &done)
 	}
 	if err != nil {

@@ -1,7 +1,7 @@
 package api
 
 import (
-	"net/http"
+	"cmp"
 
 	"github.com/google/uuid"
 
@@ -15,40 +15,36 @@ import (
 const groupFires = "Fires"
 
 func fireRoutes() []route {
-	const base = "/projects/{slug}/fires"
-	const row = "`id`, `fire_id`, `schedule_id`, `schedule_name`, `engine`, `origin` slot, catch_up or trigger, `slot_at`, `command_id`, `status`, " +
-		"`scheduled_for`, `fired_at`, `acked_at`, `latency_ms`, `finished_at`, `error_code`, `error_message`; `held: true` if it is held " +
-		"after a restore, `sent: true` if it failed after it was sent and so may have run"
-	return []route{
-		{method: "GET", path: base, resource: "schedules", role: access.Viewer, handle: (*API).listFires,
-			doc: doc{group: groupFires, query: "`status`, `schedule_id`, `since` (fired), " + pageQuery, answer: "200 list of Fire, newest first: " + row}},
-		{method: "GET", path: base + "/{id}", resource: "schedules", role: access.Viewer, handle: (*API).getFire,
-			doc: doc{group: groupFires, answer: "200 Fire; `{id}` is its `id` or its `fire_id`"}},
-		{method: "GET", path: base + "/{id}/explain", resource: "schedules", role: access.Viewer, handle: (*API).explainFire,
-			doc: doc{group: groupFires, answer: "200 `{fire, summary, sentences, sentence_codes, waiting_for, candidates, next, expires_at}`; candidates are agents: " +
-				"`{agent_id, name, state, engines, declared, eligible, reason}`"}},
-		{method: "GET", path: "/projects/{slug}/schedules/{id}/fires", resource: "schedules", role: access.Viewer, handle: (*API).scheduleFires,
-			doc: doc{group: groupFires, query: "`limit` 1..1000, default 100", answer: "200 array of Fire, newest first"}},
-		{method: "GET", path: "/projects/{slug}/schedules/{id}/explain", resource: "schedules", role: access.Viewer, handle: (*API).explainSchedule,
-			doc: doc{group: groupFires, answer: "200 `{schedule_id, name, summary, sentences, sentence_codes, buffered, held?, expires_at, next}`: when it fires next, how its last " +
-				"fires ended, what its buffered fires wait for"}},
-		{method: "GET", path: "/projects/{slug}/schedules/runs", resource: "schedules", role: access.Viewer, handle: (*API).scheduleRuns,
-			doc: doc{group: groupFires, query: "`limit` 1..500 of each schedule, default 10", answer: "200 array of Fire, newest first, at most 5000"}},
-	}
+	return section{title: "Fires", resource: "schedules", readers: access.Viewer}.of(
+		route{at: "GET /projects/{slug}/fires", id: "listFires", op: withQuery[shape.FiresQuery, paged[shape.Fire]]((*API).listFires),
+			about: "List scheduled runs, newest first."},
+		route{at: "GET /projects/{slug}/fires/{id:uuid}", id: "getFire", op: noInput[shape.Fire]((*API).getFire),
+			about: "Get a scheduled run by its `id` or `fire_id`."},
+		route{at: "GET /projects/{slug}/fires/{id:uuid}/explain", id: "explainFire",
+			op:    noInput[shape.FireExplanation]((*API).explainFire),
+			about: "Explain what a scheduled run is waiting for and which agents could take it."},
+		route{at: "GET /projects/{slug}/schedules/{id:uuid}/fires", id: "listScheduleFires",
+			op:    withQuery[shape.ScheduleFiresQuery, []shape.Fire]((*API).scheduleFires),
+			about: "List the runs of a schedule, newest first."},
+		route{at: "GET /projects/{slug}/schedules/{id:uuid}/explain", id: "explainSchedule",
+			op:    noInput[shape.ScheduleExplanation]((*API).explainSchedule),
+			about: "Explain a schedule. Says when it runs next, how its last runs ended and what its buffered runs are waiting for."},
+		route{at: "GET /projects/{slug}/schedules/runs", id: "listRecentFires",
+			op:    withQuery[shape.RecentFiresQuery, []shape.Fire]((*API).scheduleRuns),
+			about: "List the recent runs of every schedule. Newest first, at most 5,000."},
+	)
 }
 
 func declaredRoutes() []route {
-	const path = "/projects/{slug}/agents/{id}/declared-engines"
-	const answer = "200 `{agent_id, engines, declared_by, declared_at, in_use}`"
-	return []route{
-		{method: "GET", path: path, resource: "agents", role: access.Viewer, handle: (*API).getDeclared,
-			doc: doc{group: groupAgents, answer: answer}},
-		{method: "PUT", path: path, resource: "agents", write: true, role: access.Admin, handle: (*API).putDeclared,
-			doc: doc{group: groupAgents, body: "`engines`: 1 to 16 names. They count for fires while the agent reports no inventory, as long-poll " +
-				"agents do not", answer: answer}},
-		{method: "DELETE", path: path, resource: "agents", write: true, role: access.Admin, handle: (*API).deleteDeclared,
-			doc: doc{group: groupAgents, answer: "204 cleared, also when nothing is declared"}},
-	}
+	return section{title: "Agents", resource: "agents", readers: access.Viewer, writers: access.Admin}.of(
+		route{at: "GET /projects/{slug}/agents/{id:uuid}/declared-engines", id: "getDeclaredEngines",
+			op: noInput[shape.DeclaredEngines]((*API).getDeclared), about: "Get an agent's declared engines."},
+		route{at: "PUT /projects/{slug}/agents/{id:uuid}/declared-engines", id: "declareEngines",
+			op:    withBody[shape.EngineDeclaration, shape.DeclaredEngines]((*API).putDeclared),
+			about: "Declare an agent's engines. Scheduled runs use them while the agent reports none, as with long polling."},
+		route{at: "DELETE /projects/{slug}/agents/{id:uuid}/declared-engines", id: "clearDeclaredEngines",
+			op: noInput[none]((*API).deleteDeclared), about: "Clear an agent's declared engines. Idempotent."},
+	)
 }
 
 func showFire(f *fire.Fire) shape.Fire {
@@ -63,39 +59,19 @@ func showFire(f *fire.Fire) shape.Fire {
 	return out
 }
 
-// fireStatuses are the words of a status filter.
-func fireStatuses() (out []string) {
-	for _, s := range fire.Statuses() {
-		out = append(out, string(s))
-	}
-	return out
-}
-
-func (a *API) listFires(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := fire.Filter{Status: fire.Status(q.oneOf("status", fireStatuses()...)), ScheduleID: q.id("schedule_id"), Since: q.time("since")}
-	page := a.page(q)
-	if err := q.err(); err != nil {
-		return err
-	}
-	return serveList(a, w, c, page, lister[fire.Fire, shape.Fire]{
+func (a *API) listFires(c *call, q shape.FiresQuery) (paged[shape.Fire], error) {
+	f := fire.Filter{Status: fire.Status(q.Status), ScheduleID: q.ScheduleID.ID(), Since: q.Since.Time()}
+	return lister[fire.Fire, shape.Fire]{
 		read:  func(p agent.Page) ([]fire.Fire, error) { return a.Fires.List(c.Context(), c.project.No, f, p) },
 		show:  showFire,
 		place: (*fire.Fire).Place,
 		fixed: true,
-	})
+	}.serve(a, c, q)
 }
 
-func (a *API) getFire(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	f, err := a.Fires.Get(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showFire(&f))
+func (a *API) getFire(c *call) (shape.Fire, error) {
+	f, err := a.Fires.Get(c.Context(), c.project.No, c.id("id"))
+	return showFire(&f), err
 }
 
 // Defaults of lists of fires (agents H.6).
@@ -104,34 +80,14 @@ const (
 	runsShown  = 10
 )
 
-func (a *API) scheduleFires(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	q := c.query()
-	limit := q.number("limit", firesShown, fire.MaxOfSchedule)
-	if err := q.err(); err != nil {
-		return err
-	}
-	fires, err := a.Fires.OfSchedule(c.Context(), c.project.No, id, limit)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(fires, showFire))
+func (a *API) scheduleFires(c *call, q shape.ScheduleFiresQuery) ([]shape.Fire, error) {
+	fires, err := a.Fires.OfSchedule(c.Context(), c.project.No, c.id("id"), cmp.Or(q.Limit, firesShown))
+	return each(fires, showFire), err
 }
 
-func (a *API) scheduleRuns(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	limit := q.number("limit", runsShown, fire.MaxRuns)
-	if err := q.err(); err != nil {
-		return err
-	}
-	fires, err := a.Fires.Runs(c.Context(), c.project.No, limit)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(fires, showFire))
+func (a *API) scheduleRuns(c *call, q shape.RecentFiresQuery) ([]shape.Fire, error) {
+	fires, err := a.Fires.Runs(c.Context(), c.project.No, cmp.Or(q.Limit, runsShown))
+	return each(fires, showFire), err
 }
 
 func showFireCandidate(c *fire.Candidate) shape.FireCandidate {
@@ -139,85 +95,40 @@ func showFireCandidate(c *fire.Candidate) shape.FireCandidate {
 		Eligible: c.Eligible, Reason: c.Reason}
 }
 
-func (a *API) explainFire(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	e, err := a.Fires.Explain(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.FireExplanation{Fire: showFire(&e.Fire), Summary: e.Summary,
+func (a *API) explainFire(c *call) (shape.FireExplanation, error) {
+	e, err := a.Fires.Explain(c.Context(), c.project.No, c.id("id"))
+	return shape.FireExplanation{Fire: showFire(&e.Fire), Summary: e.Summary,
 		Sentences: e.Sentences.Texts(), Codes: e.Sentences.Codes(),
 		WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
-		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)})
+		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)}, err
 }
 
-func (a *API) explainSchedule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	e, err := a.Fires.ExplainSchedule(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.ScheduleExplanation{ScheduleID: e.Schedule.ID.String(), Name: e.Schedule.Name,
+func (a *API) explainSchedule(c *call) (shape.ScheduleExplanation, error) {
+	e, err := a.Fires.ExplainSchedule(c.Context(), c.project.No, c.id("id"))
+	return shape.ScheduleExplanation{ScheduleID: e.Schedule.ID.String(), Name: e.Schedule.Name,
 		Summary: e.Summary, Sentences: e.Sentences.Texts(), Codes: e.Sentences.Codes(),
 		Buffered: e.Buffered, Held: e.Held, ExpiresAt: maybe(e.ExpiresAt),
-		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}})
+		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}}, err
 }
 
 func showDeclared(id uuid.UUID, d *fire.Declaration) shape.DeclaredEngines {
 	return shape.DeclaredEngines{AgentID: id.String(), Engines: texts(d.Engines), DeclaredBy: optional.Of(d.By), DeclaredAt: maybe(d.At), InUse: d.InUse}
 }
 
-func (a *API) getDeclared(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	d, err := a.Fires.Declaration(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showDeclared(id, &d))
+func (a *API) getDeclared(c *call) (shape.DeclaredEngines, error) {
+	d, err := a.Fires.Declaration(c.Context(), c.project.No, c.id("id"))
+	return showDeclared(c.id("id"), &d), err
 }
 
-func (a *API) putDeclared(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
+func (a *API) putDeclared(c *call, in shape.EngineDeclaration) (shape.DeclaredEngines, error) {
+	if len(in.Engines) == 0 {
+		return shape.DeclaredEngines{}, invalid(inBody, "engines", "must name at least one engine; DELETE clears what is declared")
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("engines")
-	engines := b.texts("engines", fire.MaxDeclared)
-	if b.err() == nil && len(engines) == 0 {
-		b.bad("engines", "must name at least one engine; DELETE clears what is declared")
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	d, err := a.Fires.Declare(c.Context(), c.who, c.project.No, id, engines)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showDeclared(id, &d))
+	d, err := a.Fires.Declare(c.Context(), c.who, c.project.No, c.id("id"), in.Engines)
+	return showDeclared(c.id("id"), &d), err
 }
 
-func (a *API) deleteDeclared(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if _, err := a.Fires.Declare(c.Context(), c.who, c.project.No, id, nil); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) deleteDeclared(c *call) (none, error) {
+	_, err := a.Fires.Declare(c.Context(), c.who, c.project.No, c.id("id"), nil)
+	return none{}, err
 }

@@ -2,7 +2,10 @@ package api
 
 import (
 	"cmp"
-	"net/http"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -10,52 +13,55 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/notify"
 	"signalbox/transport"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 const groupNotifications = "Notifications"
 
 func notificationRoutes() []route {
-	const base, resource = "/projects/{slug}/notifications", "notifications"
-	const settings = "`settings`, by kind: webhook `url`, `secret`? (`whsec_` and base64, or 16..256 characters; minted when absent), `ca`? (certificates in PEM that are trusted in place of the system's authorities); " +
-		"email `host`, `port`?, `security`? starttls, tls or none, `username`?, `password`?, `from`, `to` (≤20), `ehlo`? (a full host name), `ca`?; service `url`, `ca`?"
-	const rule = "`trigger` task_failed, agent_offline, fire_buffered, fire_expired, command_timeout, circuit_breaker, system_trouble, " +
-		"job_failed, job_held, daemon_offline, route_broken or automation_stopped; " +
-		"`channels` (ids, 1..20); optional `pattern` of names with * and ?, `group_seconds` 10..86400 (300), `is_enabled` (true)"
-	return []route{
-		{method: "GET", path: base, resource: resource, role: access.Viewer, handle: (*API).listNotifications,
-			doc: doc{group: groupNotifications, query: "`state` pending, delivered or dead; `channel_id`, " + pageQuery, answer: "200 list of Notification"}},
-		{method: "GET", path: base + "/{id}", resource: resource, role: access.Viewer, handle: (*API).getNotification,
-			doc: doc{group: groupNotifications, answer: "200 Notification and `body`, what webhooks carry"}},
-		{method: "POST", path: base + "/{id}/retry", resource: resource, write: true, role: access.Operator, handle: (*API).retryNotification,
-			doc: doc{group: groupNotifications, answer: "200 Notification, pending again under its id; 409 when it is not dead"}},
-		{method: "GET", path: base + "/channels", resource: resource, role: access.Viewer, handle: (*API).listChannels,
-			doc: doc{group: groupNotifications, answer: "200 array of NotificationChannel; settings are never shown"}},
-		{method: "POST", path: base + "/channels", resource: resource, write: true, role: access.Admin, handle: (*API).createChannel,
-			doc: doc{group: groupNotifications, body: "`name`, `kind` webhook, email or service, " + settings + "; optional `is_enabled` (true)",
-				answer: "201 NotificationChannel, `warnings`, and `signing_secret` when one was minted, which is shown this once; 409 for a taken name"}},
-		{method: "PATCH", path: base + "/channels/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).patchChannel,
-			doc: doc{group: groupNotifications, body: "any of `name`, `is_enabled`, `settings` (all of them anew)", answer: "200 as of POST"}},
-		{method: "DELETE", path: base + "/channels/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).deleteChannel,
-			doc: doc{group: groupNotifications, answer: "204; its messages go with it"}},
-		{method: "POST", path: base + "/channels/{id}/test", resource: resource, write: true, role: access.Operator, handle: (*API).testChannel,
-			doc: doc{group: groupNotifications, answer: "200 Notification: a real message was sent, and `state` is delivered or dead with " +
-				"`last_error`; 20 a minute for each client address, then 429"}},
-		{method: "POST", path: base + "/channels/{id}/send", resource: resource, write: true, role: access.Operator, handle: (*API).sendThroughChannel,
-			doc: doc{group: groupNotifications, query: "`wait` 0..120 seconds (0) until it is delivered or dead",
-				body:   "`text` (≤10000 characters); optional `subject` (≤200; the text's first line)",
-				answer: "201 Notification, stored in the outbox; 409 when the channel is off or full; shares the limit of tests"}},
-		{method: "GET", path: base + "/rules", resource: resource, role: access.Viewer, handle: (*API).listRules,
-			doc: doc{group: groupNotifications, answer: "200 array of NotificationRule"}},
-		{method: "POST", path: base + "/rules", resource: resource, write: true, role: access.Admin, handle: (*API).createRule,
-			doc: doc{group: groupNotifications, body: "`name`, " + rule, answer: "201 NotificationRule; 409 for a taken name"}},
-		{method: "PATCH", path: base + "/rules/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).patchRule,
-			doc: doc{group: groupNotifications, body: "any of the fields of POST", answer: "200 NotificationRule"}},
-		{method: "DELETE", path: base + "/rules/{id}", resource: resource, write: true, role: access.Admin, handle: (*API).deleteRule,
-			doc: doc{group: groupNotifications, answer: "204"}},
-	}
+	return section{title: "Notifications", resource: "notifications", readers: access.Viewer, writers: access.Admin}.of(
+		route{at: "GET /projects/{slug}/notifications", id: "listNotifications",
+			op:    withQuery[shape.NotificationsQuery, paged[shape.Notification]]((*API).listNotifications),
+			about: "List notifications, newest first."},
+		route{at: "GET /projects/{slug}/notifications/{id:uuid}", id: "getNotification",
+			op: noInput[shape.NotificationDetail]((*API).getNotification), about: "Get a notification with its body."},
+		route{at: "POST /projects/{slug}/notifications/{id:uuid}/retry", id: "retryNotification", role: access.Operator,
+			op:    noInput[shape.Notification]((*API).retryNotification),
+			about: "Retry a notification. It keeps its id; 409 unless it is dead."},
+		route{at: "GET /projects/{slug}/notifications/channels", id: "listChannels", op: noInput[[]shape.Channel]((*API).listChannels),
+			about: "List notification channels. Their settings are never returned."},
+		route{at: "POST /projects/{slug}/notifications/channels", id: "createChannel", status: 201,
+			op: withBody[deferred[shape.NewChannel], shape.MadeChannel]((*API).createChannel),
+			about: "Create a notification channel. Settings of `webhook`: `url`, optionally `secret` (`whsec_` and base64, or 16 to 256 " +
+				"bytes; generated if absent). Of `email`: `host`, `from`, `to` (1 to 20 addresses), optionally `port`, `security` " +
+				"(starttls, tls or none), `username`, `password`, `ehlo` (a full host name). Of `service`: `url`. All accept `ca`: up" +
+				" to 64 KiB of PEM certificates to trust instead of the system's. 409 if the name is taken."},
+		route{at: "PATCH /projects/{slug}/notifications/channels/{id:uuid}", id: "updateChannel",
+			op: withBody[deferred[shape.ChannelPatch], shape.MadeChannel]((*API).patchChannel), about: "Update a notification channel."},
+		route{at: "DELETE /projects/{slug}/notifications/channels/{id:uuid}", id: "deleteChannel",
+			op: noInput[none]((*API).deleteChannel), about: "Delete a channel and its notifications."},
+		route{at: "POST /projects/{slug}/notifications/channels/{id:uuid}/test", id: "testChannel", role: access.Operator, also: []int{429},
+			op:    noInput[shape.Notification]((*API).testChannel),
+			about: "Send a test message. Its `state` is delivered, or dead with `last_error`. Limited to 20 a minute per client address."},
+		route{at: "POST /projects/{slug}/notifications/channels/{id:uuid}/send", id: "sendNotification", role: access.Operator,
+			status: 201, also: []int{429},
+			op: withBoth[deferred[shape.WaitQuery], deferred[shape.NewNotification], shape.Notification]((*API).sendThroughChannel),
+			about: "Queue a custom message. `wait` waits until it is delivered or dead. 409 if the channel is disabled or full. Shares " +
+				"the rate limit of test messages."},
+		route{at: "GET /projects/{slug}/notifications/rules", id: "listNotificationRules", op: noInput[[]shape.Rule]((*API).listRules),
+			about: "List notification rules."},
+		route{at: "POST /projects/{slug}/notifications/rules", id: "createNotificationRule", status: 201,
+			op:    withBody[shape.NewNotificationRule, shape.Rule]((*API).createRule),
+			about: "Create a notification rule. 409 if the name is taken."},
+		route{at: "PATCH /projects/{slug}/notifications/rules/{id:uuid}", id: "updateNotificationRule",
+			op: withBody[deferred[shape.NotificationRulePatch], shape.Rule]((*API).patchRule), about: "Update a notification rule."},
+		route{at: "DELETE /projects/{slug}/notifications/rules/{id:uuid}", id: "deleteNotificationRule",
+			op: noInput[none]((*API).deleteRule), about: "Delete a notification rule."},
+	)
 }
 
 func showNotification(n *notify.Notification) shape.Notification {
@@ -69,46 +75,26 @@ func showNotification(n *notify.Notification) shape.Notification {
 	return out
 }
 
-func (a *API) listNotifications(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := notify.Filter{State: notify.State(q.oneOf("state", string(notify.Pending), string(notify.Delivered), string(notify.Dead))),
-		ChannelID: q.id("channel_id")}
-	page := a.page(q)
-	if err := q.err(); err != nil {
-		return err
-	}
-	return serveList(a, w, c, page, lister[notify.Notification, shape.Notification]{
+func (a *API) listNotifications(c *call, q shape.NotificationsQuery) (paged[shape.Notification], error) {
+	f := notify.Filter{State: notify.State(q.State), ChannelID: q.ChannelID.ID()}
+	return lister[notify.Notification, shape.Notification]{
 		read: func(p agent.Page) ([]notify.Notification, error) {
 			return a.Notifications.List(c.Context(), c.project.No, f, p)
 		},
 		show:  showNotification,
 		place: func(n *notify.Notification) agent.Cursor { return agent.Cursor{At: n.CreatedAt, ID: n.ID} },
 		fixed: true,
-	})
+	}.serve(a, c, q)
 }
 
-func (a *API) getNotification(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	n, err := a.Notifications.Get(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, shape.NotificationDetail{Notification: showNotification(&n), Body: shape.Opaque{Value: raw(n.Body)}})
+func (a *API) getNotification(c *call) (shape.NotificationDetail, error) {
+	n, err := a.Notifications.Get(c.Context(), c.project.No, c.id("id"))
+	return shape.NotificationDetail{Notification: showNotification(&n), Body: shape.Opaque{Value: raw(n.Body)}}, err
 }
 
-func (a *API) retryNotification(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	n, err := a.Notifications.Retry(c.Context(), c.who, c.project.No, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showNotification(&n))
+func (a *API) retryNotification(c *call) (shape.Notification, error) {
+	n, err := a.Notifications.Retry(c.Context(), c.who, c.project.No, c.id("id"))
+	return showNotification(&n), err
 }
 
 func showChannel(c *notify.Channel) shape.Channel {
@@ -130,113 +116,82 @@ func showMade(m *notify.Made) shape.MadeChannel {
 	return out
 }
 
-func (a *API) listChannels(w http.ResponseWriter, c *call) error {
+func (a *API) listChannels(c *call) ([]shape.Channel, error) {
 	all, err := a.Notifications.Channels(c.Context(), c.project.No)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(all, showChannel))
+	return each(all, showChannel), err
 }
 
-// maxListed bounds what is read of lists; the service has the rule.
-const maxListed = 100
-
-// channelSettings reads the settings of a kind; nil when the body has none or the kind is unknown, which the service refuses.
-func (a *API) channelSettings(b *body, name notify.Kind) notify.Settings {
-	kind, err := a.Notifications.Kind(name)
-	if err != nil {
-		return nil
-	}
-	in := b.within("settings", each(kind.Fields, func(f *notify.Field) string { return f.Name })...)
-	if in == nil {
-		return nil
-	}
-	s := notify.Settings{}
-	for _, f := range kind.Fields {
+// settingsStruct is the type that a kind's settings are bound to. Deriving it keeps a new kind of channel out of this package.
+func settingsStruct(kind *notify.ChannelKind) reflect.Type {
+	return reflect.StructOf(each(kind.Fields, func(f *notify.Field) reflect.StructField {
+		t, check := reflect.TypeFor[string](), ""
 		switch {
 		case f.Type == notify.NumberField:
-			if n := in.int(f.Name); n != nil {
-				s[f.Name] = *n
-			}
+			t = reflect.TypeFor[int]()
 		case f.Type == notify.ListField:
-			s[f.Name] = in.texts(f.Name, maxListed)
+			t, check = reflect.TypeFor[[]string](), "max=100"
 		case f.Required:
-			s[f.Name] = in.required(f.Name)
-		default:
-			s[f.Name] = optional.Value(in.text(f.Name))
+			check = "required"
 		}
+		return reflect.StructField{Name: strings.ToUpper(f.Name), Type: t, Tag: reflect.StructTag(fmt.Sprintf("json:%q check:%q", f.Name, check))}
+	}))
+}
+
+// channelSettings reads the settings of a kind; nil when the body has none or the kind is unknown, which the service refuses.
+func (a *API) channelSettings(checks *checks, name notify.Kind, given json.RawMessage) notify.Settings {
+	kind, err := a.Notifications.Kind(name)
+	if err != nil || given == nil {
+		return nil
 	}
-	b.take(in)
+	bound := reflect.New(settingsStruct(kind))
+	checks.withParsed(given, func(v rawjson.Value) {
+		if checks.requireObject("settings", v) {
+			checks.addNested("settings", bind.Body(v, bound.Interface(), false))
+		}
+	})
+	s := notify.Settings{}
+	for i, f := range kind.Fields {
+		s[f.Name] = bound.Elem().Field(i).Interface()
+	}
 	return s
 }
 
-func (a *API) createChannel(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("name", "kind", "settings", "is_enabled")
-	n := notify.NewChannel{Name: b.required("name"), Kind: notify.Kind(b.required("kind")), IsEnabled: true}
-	n.Settings = a.channelSettings(b, n.Kind)
-	if on := b.flag("is_enabled"); on != nil {
-		n.IsEnabled = *on
-	}
-	if err := b.err(); err != nil {
-		return err
+// changeIfGiven leaves a field alone if the request had null or nothing for it.
+func changeIfGiven[T any](v *T) access.Change[T] {
+	return access.Change[T]{Set: v != nil, To: optional.Value(v)}
+}
+
+func (a *API) createChannel(c *call, body deferred[shape.NewChannel]) (out shape.MadeChannel, err error) {
+	in, checks := body.decode()
+	n := notify.NewChannel{Name: in.Name, Kind: notify.Kind(in.Kind), IsEnabled: in.IsEnabled == nil || *in.IsEnabled}
+	n.Settings = a.channelSettings(checks, n.Kind, in.Settings)
+	reportLast(checks.Result, "is_enabled")
+	if err := checks.err(); err != nil {
+		return out, err
 	}
 	m, err := a.Notifications.CreateChannel(c.Context(), c.who, c.project.No, n)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, showMade(&m))
+	return showMade(&m), err
 }
 
-func (a *API) patchChannel(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("name", "settings", "is_enabled")
-	var p notify.ChannelPatch
-	change(b, "name", b.text, &p.Name)
-	change(b, "is_enabled", b.flag, &p.IsEnabled)
-	if b.has("settings") { // their form goes by the channel's kind
-		all, err := a.Notifications.Channels(c.Context(), c.project.No)
+func (a *API) patchChannel(c *call, body deferred[shape.ChannelPatch]) (out shape.MadeChannel, err error) {
+	in, checks := body.decode()
+	p := notify.ChannelPatch{Name: changeIfGiven(in.Name), IsEnabled: changeIfGiven(in.IsEnabled)}
+	if checks.Has("settings") {
+		channel, err := a.Notifications.Channel(c.Context(), c.project.No, c.id("id"))
 		if err != nil {
-			return err
+			return out, cmp.Or(checks.err(), err)
 		}
-		for _, ch := range all {
-			if ch.ID == id {
-				p.Settings = access.SetTo(a.channelSettings(b, ch.Kind))
-			}
-		}
+		p.Settings = access.SetTo(a.channelSettings(checks, channel.Kind, in.Settings))
 	}
-	if err := b.err(); err != nil {
-		return err
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	m, err := a.Notifications.UpdateChannel(c.Context(), c.who, c.project.No, id, p)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showMade(&m))
+	m, err := a.Notifications.UpdateChannel(c.Context(), c.who, c.project.No, c.id("id"), p)
+	return showMade(&m), err
 }
 
-func (a *API) deleteChannel(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if err := a.Notifications.DeleteChannel(c.Context(), c.who, c.project.No, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) deleteChannel(c *call) (none, error) {
+	return none{}, a.Notifications.DeleteChannel(c.Context(), c.who, c.project.No, c.id("id"))
 }
 
 // allowSending limits the messages that callers ask for. The local admin socket has no address and no limit.
@@ -247,51 +202,32 @@ func (a *API) allowSending(c *call) error {
 	return a.opts.ChannelTests.Allow(c.who.SourceIP)
 }
 
-func (a *API) sendThroughChannel(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only("subject", "text")
-	q := c.query()
-	subject, text, wait := optional.Value(b.text("subject")), b.required("text"), q.wait()
-	if err := cmp.Or(q.err(), b.err()); err != nil {
-		return err
+func (a *API) sendThroughChannel(c *call, query deferred[shape.WaitQuery],
+	body deferred[shape.NewNotification]) (out shape.Notification, err error) {
+	in, checks := body.decode()
+	q, err := query.get()
+	if err := cmp.Or(checks.unreadable, err, checks.err()); err != nil {
+		return out, err
 	}
 	if err := a.allowSending(c); err != nil {
-		return err
+		return out, err
 	}
-	n, err := a.Notifications.Send(c.Context(), c.who, c.project, id, subject, text)
-	if err != nil {
-		return err
-	}
-	if wait > 0 { // it is stored: an error of the wait would have the caller send it twice
-		if later, err := a.Notifications.Await(c.Context(), n, wait); err == nil {
+	n, err := a.Notifications.Send(c.Context(), c.who, c.project, c.id("id"), in.Subject, in.Text)
+	if err == nil && q.Wait > 0 { // it is stored, so reporting a failed wait would make the caller send it twice
+		if later, err := a.Notifications.Await(c.Context(), n, q.Wait.Duration()); err == nil {
 			n = later
 		}
 	}
-	return reply(w, c, http.StatusCreated, showNotification(&n))
+	return showNotification(&n), err
 }
 
 // testChannel sends a real message.
-func (a *API) testChannel(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
+func (a *API) testChannel(c *call) (shape.Notification, error) {
 	if err := a.allowSending(c); err != nil {
-		return err
+		return shape.Notification{}, err
 	}
-	n, err := a.Notifications.SendTest(c.Context(), c.who, c.project, id)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showNotification(&n))
+	n, err := a.Notifications.SendTest(c.Context(), c.who, c.project, c.id("id"))
+	return showNotification(&n), err
 }
 
 func showRule(r *notify.Rule) shape.Rule {
@@ -301,83 +237,38 @@ func showRule(r *notify.Rule) shape.Rule {
 		CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
 }
 
-func (a *API) listRules(w http.ResponseWriter, c *call) error {
+func (a *API) listRules(c *call) ([]shape.Rule, error) {
 	all, err := a.Notifications.Rules(c.Context(), c.project.No)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, each(all, showRule))
+	return each(all, showRule), err
 }
 
-var ruleFields = []string{"name", "trigger", "pattern", "group_seconds", "is_enabled", "channels"}
-
-func (a *API) createRule(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	b.only(ruleFields...)
-	r := notify.Rule{Name: b.required("name"), Trigger: notify.Trigger(b.required("trigger")), Pattern: optional.Value(b.text("pattern")),
-		IsEnabled: true, Channels: b.ids("channels", maxListed)}
-	if d := b.seconds("group_seconds"); d != nil {
-		r.Group = *d
-	}
-	if on := b.flag("is_enabled"); on != nil {
-		r.IsEnabled = *on
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	r, err = a.Notifications.CreateRule(c.Context(), c.who, c.project.No, r)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusCreated, showRule(&r))
+func (a *API) createRule(c *call, in shape.NewNotificationRule) (shape.Rule, error) {
+	r, err := a.Notifications.CreateRule(c.Context(), c.who, c.project.No, notify.Rule{
+		Name: in.Name, Trigger: notify.Trigger(in.Trigger), Pattern: in.Pattern, Channels: shape.IDs(in.Channels),
+		Group: time.Duration(optional.Value(in.GroupSeconds)) * time.Second, IsEnabled: in.IsEnabled == nil || *in.IsEnabled})
+	return showRule(&r), err
 }
 
-func (a *API) patchRule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
+func (a *API) patchRule(c *call, body deferred[shape.NotificationRulePatch]) (out shape.Rule, err error) {
+	in, checks := body.decode()
+	if err := checks.err(); err != nil {
+		return out, err
 	}
-	b, err := c.body()
-	if err != nil {
-		return err
+	p := notify.RulePatch{Name: changeIfGiven(in.Name), IsEnabled: changeIfGiven(in.IsEnabled),
+		Trigger: changeIfGiven((*notify.Trigger)(in.Trigger))}
+	if in.GroupSeconds != nil {
+		p.Group = access.SetTo(time.Duration(*in.GroupSeconds) * time.Second)
 	}
-	defer b.release()
-	b.only(ruleFields...)
-	var p notify.RulePatch
-	change(b, "name", b.text, &p.Name)
-	change(b, "is_enabled", b.flag, &p.IsEnabled)
-	change(b, "group_seconds", b.seconds, &p.Group)
-	if t := b.text("trigger"); t != nil {
-		p.Trigger = access.SetTo(notify.Trigger(*t))
+	if in.Pattern.Set {
+		p.Pattern = access.SetTo(optional.Value(in.Pattern.Value))
 	}
-	if b.has("pattern") { // null takes it away
-		p.Pattern = access.SetTo(optional.Value(b.text("pattern")))
+	if checks.Has("channels") { // null is an empty list, which the service refuses
+		p.Channels = access.SetTo(shape.IDs(in.Channels))
 	}
-	if b.has("channels") {
-		p.Channels = access.SetTo(b.ids("channels", maxListed))
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	r, err := a.Notifications.UpdateRule(c.Context(), c.who, c.project.No, id, p)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusOK, showRule(&r))
+	r, err := a.Notifications.UpdateRule(c.Context(), c.who, c.project.No, c.id("id"), p)
+	return showRule(&r), err
 }
 
-func (a *API) deleteRule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	if err := a.Notifications.DeleteRule(c.Context(), c.who, c.project.No, id); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+func (a *API) deleteRule(c *call) (none, error) {
+	return none{}, a.Notifications.DeleteRule(c.Context(), c.who, c.project.No, c.id("id"))
 }

@@ -1,14 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"encoding/base64"
-	"net/http"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -17,52 +20,86 @@ const groupSchedules = "Schedules"
 // schedulesBase is where the routes of schedules begin, below Prefix.
 const schedulesBase = "/projects/{slug}/schedules"
 
+// scheduleBodyLimit is what releases have accepted on every route of schedules.
+const scheduleBodyLimit = 4 << 20
+
 func scheduleRoutes() []route {
-	const (
-		fields = "`name`, `engine`, `kind`, `expression`, `task_name`; optional `timezone`, `queue`, `priority`, `args`, `kwargs`, " +
-			"`catch_up`, `is_enabled`, `external_id`, `source`, `source_hash`, `day_rule` (either or both)"
-		set = "`source`, `schedules` (at most 1000, fields as of POST), `prune`, `adopt`, `confirm_count`; or, as the z4j clients " +
-			"send it, `schedules`, `mode` (upsert or replace_for_source), `source_filter`, `project_slug`"
-		asks = ". Another scheduler is asked, and its answer awaited for 15 s: 202 with `command_id` and `pending` when none has come, " +
-			"409 when no online agent lists it, 422 when it does not offer the action, 502 when it fails"
-		alike = ". Of another scheduler: as DELETE"
+	const external = " For another scheduler's schedule, this sends a command and waits 15 s: 202 with `command_id` and `pending` " +
+		"without a response, 409 if no online agent lists the scheduler, 422 if it lacks the action, 502 if it fails."
+	return section{title: "Schedules", resource: "schedules", readers: access.Viewer, writers: access.Operator}.of(
+		route{at: "GET /projects/{slug}/schedules", id: "listSchedules",
+			op: withQuery[shape.SchedulesQuery, shape.Page[shape.Schedule]]((*API).listSchedules), about: "List schedules by name."},
+		route{at: "GET /projects/{slug}/schedules/{id:uuid}", id: "getSchedule", op: noInput[shape.ScheduleDetail]((*API).getSchedule),
+			about: "Get a schedule with its missed slots."},
+		route{at: "GET /projects/{slug}/schedules:preview", id: "previewSchedule", also: []int{409},
+			op:    withQuery[shape.SchedulePreviewQuery, shape.SchedulePreview]((*API).previewSchedule),
+			about: "Preview the next runs of a timing. It is validated as if it were saved now; 409 for another scheduler's schedule."},
+		route{at: "POST /projects/{slug}/schedules", id: "createSchedule", status: 201, minBodyLimit: scheduleBodyLimit,
+			op:    withBody[shape.NewSchedule, shape.WrittenSchedule]((*API).createSchedule),
+			about: "Create a schedule. 409 if the name is taken."},
+		route{at: "PATCH /projects/{slug}/schedules/{id:uuid}", id: "updateSchedule", also: []int{202, 502}, minBodyLimit: scheduleBodyLimit,
+			op: withBody[deferred[shape.SchedulePatch], shape.WrittenSchedule]((*API).patchSchedule),
+			about: "Update a schedule. Null clears `queue`, `external_id` and `source_hash`. Slots count from now if the timing changes " +
+				"or the schedule is enabled. `is_enabled` works like enable and disable."},
+		route{at: "DELETE /projects/{slug}/schedules/{id:uuid}", id: "deleteSchedule", status: 204, also: []int{202, 502},
+			op:    withQuery[shape.DeleteScheduleQuery, shape.Asked]((*API).deleteSchedule),
+			about: "Delete a schedule and its runs." + external},
+		route{at: "POST /projects/{slug}/schedules/{id:uuid}/enable", id: "enableSchedule", also: []int{202, 502},
+			op: noInput[shape.WrittenSchedule]((*API).enableSchedule), about: "Enable a schedule." + external},
+		route{at: "POST /projects/{slug}/schedules/{id:uuid}/disable", id: "disableSchedule", also: []int{202, 502},
+			op:    withQuery[shape.DisableScheduleQuery, shape.WrittenSchedule]((*API).disableSchedule),
+			about: "Disable a schedule." + external},
+		route{at: "POST /projects/{slug}/schedules/{id:uuid}/trigger", id: "triggerSchedule", also: []int{202, 429, 502},
+			bodyOptional: true, minBodyLimit: scheduleBodyLimit,
+			op: withBody[shape.ScheduleTrigger, shape.TriggeredSchedule]((*API).triggerSchedule),
+			about: "Run a schedule now. 409 if it is disabled, or if `fire_id` belongs to another schedule or to a slot; 429 too soon " +
+				"after the previous trigger." + external},
+		route{at: "POST /projects/{slug}/schedules:import", id: "importSchedules",
+			op: withBody[deferred[shape.ScheduleImport], shape.Imported]((*API).importSchedules),
+			about: "Import schedules. All or nothing; 409 for a schedule of another source without `adopt`. If `prune` would delete more" +
+				" than half of the source's schedules, `confirm_count` must be that number (422 with `count`). In the form that z4j " +
+				"clients send, each schedule fails on its own (see `errors`), and the kind `one_shot` means `clocked`."},
+		route{at: "POST /projects/{slug}/schedules:diff", id: "diffSchedules", readOnly: true, also: []int{409},
+			op:    withBody[deferred[shape.ScheduleImport], shape.ImportDiff]((*API).diffSchedules),
+			about: "Show what an import of schedules would change."},
+		route{at: "POST /projects/{slug}/schedules:resync", id: "resyncSchedules", status: 202,
+			op:    noInput[shape.Resync]((*API).resyncSchedules),
+			about: "Ask every online agent for the schedules of its scheduler adapters."},
 	)
-	write := func(method, path, body, answer string, handle handler) route {
-		return route{method: method, path: schedulesBase + path, resource: "schedules", write: true, role: access.Operator,
-			handle: handle, doc: doc{group: groupSchedules, body: body, answer: answer}}
+}
+
+// applyScheduleFields copies the fields that a request has set, for create, update, import and preview.
+func applyScheduleFields(s *schedule.Spec, b shape.ScheduleBasics, o shape.ScheduleOptions) {
+	copyText(&s.Name, b.Name)
+	copyText(&s.Engine, b.Engine)
+	copyText(&s.Kind, b.Kind)
+	copyText(&s.Expression, b.Expression)
+	copyText(&s.TaskName, b.TaskName)
+	copyText(&s.Timezone, o.Timezone)
+	copyText(&s.DayRule, o.DayRule)
+	copyText(&s.Priority, o.Priority)
+	copyText(&s.CatchUp, o.CatchUp)
+	copyText(&s.Source, o.Source)
+	copyNullable(&s.Queue, o.Queue)
+	copyNullable(&s.ExternalID, o.ExternalID)
+	copyNullable(&s.SourceHash, o.SourceHash)
+	if o.Args != nil {
+		s.Args = o.Args
 	}
-	return []route{
-		{method: "GET", path: schedulesBase, resource: "schedules", role: access.Viewer, handle: (*API).listSchedules,
-			doc: doc{group: groupSchedules, query: "`engine`, `scheduler`, `source`, `enabled`, " + pageQuery,
-				answer: "200 list of Schedule, by name"}},
-		{method: "GET", path: schedulesBase + "/{id}", resource: "schedules", role: access.Viewer, handle: (*API).getSchedule,
-			doc: doc{group: groupSchedules, answer: "200 Schedule, `notes` and `misfires`, at most 20, newest first: `{at, first_slot, last_slot, slots, reason}`"}},
-		{method: "GET", path: schedulesBase + ":preview", resource: "schedules", role: access.Viewer, handle: (*API).previewSchedule,
-			doc: doc{group: groupSchedules, query: "`kind`, `expression`, `timezone`, `day_rule`; `schedule_id` supplies those left out; `limit` 1..100 (5)",
-				answer: "200 `{timezone, runs, notes, marked_notes?}`: the next runs if this timing were saved now; 422 as of POST; 409 for another scheduler's"}},
-		write("POST", "", fields+", `scheduler`", "201 Schedule, `notes` on how its cron expression is read, and `warnings`, such as "+
-			"that no agent of the project lists its engine or scheduler; 409 for a taken name", (*API).createSchedule),
-		write("PATCH", "/{id}", "any of the fields of POST but `scheduler`; null clears `queue`, `external_id`, `source_hash`",
-			"200 Schedule and `warnings`, as of POST. Slots count from now when the timing changes or it is enabled", (*API).patchSchedule),
-		write("DELETE", "/{id}", "", "204, with its fires; `?forget=true` removes the record here alone"+asks, (*API).deleteSchedule),
-		write("POST", "/{id}/enable", "", "200 Schedule and `warnings`"+alike, enableSchedule(true)),
-		write("POST", "/{id}/disable", "", "200 Schedule and `warnings`, with `waiting_runs` and `sent_runs` if runs came due already; "+
-			"`?withdraw=true` drops those that no agent has acknowledged"+alike,
-			enableSchedule(false)),
-		write("POST", "/{id}/trigger", "optional `fire_id`: a repeat with it answers with the same fire, at any time",
-			"200 Schedule and `fire`: `{fire_id, command_id, buffered, repeated}`, null for another scheduler's, which got a command. 409 for a "+
-				"disabled one, and for a `fire_id` that is the id of another schedule's fire or of a slot's; 429 too soon after the one before"+alike,
-			(*API).triggerSchedule),
-		write("POST", ":import", set, "200 `{changes, warnings, notes, inserted, updated, unchanged, deleted, failed, errors}`: "+
-			"`changes` is an array of `{action: create|update|unchanged|delete|fail, name, id, fields}`. "+
-			"In the z4j clients' form a schedule fails alone, and `errors` has the reasons by index. Otherwise "+
-			"all or nothing; 409 for a schedule of another source unless `adopt`; 422 of `confirm_count`, with `count`, when `prune` would "+
-			"delete more than half of the source's schedules and it is not that number", importSchedules(true)),
-		{method: "POST", path: schedulesBase + ":diff", resource: "schedules", role: access.Viewer, handle: importSchedules(false),
-			doc: doc{group: groupSchedules, body: set, answer: "200 `{changes, warnings, notes, insert, update, unchanged, delete}`: what `:import` would do; " +
-				"changes nothing, so the scope is `schedules:read`"}},
-		write("POST", ":resync", "", "202 `{agents_dispatched, schedulers_observed}`: every online agent is asked for the schedules of each "+
-			"scheduler adapter that it lists", (*API).resyncSchedules),
+	if o.Kwargs != nil {
+		s.Kwargs = o.Kwargs
+	}
+}
+
+func copyText[T ~string](to *T, given *string) {
+	if given != nil {
+		*to = T(*given)
+	}
+}
+
+func copyNullable[T any](to **T, given bind.Nullable[T]) {
+	if given.Set {
+		*to = given.Value
 	}
 }
 
@@ -108,42 +145,41 @@ func decodeScheduleCursor(s string) (name string, id uuid.UUID) {
 	return text[:at], id
 }
 
-// maxSourceLen is the longest source (agents G.1).
-const maxSourceLen = 64
-
-func (a *API) listSchedules(w http.ResponseWriter, c *call) error {
-	q := c.query()
-	f := schedule.Filter{Engine: q.text("engine", maxEngineLen), Scheduler: q.text("scheduler", maxEngineLen), Source: q.text("source", maxSourceLen)}
-	if q.values.Has("enabled") {
-		enabled := q.flag("enabled", false)
-		f.Enabled = &enabled
-	}
-	page := schedule.Page{Limit: a.page(q).Limit}
-	page.AfterName, page.AfterID = decodeScheduleCursor(q.values.Get("cursor"))
-	if err := q.err(); err != nil {
-		return err
-	}
+func (a *API) listSchedules(c *call, q shape.SchedulesQuery) (shape.Page[shape.Schedule], error) {
+	f := schedule.Filter{Engine: q.Engine, Scheduler: q.Scheduler, Source: q.Source, Enabled: q.Enabled}
+	page := schedule.Page{Limit: a.pageOf(q.PageQuery).Limit}
+	page.AfterName, page.AfterID = decodeScheduleCursor(q.Cursor)
 	rows, err := a.Schedules.List(c.Context(), c.project.No, f, page)
-	if err != nil {
-		return err
-	}
 	out := shape.Page[shape.Schedule]{Items: each(rows, showSchedule)}
 	if len(rows) == page.Limit {
-		next := encodeScheduleCursor(&rows[len(rows)-1])
-		out.NextCursor = &next
+		out.NextCursor = new(encodeScheduleCursor(&rows[len(rows)-1]))
 	}
-	return reply(w, c, http.StatusOK, out)
+	return out, err
 }
 
-func (a *API) getSchedule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) getSchedule(c *call) (out shape.ScheduleDetail, err error) {
+	s, misfires, err := a.Schedules.Get(c.Context(), c.project.No, c.id("id"))
 	if err != nil {
-		return err
+		return out, err
 	}
-	s, misfires, err := a.Schedules.Get(c.Context(), c.project.No, id)
-	if err != nil {
-		return err
+	return shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: s.Notes(s.At).Texts(), Misfires: each(misfires, showMisfire)}, nil
+}
+
+const previewRuns = 5
+
+func (a *API) previewSchedule(c *call, q shape.SchedulePreviewQuery) (out shape.SchedulePreview, err error) {
+	var timing schedule.Spec
+	applyScheduleFields(&timing, shape.ScheduleBasics{Kind: q.Kind, Expression: q.Expression},
+		shape.ScheduleOptions{Timezone: q.Timezone, DayRule: q.DayRule})
+	var stored *schedule.Schedule
+	if id := q.ScheduleID.ID(); id != uuid.Nil {
+		s, _, err := a.Schedules.Get(c.Context(), c.project.No, id)
+		if err != nil {
+			return out, err
+		}
+		stored = &s.Schedule
 	}
-	return reply(w, c, http.StatusOK, shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: s.Notes(s.At).Texts(),
-		Misfires: each(misfires, showMisfire)})
+	p, err := schedule.PreviewTiming(timing, stored, a.opts.Clock.Now(), cmp.Or(optional.Value(q.Limit), previewRuns))
+	return shape.SchedulePreview{Timezone: p.Timezone, Notes: p.Notes.Texts(), MarkedNotes: p.Notes,
+		Runs: each(p.Runs, func(at *time.Time) shape.Time { return shape.Time(*at) })}, err
 }

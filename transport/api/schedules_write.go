@@ -16,80 +16,49 @@ import (
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-// scheduleFields are the fields of a schedule that a request may set.
-var scheduleFields = []string{"name", "engine", "kind", "expression", "task_name", "timezone", "queue", "priority", "args", "kwargs",
-	"catch_up", "is_enabled", "external_id", "source", "source_hash", "day_rule"}
-
-// definition reads a schedule from an object.
-func (b *body) definition() schedule.Definition {
-	d := schedule.Definition{Name: b.required("name"), Engine: b.required("engine"), Kind: schedule.Kind(b.required("kind")),
-		Expression: b.required("expression"), TaskName: b.required("task_name"), Scheduler: optional.Value(b.text("scheduler")),
-		Timezone: optional.Value(b.text("timezone")), Queue: b.text("queue"), Priority: optional.Value(b.text("priority")),
-		CatchUp: schedule.CatchUp(optional.Value(b.text("catch_up"))), IsEnabled: b.flag("is_enabled"), ExternalID: b.text("external_id"),
-		Source: optional.Value(b.text("source")), SourceHash: b.text("source_hash"), DayRule: schedule.DayRule(optional.Value(b.text("day_rule")))}
-	if args := b.json("args"); args != nil {
-		d.Args = *args
-	}
-	if kwargs := b.json("kwargs"); kwargs != nil {
-		d.Kwargs = *kwargs
-	}
+func scheduleDefinition(in shape.NewSchedule) schedule.Definition {
+	d := schedule.Definition{Scheduler: in.Scheduler, IsEnabled: in.IsEnabled}
+	applyScheduleFields(&d.Spec, shape.ScheduleBasics(in.RequiredScheduleBasics), in.ScheduleOptions)
 	return d
 }
 
-func (a *API) createSchedule(w http.ResponseWriter, c *call) error {
-	b, err := c.body()
+func (a *API) createSchedule(c *call, in shape.NewSchedule) (out shape.WrittenSchedule, err error) {
+	s, err := a.Schedules.Create(c.Context(), c.who, c.project, scheduleDefinition(in))
 	if err != nil {
-		return err
+		return out, err
 	}
-	defer b.release()
-	b.only(append([]string{"scheduler"}, scheduleFields...)...)
-	d := b.definition()
-	if err := b.err(); err != nil {
-		return err
-	}
-	s, err := a.Schedules.Create(c.Context(), c.who, c.project, d)
-	if err != nil {
-		return err
-	}
-	return a.replyWarned(w, c, http.StatusCreated, &s)
+	return a.showWrittenSchedule(c, s)
 }
 
-// replyWarned answers with a schedule that was made or changed.
-func (a *API) replyWarned(w http.ResponseWriter, c *call, status int, s *schedule.Shown, warnings ...string) error {
-	status, err := a.awaitScheduler(c, s.Asked, status)
+// showWrittenSchedule is the response to a change, once another scheduler has had time to confirm it.
+func (a *API) showWrittenSchedule(c *call, s schedule.Shown, warnings ...string) (out shape.WrittenSchedule, err error) {
+	asked, err := a.awaitScheduler(c, s.Asked)
 	if err != nil {
-		return err
+		return out, err
 	}
-	out := shape.WrittenSchedule{Notes: s.Notes(s.At).Texts(), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
-		Asked: showAsked(s.Asked, status), WaitingRuns: s.OpenRuns.Waiting, SentRuns: s.OpenRuns.Sent}
+	out = shape.WrittenSchedule{Notes: s.Notes(s.At).Texts(), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
+		Asked: asked, WaitingRuns: s.OpenRuns.Waiting, SentRuns: s.OpenRuns.Sent}
 	out.Warnings = append(out.Warnings, out.RunWarnings()...)
 	if s.Asked != nil {
-		if *s, _, err = a.Schedules.Get(c.Context(), c.project.No, s.ID); err != nil {
-			return err
+		s, _, err = a.Schedules.Get(c.Context(), c.project.No, s.ID)
+	}
+	out.Schedule = showSchedule(&s)
+	return out, err
+}
+
+// awaitScheduler waits for the command that was sent to another scheduler, if any. The status becomes 202 if it stays open.
+func (a *API) awaitScheduler(c *call, command *uuid.UUID) (shape.Asked, error) {
+	if command != nil {
+		if done, err := a.Schedules.Await(c.Context(), c.project.No, *command); !done {
+			c.status = http.StatusAccepted
+			return shape.Asked{CommandID: maybeID(command), Pending: true}, err
 		}
 	}
-	out.Schedule = showSchedule(s)
-	return reply(w, c, status, out)
-}
-
-func showAsked(asked *uuid.UUID, status int) shape.Asked {
-	return shape.Asked{CommandID: maybeID(asked), Pending: status == http.StatusAccepted}
-}
-
-// awaitScheduler waits for the command that was sent to another scheduler, if any. It returns the status of the answer: the
-// usual one when the work is done, 202 while the command is open.
-func (a *API) awaitScheduler(c *call, asked *uuid.UUID, usual int) (int, error) {
-	if asked == nil {
-		return usual, nil
-	}
-	done, err := a.Schedules.Await(c.Context(), c.project.No, *asked)
-	if !done {
-		return http.StatusAccepted, err
-	}
-	return usual, nil
+	return shape.Asked{CommandID: maybeID(command)}, nil
 }
 
 // scheduleWarnings warns of engines and schedulers that no agent lists. The change is durable already: a failure to look is
@@ -102,151 +71,79 @@ func (a *API) scheduleWarnings(c *call, schedules ...schedule.Schedule) []string
 	return texts(warnings)
 }
 
-func (a *API) patchSchedule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) patchSchedule(c *call, body deferred[shape.SchedulePatch]) (out shape.WrittenSchedule, err error) {
+	in, checks := body.decode()
+	if checks.Has("scheduler") { // it says more than the other unknown fields of a schedule that was sent back whole
+		unknown := unknownFieldsOf[shape.SchedulePatch](checks.Result)
+		checks.Problems = slices.DeleteFunc(checks.Problems, func(p bind.Problem) bool { return slices.Contains(unknown, p.Field) })
+		checks.Problems = slices.Insert(checks.Problems, 0, bind.Problem{Field: "scheduler", Rule: "cannot be changed"})
+	}
+	reportLast(checks.Result, "task_name", "priority", "is_enabled", "source", "kind", "day_rule", "catch_up", "queue", "external_id", "source_hash")
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	s, err := a.Schedules.Update(c.Context(), c.who, c.project.No, c.id("id"), schedule.Patch{IsEnabled: in.IsEnabled,
+		Edit: func(s *schedule.Spec) { applyScheduleFields(s, in.ScheduleBasics, in.ScheduleOptions) }})
 	if err != nil {
-		return err
-	}
-	b, err := c.body()
-	if err != nil {
-		return err
-	}
-	defer b.release()
-	if b.has("scheduler") {
-		b.bad("scheduler", "cannot be changed")
-	} else {
-		b.only(scheduleFields...)
-	}
-	var p schedule.Patch
-	change(b, "name", b.text, &p.Name)
-	change(b, "engine", b.text, &p.Engine)
-	change(b, "expression", b.text, &p.Expression)
-	change(b, "timezone", b.text, &p.Timezone)
-	change(b, "task_name", b.text, &p.TaskName)
-	change(b, "priority", b.text, &p.Priority)
-	change(b, "args", b.json, &p.Args)
-	change(b, "kwargs", b.json, &p.Kwargs)
-	change(b, "is_enabled", b.flag, &p.IsEnabled)
-	change(b, "source", b.text, &p.Source)
-	if kind := b.text("kind"); kind != nil {
-		p.Kind = access.SetTo(schedule.Kind(*kind))
-	}
-	if rule := b.text("day_rule"); rule != nil {
-		p.DayRule = access.SetTo(schedule.DayRule(*rule))
-	}
-	if how := b.text("catch_up"); how != nil {
-		p.CatchUp = access.SetTo(schedule.CatchUp(*how))
-	}
-	for name, field := range map[string]*access.Change[*string]{"queue": &p.Queue, "external_id": &p.ExternalID, "source_hash": &p.SourceHash} {
-		if b.has(name) {
-			*field = access.SetTo(b.text(name))
-		}
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	s, err := a.Schedules.Update(c.Context(), c.who, c.project.No, id, p)
-	if err != nil {
-		return err
+		return out, err
 	}
 	var warnings []string
-	if !s.Ours() && slices.ContainsFunc(firingFields, b.has) {
+	if !s.Ours() && slices.ContainsFunc(checks.Given, affectsRuns) {
 		warnings = []string{"Only the record here has changed: " + s.Scheduler + " goes on firing the schedule as it is defined there."}
 	}
-	return a.replyWarned(w, c, http.StatusOK, &s, warnings...)
+	return a.showWrittenSchedule(c, s, warnings...)
 }
 
-// firingFields say when and what a schedule fires. No command takes them to another scheduler.
-var firingFields = []string{"engine", "kind", "expression", "timezone", "day_rule", "task_name", "queue", "priority", "args", "kwargs", "catch_up"}
-
-func (a *API) deleteSchedule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
-	if err != nil {
-		return err
-	}
-	q := c.query()
-	forget := q.flag("forget", false)
-	if err := q.err(); err != nil {
-		return err
-	}
-	asked, err := a.Schedules.Delete(c.Context(), c.who, c.project.No, id, forget)
-	if err != nil {
-		return err
-	}
-	status, err := a.awaitScheduler(c, asked, http.StatusNoContent)
-	if err != nil {
-		return err
-	}
-	if status == http.StatusAccepted {
-		return reply(w, c, status, showAsked(asked, status))
-	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+// affectsRuns reports whether a field says when or what a schedule runs. No command passes such a change to another scheduler.
+func affectsRuns(field string) bool {
+	return !slices.Contains([]string{"name", "is_enabled", "external_id", "source", "source_hash"}, field)
 }
 
-func enableSchedule(enabled bool) handler {
-	return func(a *API, w http.ResponseWriter, c *call) error {
-		id, err := c.pathID("id")
-		if err != nil {
-			return err
-		}
-		q := c.query()
-		withdraw := !enabled && q.flag("withdraw", false)
-		if err := q.err(); err != nil {
-			return err
-		}
-		var s schedule.Shown
-		if withdraw {
-			s, err = a.Schedules.Withdraw(c.Context(), c.who, c.project.No, id)
-		} else {
-			s, err = a.Schedules.SetEnabled(c.Context(), c.who, c.project.No, id, enabled)
-		}
-		if err != nil {
-			return err
-		}
-		return a.replyWarned(w, c, http.StatusOK, &s)
+func (a *API) deleteSchedule(c *call, q shape.DeleteScheduleQuery) (out shape.Asked, err error) {
+	command, err := a.Schedules.Delete(c.Context(), c.who, c.project.No, c.id("id"), q.Forget)
+	if err != nil {
+		return out, err
 	}
+	return a.awaitScheduler(c, command)
 }
 
-func (a *API) triggerSchedule(w http.ResponseWriter, c *call) error {
-	id, err := c.pathID("id")
+func (a *API) enableSchedule(c *call) (out shape.WrittenSchedule, err error) {
+	s, err := a.Schedules.SetEnabled(c.Context(), c.who, c.project.No, c.id("id"), true)
 	if err != nil {
-		return err
+		return out, err
 	}
-	b, err := c.bodyOr("{}")
+	return a.showWrittenSchedule(c, s)
+}
+
+func (a *API) disableSchedule(c *call, q shape.DisableScheduleQuery) (out shape.WrittenSchedule, err error) {
+	var s schedule.Shown
+	if q.Withdraw {
+		s, err = a.Schedules.Withdraw(c.Context(), c.who, c.project.No, c.id("id"))
+	} else {
+		s, err = a.Schedules.SetEnabled(c.Context(), c.who, c.project.No, c.id("id"), false)
+	}
 	if err != nil {
-		return err
+		return out, err
 	}
-	defer b.release()
-	b.only("fire_id")
-	fireID := uuid.Nil
-	if given := b.id("fire_id"); given != nil {
-		fireID = *given
-	}
-	if err := b.err(); err != nil {
-		return err
-	}
-	done, err := a.Schedules.Trigger(c.Context(), c.who, c.project.No, id, fireID)
+	return a.showWrittenSchedule(c, s)
+}
+
+func (a *API) triggerSchedule(c *call, in shape.ScheduleTrigger) (out shape.TriggeredSchedule, err error) {
+	done, err := a.Schedules.Trigger(c.Context(), c.who, c.project.No, c.id("id"), in.FireID.ID())
 	if err != nil {
-		return err
+		return out, err
 	}
-	status, err := a.awaitScheduler(c, done.Schedule.Asked, http.StatusOK)
-	if err != nil {
-		return err
-	}
-	out := shape.TriggeredSchedule{Schedule: showSchedule(&done.Schedule), Asked: showAsked(done.Schedule.Asked, status)}
+	out.Schedule = showSchedule(&done.Schedule)
 	if f := done.Fire; f != nil {
 		out.Fire = &shape.Fired{FireID: f.FireID.String(), CommandID: maybeID(f.CommandID), Buffered: f.Buffered, Repeated: f.Repeated}
 	}
-	return reply(w, c, status, out)
+	out.Asked, err = a.awaitScheduler(c, done.Schedule.Asked)
+	return out, err
 }
 
-func (a *API) resyncSchedules(w http.ResponseWriter, c *call) error {
+func (a *API) resyncSchedules(c *call) (shape.Resync, error) {
 	done, err := a.Schedules.Resync(c.Context(), c.who, c.project.No)
-	if err != nil {
-		return err
-	}
-	return reply(w, c, http.StatusAccepted, shape.Resync{AgentsDispatched: done.AgentsDispatched, SchedulersObserved: done.SchedulersObserved})
+	return shape.Resync{AgentsDispatched: done.AgentsDispatched, SchedulersObserved: done.SchedulersObserved}, err
 }
 
 // recordScheduleRefusal writes the audit row of a refused change of schedules (agents H.6). Refusals without a known

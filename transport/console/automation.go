@@ -2,13 +2,13 @@ package console
 
 import (
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -47,10 +47,7 @@ func (v *visit) ruleRuns(ruleID string) (runs ruleRuns, err error) {
 	}
 	runs = ruleRuns{Slug: v.project.Slug, OfOne: ruleID != "",
 		Filters: v.filters(field{Name: "state", Label: "State of runs", Kind: "select", Options: states})}
-	q := url.Values{"state": runs.Filters.Query["state"]}
-	if ruleID != "" {
-		q.Set("rule_id", ruleID)
-	}
+	q := bind.Values(shape.RuleRunsQuery{RuleID: shape.UUID(ruleID), State: v.value("state")})
 	runs.List, err = listOf[shape.RuleRun](v, v.api("rules", "runs"), q)
 	return runs, err
 }
@@ -166,7 +163,7 @@ func automationRulePage(v *visit) (*page, error) {
 func switchAutomation(verb, undo string) handler {
 	return func(v *visit) (*page, error) {
 		var r shape.AutomationRule
-		if err := v.call(http.MethodPatch, v.api("rules", v.PathValue("id")), map[string]any{"is_enabled": verb == "enable"}, &r); err != nil {
+		if err := v.call(http.MethodPatch, v.api("rules", v.PathValue("id")), shape.EnableAutomation(verb == "enable"), &r); err != nil {
 			return nil, err
 		}
 		at := v.projectURL("automation", r.ID)

@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -61,28 +61,28 @@ func (e automationEditor) Blank(name string) field {
 }
 
 // definitionOf makes a request of the blanks that go with the chosen trigger and action.
-func definitionOf(typed url.Values) (map[string]any, error) {
+func definitionOf(typed url.Values, chosen func(name string) bool) (body shape.AutomationPatch, err error) {
 	trigger := typed.Get("trigger")
 	action := cmp.Or(typed.Get("action_"+trigger), rule.Actions(trigger)[0])
-	body := map[string]any{"action": action}
+	body.Action = bind.Set(&action)
 	for _, f := range rule.Fields() {
 		text := strings.TrimSpace(typed.Get(f.Name))
 		switch {
-		case blankLabels[f.Name] == "" || !f.Applies(trigger, action):
+		case blankLabels[f.Name] == "" || !f.Applies(trigger, action) || !chosen(f.Name):
 		case f.Kind == rule.List:
-			body[f.Name] = typed[f.Name]
+			body.Set(f.Name, typed[f.Name])
 		case f.Kind == rule.Flag:
-			body[f.Name] = text != ""
+			body.Set(f.Name, text != "")
 		case text == "":
-			body[f.Name] = nil
+			body.Set(f.Name, nil)
 		case f.Kind != rule.Number:
-			body[f.Name] = text
+			body.Set(f.Name, text)
 		default:
 			n, err := strconv.Atoi(text)
 			if err != nil {
-				return nil, fault.Field(f.Name, "must be a whole number")
+				return body, fault.Field(f.Name, "must be a whole number")
 			}
-			body[f.Name] = n
+			body.Set(f.Name, n)
 		}
 	}
 	return body, nil
@@ -91,10 +91,10 @@ func definitionOf(typed url.Values) (map[string]any, error) {
 // dryRun replays the last week to what is typed. A definition that is refused is an answer, not an error.
 func (v *visit) dryRun(typed url.Values) (dryRun, error) {
 	d := dryRun{Slug: v.project.Slug}
-	body, err := definitionOf(typed)
+	body, err := definitionOf(typed, func(string) bool { return true })
 	if err == nil {
-		body["name"] = "dry run"
-		err = v.call(http.MethodPost, v.api("rules:dry-run"), body, &d.RuleDryRun)
+		body.Name = bind.Set(new("dry run"))
+		err = v.call(http.MethodPost, v.api("rules:dry-run"), body.AsNew(), &d.RuleDryRun)
 	}
 	if !fault.Is(err, fault.Invalid) && !fault.Is(err, fault.Forbidden) {
 		return d, err
@@ -181,11 +181,14 @@ func (v *visit) automationForm(values url.Values) (*form, error) {
 }
 
 func (v *visit) saveAutomation(method, at string, chosen func(name string) bool) (*page, error) {
-	body, err := definitionOf(v.PostForm)
+	typed, err := definitionOf(v.PostForm, chosen)
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(body, func(name string, _ any) bool { return !chosen(name) })
+	var body any = typed
+	if method == http.MethodPost {
+		body = typed.AsNew()
+	}
 	var r shape.AutomationRule
 	if err := v.call(method, at, body, &r); err != nil {
 		return nil, err
@@ -229,7 +232,7 @@ func editAutomationForm(v *visit) (*form, error) {
 	f.CLI = v.cli("rules", "update", short(r.ID), "--budget-per-hour", d.BudgetPerHour)
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
-		return v.saveAutomation(http.MethodPatch, v.api("rules", r.ID), func(name string) bool { return name == "action" || edited(name) })
+		return v.saveAutomation(http.MethodPatch, v.api("rules", r.ID), edited)
 	}
 	return f, nil
 }

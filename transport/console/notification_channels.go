@@ -1,7 +1,7 @@
 package console
 
 import (
-	"maps"
+	"encoding/json"
 	"net/http"
 	"regexp"
 	"slices"
@@ -149,7 +149,8 @@ func newChannelForm(v *visit) (*form, error) {
 		Fields: append([]field{{Name: "name", Label: "Name", Placeholder: "ops", Required: true}}, settings...),
 		Verb:   "Add channel", Cancel: v.projectURL("notifications", "channels"), CLI: v.channelExample(kind)}
 	f.Do = func() (*page, error) {
-		return v.saveChannel(http.MethodPost, v.api("notifications", "channels"), f, map[string]any{"name": v.value("name"), "kind": kind})
+		body := shape.NewChannel{Name: v.value("name"), Kind: kind}
+		return v.saveChannel(http.MethodPost, v.api("notifications", "channels"), f, &body, &body.Settings)
 	}
 	if kind == "email" {
 		return v.askAgain(f, "")
@@ -158,13 +159,15 @@ func newChannelForm(v *visit) (*form, error) {
 }
 
 // saveChannel sends body with the settings, if any were typed.
-func (v *visit) saveChannel(method, at string, f *form, body map[string]any) (*page, error) {
+func (v *visit) saveChannel(method, at string, f *form, body any, bodySettings *json.RawMessage) (*page, error) {
 	settings, err := v.typedSettings(f)
 	if err != nil {
 		return nil, err
 	}
 	if len(settings) > 0 {
-		body["settings"] = settings
+		if *bodySettings, err = json.Marshal(settings); err != nil {
+			return nil, err
+		}
 	}
 	var c shape.MadeChannel
 	save := func() error { return v.call(method, at, body, &c) }
@@ -217,9 +220,14 @@ func editChannelForm(v *visit) (*form, error) {
 		f.Fields = append(f.Fields, setting)
 	}
 	f.Do = func() (*page, error) {
-		body := map[string]any{"name": v.value("name"), "is_enabled": v.value("is_enabled") != ""}
-		maps.DeleteFunc(body, func(name string, _ any) bool { return !edited(name) })
-		return v.saveChannel(http.MethodPatch, v.api("notifications", "channels", c.ID), f, body)
+		var body shape.ChannelPatch
+		if edited("name") {
+			body.Name = new(v.value("name"))
+		}
+		if edited("is_enabled") {
+			body.IsEnabled = new(v.value("is_enabled") != "")
+		}
+		return v.saveChannel(http.MethodPatch, v.api("notifications", "channels", c.ID), f, &body, &body.Settings)
 	}
 	if c.Kind == "email" {
 		return v.askAgain(f, "to change the settings")

@@ -2,13 +2,13 @@ package console
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -74,9 +74,26 @@ func (v *visit) saveRule(method, at string, chosen func(name string) bool) (*pag
 	if !v.PostForm.Has("channels") {
 		return nil, fault.Field("channels", "choose at least one channel")
 	}
-	body := map[string]any{"name": v.value("name"), "trigger": v.value("trigger"), "pattern": optional.Of(v.value("pattern")),
-		"channels": v.PostForm["channels"], "group_seconds": group}
-	maps.DeleteFunc(body, func(name string, _ any) bool { return !chosen(name) })
+	var typed shape.NotificationRulePatch
+	if chosen("name") {
+		typed.Name = new(v.value("name"))
+	}
+	if chosen("trigger") {
+		typed.Trigger = new(v.value("trigger"))
+	}
+	if chosen("pattern") {
+		typed.Pattern = bind.Set(optional.Of(v.value("pattern")))
+	}
+	if chosen("channels") {
+		typed.Channels = shape.UUIDs(v.PostForm["channels"])
+	}
+	if chosen("group_seconds") {
+		typed.GroupSeconds = &group
+	}
+	var body any = typed
+	if method == http.MethodPost {
+		body = typed.AsNew()
+	}
 	return done(v.projectURL("notifications", "rules"), "Saved "+v.value("name")+"."), v.call(method, at, body, nil)
 }
 
@@ -151,7 +168,7 @@ func deleteRuleForm(v *visit) (*form, error) {
 func switchRule(verb, undo string) handler {
 	return func(v *visit) (*page, error) {
 		var r shape.Rule
-		body := map[string]any{"is_enabled": verb == "enable"}
+		body := shape.NotificationRulePatch{IsEnabled: new(verb == "enable")}
 		if err := v.call(http.MethodPatch, v.api("notifications", "rules", v.PathValue("id")), body, &r); err != nil {
 			return nil, err
 		}

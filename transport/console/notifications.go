@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -56,7 +57,9 @@ func (v *visit) notifySetup() (*notifySetup, error) {
 	}
 	for i, c := range s.Channels {
 		var newest shape.Page[*deliveryRow]
-		if err := v.get(query(v.api("notifications"), "channel_id", c.ID, "limit", 1), &newest); err != nil {
+		q := shape.NotificationsQuery{ChannelID: shape.UUID(c.ID)}
+		q.Limit = 1
+		if err := v.get(withQuery(v.api("notifications"), bind.Values(q)), &newest); err != nil {
 			return nil, err
 		}
 		if len(newest.Items) > 0 {
@@ -194,7 +197,7 @@ func (d deliveryRow) lead() string {
 // deliveryByPrefix looks among the newest deliveries, which are those whose short ids a list has just printed.
 func (v *visit) deliveryByPrefix(prefix string) (*page, error) {
 	var newest shape.Page[shape.Notification]
-	if err := v.get(query(v.api("notifications"), "limit", 500), &newest); err != nil {
+	if err := v.get(withQuery(v.api("notifications"), bind.Values(shape.PageQuery{Limit: 500})), &newest); err != nil {
 		return nil, err
 	}
 	found := slices.DeleteFunc(newest.Items, func(n shape.Notification) bool { return !strings.HasPrefix(n.ID, strings.ToLower(prefix)) })

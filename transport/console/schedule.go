@@ -2,11 +2,11 @@ package console
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"signalbox/appliance/agent/schedule"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -39,7 +39,8 @@ func schedulePage(v *visit) (*page, error) {
 		return nil, err
 	}
 	d := &scheduleView{scheduleRow: scheduleRow{Schedule: s.Schedule, zone: v.scheduleZone(s.Timezone)}, Slug: v.project.Slug, Misfires: s.Misfires}
-	if err := v.get(query(v.api("schedules", id, "fires"), "limit", pastRunsShown), &d.Runs); err != nil {
+	recent := bind.Values(shape.ScheduleFiresQuery{Limit: pastRunsShown})
+	if err := v.get(withQuery(v.api("schedules", id, "fires"), recent), &d.Runs); err != nil {
 		return nil, err
 	}
 	if d.Why, err = v.whySchedule(d.Slug, id); err != nil {
@@ -48,7 +49,7 @@ func schedulePage(v *visit) (*page, error) {
 	d.trimWhy()
 	if !s.IsEnabled {
 		d.Next.Instead = "None while the schedule is disabled."
-	} else if d.Next, err = v.nextRuns(url.Values{"schedule_id": {id}}); err != nil {
+	} else if d.Next, err = v.nextRuns(shape.SchedulePreviewQuery{ScheduleID: shape.UUID(id)}); err != nil {
 		return nil, err
 	}
 	return &page{View: "schedule", Data: d, Title: s.Name, State: d.State(), Lead: d.lead(), Actions: v.scheduleActions(&s.Schedule),
@@ -134,7 +135,8 @@ func runScheduleForm(v *visit) (*form, error) {
 		Verb: "Run now", Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "trigger", short(s.ID)),
 		Do: func() (*page, error) {
 			var made shape.TriggeredSchedule
-			if err := v.call(http.MethodPost, v.api("schedules", s.ID, "trigger"), map[string]any{"fire_id": v.requestID()}, &made); err != nil {
+			body := shape.ScheduleTrigger{FireID: shape.UUID(v.requestID())}
+			if err := v.call(http.MethodPost, v.api("schedules", s.ID, "trigger"), body, &made); err != nil {
 				return nil, err
 			}
 			if made.Fire == nil {
@@ -159,7 +161,8 @@ func deleteScheduleForm(v *visit) (*form, error) {
 	}
 	f.Do = func() (*page, error) {
 		var asked shape.Asked
-		if err := v.call(http.MethodDelete, query(v.api("schedules", s.ID), "forget", v.value("forget")), nil, &asked); err != nil {
+		how := bind.Values(shape.DeleteScheduleQuery{Forget: v.value("forget") == "true"})
+		if err := v.call(http.MethodDelete, withQuery(v.api("schedules", s.ID), how), nil, &asked); err != nil {
 			return nil, err
 		}
 		if asked.Pending {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -23,6 +23,8 @@ var (
 	catchUpOptions = []option{{Value: "fire_one_missed", Label: "Run once to catch up"},
 		{Value: "fire_all_missed", Label: "Run every missed slot"}, {Value: "skip", Label: "Skip missed slots"}}
 )
+
+const argsExample, kwargsExample = `[1, "a"]`, `{"full": true}`
 
 // nextRuns is a preview of a timing. Without runs, Instead says why.
 type nextRuns struct {
@@ -40,9 +42,9 @@ type nextRun struct {
 }
 
 // nextRuns asks the scheduler's own rules. A timing that they refuse is an answer, not an error.
-func (v *visit) nextRuns(timing url.Values) (nextRuns, error) {
+func (v *visit) nextRuns(timing shape.SchedulePreviewQuery) (nextRuns, error) {
 	var p shape.SchedulePreview
-	switch err := v.get(withQuery(v.api("schedules:preview"), timing), &p); {
+	switch err := v.get(withQuery(v.api("schedules:preview"), bind.Values(timing)), &p); {
 	case fault.Is(err, fault.Invalid):
 		field, rule := fault.FieldOf(err)
 		text := fault.Message(err)
@@ -76,22 +78,16 @@ func (v *visit) typedRuns(id string) (nextRuns, error) {
 	if v.value("expression") == "" && (id == "" || v.Form.Has("expression")) {
 		return nextRuns{Instead: "Enter a timing to see its next five runs."}, nil
 	}
-	timing := url.Values{}
-	if id != "" {
-		timing.Set("schedule_id", id)
-	}
-	for _, name := range timingFields {
-		if value := v.value(name); value != "" {
-			timing.Set(name, strings.ReplaceAll(value, "\t", " "))
-		}
-	}
+	typed := func(name string) *string { return optional.Of(strings.ReplaceAll(v.value(name), "\t", " ")) }
+	timing := shape.SchedulePreviewQuery{ScheduleID: shape.UUID(id), Kind: typed("kind"), Expression: typed("expression"),
+		Timezone: typed("timezone"), DayRule: typed("day_rule")}
 	runs, err := v.nextRuns(timing)
 	if _, notNumber := strconv.Atoi(v.value("expression")); !runs.Invalid || notNumber == nil { // a number may begin any timing
 		return runs, err
 	}
 	// The field's help shows all kinds of timing, so people type one and overlook the choice above it.
 	for _, kind := range kindOptions {
-		timing.Set("kind", kind.Value)
+		timing.Kind = &kind.Value
 		if other, err := v.nextRuns(timing); err != nil || len(other.Runs) > 0 {
 			runs.atExpression = "For this timing, set Repeat to “" + kind.Label + "”"
 			runs.Instead = runs.atExpression + "."
@@ -146,8 +142,8 @@ func (v *visit) scheduleForm(s *shape.Schedule, engines []string) (*form, error)
 			{Name: "task_name", Label: "Task", Value: s.TaskName, Placeholder: "reports.nightly", Options: options(tasks...), Required: true},
 			{Name: "engine", Label: "Engine", Value: s.Engine, Placeholder: "celery", Options: options(engines...), Required: true},
 			{Name: "queue", Label: "Queue", Value: plain(s.Queue), Placeholder: "The task’s default"},
-			{Name: "args", Label: "Arguments", Kind: "textarea", Value: editableJSON(s.Args), Placeholder: `[1, "a"]`},
-			{Name: "kwargs", Label: "Keyword arguments", Kind: "textarea", Value: editableJSON(s.Kwargs), Placeholder: `{"full": true}`},
+			{Name: "args", Label: "Arguments", Kind: "textarea", Value: editableJSON(s.Args), Placeholder: argsExample},
+			{Name: "kwargs", Label: "Keyword arguments", Kind: "textarea", Value: editableJSON(s.Kwargs), Placeholder: kwargsExample},
 			kind,
 			{Name: "expression", Label: "Timing", Value: s.Expression, Required: true,
 				Help: "Cron: 30 1 * * * (minute, hour, day, month, weekday) or @daily. Interval: 15m. Once: 2030-06-01 08:00."},
@@ -175,24 +171,44 @@ func editableJSON(raw json.RawMessage) string {
 	return b.String()
 }
 
+// typedSchedule reads the chosen fields of the form.
+func (v *visit) typedSchedule(chosen func(name string) bool) (p shape.SchedulePatch, err error) {
+	text := func(name string) *string {
+		if v.PostForm.Has(name) && chosen(name) {
+			return new(v.value(name))
+		}
+		return nil
+	}
+	arguments := func(name, empty, example string) json.RawMessage {
+		value := text(name)
+		switch {
+		case value == nil:
+			return nil
+		case *value == "" || *value == "null":
+			value = &empty
+		case err == nil && !json.Valid([]byte(*value)):
+			err = fault.Field(name, "must be JSON, such as %s", example)
+		}
+		return json.RawMessage(*value)
+	}
+	p.Name, p.TaskName, p.Engine, p.Kind, p.Expression = text("name"), text("task_name"), text("engine"), text("kind"), text("expression")
+	p.Timezone, p.CatchUp, p.DayRule = text("timezone"), text("catch_up"), text("day_rule")
+	p.Args, p.Kwargs = arguments("args", "[]", argsExample), arguments("kwargs", "{}", kwargsExample)
+	if queue := text("queue"); queue != nil {
+		p.Queue = bind.Set(optional.Of(*queue))
+	}
+	return p, err
+}
+
 // saveSchedule sends the chosen fields of the form.
 func (v *visit) saveSchedule(method, at string, f *form, chosen func(name string) bool) (*page, error) {
-	body := map[string]any{}
-	for _, field := range f.Fields {
-		name, value := field.Name, v.value(field.Name)
-		switch {
-		case field.Kind == "hidden" || !v.PostForm.Has(name) || !chosen(name):
-		case name == "queue":
-			body[name] = optional.Of(value)
-		case field.Kind != "textarea":
-			body[name] = value
-		case value == "" || value == "null":
-			body[name] = map[string]any{"args": []any{}, "kwargs": struct{}{}}[name]
-		case !json.Valid([]byte(value)):
-			return nil, fault.Field(name, "must be JSON, such as %s", field.Placeholder)
-		default:
-			body[name] = json.RawMessage(value)
-		}
+	typed, err := v.typedSchedule(chosen)
+	if err != nil {
+		return nil, err
+	}
+	var body any = typed
+	if method == http.MethodPost {
+		body = typed.AsNew("")
 	}
 	var s shape.WrittenSchedule
 	if err := v.call(method, at, body, &s); err != nil {

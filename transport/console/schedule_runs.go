@@ -1,6 +1,9 @@
 package console
 
-import "signalbox/transport/api/shape"
+import (
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
 
 // runState is what pages call the status of a fire. A fire ends when its task is submitted, so none is called a success.
 type runState struct{ status, Word string }
@@ -34,7 +37,7 @@ func (r scheduleRun) Cause() string {
 
 func runsPage(v *visit) (*page, error) {
 	var schedules shape.Page[shape.Named]
-	if err := v.get(query(v.api("schedules"), "limit", pageRows), &schedules); err != nil {
+	if err := v.get(withQuery(v.api("schedules"), bind.Values(shape.PageQuery{Limit: pageRows})), &schedules); err != nil {
 		return nil, err
 	}
 	status, of := oneOf("status", "State"), oneOf("schedule_id", "Schedule")

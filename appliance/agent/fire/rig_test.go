@@ -167,7 +167,7 @@ func (r *rig) online(a agent.Agent) {
 
 func (r *rig) schedule(name, engine string, c schedule.CatchUp) schedule.Schedule {
 	r.t.Helper()
-	s := schedule.Schedule{ID: uuid.New(), Name: name}
+	s := schedule.Schedule{ID: uuid.New(), Spec: schedule.Spec{Name: name}}
 	r.update(func(tx *store.Tx) error {
 		res, err := tx.Exec(`INSERT INTO schedules (id, project_no, engine, scheduler, name, task_name, kind, expression, timezone, priority, args, kwargs,
 			is_enabled, catch_up, source, anchor_at, decided_at, next_run_at, created_at, updated_at)

@@ -29,6 +29,9 @@ const (
 	RestartWorker = "restart_worker"
 )
 
+// Notify is accepted in place of Tell, which remains the stored and returned value.
+const Notify = "notify"
+
 // Triggers lists what a rule can watch for.
 func Triggers() []string { return []string{TaskFailed, QueueDeep, AgentAway} }
 
@@ -250,6 +253,9 @@ func checkText(name string, p *string, d *Definition) error {
 	most := maxText
 	if name == "name" {
 		most = 100
+	}
+	if name == "action" && *p == Notify {
+		*p = Tell
 	}
 	switch {
 	case utf8.RuneCountInString(*p) > most || !utf8.ValidString(*p) || strings.ContainsFunc(*p, unicode.IsControl):

@@ -104,10 +104,11 @@ func BenchmarkTenThousandSchedules(b *testing.B) {
 							next = now.Add(12 * time.Hour)
 						}
 						anchor := next.Add(-c.every)
-						s := schedule.Schedule{ID: uuid.New(), ProjectNo: r.project.No, Engine: "celery", Scheduler: schedule.Own, Name: fmt.Sprintf("s-%05d", i),
-							TaskName: "tasks.tick", Kind: schedule.Interval, Expression: fmt.Sprint(int(c.every.Seconds())), Timezone: "UTC", Priority: "normal",
-							Args: []byte("[]"), Kwargs: []byte(`{"full":true}`), IsEnabled: true, CatchUp: schedule.FireOne, Source: "bench", AnchorAt: anchor,
-							DayRule: schedule.EitherDay, DecidedAt: anchor, NextRunAt: &next, CreatedAt: now, UpdatedAt: now}
+						s := schedule.Schedule{ID: uuid.New(), ProjectNo: r.project.No, Scheduler: schedule.Own, IsEnabled: true,
+							AnchorAt: anchor, DecidedAt: anchor, NextRunAt: &next, CreatedAt: now, UpdatedAt: now,
+							Spec: schedule.Spec{Engine: "celery", Name: fmt.Sprintf("s-%05d", i), TaskName: "tasks.tick",
+								Kind: schedule.Interval, Expression: fmt.Sprint(int(c.every.Seconds())), Timezone: "UTC", Priority: "normal",
+								Args: []byte("[]"), Kwargs: []byte(`{"full":true}`), CatchUp: schedule.FireOne, Source: "bench", DayRule: schedule.EitherDay}}
 						if _, err := schedule.InsertSchedule(tx, s); err != nil {
 							return err
 						}

@@ -277,10 +277,7 @@ func (st *step) update(before Schedule, tx store.Reader) error {
 		return fault.Field("is_enabled", "of another scheduler's schedule is changed by enable and disable, which ask that scheduler")
 	}
 	next := before
-	next.Engine, next.Kind, next.Expression, next.Timezone = row.Engine, row.Kind, row.Expression, row.Timezone
-	next.TaskName, next.Queue, next.Priority, next.Args, next.Kwargs = row.TaskName, row.Queue, row.Priority, row.Args, row.Kwargs
-	next.CatchUp, next.IsEnabled, next.ExternalID, next.DayRule = row.CatchUp, row.IsEnabled, row.ExternalID, row.DayRule
-	next.Source, next.SourceHash = row.Source, row.SourceHash
+	next.Spec, next.IsEnabled = row.Spec, row.IsEnabled
 	st.ID, st.before, st.Schedule = &before.ID, before, next
 	if st.Fields = differing(&before, &next); len(st.Fields) == 0 {
 		st.Action = ImportUnchanged

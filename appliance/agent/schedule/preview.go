@@ -18,8 +18,8 @@ type Preview struct {
 // PreviewTiming returns the next n slots that the timing of d would have if it were stored now, or the error that storing it
 // would give. stored is the schedule that would be changed, or nil: it fills in what d leaves empty, and an interval that stays
 // the same keeps its grid.
-func PreviewTiming(d Definition, stored *Schedule, now time.Time, n int) (Preview, error) {
-	s := d.schedule()
+func PreviewTiming(d Spec, stored *Schedule, now time.Time, n int) (Preview, error) {
+	s := (&Definition{Spec: d}).schedule()
 	if stored != nil {
 		s = *stored
 		s.Kind, s.Expression = cmp.Or(d.Kind, s.Kind), cmp.Or(untab(d.Expression), s.Expression)

@@ -81,7 +81,7 @@ func (r *rig) update(fn func(tx *store.Tx) error) {
 
 // define makes a definition.
 func define(name string, kind schedule.Kind, expression string, how schedule.CatchUp) schedule.Definition {
-	return schedule.Definition{Name: name, Engine: "celery", Kind: kind, Expression: expression, TaskName: "tasks.tick", CatchUp: how}
+	return schedule.Definition{Spec: schedule.Spec{Name: name, Engine: "celery", Kind: kind, Expression: expression, TaskName: "tasks.tick", CatchUp: how}}
 }
 
 func (r *rig) create(d schedule.Definition) schedule.Schedule {

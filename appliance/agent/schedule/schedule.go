@@ -33,27 +33,13 @@ const (
 
 // Schedule is one schedule (agents G.1).
 type Schedule struct {
-	No         int64 // key inside the database, never shown
-	ID         uuid.UUID
-	ProjectNo  int64
-	ProjectID  uuid.UUID
-	Engine     string
-	Scheduler  string
-	Name       string // unique in its project and scheduler
-	TaskName   string
-	Kind       Kind
-	Expression string
-	Timezone   string // IANA name
-	DayRule    DayRule
-	Queue      *string
-	Priority   string // critical, high, normal or low
-	Args       []byte // JSON array
-	Kwargs     []byte // JSON object
-	IsEnabled  bool
-	CatchUp    CatchUp
-	ExternalID *string
-	Source     string
-	SourceHash *string
+	No        int64 // key inside the database, never shown
+	ID        uuid.UUID
+	ProjectNo int64
+	ProjectID uuid.UUID
+	Scheduler string
+	IsEnabled bool
+	Spec
 	// AnchorAt is where an interval counts from; slots lie strictly after it.
 	AnchorAt time.Time
 	// DecidedAt is the last slot that was decided, or the time from which slots count: the next lies after it.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
@@ -81,18 +80,18 @@ func TestUpdateEnableDisable(t *testing.T) {
 	r.run(start.Add(25 * time.Minute))
 
 	// A change of the timing counts from now; of anything else it does not.
-	got, err := r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{TaskName: access.SetTo("tasks.other")})
+	got, err := r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Edit: func(s *schedule.Spec) { s.TaskName = "tasks.other" }})
 	if err != nil || !got.NextRunAt.Equal(start.Add(30*time.Minute)) {
 		t.Fatalf("next is %v, %v", got.NextRunAt, err)
 	}
-	got, err = r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Expression: access.SetTo("7m")})
+	got, err = r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Edit: func(s *schedule.Spec) { s.Expression = "7m" }})
 	if err != nil || !got.NextRunAt.Equal(start.Add(32*time.Minute)) {
 		t.Fatalf("next is %v, %v", got.NextRunAt, err)
 	}
-	_, err = r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Timezone: access.SetTo("Nowhere")})
+	_, err = r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Edit: func(s *schedule.Spec) { s.Timezone = "Nowhere" }})
 	wantFault(t, err, fault.Invalid, "timezone")
 	before := len(r.audits())
-	if _, err = r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Expression: access.SetTo("7m")}); err != nil || len(r.audits()) != before {
+	if _, err = r.sched.Update(ctx, r.by, r.project.No, s.ID, schedule.Patch{Edit: func(s *schedule.Spec) { s.Expression = "7m" }}); err != nil || len(r.audits()) != before {
 		t.Errorf("a patch that changes nothing: %v, %d audit rows more", err, len(r.audits())-before)
 	}
 

@@ -87,13 +87,13 @@ func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo 
 			return err
 		}
 		var open OpenRuns
-		if patch.IsEnabled.Set && !row.IsEnabled {
+		if patch.IsEnabled != nil && !row.IsEnabled {
 			if open, err = s.leaveRuns(tx, who, &row, patch.withdraw); err != nil {
 				return err
 			}
 		}
-		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled.Set {
-			out.Asked, err = s.askToSwitch(tx, who, &row, patch.IsEnabled.To)
+		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled != nil {
+			out.Asked, err = s.askToSwitch(tx, who, &row, *patch.IsEnabled)
 		}
 		out.OpenRuns = open
 		return err
@@ -139,13 +139,13 @@ func (s *Schedules) leaveRuns(tx *store.Tx, who access.Principal, row *Schedule,
 
 // Withdraw disables a schedule and drops its runs that came due already, which SetEnabled leaves to be delivered.
 func (s *Schedules) Withdraw(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (Shown, error) {
-	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: access.SetTo(false), withdraw: true}, switched(false))
+	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: new(false), withdraw: true}, switched(false))
 }
 
 // SetEnabled enables or disables a schedule; doing so again changes nothing. Enabling sets its failures back to 0, and slots
 // count from now on. Another scheduler is only asked: see Shown.Asked, and ask for the errors.
 func (s *Schedules) SetEnabled(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, enabled bool) (Shown, error) {
-	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: access.SetTo(enabled)}, switched(enabled))
+	return s.update(ctx, who, projectNo, id, Patch{IsEnabled: &enabled}, switched(enabled))
 }
 
 // switched is the audit action of enabling or disabling.

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -42,7 +41,7 @@ func TestTimingsAsPeopleWriteThem(t *testing.T) {
 			_, err := r.sched.Create(t.Context(), r.by, r.project, d)
 			wantFault(t, err, fault.Invalid, c.field)
 			_, err = r.sched.Update(t.Context(), r.by, r.project.No, s.ID,
-				schedule.Patch{Expression: access.SetTo(c.expression), Timezone: access.SetTo(c.zone)})
+				schedule.Patch{Edit: func(s *schedule.Spec) { s.Expression, s.Timezone = c.expression, c.zone }})
 			wantFault(t, err, fault.Invalid, c.field)
 			_, err = r.sched.Diff(t.Context(), r.project, schedule.Import{Schedules: []schedule.Definition{d}})
 			wantFault(t, err, fault.Invalid, "schedules[0]."+c.field)
@@ -85,7 +84,8 @@ func TestNotesNameTheDayRuleAndThreeRuns(t *testing.T) {
 		{"0 0 9 1-31 * 5", schedule.EitherDay, "either matches", "Tue 2027-03-02, Wed 2027-03-03, Thu 2027-03-04."},
 		{"0 9 1-31 * 5", schedule.BothDays, "", ""}, {"0 9 * * 5", schedule.EitherDay, "", ""}, {"@monthly", schedule.EitherDay, "", ""},
 	} {
-		s := schedule.Schedule{Scheduler: schedule.Own, Kind: schedule.Cron, Expression: c.expression, Timezone: "Asia/Tokyo", DayRule: c.rule}
+		s := schedule.Schedule{Scheduler: schedule.Own,
+			Spec: schedule.Spec{Kind: schedule.Cron, Expression: c.expression, Timezone: "Asia/Tokyo", DayRule: c.rule}}
 		note := strings.ReplaceAll(strings.Join(s.Notes(start).Texts(), ""), "T09:00:00+09:00", "")
 		if (note == "") != (c.says == "") || !strings.Contains(note, c.says) || !strings.HasSuffix(note, c.runs) {
 			t.Errorf("%q, %s: %q", c.expression, c.rule, note)

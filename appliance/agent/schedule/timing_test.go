@@ -290,6 +290,6 @@ func TestCronRefusals(t *testing.T) {
 }
 
 func newTiming(kind schedule.Kind, expression, zone string, anchor time.Time) (schedule.Timing, error) {
-	s := schedule.Schedule{Kind: kind, Expression: expression, Timezone: zone, AnchorAt: anchor}
+	s := schedule.Schedule{AnchorAt: anchor, Spec: schedule.Spec{Kind: kind, Expression: expression, Timezone: zone}}
 	return s.Timing()
 }

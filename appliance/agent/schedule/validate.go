@@ -9,7 +9,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -33,15 +32,13 @@ func Priorities() []string { return []string{"critical", "high", "normal", "low"
 
 var adapterRule = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 
-// Definition is what a person says of a schedule. Empty fields take their defaults; Name, Engine, Kind, Expression and
-// TaskName are required.
-type Definition struct {
-	Name       string
+// Spec holds the editable fields of a schedule. Stored schedules, definitions and patches all share it.
+type Spec struct {
+	Name       string // unique in its project and scheduler
 	Engine     string
-	Scheduler  string // default: Own
 	Kind       Kind
 	Expression string
-	Timezone   string  // default: UTC
+	Timezone   string  // IANA name; default: UTC
 	DayRule    DayRule // default: see usualDayRule
 	TaskName   string
 	Queue      *string
@@ -49,68 +46,45 @@ type Definition struct {
 	Args       []byte  // JSON array; default: []
 	Kwargs     []byte  // JSON object; default: {}
 	CatchUp    CatchUp // default: fire_one_missed
-	IsEnabled  *bool   // default: true; of an import: what is there
 	ExternalID *string
 	Source     string // default: dashboard
 	SourceHash *string
 }
 
-// Patch changes some fields of a schedule. The scheduler of a schedule never changes.
+// Definition is a schedule to create or import. Empty fields take their defaults; Name, Engine, Kind, Expression and TaskName
+// are required.
+type Definition struct {
+	Spec
+	Scheduler string // default: Own
+	IsEnabled *bool  // default: true; an import keeps the current value
+}
+
+// Patch changes a schedule, but never its scheduler. Nil fields change nothing.
 type Patch struct {
-	Name       access.Change[string]
-	Engine     access.Change[string]
-	Kind       access.Change[Kind]
-	Expression access.Change[string]
-	Timezone   access.Change[string]
-	DayRule    access.Change[DayRule]
-	TaskName   access.Change[string]
-	Queue      access.Change[*string]
-	Priority   access.Change[string]
-	Args       access.Change[[]byte]
-	Kwargs     access.Change[[]byte]
-	CatchUp    access.Change[CatchUp]
-	IsEnabled  access.Change[bool]
-	ExternalID access.Change[*string]
-	Source     access.Change[string]
-	SourceHash access.Change[*string]
+	Edit      func(*Spec) // called inside the transaction, with the stored values
+	IsEnabled *bool
 
 	withdraw bool // see Schedules.Withdraw
 }
 
 func (p *Patch) apply(s *Schedule) {
-	set(p.Name, &s.Name)
-	set(p.Engine, &s.Engine)
-	set(p.Kind, &s.Kind)
-	set(p.Expression, &s.Expression)
-	s.Expression = untab(s.Expression)
-	if p.Timezone.Set {
-		s.Timezone = zoneName(p.Timezone.To)
+	zone := s.Timezone
+	if p.Edit != nil {
+		p.Edit(&s.Spec)
 	}
-	set(p.DayRule, &s.DayRule)
-	set(p.TaskName, &s.TaskName)
-	set(p.Queue, &s.Queue)
-	set(p.Priority, &s.Priority)
-	set(p.Args, &s.Args)
-	set(p.Kwargs, &s.Kwargs)
-	set(p.CatchUp, &s.CatchUp)
-	set(p.IsEnabled, &s.IsEnabled)
-	set(p.ExternalID, &s.ExternalID)
-	set(p.Source, &s.Source)
-	set(p.SourceHash, &s.SourceHash)
-}
-
-func set[T any](c access.Change[T], field *T) {
-	if c.Set {
-		*field = c.To
+	s.Expression = untab(s.Expression)
+	if s.Timezone != zone {
+		s.Timezone = zoneName(s.Timezone)
+	}
+	if p.IsEnabled != nil {
+		s.IsEnabled = *p.IsEnabled
 	}
 }
 
 // schedule fills the defaults in.
 func (d *Definition) schedule() Schedule {
-	s := Schedule{Name: d.Name, Engine: d.Engine, Scheduler: d.Scheduler, Kind: d.Kind, Expression: untab(d.Expression),
-		Timezone: zoneName(d.Timezone), DayRule: d.DayRule,
-		TaskName: d.TaskName, Queue: d.Queue, Priority: d.Priority, Args: d.Args, Kwargs: d.Kwargs, CatchUp: d.CatchUp,
-		IsEnabled: d.IsEnabled == nil || *d.IsEnabled, ExternalID: d.ExternalID, Source: d.Source, SourceHash: d.SourceHash}
+	s := Schedule{Spec: d.Spec, Scheduler: d.Scheduler, IsEnabled: d.IsEnabled == nil || *d.IsEnabled}
+	s.Expression, s.Timezone = untab(s.Expression), zoneName(s.Timezone)
 	orDefault(&s.Scheduler, Own)
 	orDefault(&s.Timezone, "UTC")
 	orDefault(&s.Priority, "normal")

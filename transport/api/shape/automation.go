@@ -32,7 +32,7 @@ type AutomationRule struct {
 	ID            string         `json:"id"`
 	Definition    RuleDefinition `json:"definition"`
 	Sentence      string         `json:"sentence"`
-	State         string         `json:"state"`
+	State         string         `json:"state" limit:"enum=enabled|disabled|stopped"`
 	StoppedAt     *Time          `json:"stopped_at"`
 	StoppedReason *string        `json:"stopped_reason"`
 	Strikes       int            `json:"strikes"`
@@ -89,7 +89,7 @@ type RulesImported struct {
 
 // RuleChange is what it does to one rule.
 type RuleChange struct {
-	Action   string `json:"action"`
+	Action   string `json:"action" limit:"enum=create|update|unchanged|delete"`
 	Name     string `json:"name"`
 	Sentence string `json:"sentence"`
 }

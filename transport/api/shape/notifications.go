@@ -4,13 +4,13 @@ package shape
 type Notification struct {
 	ID            string  `json:"id"`
 	Trigger       string  `json:"trigger"`
-	RuleID        *string `json:"rule_id"`
+	RuleID        *string `json:"rule_id" doc:"Null for a test, a custom message or a deleted rule"`
 	RuleName      string  `json:"rule_name"`
 	ChannelID     string  `json:"channel_id"`
 	ChannelName   string  `json:"channel_name"`
 	Subject       string  `json:"subject"`
 	Collected     int64   `json:"collected"`
-	State         string  `json:"state"`
+	State         string  `json:"state" limit:"enum=pending|delivered|dead"`
 	Attempts      int     `json:"attempts"`
 	NextAttemptAt *Time   `json:"next_attempt_at"`
 	LastError     *string `json:"last_error"`
@@ -23,10 +23,10 @@ type Channel struct {
 	ID        string `json:"id"`
 	Name      string `json:"name"`
 	Kind      string `json:"kind"`
-	Target    string `json:"target"`
+	Target    string `json:"target" doc:"The part of the settings that is not secret"`
 	IsEnabled bool   `json:"is_enabled"`
-	Failures  int    `json:"failures"`
-	RetryAt   *Time  `json:"retry_at"`
+	Failures  int    `json:"failures" doc:"Failed attempts since the last success"`
+	RetryAt   *Time  `json:"retry_at" doc:"Nothing is sent before this; null without failures"`
 	CreatedAt Time   `json:"created_at"`
 	UpdatedAt Time   `json:"updated_at"`
 }
@@ -35,7 +35,7 @@ type Channel struct {
 type MadeChannel struct {
 	Channel
 	Warnings      []string `json:"warnings"`
-	SigningSecret *string  `json:"signing_secret,omitempty"`
+	SigningSecret *string  `json:"signing_secret,omitempty" doc:"If one was generated; shown only once"`
 }
 
 // Rule is a rule.
@@ -46,7 +46,7 @@ type Rule struct {
 	Pattern      *string  `json:"pattern"`
 	GroupSeconds int      `json:"group_seconds"`
 	IsEnabled    bool     `json:"is_enabled"`
-	Channels     []string `json:"channels"`
+	Channels     []string `json:"channels" doc:"Channel ids"`
 	CreatedAt    Time     `json:"created_at"`
 	UpdatedAt    Time     `json:"updated_at"`
 }
@@ -54,5 +54,5 @@ type Rule struct {
 // NotificationDetail is a notification with what it says.
 type NotificationDetail struct {
 	Notification
-	Body Opaque `json:"body"`
+	Body Opaque `json:"body" doc:"The payload that webhooks receive"`
 }

@@ -14,7 +14,7 @@ type Fire struct {
 	ScheduleID   string  `json:"schedule_id"`
 	ScheduleName string  `json:"schedule_name"`
 	Engine       string  `json:"engine"`
-	Origin       string  `json:"origin"`
+	Origin       string  `json:"origin" limit:"enum=slot|catch_up|trigger"`
 	SlotAt       *Time   `json:"slot_at"`
 	CommandID    *string `json:"command_id"`
 	Status       string  `json:"status"`
@@ -25,8 +25,8 @@ type Fire struct {
 	FinishedAt   *Time   `json:"finished_at"`
 	ErrorCode    *string `json:"error_code"`
 	ErrorMessage *string `json:"error_message"`
-	Held         bool    `json:"held,omitempty"` // it is buffered, and held after a restore
-	Sent         bool    `json:"sent,omitempty"` // it has failed, but was sent to an agent and may have run
+	Held         bool    `json:"held,omitempty" doc:"Buffered, and held after a restore"`
+	Sent         bool    `json:"sent,omitempty" doc:"It failed after it was sent to an agent, so it may have run"`
 }
 
 // StatusText is the status with what qualifies it.
@@ -65,7 +65,7 @@ type FireExplanation struct {
 	Fire       Fire            `json:"fire"`
 	Summary    string          `json:"summary"`
 	Sentences  []string        `json:"sentences"`
-	Codes      []string        `json:"sentence_codes"` // one for each sentence; most are empty
+	Codes      []string        `json:"sentence_codes" doc:"One for each sentence; most are empty"`
 	WaitingFor *string         `json:"waiting_for"`
 	Candidates []FireCandidate `json:"candidates"`
 	Next       NextStep        `json:"next"`
@@ -78,9 +78,9 @@ type ScheduleExplanation struct {
 	Name       string   `json:"name"`
 	Summary    string   `json:"summary"`
 	Sentences  []string `json:"sentences"`
-	Codes      []string `json:"sentence_codes"` // one for each sentence; most are empty
+	Codes      []string `json:"sentence_codes" doc:"One for each sentence; most are empty"`
 	Buffered   int      `json:"buffered"`
-	Held       int      `json:"held,omitempty"` // after a restore; not among the buffered
+	Held       int      `json:"held,omitempty" doc:"Runs held after a restore; not counted in buffered"`
 	ExpiresAt  *Time    `json:"expires_at"`
 	Next       NextStep `json:"next"`
 }
@@ -129,12 +129,12 @@ type Misfire struct {
 type ScheduleDetail struct {
 	Schedule
 	Notes    []string  `json:"notes"`
-	Misfires []Misfire `json:"misfires"`
+	Misfires []Misfire `json:"misfires" doc:"At most 20, newest first"`
 }
 
 // ImportChange is what an import does to one schedule.
 type ImportChange struct {
-	Action string   `json:"action"`
+	Action string   `json:"action" limit:"enum=create|update|unchanged|delete|fail"`
 	Name   string   `json:"name"`
 	ID     *string  `json:"id"`
 	Fields []string `json:"fields"`
@@ -156,7 +156,7 @@ type (
 		Updated  int            `json:"updated"`
 		Deleted  int            `json:"deleted"`
 		Failed   int            `json:"failed"`
-		Errors   map[int]string `json:"errors"` // by place in the request
+		Errors   map[int]string `json:"errors" doc:"By index in the request"`
 	}
 	ImportDiff struct {
 		Import
@@ -170,11 +170,10 @@ type (
 type WrittenSchedule struct {
 	Schedule
 	Asked
-	Notes    []string `json:"notes"`
-	Warnings []string `json:"warnings"`
-	// The runs that came due before the schedule was disabled and may still happen.
-	WaitingRuns int `json:"waiting_runs,omitempty"`
-	SentRuns    int `json:"sent_runs,omitempty"`
+	Notes       []string `json:"notes" doc:"How its cron expression is interpreted"`
+	Warnings    []string `json:"warnings" doc:"For example, that no agent lists its engine or scheduler"`
+	WaitingRuns int      `json:"waiting_runs,omitempty" doc:"Due before it was disabled, and still waiting for an agent"`
+	SentRuns    int      `json:"sent_runs,omitempty" doc:"Sent to an agent before it was disabled"`
 }
 
 // RunWarnings are the sentences about WaitingRuns and SentRuns.
@@ -209,7 +208,7 @@ type Fired struct {
 type TriggeredSchedule struct {
 	Schedule
 	Asked
-	Fire *Fired `json:"fire"`
+	Fire *Fired `json:"fire" doc:"Null if another scheduler was sent a command instead"`
 }
 
 // Resync counts those who were asked for their schedules.
@@ -223,5 +222,5 @@ type SchedulePreview struct {
 	Timezone    string          `json:"timezone"`
 	Runs        []Time          `json:"runs"`
 	Notes       []string        `json:"notes"`
-	MarkedNotes []term.Sentence `json:"marked_notes,omitempty"` // the notes in parts
+	MarkedNotes []term.Sentence `json:"marked_notes,omitempty" doc:"The notes in parts"`
 }

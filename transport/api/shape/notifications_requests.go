@@ -1,0 +1,62 @@
+package shape
+
+import (
+	"encoding/json"
+
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/bind"
+)
+
+// NotificationsQuery filters the list of notifications.
+type NotificationsQuery struct {
+	State     string `json:"state" check:"enum=pending|delivered|dead"`
+	ChannelID UUID   `json:"channel_id"`
+	PinQuery
+}
+
+// NewChannel creates a notification channel. Each notify.ChannelKind declares its own settings.
+type NewChannel struct {
+	Name      string          `json:"name" check:"required" limit:"min=1,max=100"`
+	Kind      string          `json:"kind" check:"required" limit:"enum=webhook|email|service"`
+	Settings  json.RawMessage `json:"settings,omitzero" limit:"required,type=object,bytes=81920" doc:"Depend on the kind"`
+	IsEnabled *bool           `json:"is_enabled,omitzero" doc:"Default: true"`
+}
+
+// ChannelPatch changes the fields of a channel that it names.
+type ChannelPatch struct {
+	Name      *string         `json:"name,omitzero" limit:"min=1,max=100"`
+	IsEnabled *bool           `json:"is_enabled,omitzero"`
+	Settings  json.RawMessage `json:"settings,omitzero" limit:"type=object,bytes=81920" doc:"Replaces all settings"`
+}
+
+// NewNotification is a custom message.
+type NewNotification struct {
+	Subject string `json:"subject,omitzero" limit:"max=200" doc:"Default: the first line of the text"`
+	Text    string `json:"text" check:"required" limit:"min=1,max=10000"`
+}
+
+// NewNotificationRule creates a notification rule.
+type NewNotificationRule struct {
+	Name         string `json:"name" check:"required" limit:"min=1,max=100"`
+	Trigger      string `json:"trigger" check:"required" limit:"enum=task_failed|agent_offline|fire_buffered|fire_expired|command_timeout|circuit_breaker|system_trouble|job_failed|job_held|daemon_offline|route_broken|automation_stopped"`
+	Pattern      string `json:"pattern,omitzero" limit:"max=200" doc:"Names to match, with * and ?"`
+	Channels     []UUID `json:"channels" check:"max=100" limit:"required,min=1,max=20"`
+	GroupSeconds *int   `json:"group_seconds,omitzero" check:"min=1" limit:"min=10,max=86400" msg:"must be at least 1" typemsg:"must be an integer" doc:"Default: 300"`
+	IsEnabled    *bool  `json:"is_enabled,omitzero" doc:"Default: true"`
+}
+
+// NotificationRulePatch changes the fields of a notification rule that it names.
+type NotificationRulePatch struct {
+	Name         *string               `json:"name,omitzero" limit:"min=1,max=100"`
+	IsEnabled    *bool                 `json:"is_enabled,omitzero"`
+	GroupSeconds *int                  `json:"group_seconds,omitzero" check:"min=1" limit:"min=10,max=86400" msg:"must be at least 1" typemsg:"must be an integer"`
+	Trigger      *string               `json:"trigger,omitzero" limit:"enum=task_failed|agent_offline|fire_buffered|fire_expired|command_timeout|circuit_breaker|system_trouble|job_failed|job_held|daemon_offline|route_broken|automation_stopped"`
+	Pattern      bind.Nullable[string] `json:"pattern,omitzero" limit:"max=200" doc:"Null matches all names"`
+	Channels     []UUID                `json:"channels,omitzero" check:"max=100" limit:"min=1,max=20"`
+}
+
+// AsNew is the request that creates a rule with these fields.
+func (p NotificationRulePatch) AsNew() NewNotificationRule {
+	return NewNotificationRule{Name: optional.Value(p.Name), Trigger: optional.Value(p.Trigger), Pattern: optional.Value(p.Pattern.Value),
+		Channels: p.Channels, GroupSeconds: p.GroupSeconds, IsEnabled: p.IsEnabled}
+}
