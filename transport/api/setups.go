@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/maker"
 	"signalbox/appliance/room/identity"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -77,26 +78,29 @@ type setupRoute struct {
 	path           string // of one of them, up to its id; {slug} is its project
 	resource       string
 	reader, writer access.Role
-	patched        bool // PATCH disables it
+	patch          any // the body of a PATCH that disables it, or nil
 }
 
 var setupKinds = map[maker.Kind]setupRoute{
-	maker.APIKey:           {"/api-keys/", "auth", access.Admin, access.Admin, false},
-	maker.RegistrationKey:  {"/registration-keys/", roomsResource, access.Admin, access.Admin, false},
-	maker.Invitation:       {"/invitations/", "memberships", access.Admin, access.Admin, false},
-	maker.Channel:          {"/projects/{slug}/notifications/channels/", "notifications", access.Viewer, access.Admin, true},
-	maker.NotificationRule: {"/projects/{slug}/notifications/rules/", "notifications", access.Viewer, access.Admin, true},
-	maker.AutomationRule:   {"/projects/{slug}/rules/", "rules", access.Viewer, access.Operator, true},
-	maker.Schedule:         {"/projects/{slug}/schedules/", "schedules", access.Viewer, access.Operator, false},
-	maker.BulkRetry:        {"/projects/{slug}/bulk-retry-requests/", "commands", access.Viewer, access.Operator, false},
-	maker.Command:          {"/projects/{slug}/commands/", "commands", access.Viewer, access.Operator, false},
-	maker.Policy:           {policiesBase + "/", archiveResource, access.Viewer, access.Operator, false},
-	maker.Batch:            {"/batches/", archiveResource, access.Viewer, access.Operator, false},
-	maker.Job:              {"/jobs/", archiveResource, access.Viewer, access.Operator, false},
-	maker.Route:            {"/routes/", archiveResource, access.Viewer, access.Operator, false},
-	maker.Worker:           {"/projects/{slug}/agents/", "agents", access.Viewer, access.Admin, false},
-	maker.RoomAgent:        {"/room-agents/", roomsResource, access.Viewer, access.Admin, false},
-	maker.Person:           {"/people/", "users", access.Viewer, access.Admin, false},
+	maker.APIKey:          {"/api-keys/", "auth", access.Admin, access.Admin, nil},
+	maker.RegistrationKey: {"/registration-keys/", roomsResource, access.Admin, access.Admin, nil},
+	maker.Invitation:      {"/invitations/", "memberships", access.Admin, access.Admin, nil},
+	maker.Channel: {"/projects/{slug}/notifications/channels/", "notifications", access.Viewer, access.Admin,
+		shape.ChannelPatch{IsEnabled: new(false)}},
+	maker.NotificationRule: {"/projects/{slug}/notifications/rules/", "notifications", access.Viewer, access.Admin,
+		shape.NotificationRulePatch{IsEnabled: new(false)}},
+	maker.AutomationRule: {"/projects/{slug}/rules/", "rules", access.Viewer, access.Operator,
+		shape.AutomationPatch{AutomationOptions: shape.AutomationOptions{IsEnabled: bind.Set(new(false))}}},
+	maker.Schedule:  {"/projects/{slug}/schedules/", "schedules", access.Viewer, access.Operator, nil},
+	maker.BulkRetry: {"/projects/{slug}/bulk-retry-requests/", "commands", access.Viewer, access.Operator, nil},
+	maker.Command:   {"/projects/{slug}/commands/", "commands", access.Viewer, access.Operator, nil},
+	maker.Policy:    {policiesBase + "/", archiveResource, access.Viewer, access.Operator, nil},
+	maker.Batch:     {"/batches/", archiveResource, access.Viewer, access.Operator, nil},
+	maker.Job:       {"/jobs/", archiveResource, access.Viewer, access.Operator, nil},
+	maker.Route:     {"/routes/", archiveResource, access.Viewer, access.Operator, nil},
+	maker.Worker:    {"/projects/{slug}/agents/", "agents", access.Viewer, access.Admin, nil},
+	maker.RoomAgent: {"/room-agents/", roomsResource, access.Viewer, access.Admin, nil},
+	maker.Person:    {"/people/", "users", access.Viewer, access.Admin, nil},
 }
 
 // mayTouch decides what is listed and offered. Whether a thing is disabled is decided by its own route.
@@ -226,10 +230,10 @@ func (in innerCaller) disable(it *maker.Setup) string {
 	path := strings.Replace(k.path, "{slug}", it.Project, 1) + it.ID.String()
 	var err error
 	switch {
-	case k.patched:
-		err = in.call(http.MethodPatch, path, map[string]any{"is_enabled": false})
+	case k.patch != nil:
+		err = in.call(http.MethodPatch, path, k.patch)
 	case it.Kind == maker.Schedule:
-		err = in.call(http.MethodPost, path+"/disable?withdraw=true", nil)
+		err = in.call(http.MethodPost, path+"/disable?"+bind.Values(shape.DisableScheduleQuery{Withdraw: true}).Encode(), nil)
 	case it.Action == maker.Revoke || it.Action == maker.Remove:
 		err = in.call(http.MethodDelete, path, nil)
 	default:

@@ -71,9 +71,6 @@ func (a *API) roomsOf(s Status) *shape.RoomCounts {
 	return out
 }
 
-// maxPrefix is the longest text that is resolved: an agent's name.
-const maxPrefix = 200
-
 // resolve turns the beginning of an id, or an agent's name, into ids. Which right it needs depends on the kind.
 func (a *API) resolve(c *call, q shape.ResolveQuery) (shape.Resolved, error) {
 	if err := c.mayResolve(q.Kind); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -103,7 +104,8 @@ func (c concernLines) countRetries(v *visit) error {
 			continue
 		}
 		var g *shape.FailureDetail
-		if err := v.getIfAllowed(query(path("projects", *l.Project, "failures", l.ID), "latest", 0), &g); err != nil {
+		q := shape.FailureQuery{Latest: new(0)}
+		if err := v.getIfAllowed(withQuery(path("projects", *l.Project, "failures", l.ID), bind.Values(q)), &g); err != nil {
 			return err
 		}
 		if lines--; g == nil {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -68,7 +69,8 @@ func (g *goingOn) queues(v *visit) error {
 
 func (g *goingOn) tasks(v *visit) error {
 	var t *shape.Trend
-	if err := v.getIfAllowed(query(v.api("trends"), "last", "1h", "step", "1m"), &t); err != nil || t == nil {
+	q := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "1h", Step: "1m"}}
+	if err := v.getIfAllowed(withQuery(v.api("trends"), bind.Values(q)), &t); err != nil || t == nil {
 		return err
 	}
 	points, period := t.Total.Points, "in the last hour"
@@ -88,7 +90,8 @@ func (g *goingOn) tasks(v *visit) error {
 
 func (g *goingOn) nextRun(v *visit) error {
 	var schedules shape.Page[shape.Schedule]
-	if err := v.getIfAllowed(query(v.api("schedules"), "enabled", true, "limit", pageRows), &schedules); err != nil {
+	q := shape.SchedulesQuery{Enabled: new(true), PageQuery: shape.PageQuery{Limit: pageRows}}
+	if err := v.getIfAllowed(withQuery(v.api("schedules"), bind.Values(q)), &schedules); err != nil {
 		return err
 	}
 	due := slices.DeleteFunc(schedules.Items, func(s shape.Schedule) bool { return s.NextRunAt == nil })
@@ -112,7 +115,8 @@ func (g *goingOn) archive(v *visit) error {
 	}
 	g.Archives = true
 	var jobs shape.Page[shape.Job]
-	if err := v.get(query("/jobs", "open", true, "limit", pageRows), &jobs); err != nil {
+	q := shape.JobsQuery{Open: true, Limit: pageRows}
+	if err := v.get(withQuery("/jobs", bind.Values(q)), &jobs); err != nil {
 		return err
 	}
 	card := nowCard{ID: "jobs", Label: "Open archive jobs", URL: query(v.url("jobs"), "open", true), Value: number(len(jobs.Items)),

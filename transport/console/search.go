@@ -157,9 +157,10 @@ func (s *search) names() {
 	tasksBy := func(filter string) func(searchRow) string {
 		return func(r searchRow) string { return query(v.projectURL("tasks"), filter, r.Name) }
 	}
-	s.list("Failure", "triangle-alert", query(v.api("failures"), "limit", 200), below(v.projectURL("failures")))
-	s.list("Tasks", "list-checks", query(v.api("trends"), "by", "task", "last", "24h", "step", "6h", "limit", 100), tasksBy("name"))
-	s.list("Schedule", "calendar-clock", query(v.api("schedules"), "limit", 500), below(v.projectURL("schedules")))
+	s.list("Failure", "triangle-alert", withQuery(v.api("failures"), bind.Values(shape.PageQuery{Limit: 200})), below(v.projectURL("failures")))
+	byTask := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "24h", Step: "6h"}, By: "task", Limit: new(100)}
+	s.list("Tasks", "list-checks", withQuery(v.api("trends"), bind.Values(byTask)), tasksBy("name"))
+	s.list("Schedule", "calendar-clock", withQuery(v.api("schedules"), bind.Values(shape.PageQuery{Limit: 500})), below(v.projectURL("schedules")))
 	s.list("Worker", "cpu", v.api("workers"), below(v.projectURL("workers")))
 	s.list("Queue", "layers", v.api("queues"), tasksBy("queue"))
 	s.list("Agent", "plug", v.api("agents"), below(v.projectURL("agents")))
@@ -169,7 +170,7 @@ func (s *search) names() {
 	if v.c.Archive {
 		s.list("Daemon", "hard-drive", "/daemons", below(v.url("daemons")))
 		s.list("Route", "route", "/routes", below(v.url("routes")))
-		s.list("Job", "arrow-left-right", query("/jobs", "limit", 100), below(v.url("jobs")))
+		s.list("Job", "arrow-left-right", withQuery("/jobs", bind.Values(shape.JobsQuery{Limit: 100})), below(v.url("jobs")))
 	}
 }
 
@@ -196,7 +197,7 @@ func (s *search) message() {
 		return
 	}
 	var rooms shape.Matches
-	s.get(query("/resolve", "kind", "room", "text", m[1]), &rooms)
+	s.get(withQuery("/resolve", bind.Values(shape.ResolveNameQuery{Kind: "room", Text: m[1]})), &rooms)
 	for _, room := range rooms.Matches {
 		s.add(matchWhole, "Message", "messages-square", room.Name+":"+m[2], s.v.url("rooms", room.ID)+"#"+m[2])
 	}
@@ -207,7 +208,7 @@ func (s *search) ids() {
 	v, isID := s.v, idStart.MatchString(s.Text)
 	if isID && v.c.Archive {
 		var jobs shape.Matches
-		s.get(query("/archive/resolve", "kind", "job", "text", s.Text), &jobs)
+		s.get(withQuery("/archive/resolve", bind.Values(shape.ArchiveResolveQuery{Kind: "job", Text: s.Text})), &jobs)
 		for _, job := range jobs.Matches {
 			s.add(matchWhole, "Job", "arrow-left-right", job.Name, v.url("jobs", job.ID))
 		}
@@ -232,7 +233,9 @@ func (s *search) ids() {
 	// No index finds a part of an id, so this comes last, and not for every letter that is typed.
 	if len(s.Hits) == 0 && (engine != "" && len(taskID) >= 4 || isID && len(taskID) >= 8) {
 		var tasks shape.Page[shape.TaskBrief]
-		s.get(query(v.api("tasks"), "search", taskID, "brief", true, "partial", true, "limit", hitsOfKind), &tasks)
+		q := shape.TasksQuery{Search: taskID, Brief: true}
+		q.Partial, q.Limit = true, hitsOfKind
+		s.get(withQuery(v.api("tasks"), bind.Values(q)), &tasks)
 		if s.SearchedBackTo = tasks.SearchedBackTo; s.SearchedBackTo != nil {
 			s.OlderTasks = query(v.projectURL("tasks"), "search", taskID, "cursor", *tasks.NextCursor)
 		}

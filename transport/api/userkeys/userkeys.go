@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -65,7 +66,7 @@ func Of(user string, get func(path string, query url.Values, out any) error) (Li
 		into       any
 	}{
 		{"API keys", "/api-keys", nil, &apiKeys},
-		{"registration keys", "/registration-keys", url.Values{"person_id": {user}}, &registrationKeys},
+		{"registration keys", "/registration-keys", bind.Values(shape.RegistrationKeysQuery{PersonID: shape.UUID(user)}), &registrationKeys},
 		{"room agents", "/room-agents", nil, &agents},
 	} {
 		if err := get(source.path, source.query, source.into); fault.Is(err, fault.Forbidden) {
