@@ -191,7 +191,7 @@ func (p *rooms) saveConnections(ctx context.Context) error {
 			return nil
 		}
 		if err := p.connections.Save(ctx); err != nil && ctx.Err() == nil {
-			p.log.Warn().Err(err).Msg("connections of room agents are not saved, and a crash would undo their changes; it will be tried again")
+			p.log.Warn().Err(err).Msg("cannot save room connections; retrying, and a crash before then would lose recent changes")
 			loop.Sleep(ctx, p.clock, saveAgainAfter)
 		}
 	}
@@ -208,12 +208,12 @@ func (p *rooms) sweepMedia(ctx context.Context) (int, error) {
 func (p *rooms) close(ctx context.Context) {
 	if p.connections != nil {
 		if err := p.connections.Close(ctx); err != nil {
-			p.log.Warn().Err(err).Msg("connections of room agents were not saved at the stop")
+			p.log.Warn().Err(err).Msg("cannot save room connections at shutdown")
 		}
 	}
 	if p.stamp != nil {
 		if _, err := p.stamp.raise(ctx); err != nil { // a full disk is no reason to fail a stop
-			p.log.Warn().Err(err).Msg("the stop was not counted")
+			p.log.Warn().Err(err).Msg("cannot record the shutdown")
 		}
 	}
 }

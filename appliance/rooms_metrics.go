@@ -130,7 +130,7 @@ func (m *roomMetrics) Ended(i connection.Info, e connection.End) {
 func (m *roomMetrics) Stalled(d time.Duration) {
 	m.stalls.Inc()
 	m.stallSeconds.Add(d.Seconds())
-	m.log.Warn().Dur("stall_ms", d).Msg("the server stood still; room connections are given that time")
+	m.log.Warn().Dur("stall_ms", d).Msg("the server was stalled; extending the timeouts of room connections")
 }
 
 // Queued counts events.

@@ -16,8 +16,8 @@ func newConnectionsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "connections",
 		Short: "List, show and evict the live connections of room agents",
-		Long: `List, show and evict the live connections of room agents. They are in memory: a restart of the server ends them all, and
-clients come back by themselves.`,
+		Long: `List, show and evict the live connections of room agents. Clients reconnect automatically, including after a
+server restart.`,
 		Example: `  signalbox connections list
   signalbox connections show 5d0c
   signalbox connections evict 5d0c --yes`,
@@ -30,9 +30,9 @@ func newConnectionsListCommand(opts *options) *cobra.Command {
 	var agent string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List connections: what each covers, how far it has read, when it was last heard",
-		Long: `List connections: scope and filter, claimed rooms, how far each has read and how far that is behind the agent's newest
-event (LAG), how it is attached, when it was last heard, and the client's version.`,
+		Short: "List connections with their rooms, lag and last heartbeat",
+		Long: `List connections: scope and filter, claimed rooms, cursor, the number of events behind the agent's newest (LAG),
+transport, last heartbeat and the client's version.`,
 		Example: `  signalbox connections list
   signalbox connections list --agent build-bot --json`,
 		RunE: runList(opts, listing[shape.Connection]{
@@ -54,7 +54,7 @@ event (LAG), how it is attached, when it was last heard, and the client's versio
 			},
 		}),
 	}
-	cmd.Flags().StringVar(&agent, "agent", "", "only of this agent: name, id or unique id prefix")
+	cmd.Flags().StringVar(&agent, "agent", "", "only this agent's connections: name, id or unique id prefix")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
 	return cmd
 }
@@ -141,8 +141,8 @@ func newConnectionsEvictCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:   "evict CONNECTION",
-		Short: "End a connection: its claims, placements and role are free at once",
-		Long: `End a connection: its claims, placements and role are free at once. A healthy client opens it again by itself and resumes
+		Short: "Close a connection and release its claims, placements and role",
+		Long: `Close a connection and release its claims, placements and role. A healthy client reconnects and resumes
 after the last event it handled; to keep an agent out, rotate its key first.`,
 		Example: `  signalbox connections evict 5d0c --yes
   signalbox connections evict 5d0c --yes --json`,
@@ -153,7 +153,7 @@ after the last event it handled; to keep an agent out, rotate its key first.`,
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("End connection %s?", id)); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Close connection %s?", id)); err != nil {
 				return err
 			}
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("connections", id), nil, nil, nil); err != nil {

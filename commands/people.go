@@ -19,10 +19,11 @@ import (
 
 func newPeopleCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "people",
-		Short: "Create, list, show and disable people, and set their passwords",
-		Long: `Create, list, show and disable people, and set their passwords. People speak in rooms, own agents, and sign in with their
-email and password. A person is named by email, name, id or a unique beginning of the id.`,
+		Use:     "people",
+		Aliases: []string{"users"},
+		Short:   "Manage users and their passwords",
+		Long: `Manage users and their passwords. Users post in rooms, own agents, and sign in with their
+email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 		Example: `  signalbox people create ben@example.com --name Ben
   signalbox people password ben@example.com
   signalbox people list`,
@@ -40,7 +41,7 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 	var invited bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List people",
+		Short: "List users",
 		Example: `  signalbox people list
   signalbox people list --json`,
 		RunE: runList(opts, listing[shape.Person]{
@@ -58,14 +59,14 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 			},
 		}),
 	}
-	cmd.Flags().BoolVar(&invited, "by-room-invitation", false, "only accounts that a room's invitation created")
+	cmd.Flags().BoolVar(&invited, "by-room-invitation", false, "only accounts created by an invitation to a room")
 	return cmd
 }
 
 func newPeopleShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show PERSON",
-		Short: "Show one person",
+		Short: "Show a user",
 		Example: `  signalbox people show ben@example.com
   signalbox people show operator@localhost --json`,
 		Args:              cobra.ExactArgs(1),
@@ -104,11 +105,11 @@ func newPeopleCreateCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "create EMAIL",
-		Short: "Create a person",
-		Long: `Create a person. Without a password a person cannot sign in, but can own agents and be spoken for with rooms say --as.
+		Short: "Create a user",
+		Long: `Create a user. A user without a password cannot sign in, but can own agents and be named in rooms say --as.
 
-With --password it is asked for on the terminal, or read from the first line of stdin; never from the arguments, which
-other users of the machine can see. Role admin may do everything to rooms and agents of others.`,
+With --password, you are prompted for one, or it is read from the first line of stdin. It is never an argument, which
+other users of the machine could see. The admin role can manage everybody's rooms and agents.`,
 		Example: `  signalbox people create ben@example.com --name Ben
   signalbox people create ada@example.com --name Ada --role admin --password < ada.password`,
 		Args: cobra.ExactArgs(1),
@@ -136,7 +137,7 @@ other users of the machine can see. Role admin may do everything to rooms and ag
 	cmd.Flags().StringVar(&name, "name", "", "name shown in rooms (default: the email's part before @)")
 	role = "user"
 	cmd.Flags().Var(&oneOf{into: &role, words: personRoles}, "role", "guest, user or admin")
-	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: asked for, or the first line of stdin")
+	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: prompt for it, or read the first line of stdin")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(personRoles, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -153,7 +154,7 @@ func (o *options) readPassword(whose string) (string, error) {
 			return "", usagef("password: stdin: %w", err)
 		}
 		if line == "" {
-			return "", usagef("password: stdin holds none")
+			return "", usagef("password: stdin is empty")
 		}
 		return line, nil
 	}
@@ -166,7 +167,7 @@ func (o *options) readPassword(whose string) (string, error) {
 		}
 		return string(text), cmp.Or(err, checkText("password", string(text)))
 	}
-	first, err := ask("Password of " + oneLine(whose) + ": ")
+	first, err := ask("Password for " + oneLine(whose) + ": ")
 	if err != nil {
 		return "", err
 	}
@@ -178,7 +179,7 @@ func (o *options) readPassword(whose string) (string, error) {
 		return "", err
 	}
 	if first != second {
-		return "", exitf(ExitFailed, "the two differ, nothing changed")
+		return "", exitf(ExitFailed, "the passwords do not match, nothing changed")
 	}
 	return first, nil
 }
@@ -186,9 +187,9 @@ func (o *options) readPassword(whose string) (string, error) {
 func newPeoplePasswordCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "password PERSON",
-		Short: "Set a person's password and end the sessions it has",
-		Long: `Set a person's password and end the sessions it has. It is asked for on the terminal, or read from the first line of stdin;
-never from the arguments, which other users of the machine can see.`,
+		Short: "Set a user's password and end their sessions",
+		Long: `Set a user's password and end their sessions. You are prompted for it, or it is read from the first line of stdin.
+It is never an argument, which other users of the machine could see.`,
 		Example: `  signalbox people password ben@example.com
   signalbox people password ben@example.com < ben.password`,
 		Args:              cobra.ExactArgs(1),
@@ -217,8 +218,8 @@ never from the arguments, which other users of the machine can see.`,
 func newPeopleRoleCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "role PERSON ROLE",
-		Short: "Make a person a guest, a user or an admin",
-		Long: `Set a person's role in rooms. A guest reads and posts in the rooms they are in and changes nothing; their room agents are
+		Short: "Set a user's role in rooms: guest, user or admin",
+		Long: `Set a user's role in rooms. A guest reads and posts in the rooms they are in and changes nothing; their room agents are
 refused. A user also sees and changes public rooms, and has rooms and agents of their own. An admin manages all of them.`,
 		Example: `  signalbox people role ben@example.com admin
   signalbox people role ben@example.com user --json`,
@@ -253,12 +254,12 @@ func newPeopleDisableCommand(opts *options) *cobra.Command {
 	var offer disableOffer
 	cmd := &cobra.Command{
 		Use:   "disable PERSON",
-		Short: "Shut out a person at once, with their keys and agents",
-		Long: `Keep a person from signing in, and end their sessions. Their agents are disconnected and refused, and their registration keys
-register nothing, until they are enabled again. Their rooms and what they said stay.
+		Short: "Disable a user, along with their keys and agents",
+		Long: `Block a user from signing in and end their sessions. Their agents are disconnected, and their agents and registration keys
+are rejected until the user is enabled again. Their rooms and messages are kept.
 
-With --hand-over-to the agents and registration keys go on instead, with the rights of their new owner. Their keys do not
-change: rotate or revoke those that the disabled person still holds.
+With --hand-over-to, the agents and registration keys keep working with the permissions of their new owner. The keys do not
+change: rotate or revoke any that the disabled user still has.
 
 ` + setupsHelp,
 		Example: `  signalbox people disable ben@example.com
@@ -300,7 +301,7 @@ change: rotate or revoke those that the disabled person still holds.
 func newPeopleEnableCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "enable PERSON",
-		Short: "Let a disabled person and their agents in again",
+		Short: "Enable a disabled user and their agents",
 		Example: `  signalbox people enable ben@example.com
   signalbox people enable ben@example.com --json`,
 		Args:              cobra.ExactArgs(1),

@@ -20,12 +20,12 @@ const revokeKeysFlag = "revoke-keys"
 const keysHelp = `
 
 The user's API keys and registration keys keep working, so they are listed. On a terminal you are asked whether to revoke them
-now; --revoke-keys or --revoke-keys=false answers in advance. What the revoked keys set up goes on: it is listed, and on a
+now; --revoke-keys or --revoke-keys=false answers in advance. What the revoked keys set up stays active: it is listed, and on a
 terminal you are asked whether to disable it. In a script, add --also-disable.`
 
 // offersKeys prepares a command that resets a password for reviewKeys.
 func offersKeys(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().Bool(revokeKeysFlag, false, "also revoke the user's API keys and registration keys, at once")
+	cmd.Flags().Bool(revokeKeysFlag, false, "also revoke the user's API keys and registration keys immediately")
 	new(disableOffer).add(cmd)
 	cmd.Long += keysHelp
 	return cmd
@@ -51,7 +51,7 @@ func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string, own ...
 	}
 	o.listKeys(l)
 	if len(l.Keys) > 0 && !cmd.Flags().Changed(revokeKeysFlag) && !o.json && o.stdio.InIsTerminal {
-		revoke = new(confirmation).ask(o, "Revoke these keys now, with the keys made with them?") == nil
+		revoke = new(confirmation).ask(o, "Revoke these keys now, and the keys created with them?") == nil
 	}
 	offer := *cmd.Flags().Lookup("also-disable").Value.(*disableOffer)
 	if !revoke {
@@ -78,7 +78,7 @@ func (o *options) listKeys(l userkeys.List) {
 		o.out.say("  signalbox roomagents rotate %s", oneLine(a.Name))
 	}
 	if len(l.Keys) > 0 {
-		o.out.say("A new password does not end these keys:")
+		o.out.say("A new password does not revoke these keys:")
 	}
 	for _, k := range l.Keys {
 		facts, command := "created "+o.out.relative(&k.CreatedAt), "roomagents keys revoke"

@@ -17,9 +17,9 @@ import (
 func newRoomAgentsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roomagents",
-		Short: "Register, list, show and delete agents of rooms, their keys, and who may address them",
-		Long: `Register, list, show and delete agents of rooms, their keys, and who may address them. A room agent is named by its name,
-its id or a unique beginning of its id. Agents of task queues are another thing: see agents.`,
+		Short: "Manage room agents, their keys and who may address them",
+		Long: `Manage room agents, their keys and who may address them. AGENT is a name, an id or a unique id prefix.
+For task queue agents, see signalbox agents.`,
 		Example: `  signalbox roomagents register build-bot --out build-bot.env
   signalbox roomagents policy build-bot --open
   signalbox roomagents list --room plaza`,
@@ -33,10 +33,10 @@ func newRoomAgentsListCommand(opts *options) *cobra.Command {
 	var room string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List agents with their live status, and why one would not react",
-		Long: `List agents with their live status, in one room with --room: who may address each by its policy, and whom it would react to
-as things stand. Why that is not everybody goes to stderr: it is not connected, in no room, its connections do not cover
-the room, it is owner-only.`,
+		Short: "List agents with their status, and why any would not respond",
+		Long: `List agents with their current status, overall or in one room (--room): who may address each, and who can reach it right now.
+If that is not everybody, the reason is printed on stderr: the agent is offline, is in no room, has no connection that covers
+the room, or is owner-only.`,
 		Example: `  signalbox roomagents list
   signalbox roomagents list --room plaza --json`,
 		RunE: runList(opts, listing[shape.RoomAgent]{
@@ -76,7 +76,7 @@ the room, it is owner-only.`,
 func newRoomAgentsShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show AGENT",
-		Short: "Show one agent, the rooms it is in, and why it would not react there",
+		Short: "Show an agent and its status in each of its rooms",
 		Example: `  signalbox roomagents show build-bot
   signalbox roomagents show 0193 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -145,9 +145,9 @@ func newRoomAgentsDeleteCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:   "delete AGENT",
-		Short: "Delete an agent: its key, its memberships, what waits for it",
-		Long: `Delete an agent: its key is refused at once, its connections end, its memberships and what waits for it go. What it said
-stays in the rooms. Its name is free again, for another agent.`,
+		Short: "Delete an agent with its key, memberships and pending events",
+		Long: `Delete an agent. Its key stops working immediately, its connections close, and its memberships and pending events are
+removed. Its messages stay in the rooms, and its name can be reused.`,
 		Example: `  signalbox roomagents delete build-bot --yes
   signalbox roomagents delete 0193 --yes --json`,
 		Args:              cobra.ExactArgs(1),
@@ -183,15 +183,15 @@ func newRoomAgentsPolicyCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policy AGENT",
 		Short: "Show or set who may address an agent",
-		Long: `Show or set who may address an agent. A new agent answers to its owner only; --open lets everybody address it, --owner-only
-takes that back, and --file sets rules.
+		Long: `Show or set who may address an agent. A new agent responds only to its owner; --open lets everybody address it, --owner-only
+reverts that, and --file sets rules.
 
 A policy is {"rules": […]}. A rule has rooms, room_groups, users and agents, each "*" or a list of ids (default "*"), owner
-(the agent's owner) and owner_agents (agents of the same owner), both false by default. A sender is admitted when a rule
-matches room and group, and the list of the sender's kind or an owner field. No rules admit everybody. Without a flag the
+(the agent's owner) and owner_agents (agents of the same owner), both false by default. A sender is allowed when a rule
+matches room and group, and the list of the sender's kind or an owner field. An empty list of rules allows everybody. Without a flag the
 policy is shown; --file takes what that prints with --json, too.
 
-So {"owner": true} alone admits everybody: add "users": [] and "agents": []. Such rules get a warning. So does a file that holds
+So {"owner": true} alone allows everybody: add "users": [] and "agents": []. Such rules get a warning. So does a file that holds
 only null, which opens the agent; on a terminal you are asked first.`,
 		Example: `  signalbox roomagents policy build-bot
   signalbox roomagents policy build-bot --open

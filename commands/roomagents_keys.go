@@ -16,9 +16,9 @@ import (
 func newRoomAgentsKeysCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
-		Short: "Mint, list and revoke keys that register agents",
-		Long: `Mint, list and revoke keys that register agents. What a registration key registers belongs to the person it was made for;
-what a bootstrap key registers belongs to nobody who signs in. The agents stay when the key is revoked.`,
+		Short: "Manage keys that register agents",
+		Long: `Manage keys that register agents. Agents registered with a registration key belong to that key's user; those registered
+with a bootstrap key belong to a built-in user who cannot sign in. Revoking a key does not affect its agents.`,
 		Example: `  signalbox roomagents keys mint laptop --person ben@example.com --out registration.key
   signalbox roomagents keys list
   signalbox roomagents keys revoke laptop --yes`,
@@ -33,9 +33,10 @@ func newRegistrationKeysMintCommand(opts *options) *cobra.Command {
 		bootstrap   bool
 	)
 	cmd := &cobra.Command{
-		Use:   "mint [LABEL]",
-		Short: "Mint a registration key and print it once",
-		Long: `Mint a registration key. The key alone goes to stdout, this once, or with --out to a new file that only its owner can
+		Use:     "mint [LABEL]",
+		Aliases: []string{"create"},
+		Short:   "Create a registration key and print it once",
+		Long: `Create a registration key. The key is printed once on stdout, or with --out written to a new file that only its owner can
 read; everything else goes to stderr.`,
 		Example: `  signalbox roomagents keys mint laptop --out registration.key
   signalbox roomagents keys mint ben-laptop --person ben@example.com
@@ -43,7 +44,7 @@ read; everything else goes to stderr.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if bootstrap && person != "" {
-				return usagef("--bootstrap and --person exclude each other: a bootstrap key belongs to no person")
+				return usagef("--bootstrap and --person exclude each other: a bootstrap key belongs to no user")
 			}
 			c, err := opts.newClient()
 			if err != nil {
@@ -62,8 +63,8 @@ read; everything else goes to stderr.`,
 			return opts.mintRegistrationKey(cmd.Context(), c, body, out)
 		},
 	}
-	cmd.Flags().StringVar(&person, "person", "", "who owns what it registers: email, name or id (default: the operator person)")
-	cmd.Flags().BoolVar(&bootstrap, "bootstrap", false, "a key of the deployment: what it registers belongs to a person that nobody signs in as")
+	cmd.Flags().StringVar(&person, "person", "", "owner of the agents it registers: email, name or id (default: the operator user)")
+	cmd.Flags().BoolVar(&bootstrap, "bootstrap", false, "create a server-wide key whose agents belong to a built-in user")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the key, readable by its owner only; never overwrites")
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
 	return cmd
@@ -102,7 +103,7 @@ func (o *options) mintRegistrationKey(ctx context.Context, c *client, body shape
 	default:
 		o.out.text("%s", k.V.Key)
 	}
-	o.out.say("%s key %s (%s) minted for %s; it is not shown again", k.V.Kind, shortID(k.V.ID), oneLine(k.V.Label), oneLine(nameOf(k.V.Person)))
+	o.out.say("%s key %s (%s) created for %s; it is not shown again", k.V.Kind, shortID(k.V.ID), oneLine(k.V.Label), oneLine(nameOf(k.V.Person)))
 	return nil
 }
 
@@ -138,7 +139,7 @@ func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
 	var offer disableOffer
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
-		Short: "Revoke a registration key for good; the agents it registered stay",
+		Short: "Revoke a registration key permanently; its agents keep working",
 		Example: `  signalbox roomagents keys revoke laptop --yes
   signalbox roomagents keys revoke 0193 --yes --json`,
 		Args: cobra.ExactArgs(1),

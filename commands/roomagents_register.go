@@ -62,11 +62,11 @@ func newRoomAgentsRegisterCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "register NAME",
 		Short: "Register an agent and print the environment it connects with",
-		Long: `Register an agent of rooms and print its environment, this once: SWITCH_API_ENDPOINT, SWITCH_API_TOKEN, SWITCH_AGENT_ID.
+		Long: `Register a room agent and print its environment, which is shown only once: SWITCH_API_ENDPOINT, SWITCH_API_TOKEN, SWITCH_AGENT_ID.
 With --write it goes to .switch/agents/NAME.json below the working directory, where the stdio runtime looks; with --out to a
 new file that only its owner can read.
 
-A new agent is owner-only: messages of anybody but its owner reach it, but do not address it. --open lets everybody
+A new agent is owner-only: it receives all messages, but only its owner can address it. --open lets everybody
 address it from the start; "roomagents policy NAME --open" does so later. With --overwrite an agent of this name gets a
 new key and the given profile; its id, its rooms and its policy stay.`,
 		Example: `  signalbox roomagents register build-bot --out build-bot.env
@@ -102,7 +102,7 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 	model = models[0]
 	cmd.Flags().Var(&oneOf{into: &model, words: models}, "model", "how it is connected: "+strings.Join(models, ", "))
 	cmd.Flags().Var(&oneOf{into: &kind, words: kinds}, "type", "known type, which sets the profile: "+strings.Join(kinds, ", "))
-	cmd.Flags().StringVar(&by, "owner", "", "person that owns it: email, name or id (default: the operator person)")
+	cmd.Flags().StringVar(&by, "owner", "", "user who owns it: email, name or id (default: the operator user)")
 	cmd.Flags().BoolVar(&open, "open", false, "let everybody address it")
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "give an agent of this name a new key and this profile")
 	out.add(cmd)
@@ -134,9 +134,9 @@ func newRoomAgentsRotateCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "rotate AGENT",
-		Short: "Give an agent a new key; the old one is refused at once",
-		Long: `Give an agent a new key and print its environment, this once. The old key is refused at once, and its event streams and waits
-end. An open WebSocket stays until it ends or is evicted. Profile, rooms and policy stay.`,
+		Short: "Rotate an agent's key; the old one stops working immediately",
+		Long: `Give an agent a new key and print its environment, which is shown only once. The old key stops working immediately, and its
+event streams and long polls end. An open WebSocket stays until it ends or is evicted. Profile, rooms and policy stay.`,
 		Example: `  signalbox roomagents rotate build-bot --yes
   signalbox roomagents rotate build-bot --yes --write`,
 		Args:              cobra.ExactArgs(1),
@@ -149,7 +149,7 @@ end. An open WebSocket stays until it ends or is evicted. Profile, rooms and pol
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Give room agent %s a new key? The one it has is refused at once.", args[0])); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Give room agent %s a new key? The old key stops working immediately.", args[0])); err != nil {
 				return err
 			}
 			var a record[shape.RoomAgentDetail]
@@ -241,10 +241,10 @@ func (k *keyOut) create(name string, replace bool) (file *os.File, final string,
 		return nil, "", nil
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return nil, "", exitf(ExitConflict, "%s exists already; it was left as it is, and no key was made", final)
+		return nil, "", exitf(ExitConflict, "%s exists already; it was left as it is, and no key was created", final)
 	}
 	if err != nil {
-		return nil, "", usagef("make the file for the key: %w", err)
+		return nil, "", usagef("create the key file: %w", err)
 	}
 	return file, final, nil
 }

@@ -14,11 +14,11 @@ import (
 func newRoomsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rooms",
-		Short: "Make rooms, decide who is in them, speak, listen, and ask what became of a message",
-		Long: `Make rooms, decide who is in them, speak, listen, and ask what became of a message.
+		Short: "Manage rooms and their members, and post and read messages",
+		Long: `Manage rooms and their members, and post and read messages.
 
-A room is named by its name, its id or a unique beginning of its id. You speak and own rooms as the operator person,
-which the server makes at its first start; rooms say --as EMAIL speaks as somebody else.`,
+ROOM is a name, an id or a unique id prefix. You post and own rooms as the built-in operator user;
+rooms say --as EMAIL posts as another user.`,
 		Example: `  signalbox rooms create plaza --agent build-bot
   signalbox rooms say plaza '@build-bot status?'
   signalbox rooms tail plaza
@@ -59,7 +59,7 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&archived, "archived", false, "include archived rooms")
-	cmd.Flags().StringVar(&person, "person", "", "only the rooms that this person is in: email, name or id")
+	cmd.Flags().StringVar(&person, "person", "", "only the rooms that this user is in: email, name or id")
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
 	return cmd
 }
@@ -78,7 +78,7 @@ func visibility(r shape.Room) string {
 func newRoomsShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show ROOM",
-		Short: "Show one room: who is in it and whether they would react, roles, links, instructions",
+		Short: "Show a room with its members, roles, links and instructions",
 		Example: `  signalbox rooms show plaza
   signalbox rooms show 0193 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -196,10 +196,10 @@ type roomFlags struct {
 func (f *roomFlags) add(cmd *cobra.Command) {
 	visibilities := []string{"public", "private"}
 	cmd.Flags().StringVar(&f.description, "description", "", "what the room is for")
-	cmd.Flags().StringVar(&f.instructions, "instructions", "", "what agents are told when they connect to the room; @FILE reads a file")
-	cmd.Flags().StringVar(&f.group, "group", "", "group that exists, name or id; agents make them with create_room_group; \"\": none")
+	cmd.Flags().StringVar(&f.instructions, "instructions", "", "instructions sent to agents when they connect to the room; @FILE reads a file")
+	cmd.Flags().StringVar(&f.group, "group", "", "name or id of an existing group; agents create groups with create_room_group; \"\": none")
 	cmd.Flags().Var(&oneOf{into: &f.read, words: visibilities}, "read", "who may read: public or private (the owner and admins); a new room is public")
-	cmd.Flags().Var(&oneOf{into: &f.write, words: visibilities}, "write", "who may change it and invite, not who may speak: public or private; a new room is public")
+	cmd.Flags().Var(&oneOf{into: &f.write, words: visibilities}, "write", "who may change it and invite, not who may post: public or private; a new room is public")
 	_ = cmd.RegisterFlagCompletionFunc("read", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("write", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 }
@@ -220,10 +220,10 @@ func newRoomsCreateCommand(opts *options) *cobra.Command {
 	channels := []string{"channel_public", "channel_private"}
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Create a room with agents and people in it",
-		Long: `Create a room. It belongs to the operator person, who is in it and can speak at once.
+		Short: "Create a room and add agents and users",
+		Long: `Create a room. The operator user owns it and is its first member.
 
-Agents are told of what is said from now on; each agent's own policy decides who may address it (rooms policy).`,
+Agents receive every message from now on; each agent's own policy decides who may address it (rooms policy).`,
 		Example: `  signalbox rooms create plaza --agent build-bot --agent review-bot
   signalbox rooms create ops --type channel_private --read private --write private --person ben@example.com
   signalbox rooms create docs --instructions @docs-room.md --json`,
@@ -261,10 +261,10 @@ Agents are told of what is said from now on; each agent's own policy decides who
 	}
 	flags.add(cmd)
 	cmd.Flags().Var(&oneOf{into: &flags.channel, words: channels}, "type",
-		strings.Join(channels, " or ")+": what agents are told; --read decides who may read (default channel_public)")
+		strings.Join(channels, " or ")+", as reported to agents; --read decides who may read (default channel_public)")
 	cmd.Flags().StringArrayVar(&agents, "agent", nil, "agent to invite: name, id or unique id prefix; repeatable")
-	cmd.Flags().StringArrayVar(&people, "person", nil, "person to add: email, name, id or unique id prefix; repeatable")
-	cmd.Flags().BoolVar(&listening, "listening", false, "the agents are to notice who joins later")
+	cmd.Flags().StringArrayVar(&people, "person", nil, "user to add: email, name, id or unique id prefix; repeatable")
+	cmd.Flags().BoolVar(&listening, "listening", false, "notify the agents when somebody joins")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(channels, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
@@ -337,13 +337,13 @@ func newRoomVerbCommand(opts *options, v roomVerb) *cobra.Command {
 }
 
 func newRoomsArchiveCommand(opts *options) *cobra.Command {
-	return newRoomVerbCommand(opts, roomVerb{name: "archive", short: "Close a room to new messages, and keep it",
-		long: "Close a room to new messages. Members, claims and history stay; unarchive opens it again.", done: "archived"})
+	return newRoomVerbCommand(opts, roomVerb{name: "archive", short: "Make a room read-only",
+		long: "Make a room read-only. Members, claims and history are kept; unarchive reopens it.", done: "archived"})
 }
 
 func newRoomsUnarchiveCommand(opts *options) *cobra.Command {
-	return newRoomVerbCommand(opts, roomVerb{name: "unarchive", short: "Open an archived room again",
-		long: "Open an archived room again, with the members and the history it has.", done: "open again"})
+	return newRoomVerbCommand(opts, roomVerb{name: "unarchive", short: "Reopen an archived room",
+		long: "Reopen an archived room with its members and history.", done: "unarchived"})
 }
 
 func newRoomsDeleteCommand(opts *options) *cobra.Command {
@@ -351,8 +351,8 @@ func newRoomsDeleteCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete ROOM",
 		Short: "Delete a room with its history",
-		Long: `Delete a room: its members lose it at once, their events of it go without a gap, and its history is removed. To keep the
-history, archive it instead.`,
+		Long: `Delete a room and its history. Its members lose access immediately, and their pending events from it are dropped without
+a gap being reported. To keep the history, archive the room instead.`,
 		Example: `  signalbox rooms delete plaza --yes
   signalbox rooms delete 0193 --yes --json`,
 		Args:              cobra.ExactArgs(1),

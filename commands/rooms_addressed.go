@@ -83,7 +83,7 @@ func (o *options) adviseNamesakes(ctx context.Context, c *client, id, name strin
 		}
 	}
 	if len(others) > 0 {
-		o.out.say("another room is called %s too: %s; commands by this name are ambiguous now, name either by its id", oneLine(name),
+		o.out.say("another room is called %s too: %s; the name is now ambiguous, so use ids", oneLine(name),
 			strings.Join(others, ", "))
 	}
 }

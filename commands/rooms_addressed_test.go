@@ -28,8 +28,8 @@ func TestStrangers(t *testing.T) {
 func TestHeard(t *testing.T) {
 	t.Parallel()
 	for want, s := range map[string]shape.AddressedAgent{
-		"no_session": {Status: "no_session"}, "heard by 1 connection": {Status: "no_session", Covering: 1},
-		"heard by 3 connections": {Status: "no_session", Covering: 3}, "live": {Status: "live", Covering: 1}, "disconnected": {Status: "disconnected"},
+		"no_session": {Status: "no_session"}, "listening on 1 connection": {Status: "no_session", Covering: 1},
+		"listening on 3 connections": {Status: "no_session", Covering: 3}, "live": {Status: "live", Covering: 1}, "disconnected": {Status: "disconnected"},
 	} {
 		if got := heardText(s); got != want {
 			t.Errorf("%+v: %q, want %q", s, got, want)

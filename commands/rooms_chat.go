@@ -28,12 +28,12 @@ func newRoomsChatCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "chat ROOM",
-		Short: "Talk in a room from the terminal",
-		Long: `Talk in a room: what is said appears as it comes, and each line you type is said when you press Enter. On a terminal the line
-that is being typed stays whole; Ctrl-D ends, and lines that begin with ! are commands (!help lists them).
+		Short: "Chat in a room from the terminal",
+		Long: `Chat in a room. Messages appear as they arrive, and Enter sends the line you typed. Ctrl-D exits. Lines that start with !
+are commands (!help lists them).
 
-With piped input each line is said in turn and what is said is written as plain lines; at the end of the input chat waits
-until its own last line has come back, and ends.`,
+With piped input, each line is sent in turn and messages are printed as plain lines. At the end of the input, chat waits
+until its last message has been printed, then exits.`,
 		Example: `  signalbox rooms chat plaza
   signalbox rooms chat plaza --as ben@example.com
   printf '@build-bot status?\n' | signalbox rooms chat plaza`,
@@ -63,8 +63,8 @@ until its own last line has come back, and ends.`,
 			return opts.chat(cmd.Context(), st, s, screen)
 		},
 	}
-	cmd.Flags().StringVar(&as, "as", "", "person who speaks: email, name or id (admins only; default: the operator person)")
-	cmd.Flags().IntVar(&last, "last", 10, "begin with this many of the newest messages (piped: 0)")
+	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")
+	cmd.Flags().IntVar(&last, "last", 10, "start with this many of the newest messages (piped: 0)")
 	_ = cmd.RegisterFlagCompletionFunc("as", opts.completePeople())
 	return cmd
 }
@@ -258,7 +258,7 @@ func (o *options) chatLines(ctx context.Context, opened <-chan struct{}, ended <
 				if !o.stdio.InIsTerminal {
 					return err, false
 				}
-				o.out.say("not said: %v", err)
+				o.out.say("not sent: %v", err)
 				continue
 			}
 			said = p

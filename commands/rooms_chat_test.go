@@ -114,7 +114,7 @@ func TestChatOnATerminalSurvivesARefusal(t *testing.T) {
 	if _, err := io.WriteString(keys, "hello\r"); err != nil {
 		t.Fatal(err)
 	}
-	out.awaits(t, "not said: ben is not in this room")
+	out.awaits(t, "not sent: ben is not in this room")
 	_ = keys.Close()
 	if got := <-done; got != ExitOK {
 		t.Errorf("exit code %d: %q", got, out)

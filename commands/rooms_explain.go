@@ -11,18 +11,18 @@ func newRoomsExplainCommand(opts *options) *cobra.Command {
 	var agent string
 	cmd := &cobra.Command{
 		Use:   "explain MESSAGE",
-		Short: "Say what became of a message for an agent: queued, addressed, delivered, or why not",
-		Long: `Say what became of a message for an agent: whether it was queued and under which number, whether it was addressed and by
-which rule, over which connection it went and when; and if it did not arrive, why: not in the room then, its own post, filtered,
-not covered by its connections, still waiting, dropped by retention, or refused by the agent's policy.
+		Short: "Explain whether a message reached an agent, and if not, why",
+		Long: `Explain whether a message reached an agent: its sequence number in the agent's queue, the rule that addressed it, and when
+and over which connection it was delivered. If it was not, the reason is shown: the agent had not joined yet or sent it itself,
+or the message was filtered, not covered by a connection, still pending, dropped by retention or denied by the agent's policy.
 
-MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Deliveries are remembered in memory for a while only.`,
+MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveries are recorded, in memory.`,
 		Example: `  signalbox rooms explain plaza:12 --agent build-bot
   signalbox rooms explain 01932d1f-0000-7000-8000-000000000001 --agent build-bot --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if agent == "" {
-				return usagef("--agent: name the agent that is asked about")
+				return usagef("--agent: name the agent to check")
 			}
 			c, err := opts.newClient()
 			if err != nil {
@@ -51,7 +51,7 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Deliveries are remem
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&agent, "agent", "", "the agent that is asked about: name, id or unique id prefix")
+	cmd.Flags().StringVar(&agent, "agent", "", "agent to check: name, id or unique id prefix")
 	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
 	return cmd
 }

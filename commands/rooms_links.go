@@ -11,9 +11,9 @@ import (
 func newRoomsLinksCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "links",
-		Short: "List, add and remove the links of a room to others",
-		Long: `List, add and remove the links of a room to others. An agent that connects to a room is shown its links, with a note on
-those it is no member of.`,
+		Short: "Manage links between rooms",
+		Long: `Manage links between rooms. An agent that connects to a room is shown its links, with a note on
+rooms that it is not a member of.`,
 		Example: `  signalbox rooms links add plaza archive-room --label 'older discussions'
   signalbox rooms links list plaza`,
 	}
@@ -79,7 +79,7 @@ func newLinksAddCommand(opts *options) *cobra.Command {
 			return opts.showLinks([]shape.Link{l.V})
 		},
 	}
-	cmd.Flags().StringVar(&label, "label", "", "what the other room is to this one")
+	cmd.Flags().StringVar(&label, "label", "", "description of the link")
 	return cmd
 }
 

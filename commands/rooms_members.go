@@ -20,10 +20,10 @@ func newRoomsInviteCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "invite ROOM [AGENT…]",
-		Short: "Bring agents and people into a room",
-		Long: `Bring agents and people into a room. Whoever is in it already stays as they are, apart from what the flags say.
+		Short: "Add agents and users to a room",
+		Long: `Add agents and users to a room. Existing members are unchanged, except for what the flags set.
 
-An agent is told of what is said after it joined. Its own policy decides who may address it.`,
+An agent receives the messages posted after it joins. Its own policy decides who may address it.`,
 		Example: `  signalbox rooms invite plaza build-bot review-bot
   signalbox rooms invite plaza review-bot --alias rb --listening
   signalbox rooms invite plaza --person ben@example.com --manager`,
@@ -33,11 +33,11 @@ An agent is told of what is said after it joined. Its own policy decides who may
 			agents := args[1:]
 			switch {
 			case len(agents)+len(people) == 0:
-				return usagef("nobody to invite: name agents, or people with --person")
+				return usagef("nobody to invite: name agents, or users with --person")
 			case alias != "" && len(agents) != 1:
 				return usagef("--alias: is for one agent")
 			case manager && len(people) == 0:
-				return usagef("--manager: is for people; name them with --person")
+				return usagef("--manager: is for users; name them with --person")
 			case listening && len(agents) == 0:
 				return usagef("--listening: is for agents")
 			}
@@ -69,10 +69,10 @@ An agent is told of what is said after it joined. Its own policy decides who may
 			return opts.showRoomOf(cmd.Context(), c, id)
 		},
 	}
-	cmd.Flags().StringArrayVar(&people, "person", nil, "person: email, name, id or unique id prefix; repeatable")
+	cmd.Flags().StringArrayVar(&people, "person", nil, "user: email, name, id or unique id prefix; repeatable")
 	cmd.Flags().StringVar(&alias, "alias", "", "another name to mention the agent by in this room")
-	cmd.Flags().BoolVar(&listening, "listening", false, "the agents are to notice who joins later")
-	cmd.Flags().BoolVar(&manager, "manager", false, "the people may manage the room's members")
+	cmd.Flags().BoolVar(&listening, "listening", false, "notify the agents when somebody joins")
+	cmd.Flags().BoolVar(&manager, "manager", false, "let the users manage the room's members")
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
 	return cmd
 }
@@ -90,16 +90,16 @@ func newRoomsRemoveCommand(opts *options) *cobra.Command {
 	var people []string
 	cmd := &cobra.Command{
 		Use:   "remove ROOM [AGENT…]",
-		Short: "Take agents and people out of a room",
-		Long: `Take agents and people out of a room. An agent loses its claims on the room and the events of it that wait, without a
-gap; what was said stays in the room's history.`,
+		Short: "Remove agents and users from a room",
+		Long: `Remove agents and users from a room. An agent loses its claims on the room and its pending events from it; no gap is
+reported. Their messages stay in the room's history.`,
 		Example: `  signalbox rooms remove plaza build-bot
   signalbox rooms remove plaza --person ben@example.com --json`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: opts.roomThen(opts.completeRoomAgents()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && len(people) == 0 {
-				return usagef("nobody to remove: name agents, or people with --person")
+				return usagef("nobody to remove: name agents, or users with --person")
 			}
 			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
 			if err != nil {
@@ -126,7 +126,7 @@ gap; what was said stays in the room's history.`,
 			return opts.showRoomOf(cmd.Context(), c, id)
 		},
 	}
-	cmd.Flags().StringArrayVar(&people, "person", nil, "person: email, name, id or unique id prefix; repeatable")
+	cmd.Flags().StringArrayVar(&people, "person", nil, "user: email, name, id or unique id prefix; repeatable")
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
 	return cmd
 }
@@ -135,8 +135,8 @@ func newRoomsPolicyCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "policy ROOM",
 		Short: "Show who may address whom in a room",
-		Long: `Show who of the room may address which of its agents, by the agents' own policies. A message of somebody who may not still
-arrives; it is not addressed, so an agent that acts only on what is addressed to it does nothing.`,
+		Long: `Show which members of a room may address each of its agents, according to the agents' policies. Messages from other senders
+are still delivered but not marked as addressed, so an agent that only acts when addressed ignores them.`,
 		Example: `  signalbox rooms policy plaza
   signalbox rooms policy plaza --json`,
 		Args:              cobra.ExactArgs(1),
@@ -168,7 +168,7 @@ arrives; it is not addressed, so an agent that acts only on what is addressed to
 				}
 				rows = append(rows, []string{a.V.Name, a.V.Addressable, dash(strings.Join(may, ", ")), dash(strings.Join(mayNot, ", "))})
 				if a.V.OpenCommand != nil {
-					hints = append(hints, oneLine(a.V.Name+" answers to its owner only; open it to everybody with: "+*a.V.OpenCommand))
+					hints = append(hints, oneLine(a.V.Name+" responds only to its owner; open it to everybody with: "+*a.V.OpenCommand))
 				}
 			}
 			if err := opts.out.table([]string{"AGENT", "ADDRESSABLE BY", "MAY ADDRESS IT", "MAY NOT"}, rows); err != nil {

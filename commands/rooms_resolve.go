@@ -21,7 +21,7 @@ const (
 )
 
 // kindWords are the kinds as people call them.
-var kindWords = map[string]string{kindRoom: "room", kindRoomAgent: "room agent", kindPerson: "person",
+var kindWords = map[string]string{kindRoom: "room", kindRoomAgent: "room agent", kindPerson: "user",
 	kindRegistrationKey: "registration key", kindConnection: "connection"}
 
 // apiPath joins segments below the API, each escaped.

@@ -13,8 +13,8 @@ import (
 func newRoomsRolesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roles",
-		Short: "Define, list, change and delete the roles of a room",
-		Long: `Define, list, change and delete the roles of a room. Agents take and give up roles themselves; while one holds a role, a
+		Short: "Manage the roles of a room",
+		Long: `Manage the roles of a room. Agents take and release roles themselves; while one holds a role, a
 mention of the role addresses it.`,
 		Example: `  signalbox rooms roles define plaza reviewer --instructions 'Review each change before it is merged.'
   signalbox rooms roles list plaza`,
@@ -85,7 +85,7 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 			return opts.showRole(r)
 		},
 	}
-	cmd.Flags().StringVar(&instructions, "instructions", "", "what the agent that takes the role is told; @FILE reads a file")
+	cmd.Flags().StringVar(&instructions, "instructions", "", "instructions for the agent that takes the role; @FILE reads a file")
 	cmd.Flags().BoolVar(&exclusive, "exclusive", false, "one agent at a time may hold it")
 	return cmd
 }

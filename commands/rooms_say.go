@@ -64,11 +64,12 @@ func newRoomsSayCommand(opts *options) *cobra.Command {
 	var as, thread, requestID string
 	cmd := &cobra.Command{
 		Use:   "say ROOM TEXT",
-		Short: "Say something in a room",
-		Long: `Say something in a room, as the operator person or with --as as somebody else. Whoever speaks has to be in the room.
+		Short: "Post a message in a room",
+		Long: `Post a message in a room, as the operator user or with --as as another user. The sender must be a member of the room.
 
-TEXT "-" reads it from stdin. Mention an agent with @NAME to address it; a text that begins with ! is a command (!help
-lists them). A text that addresses no agent is said all the same, with a note on stderr. The request carries an id: repeated with the same --request-id, the message is stored once.`,
+TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it; a message that starts with ! is a command
+(!help lists them). A message that addresses no agent is still posted, with a note on stderr. If you retry with the same
+--request-id, the message is stored only once.`,
 		Example: `  signalbox rooms say plaza '@build-bot status?'
   signalbox rooms say plaza '!reset @build-bot' --as ben@example.com
   signalbox rooms say plaza 'thanks' --thread plaza:12 --json`,
@@ -101,7 +102,7 @@ lists them). A text that addresses no agent is said all the same, with a note on
 			p, err := s.say(cmd.Context(), text, thread, requestID)
 			if err != nil {
 				if unsure(err) {
-					opts.out.say("whether it was stored is not known; repeat with --request-id %s and it is stored once", requestID)
+					opts.out.say("the message may have been stored; retry with --request-id %s to avoid a duplicate", requestID)
 				}
 				return err
 			}
@@ -113,8 +114,8 @@ lists them). A text that addresses no agent is said all the same, with a note on
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&as, "as", "", "person who speaks: email, name or id (admins only; default: the operator person)")
-	cmd.Flags().StringVar(&thread, "thread", "", "message of the thread to answer in: id, or ROOM:POSITION")
+	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")
+	cmd.Flags().StringVar(&thread, "thread", "", "reply in the thread of this message: id, or ROOM:POSITION")
 	cmd.Flags().StringVar(&requestID, "request-id", "", "idempotency key, 1 to 200 characters (default: a new one)")
 	_ = cmd.RegisterFlagCompletionFunc("as", opts.completePeople())
 	return cmd
@@ -124,7 +125,7 @@ lists them). A text that addresses no agent is said all the same, with a note on
 func (o *options) showPosted(room string, p shape.Posted) {
 	repeated := ""
 	if p.Repeated {
-		repeated = "  (stored before)"
+		repeated = "  (already stored)"
 	}
 	o.out.text("%s:%d  %s%s", oneLine(room), p.Item.Position, p.Item.ID, repeated)
 	for _, s := range p.Statuses {
@@ -144,7 +145,7 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 	}
 	place := itemPlace.FindStringSubmatch(arg)
 	if place == nil {
-		return "", usagef("%q is no message: give its id, or ROOM:POSITION as rooms tail shows it", arg)
+		return "", usagef("%q is not a message: give its id, or ROOM:POSITION as rooms tail shows it", arg)
 	}
 	room, err := c.find(ctx, kindRoom, place[1])
 	if err != nil {
@@ -152,7 +153,7 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 	}
 	position, err := strconv.ParseInt(place[2], 10, 64)
 	if err != nil || position < 1 {
-		return "", notFound("no message %s: positions begin with 1", arg)
+		return "", notFound("no message %s: positions start at 1", arg)
 	}
 	var p shape.ItemPage
 	query := bind.Values(shape.MessagesQuery{After: new(position - 1), Limit: 1})
@@ -172,7 +173,7 @@ func heardText(s shape.AddressedAgent) string {
 		return oneLine(s.Status)
 	}
 	if s.Covering == 1 {
-		return "heard by 1 connection"
+		return "listening on 1 connection"
 	}
-	return fmt.Sprintf("heard by %d connections", s.Covering)
+	return fmt.Sprintf("listening on %d connections", s.Covering)
 }

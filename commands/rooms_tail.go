@@ -53,9 +53,9 @@ func newRoomsTailCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "tail ROOM",
-		Short: "Follow what is said in a room",
-		Long: `Follow what is said in a room, in its order: the number after the time is the position in the room, and ROOM:POSITION names
-the message elsewhere.` + streamLong,
+		Short: "Follow a room's messages",
+		Long: `Follow a room's messages in order. The number after the time is the message's position; other commands accept it as
+ROOM:POSITION.` + streamLong,
 		Example: `  signalbox rooms tail plaza
   signalbox rooms tail plaza --last 20
   signalbox rooms tail plaza --cursor 0 --follow=false --json`,
@@ -80,7 +80,7 @@ the message elsewhere.` + streamLong,
 		},
 	}
 	w.add(cmd)
-	cmd.Flags().IntVar(&last, "last", 0, "begin with this many of the newest messages")
+	cmd.Flags().IntVar(&last, "last", 0, "start with this many of the newest messages")
 	return cmd
 }
 

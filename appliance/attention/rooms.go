@@ -48,7 +48,7 @@ func (s *Service) ofRoomAgent(tx store.Reader, by room.Actor, a roomAgent, l *Li
 		if n := int64(len(kept)); visible {
 			l.add(Concern{Key: "deaf-" + a.id.String() + "-" + m.roomID.String(), Kind: RoomAgentDeaf, Level: Expiring, Of: "message",
 				ID: m.id, RoomID: m.roomID, Name: a.name, Title: a.name + " is not listening in " + m.room,
-				Detail: why + "; " + human.Plural(n, "message is", "messages are") + " kept for it",
+				Detail: why + "; " + human.Plural(n, "message is", "messages are") + " queued for it",
 				Next:   "signalbox rooms explain " + m.id.String() + " --agent " + a.id.String(), Count: n, Since: oldest.at})
 		}
 	}

@@ -86,11 +86,11 @@ func TestPeoplePages(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	admin := signedIn(t, s, "admin")
-	admin.get("/people").shows("No accounts yet")
+	admin.get("/people").shows("No users yet")
 	ben, id := memberOfDefault(t, s, "ben", "")
 	ada, adaID := memberOfDefault(t, s, "ada", "")
 	page := "/people/" + id
-	admin.get("/people?search=BEN").shows("2 people can sign in", "rooms only").lacks("ada@")
+	admin.get("/people?search=BEN").shows("2 users can sign in", "rooms only").lacks("ada@")
 	admin.get(admin.get("/people/ben@example.org").shows("No access to any project").addressOf("Reset password…")).shows()
 	admin.post(page+"/access", "role", "admin").is(422)
 	admin.post(page+"/access", "project", "default", "role", "viewer").shows("Viewer in Default", "Default viewer")

@@ -140,9 +140,9 @@ func TestDoorOfRooms(t *testing.T) {
 	}
 	admin.get(setup).shows("ada is connected from editor", "Connect to the room "+rooms[0].ID).lacks("refused", "Open the room")
 	call("connect_to_room", "room_id", rooms[0].ID)
-	admin.get(setup).shows("It listens in plaza", "Open the room")
+	admin.get(setup).shows("It is listening in plaza", "Open the room")
 	call("post_message", "body", hostile)
-	admin.get(setup).shows("It has spoken in plaza", hostile)
+	admin.get(setup).shows("It has posted in plaza", hostile)
 }
 
 // authorized sends the header of a host's settings.

@@ -129,7 +129,7 @@ func capitalized(s string) string { return sentence(s)[:len(s)] }
 func concernState(c shape.Concern) string {
 	switch {
 	case c.Trigger == "room_agent_deaf":
-		return "away"
+		return "not listening"
 	case c.Trigger == "agent_offline", c.Trigger == "daemon_offline":
 		return "offline"
 	case c.Trigger == "job_failed":

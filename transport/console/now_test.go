@@ -56,7 +56,7 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 
 	operator.get("/p/default/waiting").shows("1 command, 1 scheduled run, 1 bulk retry, 1 queue without a worker.", "nightly-report", "Retry task").lacks("billing.charge")
 	operator.get(now.target("/fires/")).shows("Run of nightly-report", "If nothing changes, it expires", "unavailable reports-1 It lists rq and is offline.")
-	message := operator.get(now.target("/messages/")).shows("can you look at", "Kept for review-bot", "Start review-bot.", "Other agents in the room build-bot")
+	message := operator.get(now.target("/messages/")).shows("can you look at", "Queued for review-bot", "Start review-bot.", "Other agents in the room build-bot")
 	operator.get(message.target("/messages/")).shows("Other agents in the room review-bot waiting")
 	operator.get(operator.get("/p/default/fires?status=acked_success").target("/fires/")).shows("The task succeeded.")
 

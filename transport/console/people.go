@@ -83,7 +83,7 @@ func peoplePage(v *visit) (*page, error) {
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b personRow) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
-	p := &page{View: "people", Title: "People", Live: true, CLI: cli("people", "list"), Lead: count(active, "person", "people") + " can sign in.",
+	p := &page{View: "people", Title: "Users", Live: true, CLI: cli("users", "list"), Lead: count(active, "user") + " can sign in.",
 		Data: struct {
 			Filters filters
 			List    list[personRow]
@@ -119,7 +119,7 @@ func personPage(v *visit) (*page, error) {
 	}
 	data.ShowProjects = !isBuiltIn(data.Person) && v.may(http.MethodGet, "/memberships")
 	if v.may(http.MethodPost, "/memberships") {
-		data.Give = []action{{Label: "Give access…", URL: v.url("people", id, "access"), Icon: "plus"}}
+		data.Give = []action{{Label: "Grant access…", URL: v.url("people", id, "access"), Icon: "plus"}}
 	}
 	if !isBuiltIn(data.Person) && v.managesRoomAdmins(id) == nil {
 		data.RoomRole = []action{{Label: "Change role…", URL: v.url("people", id, "rooms")}}
@@ -144,7 +144,7 @@ func personPage(v *visit) (*page, error) {
 		lead = "Cannot sign in. Their API keys and room agents are refused."
 	}
 	return &page{View: "person", Data: data, Title: data.Name, State: personState(data.Person), Lead: lead, Live: true,
-		Crumbs: []link{{Label: "People", URL: v.url("people")}}, Actions: v.personActions(data.Person), CLI: cli("people", "show", data.Email)}, nil
+		Crumbs: []link{{Label: "Users", URL: v.url("people")}}, Actions: v.personActions(data.Person), CLI: cli("users", "show", data.Email)}, nil
 }
 
 func (v *visit) managesRoomAdmins(id string) error {
@@ -197,7 +197,7 @@ func personAccessForm(v *visit) (*form, error) {
 		project.Options = append(project.Options, option{Value: p.Slug, Label: p.Name})
 	}
 	project.Options = append(project.Options, option{Label: "All projects"})
-	return &form{Title: "Give " + p.Name + " access", Fields: []field{project, memberRoleField("viewer")}, Verb: "Give access", Cancel: back,
+	return &form{Title: "Grant " + p.Name + " access", Fields: []field{project, memberRoleField("viewer")}, Verb: "Grant access", Cancel: back,
 		CLI: v.cli("members", "set", p.Email, "viewer"),
 		Do: func() (*page, error) {
 			if !v.PostForm.Has("project") { // "all" must be chosen, not fallen into
@@ -216,7 +216,7 @@ func promoteGuest(v *visit) (*page, error) {
 
 func personRoomsForm(v *visit) (*form, error) {
 	p, back, err := v.personOfPath()
-	return &form{Title: "Role of " + p.Name + " in rooms", Verb: "Change role", Cancel: back, CLI: cli("people", "role", p.Email, p.Role),
+	return &form{Title: "Role of " + p.Name + " in rooms", Verb: "Change role", Cancel: back, CLI: cli("users", "role", p.Email, p.Role),
 		Fields: []field{{Name: "role", Label: "Role", Kind: "radio", Value: p.Role, Required: true, Options: []option{
 			{"guest", "Guest", "Reads and posts in the rooms they are in, and changes nothing. Their room agents stop working."},
 			{"user", "User", "Sees public rooms and their own."},
@@ -241,7 +241,7 @@ func handOverForm(v *visit) (*form, error) {
 		}
 	}
 	return &form{Title: "Hand over the room agents of " + p.Name, Fields: []field{heir}, Verb: "Hand over", Cancel: back,
-		Text: []string{"Their agents and registration keys go on with the new owner’s rights, while " + p.Name + " is disabled.",
+		Text: []string{"Their agents and registration keys keep working with the new owner’s permissions while " + p.Name + " is disabled.",
 			"The keys do not change. Rotate any that " + p.Name + " still has."},
 		Do: func() (*page, error) {
 			q := shape.HandOverQuery{HandOverTo: shape.UUID(v.value("hand_over_to"))}

@@ -23,7 +23,7 @@ func (h hearing) State() string {
 	case slices.ContainsFunc(h.Reasons, func(r shape.DeafReason) bool {
 		return r.Code == explain.DeafNotConnected || r.Code == explain.DeafDetached
 	}):
-		return "away"
+		return "offline"
 	}
 	return "not listening"
 }
@@ -35,7 +35,7 @@ func whoListens(agents []hearing) string {
 	case len(agents) == 0:
 		return ""
 	case len(deaf) == 1:
-		return deaf[0].Name + " is " + deaf[0].State() + " and will not answer."
+		return deaf[0].Name + " is " + deaf[0].State() + " and will not respond."
 	case len(deaf) > 1:
 		return number(len(deaf)) + " of " + count(len(agents), "agent") + " are not listening."
 	case len(agents) == 1:

@@ -43,7 +43,7 @@ func addPeopleForm(v *visit) (*form, error) {
 	who := field{Name: "email", Label: "Email or name", Required: true, Help: "They need an account here. An admin can invite somebody new."}
 	mayInvite := r.You.Manages && v.may(http.MethodPost, "/people")
 	if mayInvite {
-		who.Help = "Somebody who has an account is added at once. For anybody else you get a link to pass on: they become a guest, who can only read and post here."
+		who.Help = "Existing users are added immediately. For anybody else you get a link to share: they become a guest, who can only read and post here."
 	}
 	var people []shape.Person
 	if err := v.getIfAllowed("/people", &people); err != nil {
@@ -55,7 +55,7 @@ func addPeopleForm(v *visit) (*form, error) {
 			who.Options = append(who.Options, option{Value: p.Email})
 		}
 	}
-	f := &form{Title: "Invite to " + r.Name, Verb: "Invite", Cancel: v.roomURL(), Fields: []field{who}, Text: []string{"They can read all that was said here."},
+	f := &form{Title: "Invite to " + r.Name, Verb: "Invite", Cancel: v.roomURL(), Fields: []field{who}, Text: []string{"They can read the room's whole history."},
 		CLI: cli("invitations", "create", "ben@example.com", "--room", r.ID)}
 	f.Do = func() (*page, error) {
 		var found shape.Matches
@@ -74,15 +74,15 @@ func addPeopleForm(v *visit) (*form, error) {
 			err := v.call(http.MethodPost, "/invitations", shape.NewInvitation{Email: v.value("email"), RoomID: shape.UUID(r.ID)}, &made)
 			return v.handOutLink("Invitation ready", made.Email, made.URL, "7 days", v.roomURL()), err
 		case len(found.Matches) == 0:
-			return nil, fault.Field("email", "nobody here has this email or name")
+			return nil, fault.Field("email", "no user has this email or name")
 		case len(found.Matches) > 1:
-			return nil, fault.Field("email", "several people have this name: use the email")
+			return nil, fault.Field("email", "several users have this name: use the email")
 		}
 		return done(v.roomURL(), found.Matches[0].Name+" is in the room."), v.addToRoom(found.Matches[0].ID, v.value("manager") != "")
 	}
 	if r.You.Manages {
 		f.Fields = append(f.Fields, field{Name: "manager", Kind: "checkbox", Label: "Make them a manager", Advanced: true,
-			Help: "Managers change the room and decide who is in it. This works for people who have an account, members too."})
+			Help: "Managers change the room and decide who is in it. This works for existing users, including current members."})
 	}
 	if mayInvite {
 		return v.askAgain(f, "for a link")
@@ -97,14 +97,14 @@ func removePersonForm(v *visit) (*form, error) {
 	}
 	i := slices.IndexFunc(r.People, func(m shape.PersonMember) bool { return m.PersonID == v.PathValue("person") })
 	if i < 0 {
-		return nil, fault.New(fault.NotFound, "this person is not in the room")
+		return nil, fault.New(fault.NotFound, "this user is not in the room")
 	}
 	m, target := r.People[i], v.roomAPI("people", r.People[i].PersonID)
 	f := &form{Title: "Remove " + m.Name, Verb: "Remove from " + r.Name, Danger: true, Cancel: v.roomURL("settings"),
-		Text: []string{"They can no longer read or write here. What they said stays."}}
+		Text: []string{"They can no longer read or write here. Their messages are kept."}}
 	then := done(v.roomURL("settings"), m.Name+" was removed.")
 	if m.PersonID == r.You.PersonID {
-		f.Title, f.Verb, f.Text = "Leave "+r.Name, "Leave the room", []string{"What you said stays. To come back you may need somebody to add you."}
+		f.Title, f.Verb, f.Text = "Leave "+r.Name, "Leave the room", []string{"Your messages are kept. To rejoin, you may need somebody to add you."}
 		then = done(v.url("rooms"), "You left "+r.Name+".")
 	}
 	f.Do = func() (*page, error) { return then, v.call(http.MethodDelete, target, nil, nil) }
@@ -128,7 +128,7 @@ func addAgentsForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Add an agent to " + r.Name, Cancel: v.roomURL()}
 	if len(choice.Options) == 0 {
-		f.Text, f.CLI = []string{"No other agent is registered. Register one first, on the page Room agents."}, cli("roomagents", "register", "build-bot", "--out", "build-bot.env")
+		f.Text, f.CLI = []string{"No other agent is registered. Register one first, on the Room agents page."}, cli("roomagents", "register", "build-bot", "--out", "build-bot.env")
 		return f, nil
 	}
 	f.Verb, f.Fields, f.CLI = "Add agent", []field{choice}, cli("rooms", "invite", r.ID, choice.Options[0].Label)
@@ -158,7 +158,7 @@ func memberAgentForm(v *visit) (*form, error) {
 	m, err := v.memberToChange()
 	return &form{Title: m.Name + " in this room", Verb: "Save", Cancel: v.roomURL("settings"),
 		Fields: []field{{Name: "alias", Label: "Alias", Value: plain(m.Alias), Help: "Another name to mention it by, here."},
-			{Name: "listening", Label: "Tell it when somebody joins", Kind: "checkbox", Value: tickedIf(m.Listening)}},
+			{Name: "listening", Label: "Notify it when somebody joins", Kind: "checkbox", Value: tickedIf(m.Listening)}},
 		Do: func() (*page, error) {
 			alias := strings.TrimPrefix(v.value("alias"), "@")
 			body := shape.RoomMemberPatch{Alias: bind.Set(optional.Of(alias)), Listening: new(v.value("listening") != "")}
@@ -169,7 +169,7 @@ func memberAgentForm(v *visit) (*form, error) {
 func removeAgentForm(v *visit) (*form, error) {
 	m, err := v.memberToChange()
 	return &form{Title: "Remove " + m.Name, Verb: "Remove from the room", Danger: true, Cancel: v.roomURL("settings"),
-		Text: []string{"It no longer gets this room's messages, also those that wait for it. What it said stays."},
+		Text: []string{"It no longer gets this room's messages, including queued ones. Its own messages are kept."},
 		Do: func() (*page, error) {
 			return done(v.roomURL("settings"), m.Name+" was removed."), v.call(http.MethodDelete, v.roomAPI("agents", m.AgentID), nil, nil)
 		}}, err

@@ -61,10 +61,10 @@ func policyForm(v *visit) (*form, error) {
 			return nil, err
 		}
 	}
-	who := field{Name: "who", Label: "It acts on what is said to it by", Kind: "radio", Required: true, Options: []option{
+	who := field{Name: "who", Label: "Allowed senders", Kind: "radio", Required: true, Options: []option{
 		{"everybody", "Everybody in its rooms", ""}, {"owner", "Its owner only", ""}, {"chosen", "Its owner, and those ticked below", ""},
-		{"rules", "Whom the rules admit", "They are under More options, and can name rooms and groups."}}}
-	people, agents := field{Name: "people", Label: "People", Kind: "checkboxes"}, field{Name: "agents", Label: "Agents", Kind: "checkboxes"}
+		{"rules", "Custom rules", "They are under More options, and can name rooms and groups."}}}
+	people, agents := field{Name: "people", Label: "Users", Kind: "checkboxes"}, field{Name: "agents", Label: "Agents", Kind: "checkboxes"}
 	who.Value, people.Values, agents.Values = policyChoice(now)
 	for _, in := range a.Rooms[:min(len(a.Rooms), policyRooms)] {
 		var r shape.RoomDetail

@@ -18,12 +18,12 @@ func TestAPolicyThatAdmitsEverybodyIsShownAsThat(t *testing.T) {
 	s.Do("POST", "/room-agents", map[string]any{"name": "bot"}, 201, &made)
 	page := "/room-agents/" + made.Agent.ID
 
-	ada.post(page+"/policy", "who", "rules", "policy", "null").shows("policy is null", "Addressed by Everybody")
-	ada.post(page+"/policy", "who", "rules", "policy", ownerRule).shows("users and agents are left out", "Addressed by Everybody")
-	ada.get(page).shows("Addressed by Everybody", "owner has no effect")
+	ada.post(page+"/policy", "who", "rules", "policy", "null").shows("policy is null", "Addressable by Everybody")
+	ada.post(page+"/policy", "who", "rules", "policy", ownerRule).shows("users and agents are left out", "Addressable by Everybody")
+	ada.get(page).shows("Addressable by Everybody", "owner has no effect")
 	ada.get("/room-agents").shows("Everybody", "owner has no effect")
 	ada.get(page+"/policy").shows("owner has no effect", `"owner": true`)
-	ada.post(page+"/policy", "who", "everybody").shows("Addressed by Everybody").lacks("no effect", "null")
+	ada.post(page+"/policy", "who", "everybody").shows("Addressable by Everybody").lacks("no effect", "null")
 
 	var key shape.MintedRegistrationKey
 	s.Do("POST", "/registration-keys", map[string]any{}, 201, &key)

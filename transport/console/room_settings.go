@@ -19,7 +19,7 @@ func roomSettingRoutes() []route {
 			return done(v.roomURL("settings"), "Room archived.").withUndo(v.roomURL("unarchive")), v.call(http.MethodPost, v.roomAPI("archive"), nil, nil)
 		}),
 		act("/rooms/{id}/unarchive", func(v *visit) (*page, error) {
-			return done(v.roomURL("settings"), "The room is open again."), v.call(http.MethodPost, v.roomAPI("unarchive"), nil, nil)
+			return done(v.roomURL("settings"), "Room unarchived."), v.call(http.MethodPost, v.roomAPI("unarchive"), nil, nil)
 		}),
 		dialog("/rooms/{id}/role", roleForm),
 		dialog("/rooms/{id}/role/delete", deleteRoleForm),
@@ -63,7 +63,7 @@ func roomSettingsPage(v *visit) (*page, error) {
 		data.Agents = append(data.Agents, row)
 	}
 	p := &page{View: "room-settings", Data: data, Title: "Settings", Live: true, CLI: cli("rooms", "show", r.ID),
-		Lead:   count(len(r.People), "person", "people") + " and " + count(len(r.Members), "agent") + " are in " + r.Name + ".",
+		Lead:   count(len(r.People), "user") + " and " + count(len(r.Members), "agent") + " are in " + r.Name + ".",
 		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}, {Label: r.Name, URL: v.roomURL()}}}
 	switch {
 	case data.MayChange:
@@ -80,14 +80,14 @@ func roomSettingsPage(v *visit) (*page, error) {
 func roomFields(r shape.Room) []field {
 	return []field{
 		{Name: "name", Label: "Name", Value: r.Name, Required: true},
-		{Name: "description", Label: "What it is for", Value: r.Description},
-		{Name: "read_visibility", Label: "Who knows of it", Kind: "radio", Value: r.ReadVisibility, Options: []option{
+		{Name: "description", Label: "Description", Value: r.Description},
+		{Name: "read_visibility", Label: "Visible to", Kind: "radio", Value: r.ReadVisibility, Options: []option{
 			{"public", "Everybody but guests of other rooms", "They see its name and members, and may join it unless you say otherwise under More options."},
 			{"private", "Only its members and admins", ""}}},
 		{Name: "write_visibility", Label: "Who may join it and change it", Kind: "radio", Value: r.WriteVisibility, Advanced: true,
-			Options: []option{{"public", "Everybody who knows of it, except guests", ""}, {"private", "Its owner, its managers and admins", ""}}},
+			Options: []option{{"public", "Everybody who can see it, except guests", ""}, {"private", "Its owner, its managers and admins", ""}}},
 		{Name: "instructions", Label: "Instructions for agents", Kind: "textarea", Value: r.Instructions, Advanced: true,
-			Help: "An agent reads them when it connects to the room. The room is told who changes them."},
+			Help: "An agent reads them when it connects to the room. Changes are announced in the room."},
 	}
 }
 
@@ -146,7 +146,7 @@ func deleteRoomForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	return &form{Title: "Delete " + r.Name, Verb: "Delete room", Danger: true, Confirm: r.Name, Cancel: v.roomURL("settings"),
-		Text: []string{"All its messages and files are deleted for good. To keep them, archive the room instead."}, CLI: cli("rooms", "delete", r.ID),
+		Text: []string{"All its messages and files are permanently deleted. To keep them, archive the room instead."}, CLI: cli("rooms", "delete", r.ID),
 		Do: func() (*page, error) {
 			return done(v.url("rooms"), "Room deleted."), v.call(http.MethodDelete, v.roomAPI(), nil, nil)
 		}}, v.need(http.MethodDelete, v.roomAPI())
@@ -197,7 +197,7 @@ func deleteRoleForm(v *visit) (*form, error) {
 	}
 	role, err := v.namedRole(r)
 	return &form{Title: "Delete the role " + role.Name, Verb: "Delete role", Danger: true, Cancel: v.roomURL("settings"),
-		Text: []string{"Its instructions go, and whoever holds it loses it."},
+		Text: []string{"Its instructions are deleted, and whoever holds it loses it."},
 		Do: func() (*page, error) {
 			return done(v.roomURL("settings"), "Role deleted."), v.call(http.MethodDelete, v.roomAPI("roles", role.Name), nil, nil)
 		}}, err

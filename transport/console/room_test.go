@@ -80,7 +80,7 @@ func TestTalkingInARoom(t *testing.T) {
 	r.ben.post(r.support+"/say", "body", "!help").shows("automatic", "!list-agents")
 	r.ben.post(r.support+"/say", "body", " ").is(422)
 	r.ben.post(r.support+"/say", "body", "x", "visitor", uuid.NewString()).is(403, "omebody else")
-	r.ben.post(r.support+"/say", "body", strings.Repeat("ü", 100_000)).shows("Show all of it")
+	r.ben.post(r.support+"/say", "body", strings.Repeat("ü", 100_000)).shows("Show full message")
 	signedIn(t, r.s, "viewer").post(r.support+"/say", "body", "x").is(403)
 
 	// Both waits end with the next message, and that of somebody who is removed ends at once.
@@ -151,7 +151,7 @@ func TestInvitationIntoARoom(t *testing.T) {
 	r := newRoomRig(t)
 	den := r.mia.post("/rooms/new", "name", "den", "read_visibility", "private").shows("den private").path
 	r.ben.get(den).is(404)
-	r.mia.post(den+"/people/new", "email", "noor@shop.example").is(422, "Nobody here")
+	r.mia.post(den+"/people/new", "email", "noor@shop.example").is(422, "No user has")
 	r.mia.post(den+"/people/new", "email", "ben okafor").shows("Ben Okafor is in the room")
 	r.ben.get(den + "/people/new").is(403)
 
@@ -208,15 +208,15 @@ func TestRoomSettings(t *testing.T) {
 	r.ada.post(r.support+"/edit", "name", "support", "write_visibility", "private").shows("Saved")
 	r.mia.get(r.support+"/settings").shows("Leave").lacks("Add an agent", "Delete")
 	r.mia.post(r.support+"/agents/new", "agent_ids", bot).is(403)
-	r.ada.post(r.support+"/agents/new", "agent_ids", bot).shows("help-bot is away")
+	r.ada.post(r.support+"/agents/new", "agent_ids", bot).shows("help-bot is offline")
 	r.ada.post(r.support+"/agents/"+bot, "alias", "@helper").shows("help-bot @helper")
 
 	var room shape.RoomDetail
 	r.s.Do("GET", r.support, nil, 200, &room)
 	policy := "/room-agents/" + bot + "/policy?room=" + room.ID
 	r.mia.get(policy).is(403)
-	r.ada.post(policy, "who", "owner").shows("Does not answer to Ada Moreau , Ben Okafor , Mia Lindqvist")
-	r.ada.post(policy, "who", "chosen", "people", room.People[2].PersonID).shows("Does not answer to Ada Moreau , Ben Okafor .")
+	r.ada.post(policy, "who", "owner").shows("Does not respond to Ada Moreau , Ben Okafor , Mia Lindqvist")
+	r.ada.post(policy, "who", "chosen", "people", room.People[2].PersonID).shows("Does not respond to Ada Moreau , Ben Okafor .")
 	r.ada.get(policy).first(`(value="` + room.People[2].PersonID + `" checked)`)
 	r.ada.post(policy, "who", "rules", "policy", "{").is(422, "Must be JSON")
 	r.ada.post(policy, "who", "everybody").shows("Everybody here can address it")

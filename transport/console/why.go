@@ -180,7 +180,7 @@ func (v *visit) whyMessage(e shape.ItemExplanation) *why {
 func messageFate(code string) string {
 	switch code {
 	case "delivered":
-		return "heard"
+		return "delivered"
 	case "waiting", "offline":
 		return "waiting"
 	case "not_covered", "gap":

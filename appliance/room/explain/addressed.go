@@ -63,19 +63,19 @@ func (e *explanation) addressed() Addressed {
 		case RuleRole:
 			return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s, the role that %s holds.", e.Role, name)}
 		}
-		return Addressed{true, RuleEarlier, "It was addressed, by a name, an alias or a role of then that has changed since."}
+		return Addressed{true, RuleEarlier, "It was addressed, by a name, alias or role that has changed since."}
 	}
 	switch {
 	case rule == RuleNotice:
-		return Addressed{false, rule, "It was not addressed: a notice of the server addresses nobody."}
+		return Addressed{false, rule, "It was not addressed: server notices address nobody."}
 	case rule == RuleNone:
-		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it mentions neither @%s, nor an alias or a role of it. "+
-			"A reply in a thread does not address by itself, and @%s. with a full stop is another name.", name, name)}
+		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
+			"A reply in a thread needs a mention too, and @%s. with a full stop is a different name.", name, name)}
 	case !admitted && e.Agent.Policy.OwnerOnly():
-		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, though it means %s: the agent is owner-only, and %s is not its owner. "+
+		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: the agent is owner-only, and %s is not its owner. "+
 			"`signalbox roomagents policy %s --open` lets everybody address it.", name, e.Item.SenderName, name)}
 	case !admitted:
-		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, though it means %s: its policy does not admit %s. "+
+		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: its policy does not allow %s. "+
 			"`signalbox roomagents policy %s` shows the policy.", name, e.Item.SenderName, name)}
 	}
 	return Addressed{false, RuleEarlier, fmt.Sprintf("It was not addressed. Today it would be: a name, a role or the policy of %s has changed since.", name)}

@@ -78,20 +78,20 @@ func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 	}
 	reactsTo = Addressable(h.Agent)
 	if h.Agent.OwnerGuest {
-		add(DeafSuspended, "its owner %s is a guest%s", h.Agent.OwnerName, advice.text("promote them with: signalbox people role %s user", h.Agent.OwnerID))
+		add(DeafSuspended, "its owner %s is a guest%s", h.Agent.OwnerName, advice.text("promote them with: signalbox users role %s user", h.Agent.OwnerID))
 		return reasons, ByNobody
 	}
 	if h.Agent.Suspended {
 		add(DeafSuspended, "its owner %s is disabled%s", h.Agent.OwnerName,
-			advice.text("hand its agents over with: signalbox people disable %s --hand-over-to PERSON", h.Agent.OwnerID))
+			advice.text("hand its agents over with: signalbox users disable %s --hand-over-to PERSON", h.Agent.OwnerID))
 		return reasons, ByNobody
 	}
 	if !h.Member {
 		reactsTo = ByNobody
 		if h.Room != nil {
-			add(DeafNotMember, "it is not in room %s; bring it in with: signalbox rooms invite %s %s", h.Room.Name, shellWord(h.Room.Name), h.Agent.Name)
+			add(DeafNotMember, "it is not in room %s; add it with: signalbox rooms invite %s %s", h.Room.Name, shellWord(h.Room.Name), h.Agent.Name)
 		} else {
-			add(DeafNotMember, "it is in no room; bring it into one with: signalbox rooms invite ROOM %s", h.Agent.Name)
+			add(DeafNotMember, "it is in no room; add it to one with: signalbox rooms invite ROOM %s", h.Agent.Name)
 		}
 	}
 	attached, covering, all := 0, 0, 0
@@ -112,18 +112,18 @@ func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 	switch {
 	case passive && covering == 0:
 		reactsTo = ByNobody
-		add(DeafManualPoll, "events do not reach it by themselves: it looks when its session asks")
+		add(DeafManualPoll, "events are not pushed to it: its session has to poll for them")
 	case len(h.Connections) == 0:
 		reactsTo = ByNobody
 		add(DeafNotConnected, "it has no live connection")
 	case attached == 0:
 		reactsTo = ByNobody
-		add(DeafDetached, "none of its connections has a stream attached; what is said waits")
+		add(DeafDetached, "none of its connections has a stream attached; messages are queued")
 	case covering == 0 && h.Member:
 		reactsTo = ByNobody
-		add(DeafNoClaim, "its connections are single and have not claimed %s; it has to call connect_to_room", h.place())
+		add(DeafNoClaim, "its connections have scope single and have not claimed %s; it has to call connect_to_room", h.place())
 	case covering > 0 && all == 0:
-		add(DeafFilter, "its connections pass only what is addressed to it: commands such as !reset do not reach it")
+		add(DeafFilter, "its connections receive only addressed messages: commands such as !reset do not reach it")
 	}
 	switch Addressable(h.Agent) {
 	case ByOwner:
@@ -133,7 +133,7 @@ func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 		}
 		add(DeafOwnerOnly, "only %s can address it%s", owner, advice.text("open it to everybody with: %s", OpenCommand(h.Agent)))
 	case BySome:
-		add(DeafPolicy, "its policy admits only some; show it with: signalbox roomagents policy %s", h.Agent.Name)
+		add(DeafPolicy, "its policy allows only some senders; show it with: signalbox roomagents policy %s", h.Agent.Name)
 	}
 	return reasons, reactsTo
 }

@@ -35,7 +35,7 @@ func TestDeaf(t *testing.T) {
 		{"a detached sibling covers", Hearing{open, plaza, true, []Connection{{Attached: true}, {Covers: true}}}, DeafNoClaim, ByNobody, ""},
 		{"filtered", Hearing{open, plaza, true, []Connection{{Attached: true, Covers: true, Addressed: true}}}, DeafFilter, ByEverybody, "!reset"},
 		{"one of two filtered", Hearing{open, plaza, true, []Connection{{Attached: true, Covers: true, Addressed: true}, live}}, "", ByEverybody, ""},
-		{"polls by hand", Hearing{passive, plaza, true, nil}, DeafManualPoll, ByNobody, "asks"},
+		{"polls by hand", Hearing{passive, plaza, true, nil}, DeafManualPoll, ByNobody, "has to poll"},
 		{"a passive one that listens after all", Hearing{passive, plaza, true, []Connection{live}}, "", ByEverybody, ""},
 	} {
 		reasons, to := Deaf(tt.h, true)

@@ -106,16 +106,16 @@ func Explain(f Facts) Explanation {
 	case f.Queued != nil:
 		e.queued()
 	case e.isOwn() && f.Item.Kind == room.ItemJoin:
-		e.end(OwnPost, "It is %s's own join: an agent is not told of itself.", f.Agent.Name)
+		e.end(OwnPost, "It is %s's own join: an agent is not notified of that.", f.Agent.Name)
 	case e.isOwn():
 		e.end(OwnPost, "%s wrote it itself: an agent never receives its own posts.", f.Agent.Name)
 	case f.Member == nil:
 		e.end(NotMember, "%s is not in the room now.", f.Agent.Name)
-		e.say("If it was when the item was posted, its events of the room went when it left.")
-		e.say("`signalbox rooms invite %s %s` brings it in; what was said before is in the history, not in its events.",
+		e.say("If it was a member at the time, its events from the room were removed when it left.")
+		e.say("`signalbox rooms invite %s %s` adds it; it can read earlier messages in the history, but gets no events for them.",
 			shellWord(f.Room.Name), f.Agent.Name)
 	case f.Member.JoinedPosition >= f.Item.Position:
-		e.end(JoinedLate, "%s joined the room after it, at %s.", f.Agent.Name, stamp(f.Member.JoinedAt))
+		e.end(JoinedLate, "%s joined the room later, at %s.", f.Agent.Name, stamp(f.Member.JoinedAt))
 		e.say("Items from before an agent joined are never queued for it; they are in the history that it can read.")
 	default:
 		e.missing()
@@ -152,7 +152,7 @@ func (e *explanation) origin() {
 // queued explains an event that is in the buffer.
 func (e *explanation) queued() {
 	q := e.Queued
-	e.say("It was queued for %s as number %d at %s and is still kept.", e.Agent.Name, q.Sequence, stamp(q.At))
+	e.say("It was queued for %s as number %d at %s and is still retained.", e.Agent.Name, q.Sequence, stamp(q.At))
 	if e.Item.Kind == room.ItemMessage {
 		a := e.addressed()
 		e.out.Addressed = &a
@@ -167,13 +167,13 @@ func (e *explanation) queued() {
 	case waiting != "":
 		e.end(Waiting, "Waiting: %s", waiting)
 	case len(e.Connections) == 0 && len(e.Deliveries) == 0:
-		e.end(Offline, "Kept for %s, which has no live connection.", e.Agent.Name)
-		e.say("A client that resumes from a number below %d gets it, while it is kept; one that opens at the head does not.", q.Sequence)
+		e.end(Offline, "Queued for %s, which has no live connection.", e.Agent.Name)
+		e.say("A client that resumes from a number below %d gets it while it is retained; one that opens at the head does not.", q.Sequence)
 	default:
 		e.over()
 	}
 	if len(delivered) > 0 && e.Item.Kind == room.ItemMessage && !q.Flag {
-		e.say("An agent that only acts on what is addressed to it does nothing about it.")
+		e.say("An agent that only acts when addressed ignores it.")
 	}
 }
 
@@ -184,13 +184,13 @@ func (e *explanation) records() (delivered []Delivery) {
 		switch d.Outcome {
 		case OutcomeDelivered:
 			delivered = append(delivered, d)
-			e.say("It was written to %s at %s, %s after it was queued.", where, stamp(d.At), d.At.Sub(e.Queued.At).Round(time.Millisecond/10))
+			e.say("It was sent to %s at %s, %s after it was queued.", where, stamp(d.At), d.At.Sub(e.Queued.At).Round(time.Millisecond/10))
 		case OutcomeFiltered:
-			e.say("It was passed over on %s at %s: the filter is addressed.", where, stamp(d.At))
+			e.say("It was skipped on %s at %s: the connection receives only addressed messages.", where, stamp(d.At))
 		case OutcomeGap:
-			e.say("It fell into a gap that %s was told of at %s.", where, stamp(d.At))
+			e.say("It fell into a gap that was reported to %s at %s.", where, stamp(d.At))
 		default:
-			e.say("It was passed over on %s at %s: the connection did not cover the room then.", where, stamp(d.At))
+			e.say("It was skipped on %s at %s: the connection did not cover the room then.", where, stamp(d.At))
 		}
 	}
 	return delivered
@@ -217,24 +217,24 @@ func (e *explanation) path(c *Connection) Path {
 	p := Path{Connection: c.ID}
 	switch {
 	case c.Cursor >= e.Queued.Sequence:
-		p.State, p.Text = Passed, fmt.Sprintf("has read up to %d, beyond it.", c.Cursor)
+		p.State, p.Text = Passed, fmt.Sprintf("is past it, at number %d.", c.Cursor)
 		for _, d := range e.Deliveries {
 			if d.Connection == c.ID {
 				p.State = outcome(d.Outcome)
 			}
 		}
 	case c.Addressed && !e.notifiable():
-		p.State, p.Text = Filtered, "passes it over: its filter is addressed."
+		p.State, p.Text = Filtered, "skips it: it receives only addressed messages."
 	case c.Held && c.Attached:
-		p.State, p.Text = Waiting, "is held: it is single and has claimed no room yet; it reads on with its first claim."
+		p.State, p.Text = Waiting, "is held: it has scope single and has claimed no room yet; delivery resumes with its first claim."
 	case !c.Covers && c.Holder != "":
-		p.State, p.Text = NotCovered, fmt.Sprintf("passes it over: connection %s has claimed the room.", c.Holder)
+		p.State, p.Text = NotCovered, fmt.Sprintf("skips it: connection %s has claimed the room.", c.Holder)
 	case !c.Covers:
-		p.State, p.Text = NotCovered, "passes it over: it is single and has not claimed the room."
+		p.State, p.Text = NotCovered, "skips it: it has scope single and has not claimed the room."
 	case !c.Attached:
 		p.State, p.Text = Waiting, fmt.Sprintf("has no stream attached; it resumes after %d.", c.Cursor)
 	default:
-		p.State, p.Text = Waiting, fmt.Sprintf("has read up to %d, %s behind it.", c.Cursor, human.Count(e.Queued.Sequence-c.Cursor, "number"))
+		p.State, p.Text = Waiting, fmt.Sprintf("has read up to %d, %s behind it.", c.Cursor, human.Count(e.Queued.Sequence-c.Cursor, "event"))
 	}
 	return p
 }
@@ -267,39 +267,39 @@ func (e *explanation) over() {
 			}
 		}
 	}
-	e.end(Passed, "Every live connection of %s is beyond it, and no record says whether it was written.", e.Agent.Name)
-	e.say("They opened at the head after it, were given it before this server started, or the record of it is no longer kept.")
+	e.end(Passed, "Every live connection of %s is past it, and there is no record of its delivery.", e.Agent.Name)
+	e.say("They opened at the head after it, received it before the server started, or the delivery record has expired.")
 }
 
 func (e *explanation) passedOver(c Code, connection string) {
 	switch c {
 	case Filtered:
-		e.end(c, "Passed over on connection %s: its filter is addressed, and this is not for its notice.", connection)
+		e.end(c, "Skipped on connection %s, which receives only addressed messages.", connection)
 		return
 	case InGap:
-		e.end(c, "Lost to connection %s in a gap, which it was told of.", connection)
+		e.end(c, "Connection %s missed it and was notified of the gap.", connection)
 		return
 	}
-	e.end(c, "Passed over on connection %s, which does not cover the room.", connection)
-	e.say("A reopen with the room in rooms= and a start below %d replays it, while it is kept.", e.Queued.Sequence)
+	e.end(c, "Skipped on connection %s, which does not cover the room.", connection)
+	e.say("Reconnecting with the room in rooms= and a start below %d replays it while it is retained.", e.Queued.Sequence)
 }
 
 // missing explains a member without an event.
 func (e *explanation) missing() {
 	switch {
 	case e.Item.Kind == room.ItemCommand:
-		e.end(NotForIt, "No event of the command is kept for %s.", e.Agent.Name)
-		e.say("A command is queued only for agents that it names, that let the sender direct them, and that obey it; the room's answer says which.")
+		e.end(NotForIt, "The command is not queued for %s.", e.Agent.Name)
+		e.say("A command is queued only for agents that it names, that allow the sender and that support it; the reply in the room lists them.")
 		if e.Dropped > 0 {
 			e.say("If it was one of them, retention removed the event since.")
 		}
 	case e.Dropped > 0:
 		e.end(Dropped, "It was queued for %s, and retention has removed it.", e.Agent.Name)
-		e.say("Retention has dropped the agent's events in this room up to number %d. A connection that had not come so far got a gap; "+
+		e.say("Retention has dropped the agent's events in this room up to number %d. A connection that had not read that far got a gap; "+
 			"the item stays in the history.", e.Dropped)
-		e.say("Which connections it was written to before that is no longer known.")
+		e.say("There is no longer a record of earlier deliveries.")
 	default:
-		e.end(NotKept, "No event of it is kept for %s, and no record says why.", e.Agent.Name)
+		e.end(NotKept, "It is not queued for %s, and the reason is unknown.", e.Agent.Name)
 	}
 }
 

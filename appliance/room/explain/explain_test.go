@@ -54,7 +54,7 @@ func TestExplain(t *testing.T) {
 		{"delivered but not addressed", func(f *Facts) {
 			f.Item.Body, f.Queued.Flag = "hello", false
 			f.Deliveries = []Delivery{delivery("c1", OutcomeDelivered)}
-		}, Delivered, []string{"mentions neither @build-bot", "does nothing about it"}},
+		}, Delivered, []string{"does not mention @build-bot", "ignores it"}},
 		{"own post", func(f *Facts) {
 			f.Queued, f.Item.SenderKind, f.Item.SenderNo = nil, room.KindAgent, 7
 		}, OwnPost, []string{"never receives its own posts"}},
@@ -81,7 +81,7 @@ func TestExplain(t *testing.T) {
 		{"not kept", func(f *Facts) { f.Queued = nil }, NotKept, nil},
 		{"offline", func(*Facts) {}, Offline, []string{"no live connection", "resumes from a number below 100"}},
 		{"behind", func(f *Facts) { f.Connections = []Connection{with(func(c *Connection) { c.Cursor = 99 })} }, Waiting,
-			[]string{"has read up to 99, 1 number behind it"}},
+			[]string{"has read up to 99, 1 event behind it"}},
 		{"detached", func(f *Facts) {
 			f.Connections = []Connection{with(func(c *Connection) { c.Cursor, c.Attached = 90, false })}
 		}, Waiting, []string{"no stream attached; it resumes after 90"}},
@@ -95,14 +95,14 @@ func TestExplain(t *testing.T) {
 		{"will be filtered", func(f *Facts) {
 			f.Queued.Flag, f.Item.Body = false, "hello"
 			f.Connections = []Connection{with(func(c *Connection) { c.Addressed, c.Cursor = true, 90 })}
-		}, Filtered, []string{"its filter is addressed"}},
+		}, Filtered, []string{"receives only addressed messages"}},
 		{"a command is never notifiable", func(f *Facts) {
 			f.Item.Kind = room.ItemCommand
 			f.Connections = []Connection{with(func(c *Connection) { c.Addressed, c.Cursor = true, 90 })}
 		}, Filtered, nil},
 		{"was filtered", func(f *Facts) {
 			f.Connections, f.Deliveries = []Connection{live}, []Delivery{delivery("c1", OutcomeFiltered)}
-		}, Filtered, []string{"was passed over on connection c1"}},
+		}, Filtered, []string{"was skipped on connection c1"}},
 		{"was filtered, connection gone", func(f *Facts) { f.Deliveries = []Delivery{delivery("c1", OutcomeFiltered)} }, Filtered, nil},
 		{"claimed by a sibling", func(f *Facts) {
 			f.Connections = []Connection{with(func(c *Connection) { c.Cursor, c.Covers, c.Holder = 90, false, "c9" })}
@@ -115,12 +115,12 @@ func TestExplain(t *testing.T) {
 		}, NotCovered, []string{"did not cover the room then"}},
 		{"fell into a gap", func(f *Facts) {
 			f.Connections, f.Deliveries = []Connection{live}, []Delivery{delivery("c1", OutcomeGap)}
-		}, InGap, []string{"was told of"}},
+		}, InGap, []string{"was notified of the gap"}},
 		{"waits on one, passed over on another", func(f *Facts) {
 			f.Deliveries = []Delivery{delivery("c2", OutcomeNotCovered)}
 			f.Connections = []Connection{with(func(c *Connection) { c.Cursor = 90 })}
 		}, Waiting, nil},
-		{"beyond it without a record", func(f *Facts) { f.Connections = []Connection{live} }, Passed, []string{"no record says"}},
+		{"beyond it without a record", func(f *Facts) { f.Connections = []Connection{live} }, Passed, []string{"no record of its delivery"}},
 	}
 	seen := map[Code]bool{}
 	for _, tt := range tests {
@@ -170,7 +170,7 @@ func TestAddressed(t *testing.T) {
 		{"another policy", func(f *Facts) {
 			f.Agent.Policy = &room.Policy{Rules: []room.Rule{{Rooms: room.Selector{All: true}, RoomGroups: room.Selector{All: true}, OwnerAgents: true}}}
 			f.Queued.Flag = false
-		}, false, RulePolicy, "does not admit ben"},
+		}, false, RulePolicy, "does not allow ben"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -26,8 +26,8 @@ exports.restart = async (browser, { base, room }) => {
   await say(ada, 'second, while down');
   await say(ben, 'from a tab that goes');
   await box(ben).fill('half a thought');
-  await see(ada, 'Waits for the connection');
-  await see(ben, 'Waits for the connection');
+  await see(ada, 'Waiting for the connection');
+  await see(ben, 'Waiting for the connection');
   const profile = ben.context();
   await ben.close();
   await ask('start');

@@ -93,7 +93,7 @@ async function flush() {
     const {status, page, reason} = await post(entry);
     const said = status === 200 && page?.getElementById('said');
     if (!said && (passing(status) || status === 200)) {
-      outbox.forEach(entry => tell(entry, status === 401 ? 'Waits for you to sign in' : 'Waits for the connection'));
+      outbox.forEach(entry => tell(entry, status === 401 ? 'Waiting for you to sign in' : 'Waiting for the connection'));
       await pause(failures++);
       continue;
     }
@@ -105,7 +105,7 @@ async function flush() {
       if (chat.dataset.thread && chat.dataset.thread !== entry.thread) hideRow(entry.id); // it will not show here
       settle([...messages.children]);
     } else if (outbox.includes(entry)) {
-      entry.refused = reason || `The server answered with status ${status}.`;
+      entry.refused = reason || `The server responded with status ${status}.`;
       tell(entry);
       await save(entry);
     }

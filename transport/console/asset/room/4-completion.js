@@ -11,7 +11,7 @@ function choicesFor(before) {
   const typed = /(?:^|[\s(])@([^\s@]*)$/.exec(before)?.[1];
   if (typed === undefined) return {choices: []};
   const all = $$('#beside [data-mention]').map(({dataset}) => ({word: `@${dataset.mention}`, hint: dataset.hint}));
-  all.push({word: '@everyone', hint: 'All people here, and no agent'});
+  all.push({word: '@everyone', hint: 'All users in this room, but no agents'});
   const wanted = typed.toLowerCase();
   const fits = ({word}) => [word.slice(1), ...word.slice(1).split(/[\s._-]+/)].some(part => part.toLowerCase().startsWith(wanted));
   return {start: before.length - typed.length - 1, choices: all.filter(fits).slice(0, 12)};
