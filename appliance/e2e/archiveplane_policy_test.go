@@ -136,3 +136,36 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 	bringBack()
 	r.hurry(id, "completed")
 }
+
+func TestPolicyTakes500Paths(t *testing.T) {
+	t.Parallel()
+	r := newClientRig(t)
+	from, to := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "transmission 4.0.6")
+	r.startAll()
+	r.between(from, to)
+	pack := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+
+	// Only the last path matches. The others have the greatest length, so the rule does not fit into an audit entry.
+	rule := shape.PolicyRule{Source: shape.UUID(from.ID.String()), Copies: 2, KeepFreeBytes: 1}
+	for i := range 499 {
+		rule.Select.Paths = append(rule.Select.Paths, fmt.Sprintf("media/%04090d", i))
+	}
+	rule.Select.Paths = append(rule.Select.Paths, "*")
+	const path = "/archive/policies/many"
+	var p shape.ArchivePolicy
+	r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: "many", Rule: rule}, 201, nil)
+	r.Do("PUT", path, shape.ArchivePolicyChange{Rule: rule}, 200, &p)
+	if !slices.Equal(p.Rule.Select.Paths, rule.Select.Paths) {
+		t.Fatalf("the %d stored paths differ from those sent", len(p.Rule.Select.Paths))
+	}
+	r.Do("POST", path+"/enable", shape.PolicyRevision{Revision: p.Revision}, 200, nil)
+	r.Eventually("the policy's copy", func() bool {
+		var jobs shape.Page[shape.Job]
+		r.Do("GET", "/jobs?state=completed", nil, 200, &jobs)
+		return len(jobs.Items) > 0
+	})
+	r.intact(to, pack)
+
+	rule.Select.Paths = append(rule.Select.Paths, "one/more")
+	r.Do("PUT", path, shape.ArchivePolicyChange{Rule: rule}, 422, nil)
+}

@@ -233,7 +233,7 @@ type ResourceFilter struct {
 	All        bool     `json:"all,omitempty" doc:"Excludes the other fields"`
 	Labels     []string `json:"labels,omitempty" check:"max=32" limit:"each=4096"`
 	Categories []string `json:"categories,omitempty" check:"max=32" limit:"each=4096"`
-	Paths      []string `json:"paths,omitempty" check:"max=32" limit:"each=4096" doc:"ROOT/DIR; * matches any part of a name"`
+	Paths      []string `json:"paths,omitempty" check:"max=500" limit:"each=4096" doc:"ROOT/DIR; * matches any part of a name"`
 }
 
 // HasTerms reports whether any list has an entry.

@@ -58,7 +58,7 @@ func PathOf(r *pb.ResourceSummary) string {
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
 	return r.GetContentRootId() != "" && s.fitsTorrent(r) &&
-		(len(s.Paths) == 0 || slices.ContainsFunc(s.Paths, func(p string) bool { return below(PathOf(r), p) }))
+		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...))
 }
 
 // fitsTorrent looks at labels and category alone.
@@ -70,8 +70,13 @@ func (s Selection) fitsTorrent(r *pb.ResourceSummary) bool {
 // literal leaves * alone special: brackets and question marks are common in the names of releases.
 var literal = strings.NewReplacer(`\`, `\\`, `[`, `\[`, `?`, `\?`)
 
-func below(place, pattern string) bool {
-	have, want := segments(place), segments(pattern)
+// below reports whether the place is at or below any of the patterns.
+func below(place string, patterns ...string) bool {
+	have := segments(place)
+	return slices.ContainsFunc(patterns, func(p string) bool { return matchesPrefix(have, segments(p)) })
+}
+
+func matchesPrefix(have, want []string) bool {
 	return len(have) >= len(want) && slices.EqualFunc(have[:len(want)], want, func(name, pattern string) bool {
 		if !strings.Contains(pattern, "*") {
 			return name == pattern
