@@ -19,11 +19,11 @@ import (
 func newBatchesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "batches",
-		Short: "Copy, move, refresh, adopt or evict many resources in one go, and order their queue",
-		Long: `Copy, move, refresh, adopt or evict many resources in one go, and order their queue.
+		Short: "Copy, move, refresh, adopt or evict many resources at once, and manage their queue",
+		Long: `Copy, move, refresh, adopt or evict many resources at once, and manage their queue.
 
-A batch begins with one preview of all its items. Started batches, and those of policies, are the queue: it starts a job for
-each item, a few at a time for each daemon. A batch is named by its id or a unique beginning of it, an item by its number.`,
+A batch begins with one preview of all its items. Started batches and those of policies form the queue, which starts a job for
+each item, a few at a time for each daemon. A batch is named by its id or a unique id prefix, an item by its number.`,
 		Example: `  signalbox batches transfer nas attic --path media/finished
   signalbox batches move seedbox nas --names-file done.txt --yes
   signalbox batches queue
@@ -81,7 +81,7 @@ func (o *options) changeBatch(ctx context.Context, c *client, b record[shape.Bat
 	}
 	place := ""
 	if b.V.Place != nil {
-		place = fmt.Sprintf(", at place %d", *b.V.Place)
+		place = fmt.Sprintf(", at position %d", *b.V.Place)
 	}
 	o.out.text("batch %s is %s%s: %s", shortID(b.V.ID), batchState(&b.V), place, batchCounts(&b.V))
 	return nil
@@ -109,12 +109,12 @@ func newBatchesListCommand(opts *options) *cobra.Command {
 		}),
 	}
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	f.addCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
 }
 
 func newBatchesShowCommand(opts *options) *cobra.Command {
-	return opts.batchCommand("show BATCH", "Show where a batch stands, or its preview", "", func(_ context.Context, _ *client, b record[shape.Batch], _ []string) error {
+	return opts.batchCommand("show BATCH", "Show the status or the preview of a batch", "", func(_ context.Context, _ *client, b record[shape.Batch], _ []string) error {
 		if opts.json {
 			return opts.out.object("batch", b)
 		}
@@ -124,7 +124,7 @@ func newBatchesShowCommand(opts *options) *cobra.Command {
 
 func newBatchesItemsCommand(opts *options) *cobra.Command {
 	var f filters
-	cmd := opts.batchCommand("items BATCH", "List the items of a batch in their order, each with why it waits or how it ended", " --state queued",
+	cmd := opts.batchCommand("items BATCH", "List the items of a batch in order, with the status of each", " --state queued",
 		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
 			return runList(opts, listing[shape.BatchItem]{
 				filters: &f,
@@ -145,7 +145,7 @@ func newBatchesItemsCommand(opts *options) *cobra.Command {
 	}
 	f.addState(cmd, states...)
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	f.addCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
 }
 
@@ -158,12 +158,12 @@ func newBatchesStartCommand(opts *options) *cobra.Command {
 		return opts.startBatch(ctx, c, &run, nil, b)
 	})
 	run.confirm.add(cmd)
-	cmd.Flags().BoolVar(&run.watch, "watch", false, "wait until the batch is through; the exit code tells whether all of it was done")
+	cmd.Flags().BoolVar(&run.watch, "watch", false, "wait until the batch finishes; the exit code shows whether every item succeeded")
 	return cmd
 }
 
 func newBatchesWatchCommand(opts *options) *cobra.Command {
-	return opts.batchCommand("watch BATCH", "Wait until a batch is through; the exit code tells whether all of it was done", "",
+	return opts.batchCommand("watch BATCH", "Wait until a batch finishes; the exit code shows whether every item succeeded", "",
 		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
 			return opts.watchBatch(ctx, c, b)
 		})
@@ -205,9 +205,9 @@ func newBatchesQueueCommand(opts *options) *cobra.Command {
 }
 
 func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
-	verb, short, all := "resume", "Let a batch or the whole queue go on; a batch's items that were put off are tried at once", false
+	verb, short, all := "resume", "Resume a batch or the whole queue; a batch's postponed items are retried immediately", false
 	if paused {
-		verb, short = "pause", "Start no more jobs of a batch, or of the whole queue, and purge none of its trash; jobs that run go on"
+		verb, short = "pause", "Pause a batch or the whole queue: running jobs continue, but none start and no trash is purged"
 	}
 	cmd := opts.batchCommand(verb+" [BATCH]", short, "", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
 		return opts.changeBatch(ctx, c, b, verb, shape.NoFields{})
@@ -216,7 +216,7 @@ func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
 	cmd.Args, cmd.Example = cobra.MaximumNArgs(1), cmd.Example+"\n  signalbox batches "+verb+" --all"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if all == (len(args) == 1) {
-			return usagef("name a batch, or say --all")
+			return usagef("name a batch, or pass --all")
 		}
 		if !all {
 			return ofBatch(cmd, args)
@@ -227,7 +227,7 @@ func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
 		}
 		return opts.onQueue(cmd.Context(), c, http.MethodPatch, "/archive/queue", shape.ArchiveQueueChange{Paused: paused})
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "the whole queue, policies included; batches that are paused by themselves stay so")
+	cmd.Flags().BoolVar(&all, "all", false, "the whole queue, policies included; individually paused batches stay paused")
 	return cmd
 }
 
@@ -247,7 +247,7 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 		first, last bool
 		before      string
 	)
-	cmd := opts.batchCommand("order BATCH [ITEM...]", "Give a batch another place in the queue, or items another place in their batch", " --first",
+	cmd := opts.batchCommand("order BATCH [ITEM...]", "Move a batch within the queue, or items within their batch", " --first",
 		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
 			numbers, err := parseItemNumbers(items)
 			if err != nil {
@@ -263,7 +263,7 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 		})
 	cmd.Args, cmd.Example = cobra.MinimumNArgs(1), cmd.Example+"\n  signalbox batches order 5f1c09aa 17 12 --first"
 	cmd.Flags().BoolVar(&first, "first", false, "before all others")
-	cmd.Flags().BoolVar(&last, "last", false, "behind all others")
+	cmd.Flags().BoolVar(&last, "last", false, "after all others")
 	cmd.Flags().StringVar(&before, "before", "", "before this batch")
 	cmd.MarkFlagsOneRequired("first", "last", "before")
 	cmd.MarkFlagsMutuallyExclusive("first", "last", "before")
@@ -272,7 +272,7 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 
 func newBatchesCancelCommand(opts *options) *cobra.Command {
 	var confirm confirmation
-	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Take a batch, or items of it, out of the queue; a cancelled batch finishes its running copies and evicts no more", " --yes",
+	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Cancel a batch or some of its items; running copies finish, and a cancelled batch evicts nothing more", " --yes",
 		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
 			body, err := parseItemNumbers(items)
 			if err != nil {
@@ -299,8 +299,8 @@ func newBatchesCancelCommand(opts *options) *cobra.Command {
 func newBatchesLimitCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "limit DAEMON JOBS",
-		Short: "Say how many jobs a daemon may be at work on before the queue waits",
-		Long: `Say how many jobs a daemon may be at work on before the queue waits: 0 to 32, at first 2. Jobs that were started one by one count,
+		Short: "Set how many jobs a daemon may run before the queue waits",
+		Long: `Set how many jobs a daemon may run before the queue waits: 0 to 32, initially 2. Jobs started individually count,
 but are never held back. With 0 the queue starts nothing that needs this daemon.`,
 		Example:           "  signalbox batches limit attic 1\n  signalbox batches limit nas 4 --json",
 		Args:              cobra.ExactArgs(2),

@@ -17,16 +17,16 @@ import (
 // addSelection adds the flags that choose resources.
 func addSelection(cmd *cobra.Command, s *shape.ResourceFilter) {
 	f := cmd.Flags()
-	f.StringArrayVar(&s.Labels, "label", nil, "choose what has this label or tag in its torrent client; repeatable")
-	f.StringArrayVar(&s.Categories, "category", nil, "choose what has this category; repeatable")
-	f.StringArrayVar(&s.Paths, "path", nil, "choose what lies at or below ROOT/DIR, where * stands for any part of a name; repeatable")
-	f.BoolVar(&s.All, "all", false, "choose everything that the daemon has")
+	f.StringArrayVar(&s.Labels, "label", nil, "select resources with this label or tag in the torrent client; repeatable")
+	f.StringArrayVar(&s.Categories, "category", nil, "select resources with this category; repeatable")
+	f.StringArrayVar(&s.Paths, "path", nil, "select resources at or below ROOT/DIR, where * matches any part of a name; repeatable")
+	f.BoolVar(&s.All, "all", false, "select all resources of the daemon")
 }
 
 func checkSelection(s shape.BatchSelection, ways string) error {
 	switch some := s.HasTerms() || s.Names.Set; {
 	case !some && !s.All:
-		return usagef("say which resources are meant: %s or --all", ways)
+		return usagef("select resources with %s or --all", ways)
 	case some && s.All:
 		return usagef("--all excludes %s", ways)
 	}
@@ -41,8 +41,8 @@ type batchRun struct {
 
 func (r *batchRun) add(cmd *cobra.Command) {
 	r.confirm.add(cmd)
-	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "stop after the preview; batches start takes it from there")
-	cmd.Flags().BoolVar(&r.watch, "watch", false, "wait until the batch is through; the exit code tells whether all of it was done")
+	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "stop after the preview; queue it later with batches start")
+	cmd.Flags().BoolVar(&r.watch, "watch", false, "wait until the batch finishes; the exit code shows whether every item succeeded")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "watch")
 }
 
@@ -50,11 +50,11 @@ func (r *batchRun) add(cmd *cobra.Command) {
 type batchKind struct{ use, short, example string }
 
 var batchKinds = []batchKind{
-	{"transfer SOURCE TARGET", "Copy many resources; the source stays as it is", "nas attic --path media/finished"},
-	{"move SOURCE TARGET", "Copy many resources, and give up each at the source once its copy is verified", "seedbox nas --label done --retention 2d"},
-	{"refresh SOURCE TARGET", "Make many earlier copies equal to their sources again", "nas attic --path photos"},
-	{"adopt DAEMON", "Verify and take over many resources that a daemon has already", "attic --path archive/films"},
-	{"evict SOURCE [TARGET]", "Give up many resources of which a job has verified a copy, at TARGET if that is named", "seedbox --category films"},
+	{"transfer SOURCE TARGET", "Copy many resources and keep their sources", "nas attic --path media/finished"},
+	{"move SOURCE TARGET", "Copy many resources, and evict each source once its copy is verified", "seedbox nas --label done --retention 2d"},
+	{"refresh SOURCE TARGET", "Update many existing copies from their sources", "nas attic --path photos"},
+	{"adopt DAEMON", "Verify and adopt many resources that are already on a daemon", "attic --path archive/films"},
+	{"evict SOURCE [TARGET]", "Evict many resources that have a verified copy, on TARGET if given", "seedbox --category films"},
 }
 
 func newBatchesMakeCommand(opts *options, kind batchKind) *cobra.Command {
@@ -70,9 +70,9 @@ func newBatchesMakeCommand(opts *options, kind batchKind) *cobra.Command {
 		Short: kind.short,
 		Long: kind.short + `.
 
-Every resource is checked as for a job of its own, and one preview sums up space and conflicts. Then the batch is queued, after
-a question on a terminal, with --yes elsewhere. What has a conflict is left out. Flags that choose must all fit; of one that
-is repeated, any value.`,
+Each resource is checked as for a single job, and one preview summarizes space and conflicts. The batch is queued after you
+confirm, or with --yes. Resources with conflicts are left out. A resource must match all selection flags, and any one value of
+a repeated flag.`,
 		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
 		Args:              cobra.RangeArgs(words-strings.Count(kind.use, "["), words),
 		ValidArgsFunction: opts.then(slices.Repeat([]cobra.CompletionFunc{opts.completeDaemons()}, words)...),
@@ -105,7 +105,7 @@ is repeated, any value.`,
 	f := cmd.Flags()
 	p.given = f.Changed
 	addSelection(cmd, &selection.ResourceFilter)
-	f.StringVar(&namesFile, "names-file", "", "choose what this file lists, one name, path or infohash a line, in its order; - is stdin")
+	f.StringVar(&namesFile, "names-file", "", "select the resources in this file, in order: one name, path or infohash per line; - is stdin")
 	f.StringVar(&hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
 	if strings.HasSuffix(kind.use, " TARGET") {
 		p.addBatchCarrying(cmd, opts)
@@ -114,7 +114,7 @@ is repeated, any value.`,
 		p.addEviction(cmd)
 	}
 	if operation != "adopt" {
-		f.BoolVar(&p.leaveOut, "leave-out", false, "go on without files that cannot be carried, or that the target does not hold; they stay at the source")
+		f.BoolVar(&p.leaveOut, "leave-out", false, "skip files that cannot be transferred, or that the target lacks; they stay at the source")
 	}
 	if operation != "evict" && operation != "refresh" {
 		f.BoolVar(&p.stopped, "leave-stopped", false, "do not start them in the target's torrent client")
@@ -131,7 +131,7 @@ func (p *jobPlan) addBatchCarrying(cmd *cobra.Command, opts *options) {
 	f.StringVar(&p.dir, "dir", "", "directory below the target's content root (default: the one that each has at the source)")
 	f.StringVar(&p.category, "set-category", "", "category in the target's torrent client (default: as at the source)")
 	f.StringArrayVar(&p.labels, "set-label", nil, "label in the target's torrent client (default: as at the source); repeatable")
-	f.BoolVar(&p.copies, "copy", false, "copy the bytes also where source and target share a file system and links would do")
+	f.BoolVar(&p.copies, "copy", false, "copy the data even if source and target share a file system and could use links")
 	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
 	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
 }
@@ -199,17 +199,17 @@ func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *job
 	var stop error
 	switch queued, refused := b.V.Counts["queued"].Items, b.V.Counts["refused"].Items; {
 	case b.V.State != "previewed":
-		stop = exitf(ExitFailed, "there is no preview: %s", dash(text(b.V.Error)))
+		stop = exitf(ExitFailed, "the preview failed: %s", dash(text(b.V.Error)))
 	case b.V.Items == 0:
-		exit := exitf(ExitFailed, "no resource fits")
+		exit := exitf(ExitFailed, "no resource matches")
 		exit.hint = "a path begins with the id of a root, as `signalbox inventory resources DAEMON` shows it; " + hintReading
 		if p != nil && (p.given("label") || p.given("category")) {
 			exit.hint = "a label or category must be spelled as in the source's torrent client, as `signalbox inventory resources DAEMON` " +
-				"shows it, and different flags must all fit"
+				"shows it, and different flags must all match"
 		}
 		stop = exit
 	case queued == 0 && refused > 0:
-		stop = exitf(ExitFailed, "nothing of the batch can be done")
+		stop = exitf(ExitFailed, "no item of the batch can run")
 	case queued == 0:
 		o.out.say("there is nothing to do")
 	case run.dryRun:
@@ -229,11 +229,11 @@ func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *j
 	queued := b.V.Counts["queued"]
 	question := fmt.Sprintf("Queue %s, %s: %s?", human.Count(uint64(queued.Items), "resource"), sizeText(queued.Bytes), b.V.Title)
 	if b.V.Operation == "move" || b.V.Operation == "evict" {
-		when := "when the retention is over"
+		when := "after the retention period"
 		if p != nil {
 			when = p.deleted()
 		}
-		question += " Each is given up at the source once its copy is verified, and deleted " + when + "."
+		question += " Each source is evicted once its copy is verified, and deleted " + when + "."
 	}
 	if err := run.confirm.ask(o, question); err != nil {
 		return err

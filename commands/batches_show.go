@@ -49,7 +49,8 @@ func (o *options) showBatch(b *shape.Batch) error {
 		counts = strings.Replace(counts, "queued", "ready", 1)
 	}
 	if err := o.out.facts([2]string{"batch", b.ID}, [2]string{"title", b.Title}, [2]string{"state", batchState(b)}, [2]string{"items", counts},
-		[2]string{"to do", toDo}, [2]string{"to carry", carry}, [2]string{"to the target's trash", trash}, [2]string{"hours", text(b.Hours)},
+		[2]string{"to do", toDo}, [2]string{o.archiveLabel("to carry"), carry}, [2]string{"to the target's trash", trash},
+		[2]string{"hours", text(b.Hours)},
 		[2]string{"next item", text(b.Waits)}, [2]string{"error", text(b.Error)}, [2]string{"started", o.out.when(b.StartedAt)},
 		[2]string{"ended", o.out.when(b.EndedAt)}); err != nil || b.State != "previewed" {
 		return err
@@ -66,14 +67,14 @@ func (o *options) showBatch(b *shape.Batch) error {
 	}
 	for _, s := range v.Space {
 		if s.Short > 0 {
-			o.out.text("warning: root %s of %s is %s short; %s will wait for room", oneLine(s.Root), oneLine(s.Daemon),
+			o.out.text("warning: root %s of %s is %s short; %s will wait for space", oneLine(s.Root), oneLine(s.Daemon),
 				sizeText(s.Short), human.Count(uint64(s.Unfit), "item"))
 		}
 	}
 	o.remarks("warning", v.Warnings)
 	o.remarks("conflict", v.Conflicts)
 	if len(v.Conflicts) > 0 {
-		o.out.say("what has a conflict is left out; `signalbox batches items %s --state refused` lists it", shortID(b.ID))
+		o.out.say("items with conflicts are left out; `signalbox batches items %s --state refused` lists them", shortID(b.ID))
 	}
 	return nil
 }
@@ -126,7 +127,7 @@ func (o *options) awaitBatch(ctx context.Context, c *client, b *record[shape.Bat
 // watchBatch waits until the batch is through, and fails unless all of it was done.
 func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batch]) error {
 	if b.V.Operation == "policy" {
-		return usagef("the batch of a policy never ends; `signalbox policies show NAME` tells where it stands")
+		return usagef("the batch of a policy never ends; `signalbox policies show NAME` shows its status")
 	}
 	if err := o.awaitBatch(ctx, c, &b, "started"); err != nil {
 		return err
@@ -160,7 +161,7 @@ func (o *options) showQueue(q record[shape.ArchiveQueue]) error {
 		return o.out.object("queue", q)
 	}
 	if q.V.Paused {
-		o.out.text("the queue is paused; `signalbox batches resume --all` lets it go on")
+		o.out.text("the queue is paused; `signalbox batches resume --all` resumes it")
 	}
 	var machines, batches [][]string
 	for _, m := range q.V.Machines {

@@ -24,10 +24,10 @@ type copiesView struct {
 }
 
 func (v *copiesView) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "ask the daemons that are online now")
-	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "longest wait for each daemon's answer, up to 2m")
-	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a reading counts; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all that is chosen is safe")
+	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
+	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
+	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
+	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all selected content is safe")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -41,11 +41,11 @@ func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
 func newCopiesCommand(opts *options) *cobra.Command {
 	cmd := newCopiesListCommand(opts)
 	cmd.Use = "copies"
-	cmd.Short = "Is it safe? Where content has copies and when they were read back; scrub and mend them"
+	cmd.Short = "Check that content has verified copies; scrub for bit rot and repair it"
 	cmd.Example = `  signalbox copies
   signalbox copies show holiday
   signalbox copies scrub holiday --watch
-  signalbox copies mend holiday`
+  signalbox copies repair holiday`
 	cmd.AddCommand(newCopiesListCommand(opts), newCopiesShowCommand(opts), newCopiesScrubCommand(opts), newCopiesMendCommand(opts))
 	return cmd
 }
@@ -60,15 +60,15 @@ func newCopiesListCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list [TEXT]",
-		Short: "List all content, or that with a text in its name, with a verdict and its reason",
-		Long: `List content over all daemons, with a verdict and its reason. Content is safe with two complete copies on two daemons that are
-known to share neither bytes nor a disk, none rotten, and one read back lately. A torrent client's word is no evidence.
+		Short: "List content and whether it is safe, optionally filtered by name",
+		Long: `List content across all daemons, with a verdict and its reason. Content is safe with two complete copies on two daemons that are
+known to share neither bytes nor a disk, none corrupt, and one verified recently. A torrent client's report does not count.
 
-A verification holds only for the files that it read. A copy is "changed" when a file has another size or mtime, or was missing:
-its verification no longer counts. It is "touched" when only an inode or ctime differs: it still counts, but no evict relies on
+A verification covers only the files that it read. A copy is "changed" when a file has another size or mtime, or was missing:
+its verification no longer counts. It is "touched" when only an inode or ctime differs: it still counts, but no eviction relies on
 it. Both are read again by a scrub.
 
-The server shows what daemons told last; --refresh asks them now. A daemon that was never asked is asked by itself.`,
+The list uses each daemon's last inventory; --refresh requests a new one. A missing inventory is requested automatically.`,
 		Example: `  signalbox copies list --unsafe
   signalbox copies list holiday --refresh --json
   signalbox copies list --daemon attic --max-age 30d --check`,
@@ -112,9 +112,9 @@ The server shows what daemons told last; --refresh asks them now. A daemon that 
 	}
 	view.add(cmd)
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	f.addCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
-	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", "))
+	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", ")+"; corrupt is an alias of rotten")
 	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is not safe")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
 	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
@@ -131,8 +131,11 @@ func verdictWords() (words []string) {
 const verdictSafe = string(copies.Safe)
 
 func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
-	for _, v := range named {
-		if !slices.Contains(verdictWords(), v) {
+	named = slices.Clone(named)
+	for i, v := range named {
+		if v == "corrupt" {
+			named[i] = string(copies.Rotten)
+		} else if !slices.Contains(verdictWords(), v) {
 			return nil, usagef("--verdict: must be one of %s, got %q", strings.Join(verdictWords(), ", "), v)
 		}
 	}
@@ -140,7 +143,7 @@ func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 	case !unsafe:
 		return named, nil
 	case len(named) > 0:
-		return nil, usagef("--unsafe: is not for use beside --verdict")
+		return nil, usagef("--unsafe: cannot be combined with --verdict")
 	}
 	return slices.DeleteFunc(verdictWords(), func(v string) bool { return v == verdictSafe }), nil
 }
@@ -216,7 +219,7 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 	}
 	var rows [][]string
 	for _, c := range values(p.Items) {
-		rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), c.Verdict, c.Reason, shortKey(c.Key)})
+		rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), o.archiveLabel(c.Verdict), c.Reason, shortKey(c.Key)})
 	}
 	if err := o.out.table([]string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}, rows); err != nil {
 		return err
@@ -227,11 +230,11 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 	var sums []string
 	for _, v := range verdictWords() {
 		if n := t.Counts[v]; n > 0 {
-			sums = append(sums, fmt.Sprintf("%d %s", n, v))
+			sums = append(sums, fmt.Sprintf("%d %s", n, shape.VerdictLabel(v)))
 		}
 	}
 	if len(sums) == 0 {
-		o.out.say("hint: %s; then ask again with --refresh", hintReading)
+		o.out.say("hint: %s; then try again with --refresh", hintReading)
 	} else {
 		o.out.say("%s", strings.Join(sums, ", "))
 	}
@@ -270,7 +273,7 @@ func (o *options) holderText(d *shape.Holder) string {
 		text += "; it is offline"
 	}
 	if !d.CanScrub {
-		text += "; it is unable to scrub and mend until it is upgraded"
+		text += "; it cannot scrub or repair until it is upgraded"
 	} else if d.MissesWrites {
 		text += "; until it is upgraded, only a scrub notices files that were overwritten"
 	}
@@ -278,7 +281,7 @@ func (o *options) holderText(d *shape.Holder) string {
 }
 
 func unhashedText(n int) string {
-	return "it has yet to hash " + human.Count(uint64(n), "resource") + ", which no list has until then"
+	return "it has yet to hash " + human.Count(uint64(n), "resource") + ", not listed until then"
 }
 
 func shortKey(key string) string { return (&copies.Content{Key: key}).ShortKey() }

@@ -21,10 +21,10 @@ func newCopiesScrubCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "scrub [CONTENT]",
-		Short: "Read the copies of some content, or all, back from their disks now",
-		Long: `Read the copies of some content back from their disks now, also outside archive.scrub_hours, and at archive.scrub_rate. Jobs go
-first. A copy that no job has made, such as a source, is held against the digests that its daemon has of it, and scrubbed by age
-from then on. --all asks the daemons what they have, and has all of it read.`,
+		Short: "Check copies for bit rot by reading them from disk now",
+		Long: `Check copies for bit rot by reading them from disk now, even outside archive.scrub_hours, at archive.scrub_rate. Jobs have
+priority. A copy that no job made, such as a source, is compared with the digests that its daemon recorded, and is scrubbed
+periodically from then on. --all refreshes the inventories and scrubs everything.`,
 		Example: `  signalbox copies scrub holiday --watch
   signalbox copies scrub holiday --daemon attic --json
   signalbox copies scrub --all --daemon attic --in-hours`,
@@ -33,11 +33,11 @@ from then on. --all asks the daemons what they have, and has all of it read.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case all == (len(args) == 1):
-				return usagef("name the content, or say --all, and not both")
+				return usagef("name the content or pass --all, but not both")
 			case all && watch:
-				return usagef("--watch: is for one piece of content; `signalbox status` tells of rot")
+				return usagef("--watch: is for one piece of content; `signalbox status` reports corruption")
 			case inHours && !all:
-				return usagef("--in-hours: is for use with --all")
+				return usagef("--in-hours: requires --all")
 			}
 			ctx := cmd.Context()
 			c, err := opts.newClient()
@@ -61,9 +61,9 @@ from then on. --all asks the daemons what they have, and has all of it read.`,
 			}
 			for _, x := range content.V.Copies {
 				if slices.ContainsFunc(order.V.Copies, sameCopy(&x)) {
-					opts.out.say("%s reads %s back", oneLine(x.Daemon), oneLine(content.V.Name))
+					opts.out.say("%s is scrubbing %s", oneLine(x.Daemon), oneLine(content.V.Name))
 				} else if daemon == "" {
-					opts.out.say("%s does not (%s)", oneLine(x.Daemon), oneLine(scrubText(&x)))
+					opts.out.say("%s is skipped (%s)", oneLine(x.Daemon), oneLine(scrubText(&x)))
 				}
 			}
 			switch {
@@ -72,14 +72,14 @@ from then on. --all asks the daemons what they have, and has all of it read.`,
 			case opts.json:
 				return opts.out.object("scrub", order)
 			}
-			opts.out.say("`signalbox copies show %s` tells how far it is", shortKey(content.V.Key))
+			opts.out.say("`signalbox copies show %s` shows the progress", shortKey(content.V.Key))
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only the copy at this daemon")
 	cmd.Flags().BoolVar(&all, "all", false, "every copy of all content")
 	cmd.Flags().BoolVar(&inHours, "in-hours", false, "with --all: read only within archive.scrub_hours")
-	cmd.Flags().BoolVar(&watch, "watch", false, "wait until all is read; the exit code is 1 for rot, 8 when a scrub cannot go on")
+	cmd.Flags().BoolVar(&watch, "watch", false, "wait for the result; the exit code is 1 for corruption, 8 if a scrub is stuck")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
 	return cmd
 }
@@ -96,7 +96,7 @@ func (o *options) scrubAll(ctx context.Context, c *client, body shape.ScrubAllRe
 			continue
 		}
 		if _, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: "resources"}, time.Minute); err != nil {
-			gap = exitf(ExitDegraded, "%s did not tell what it has now, so only what it told before is read: %v", d.Name, err)
+			gap = exitf(ExitDegraded, "%s did not refresh its inventory, so only content listed earlier is scrubbed: %v", d.Name, err)
 		}
 	}
 	var order record[shape.Sweeps]
@@ -107,7 +107,7 @@ func (o *options) scrubAll(ctx context.Context, c *client, body shape.ScrubAllRe
 	for _, d := range order.V.Daemons {
 		note := "-"
 		if d.Refusal != nil {
-			note, gap = *d.Refusal, exitf(ExitDegraded, "not everything is read: %s", *d.Refusal)
+			note, gap = *d.Refusal, exitf(ExitDegraded, "not everything is scrubbed: %s", *d.Refusal)
 		} else if d.Unhashed > 0 {
 			note = unhashedText(d.Unhashed)
 		}
@@ -116,7 +116,7 @@ func (o *options) scrubAll(ctx context.Context, c *client, body shape.ScrubAllRe
 	if o.json {
 		return cmp.Or(o.out.object("scrub", order), gap)
 	}
-	defer o.out.say("`signalbox status` tells of rot, and `signalbox copies show CONTENT` how far one scrub is")
+	defer o.out.say("`signalbox status` reports corruption, and `signalbox copies show CONTENT` shows a scrub's progress")
 	return cmp.Or(o.out.table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows), gap)
 }
 
@@ -159,16 +159,16 @@ func scrubsOutcome(before, now []shape.Copy) (waits bool, verdict error) {
 	for _, was := range before {
 		i := slices.IndexFunc(now, sameCopy(&was))
 		if i < 0 {
-			verdict = exitf(ExitFailed, "the copy at %s was edited or removed, and is no longer one of this content", was.Daemon)
+			verdict = exitf(ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
 			continue
 		}
 		switch x := &now[i]; {
 		case !x.Online, x.Scrub != nil && x.Scrub.Problem != nil:
-			return false, exitf(ExitDegraded, "the scrub at %s does not get on (%s); it goes on by itself when it can", x.Daemon, scrubText(x))
+			return false, exitf(ExitDegraded, "the scrub at %s is stuck (%s); it will resume automatically", x.Daemon, scrubText(x))
 		case endOf(x).Equal(endOf(&was)):
 			waits = true
 		case x.RottenFiles > 0:
-			verdict = exitf(ExitFailed, "%s rotten at %s", human.Count(uint64(x.RottenFiles), "file"), x.Daemon)
+			verdict = exitf(ExitFailed, "%s corrupt at %s", human.Count(uint64(x.RottenFiles), "file"), x.Daemon)
 		case x.Scrub.EditedFiles > 0 && verdict == nil:
 			verdict = exitf(ExitFailed, "%s edited or removed at %s", human.Count(uint64(x.Scrub.EditedFiles), "file"), x.Daemon)
 		}
@@ -180,12 +180,13 @@ func newCopiesMendCommand(opts *options) *cobra.Command {
 	var daemon, from string
 	p := &jobPlan{refresh: true}
 	cmd := &cobra.Command{
-		Use:   "mend CONTENT",
-		Short: "Replace the rotten files of a copy from another copy; they stay in the trash",
-		Long: `Replace the rotten files of a copy from another copy, by a job over a route between the two daemons. The other copy's files
-are read first, and must have the digests that the rotten ones had. The rotten files go to the trash and stay there until you
-remove them. The whole copy is read back afterwards.` + confirmLong,
-		Example: `  signalbox copies mend holiday
+		Use:     "mend CONTENT",
+		Aliases: []string{"repair"},
+		Short:   "Repair a corrupt copy from another copy (alias: repair)",
+		Long: `Repair a corrupt copy from another copy, with a job over a route between the two daemons. The other copy's files are verified
+against the recorded digests first. The corrupt files move to the trash and stay there until you remove them. The whole copy
+is verified afterwards.` + confirmLong,
+		Example: `  signalbox copies repair holiday
   signalbox copies mend holiday --daemon attic --from nas --yes --watch --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: opts.then(opts.completeContent),
@@ -212,8 +213,8 @@ remove them. The whole copy is read back afterwards.` + confirmLong,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the rotten copy, if several have one")
-	cmd.Flags().StringVar(&from, "from", "", "the daemon to mend from; default the one whose copy was read back last")
+	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the corrupt copy, if several have one")
+	cmd.Flags().StringVar(&from, "from", "", "the daemon to repair from (default: the one with the most recently verified copy)")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
 	_ = cmd.RegisterFlagCompletionFunc("from", opts.completeDaemons())
 	p.addCommon(cmd, false)
@@ -221,6 +222,6 @@ remove them. The whole copy is read back afterwards.` + confirmLong,
 }
 
 func mendQuestion(r *jobRequest, v *shape.Preview) string {
-	return fmt.Sprintf("Replace %s of %s at %s from the copy at %s? What is rotten stays in its trash.", human.Count(v.Summary.Transfer, "file"),
+	return fmt.Sprintf("Replace %s of %s at %s from the copy at %s? The corrupt files stay in its trash.", human.Count(v.Summary.Transfer, "file"),
 		r.resource.Name, r.target.Name, r.source.Name)
 }

@@ -66,7 +66,7 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 	}
 	switch len(found) {
 	case 0:
-		return none, notFound("no content %q is known; `signalbox copies --refresh` asks the daemons", arg)
+		return none, notFound("no content %q is known; `signalbox copies --refresh` updates the inventories", arg)
 	case 1:
 		return found[0], nil
 	}
@@ -98,7 +98,7 @@ func (o *options) showCopies(r record[shape.Content]) error {
 	c := &r.V
 	if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
 		[2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
-		[2]string{"verdict", c.Verdict + ": " + c.Reason}); err != nil {
+		[2]string{"verdict", o.archiveLabel(c.Verdict) + ": " + c.Reason}); err != nil {
 		return err
 	}
 	var rows, findings [][]string
@@ -107,10 +107,11 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		if x.FreeBytes != nil {
 			free = sizeText(*x.FreeBytes)
 		}
-		rows = append(rows, []string{x.Daemon, dash(path.Join(x.Root, x.RelativeDir)), copyState(x), o.readBackText(x), scrubText(x), free, o.out.when(&x.SeenAt)})
+		rows = append(rows, []string{x.Daemon, dash(path.Join(x.Root, x.RelativeDir)), o.archiveLabel(copyState(x)), o.readBackText(x),
+			o.archiveLabel(scrubText(x)), free, o.out.when(&x.SeenAt)})
 		if x.Scrub != nil {
 			for _, f := range x.Scrub.Findings {
-				findings = append(findings, []string{x.Daemon, f.Kind, f.Path})
+				findings = append(findings, []string{x.Daemon, o.archiveLabel(f.Kind), f.Path})
 			}
 			if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
 				findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})
@@ -124,7 +125,8 @@ func (o *options) showCopies(r record[shape.Content]) error {
 	for _, t := range []struct {
 		header []string
 		rows   [][]string
-	}{{[]string{"DAEMON", "WHERE", "COMPLETE", "READ BACK", "SCRUB", "FREE THERE", "AS OF"}, rows}, {[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
+	}{{[]string{"DAEMON", "WHERE", "COMPLETE", o.archiveLabel("READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
+		{[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
 		{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
 		if len(t.rows) == 0 {
 			continue
@@ -140,7 +142,7 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		}
 	}
 	if c.Verdict == "rotten" {
-		o.out.say("`signalbox copies mend %s` replaces the rotten files from another copy; if you edited one of them (tags, for example), "+
+		o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
 			"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
 	} else if remedy := c.Remedy(); remedy != "" {
 		o.out.say("%s", remedy)

@@ -15,10 +15,10 @@ import (
 func newDaemonsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemons",
-		Short: "List archive daemons, look at one, forget it, and see the alerts of the archive plane",
-		Long: `List archive daemons, look at one, forget it, and see the alerts of the archive plane.
+		Short: "Manage archive daemons and their alerts",
+		Long: `Manage archive daemons and their alerts.
 
-A daemon is known from its first registration on. It is named by its name, its id or a unique beginning of its id.`,
+A daemon is listed once it has registered. It is named by its name, its id or a unique id prefix.`,
 		Example: `  signalbox daemons list
   signalbox daemons show nas
   signalbox daemons alerts list`,
@@ -52,7 +52,7 @@ func newDaemonsListCommand(opts *options) *cobra.Command {
 func newDaemonsShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show DAEMON",
-		Short: "Show one daemon: what it can do, its storage, how fresh its inventory is, open alerts",
+		Short: "Show a daemon's capabilities, storage, inventory age and open alerts",
 		Example: `  signalbox daemons show nas
   signalbox daemons show 5d0c --json`,
 		Args:              cobra.ExactArgs(1),
@@ -130,9 +130,9 @@ func newDaemonsForgetCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:   "forget DAEMON",
-		Short: "Take a daemon that is no longer used off the list",
-		Long: `Take a daemon that is no longer used off the list, with what is known of its inventory. It must be offline, and no active job
-and no route may name it. The jobs that it took part in stay. When it registers again it is known again.`,
+		Short: "Remove an unused daemon from the list",
+		Long: `Remove an unused daemon and its inventory from the list. It must be offline, and no active job or route may use it.
+Its past jobs are kept. It can register again.`,
 		Example: `  signalbox daemons forget old-nas --yes
   signalbox daemons forget 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),
@@ -142,7 +142,7 @@ and no route may name it. The jobs that it took part in stay. When it registers 
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Forget daemon %s and what is known of its inventory?", daemon.Name)); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Forget daemon %s and its inventory?", daemon.Name)); err != nil {
 				return err
 			}
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("daemons", daemon.ID), nil, nil, nil); err != nil {
@@ -162,7 +162,7 @@ and no route may name it. The jobs that it took part in stay. When it registers 
 func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alerts",
-		Short: "List and dismiss alerts: what a person has to look at",
+		Short: "List and dismiss archive alerts",
 		Example: `  signalbox daemons alerts list
   signalbox daemons alerts dismiss 12`,
 	}
@@ -191,16 +191,16 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 		}),
 	}
 	show.Flags().BoolVar(&all, "all", false, "include closed ones")
-	show.Flags().IntVar(&limit, "limit", 50, "most rows to show")
+	show.Flags().IntVar(&limit, "limit", 50, "maximum number of rows")
 	dismiss := &cobra.Command{
 		Use:   "dismiss ALERT",
-		Short: "Close an alert that you have looked at; its cause may raise it again",
+		Short: "Dismiss an alert; it is raised again if the cause recurs",
 		Example: `  signalbox daemons alerts dismiss 12
   signalbox daemons alerts dismiss 12 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := strconv.ParseUint(args[0], 10, 63); err != nil {
-				return usagef("%q is no alert: give the number that the list shows", args[0])
+				return usagef("%q is not an alert: use the number from the list", args[0])
 			}
 			c, err := opts.newClient()
 			if err != nil {

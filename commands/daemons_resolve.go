@@ -104,7 +104,7 @@ func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, a
 		return found, err
 	}
 	if _, askErr := o.askInventory(ctx, c, daemon, shape.InventoryRequest{Scope: "resources"}, wait); askErr != nil {
-		o.out.say("the inventory of %s could not be renewed: %v", oneLine(daemon.Name), askErr)
+		o.out.say("the inventory of %s could not be refreshed: %v", oneLine(daemon.Name), askErr)
 		return found, err
 	}
 	if found, err = c.namedResource(ctx, daemon, arg); fault.Is(err, fault.NotFound) {
@@ -135,7 +135,7 @@ func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named
 			return shape.Named{}, askErr
 		case !time.Now().Before(deadline):
 			exit := exitf(ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
-			exit.hint = "it goes on reading: try again later, or with a longer --wait"
+			exit.hint = "it is still reading: try again later, or with a longer --wait"
 			return shape.Named{}, exit
 		case pause == o.retryDelay:
 			o.out.say("waiting until %s has read %s", oneLine(daemon.Name), oneLine(arg))
@@ -149,13 +149,14 @@ func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named
 }
 
 // askInventory has a daemon asked, and waits for its answer.
-func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Named, body shape.InventoryRequest, wait time.Duration) (shape.InventoryQuery, error) {
+func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Named, body shape.InventoryRequest,
+	wait time.Duration) (shape.InventoryQuery, error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
 	body.Wait = &seconds
 	patient := *c
 	patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
 	if o.stdio.IsTerminal {
-		o.out.say("asking %s", oneLine(daemon.Name))
+		o.out.say("querying %s", oneLine(daemon.Name))
 	}
 	var a shape.InventoryQuery
 	if err := patient.post(ctx, apiPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
@@ -165,10 +166,10 @@ func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Name
 	case "complete":
 		return a, nil
 	case "failed":
-		return a, faultExit(a.Error, "daemon %s could not answer", daemon.Name)
+		return a, faultExit(a.Error, "the query to daemon %s failed", daemon.Name)
 	}
-	exit := exitf(ExitTimeout, "daemon %s has not answered within %ds", daemon.Name, seconds)
-	exit.hint = "the question stays open, and the answer will be kept: try again without --refresh, or with a longer --wait"
+	exit := exitf(ExitTimeout, "daemon %s has not responded within %ds", daemon.Name, seconds)
+	exit.hint = "the query continues, and its result will be stored: try again without --refresh, or with a longer --wait"
 	return a, exit
 }
 

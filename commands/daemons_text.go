@@ -1,11 +1,13 @@
 package commands
 
 import (
+	"cmp"
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/shape"
 )
 
 // sizeText shows bytes as people read them.
@@ -26,3 +28,19 @@ func words(s string) string {
 func protoWord(code pb.ErrorCode) string {
 	return strings.ToLower(strings.TrimPrefix(code.String(), "ERROR_CODE_"))
 }
+
+// archiveLabels has the console's names for table values and headings that were released under other ones.
+var archiveLabels = map[string]string{"rotten": shape.VerdictLabel("rotten"), "mend": "repair", "a dry run": "disabled",
+	"by age": "periodic", "when asked": "on request", "asked for": "requested", "says its client": "according to its client",
+	"to carry": "to transfer", "made anew": "recreated", "READ BACK": "VERIFIED", "WAY": "TRANSPORT"}
+
+// archiveLabel is for tables. A pipe gets the released text, which scripts may compare.
+func (o *options) archiveLabel(released string) string {
+	if o.stdio.IsTerminal {
+		return archiveTerm(released)
+	}
+	return released
+}
+
+// archiveTerm is for sentences.
+func archiveTerm(released string) string { return cmp.Or(archiveLabels[released], released) }

@@ -15,11 +15,10 @@ import (
 func newInventoryCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inventory",
-		Short: "See what a daemon holds: resources, the files of one, and its storage",
-		Long: `See what a daemon holds: resources, the files of one, and its storage.
+		Short: "List a daemon's resources, files and storage",
+		Long: `List a daemon's resources, files and storage.
 
-The server keeps what a daemon told last and shows that; --refresh asks the daemon now. What was never asked for is asked
-for by itself.`,
+The server shows the daemon's last report; --refresh requests a new one. A missing report is requested automatically.`,
 		Example: `  signalbox inventory resources nas
   signalbox inventory resources nas ubuntu --refresh
   signalbox inventory tree nas ubuntu-24.04
@@ -36,8 +35,8 @@ type freshness struct {
 }
 
 func (f *freshness) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.refresh, "refresh", false, "ask the daemon now")
-	durationVar(cmd.Flags(), &f.wait, "wait", time.Minute, "longest wait for the daemon's answer, up to 2m")
+	cmd.Flags().BoolVar(&f.refresh, "refresh", false, "request a new report from the daemon")
+	durationVar(cmd.Flags(), &f.wait, "wait", time.Minute, "how long to wait for the daemon, up to 2m")
 }
 
 // ask asks the daemon when --refresh says so.
@@ -52,7 +51,7 @@ func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon shape
 // asOf tells on a terminal how old what is shown is.
 func (o *options) asOf(at *shape.Time) {
 	if o.stdio.IsTerminal && at != nil {
-		o.out.say("as of %s; --refresh asks the daemon", o.out.relative(at))
+		o.out.say("as of %s; --refresh updates it", o.out.relative(at))
 	}
 }
 
@@ -64,7 +63,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "resources DAEMON [TEXT]",
-		Short: "List the resources of a daemon, or those with a text in their name",
+		Short: "List the resources of a daemon, optionally filtered by name",
 		Example: `  signalbox inventory resources nas
   signalbox inventory resources nas ubuntu --refresh
   signalbox inventory resources nas --absent --json`,
@@ -135,7 +134,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 				opts.out.say("%s: %s", oneLine(daemon.Name), unhashedText(view.Unhashed))
 			}
 			if len(p.Items) == 0 && f.cursor == "" {
-				opts.out.say("hint: %s; then ask again with --refresh", hintReading)
+				opts.out.say("hint: %s; then try again with --refresh", hintReading)
 			}
 			if view != nil {
 				opts.asOf(&view.CommittedAt)
@@ -145,8 +144,8 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 	}
 	fresh.add(cmd)
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list")
-	cmd.Flags().BoolVar(&absent, "absent", false, "include those that are no longer there")
+	f.addCursor(cmd, "continue from this cursor of an earlier list")
+	cmd.Flags().BoolVar(&absent, "absent", false, "include resources that no longer exist")
 	return cmd
 }
 
@@ -162,7 +161,7 @@ func (o *options) remark(daemon shape.Named, r *shape.Resource, namesake bool) {
 	case r.Problem != nil:
 		o.out.say("%s: %s", oneLine(r.Name), oneLine(*r.Problem))
 	case r.NotedCount > 0:
-		o.out.say("%s has odd entries (%d, of which %d cannot be carried): `signalbox inventory tree %s %s --entries noted --refresh` names them",
+		o.out.say("%s has unusual entries (%d, of which %d cannot be transferred): `signalbox inventory tree %s %s --entries noted --refresh` names them",
 			oneLine(r.Name), r.NotedCount, r.UncarriedCount, shellQuote(oneLine(daemon.Name)), shellQuote(oneLine(arg)))
 	}
 }

@@ -25,8 +25,8 @@ func newInventoryTreeCommand(opts *options) *cobra.Command {
 		Short: "List the files of a resource",
 		Long: `List the files of a resource. RESOURCE is its id, its exact name, or a unique part of its name.
 
-The number before a file is its index, which --indices of jobs takes. Odd entries follow the files, each with its reason: names that
-are no plain text, links that lead out, and what cannot be carried, such as sockets and unreadable files.`,
+The number before a file is its index, which --indices of jobs takes. Unusual entries follow the files, each with its reason: names that
+are not plain text, links that point outside, and what cannot be transferred, such as sockets and unreadable files.`,
 		Example: `  signalbox inventory tree nas ubuntu-24.04
   signalbox inventory tree nas ubuntu-24.04 --refresh --json`,
 		Args:              cobra.ExactArgs(2),
@@ -85,9 +85,9 @@ are no plain text, links that lead out, and what cannot be carried, such as sock
 	}
 	fresh.add(cmd)
 	selections := []string{"files", "noted", "all"}
-	cmd.Flags().Var(&oneOf{into: &entries, words: selections}, "entries", "what to list: files (the default), noted (odd entries only), all (directories too)")
+	cmd.Flags().Var(&oneOf{into: &entries, words: selections}, "entries", "what to list: files (the default), noted (unusual entries only), all (directories too)")
 	_ = cmd.RegisterFlagCompletionFunc("entries", cobra.FixedCompletions(selections, cobra.ShellCompDirectiveNoFileComp))
-	cmd.Flags().IntVar(&limit, "limit", 1000, "most files to show; pages are fetched as needed")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of files; pages are fetched as needed")
 	return cmd
 }
 
@@ -112,7 +112,7 @@ func (t *tree) shown() (map[string]any, error) {
 	return doc, nil
 }
 
-var errTreeMoved = errors.New("the content changes while it is read; try again")
+var errTreeMoved = errors.New("the content changed while it was being read; try again")
 
 func readTree(ctx context.Context, c *client, daemon, resource shape.Named, entries string, limit int) (*tree, error) {
 	path := apiPath("daemons", daemon.ID, "tree")
@@ -186,7 +186,7 @@ func (o *options) showNoted(t *tree) error {
 		return err
 	}
 	if t.next != nil {
-		o.out.say("there are more odd entries; --limit shows more")
+		o.out.say("there are more unusual entries; --limit shows more")
 	}
 	return nil
 }

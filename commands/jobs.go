@@ -20,8 +20,8 @@ func newJobsCommand(opts *options) *cobra.Command {
 		Long: `Preview, run, watch, explain, cancel and resolve archive jobs.
 
 A transfer copies a resource from one daemon to another and leaves the source as it is. A refresh brings such a copy up to
-date. An adoption takes over what is already there. An eviction gives up the source's copy of what a completed job has
-verified elsewhere. Each begins with a preview that changes nothing. A job is named by its id or a unique beginning of its id.`,
+date. An adoption verifies content that is already in place. An eviction removes the source's copy of what a completed job has
+verified elsewhere. Each begins with a preview that changes nothing. A job is named by its id or a unique id prefix.`,
 		Example: `  signalbox jobs preview transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --watch
   signalbox jobs show 0193a2b4c5d6
@@ -67,14 +67,14 @@ func newJobsListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
 			row: func(r shape.Job) []string {
-				return []string{r.ID, jobOperation(&r), truncate.FitRunes(r.Title, 40), jobWay(&r), jobState(&r), dash(text(r.Step)),
-					percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
+				return []string{r.ID, opts.archiveLabel(jobOperation(&r)), truncate.FitRunes(r.Title, 40), jobWay(&r), jobState(&r),
+					dash(text(r.Step)), percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
 			},
 		}),
 	}
 	f.addState(cmd, jobStates...)
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	f.addCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().BoolVar(&open, "open", false, "only jobs that have not ended")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only jobs of this daemon: name, id or unique id prefix")
 	cmd.Flags().Var(&oneOf{into: &operation, words: jobOperations}, "operation", "only "+strings.Join(jobOperations, ", "))
@@ -87,7 +87,7 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "show JOB",
-		Short: "Show one job with its story: commands, acknowledgements, events, evidence, decisions",
+		Short: "Show a job with its history: commands, acknowledgements, events, evidence, decisions",
 		Example: `  signalbox jobs show 0193a2b4c5d6
   signalbox jobs show 0193a2b4c5d6 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -120,12 +120,12 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 				opts.out.text("%s", opts.storyLine(&story[i].V))
 			}
 			if next != nil && len(story) == limit {
-				opts.out.say("the story may go on; --limit shows more")
+				opts.out.say("there may be more events; --limit shows more")
 			}
 			return nil
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 1000, "most lines of the story, from its beginning")
+	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of events, oldest first")
 	return cmd
 }
 
@@ -137,7 +137,8 @@ func (o *options) showJob(j *shape.JobDetail) error {
 	if !j.Ended() {
 		moved = o.out.when(j.Progress.MovedAt)
 	}
-	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", jobOperation(&j.Job)}, [2]string{"title", j.Title}, [2]string{"daemons", jobWay(&j.Job)},
+	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", o.archiveLabel(jobOperation(&j.Job))}, [2]string{"title", j.Title},
+		[2]string{"daemons", jobWay(&j.Job)},
 		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
@@ -183,8 +184,8 @@ func (o *options) showJob(j *shape.JobDetail) error {
 func newJobsExplainCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain JOB",
-		Short: "Say what a job waits for, why, and what to do",
-		Long:  `Say in sentences where a job stands: what it waits for, why, what to do, and every attempt to hand its commands to its daemons.`,
+		Short: "Explain what a job is waiting for and what to do",
+		Long:  `Explain what a job is waiting for, why, and what to do, and list every attempt to deliver its commands.`,
 		Example: `  signalbox jobs explain 0193a2b4c5d6
   signalbox jobs explain 0193a2b4c5d6 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -235,12 +236,12 @@ func newJobsCancelCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "cancel JOB",
-		Short: "Stop a job and have the daemons undo their parts; a move keeps its source",
-		Long: `End a job that is not committed, and have the daemons undo their parts, one after the other. The source stays as it was, and of
-what the job made at the target nothing is left, except files that were edited there since: jobs show names them.
+		Short: "Cancel a job and roll back its changes; a move keeps its source",
+		Long: `Cancel an uncommitted job; the daemons roll back their changes in turn. The source is unchanged. Everything that the job created
+at the target is removed, except files that were edited there since: jobs show lists them.
 
-A move can be cancelled until its source is purged. If the copy is committed by then it stays, and the evict is dropped, cancelled
-or restored from the trash. Any other job that is committed cannot be cancelled; jobs restore takes an evict back.`,
+A move can be cancelled until its source is purged. If the copy is committed by then it stays, and the eviction is dropped, cancelled
+or restored from the trash. Any other job that is committed cannot be cancelled; jobs restore undoes an eviction.`,
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
 		Args:              cobra.ExactArgs(1),
@@ -250,7 +251,8 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 			if err != nil {
 				return err
 			}
-			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", jobOperation(&j.V.Job), j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
+			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", archiveTerm(jobOperation(&j.V.Job)),
+				j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}
@@ -259,7 +261,7 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 		},
 	}
 	confirm.add(cmd)
-	cmd.Flags().StringVar(&reason, "reason", "", "why; kept in the audit log and told to the daemons")
+	cmd.Flags().StringVar(&reason, "reason", "", "why; kept in the audit log and sent to the daemons")
 	return cmd
 }
 
@@ -267,10 +269,10 @@ func newJobsRetryCommand(opts *options) *cobra.Command {
 	var attempts int
 	cmd := &cobra.Command{
 		Use:   "retry JOB",
-		Short: "Have a waiting job tried again, and grant it attempts",
-		Long: `Grant attempts to a job that waits because its step failed too often, or because a command was sent as often as allowed and
-never acknowledged. A job that waits for free space, for a torrent client, or for the end of a pause is tried at once. A
-job that has failed is not retried: make a new one.`,
+		Short: "Retry a waiting job and allow more attempts",
+		Long: `Allow more attempts for a job that is waiting because its step failed too often, or because a command was sent as often as allowed and
+never acknowledged. A job that waits for free space, for a torrent client, or for the end of a pause is retried immediately. A
+job that has failed is not retried: start a new one.`,
 		Example: `  signalbox jobs retry 0193a2b4c5d6
   signalbox jobs retry 0193a2b4c5d6 --attempts 10 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -292,12 +294,12 @@ job that has failed is not retried: make a new one.`,
 
 // resolutions say what each decision about a held job means, where it is another thing for an operation with its name.
 var resolutions = map[string]string{
-	"resume": "Resume it from where control stands? The daemons are told control's place in the job, and go on from there; what contradicts it holds the job again.",
-	"complete": "Take it as completed? Control believes from now on that the content is whole and in effect at the target, without further proof; an eviction can " +
-		"rest on it only if the target had reported its commit. The daemons forget the job, and its files stay as they are.",
-	"complete evict": "Take it as completed? Control believes from now on that the source's copy is given up, without further proof. The daemons forget the job: what is " +
+	"resume": "Resume it from the server's state? The daemons continue from there; any conflict holds the job again.",
+	"complete": "Mark it as completed? The server will assume that the content is intact at the target, without verifying it; an eviction can " +
+		"rely on it only if the target had reported its commit. The daemons forget the job, and its files stay as they are.",
+	"complete evict": "Mark it as completed? The server will assume that the source's copy is evicted, without verifying it. The daemons forget the job: what is " +
 		"in the trash of the source stays there until you remove it, and what is not there yet stays in its place.",
-	"abandon": "Abandon it? It ends as failed. The daemons forget the job, and every file of it stays where it is, for you to look at and remove.",
+	"abandon": "Abandon it? It ends as failed. The daemons forget the job, and all its files stay in place, for you to inspect and remove.",
 }
 
 func newJobsResolveCommand(opts *options) *cobra.Command {
@@ -308,15 +310,15 @@ func newJobsResolveCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "resolve JOB",
-		Short: "Decide about a job that is held because control and the daemons cannot agree",
-		Long: `Decide about a job that is held (state manual) because control and the daemons cannot agree, or because work failed after the
+		Short: "Resolve a job that is held because the server and the daemons disagree",
+		Long: `Resolve a job that is held (state manual) because the server and the daemons disagree, or because work failed after the
 commit. Nothing is cleaned up before you decide. Read jobs show and jobs explain first.
 
-  --resume    go on from where control stands; the daemons follow, or the job is held again
-  --complete  take the job as completed, without further proof; every file stays where it is, also in a trash
-  --abandon   end the job as failed; its files stay, for you to look at and remove
+  --resume    continue from the server's state; the daemons follow, or the job is held again
+  --complete  mark the job as completed, without verifying it; all files stay in place, even in the trash
+  --abandon   end the job as failed; its files stay, for you to inspect and remove
 
-For an eviction there is a fourth way: jobs restore puts the content back from the trash.`,
+For an eviction there is a fourth option: jobs restore puts the content back from the trash.`,
 		Example: `  signalbox jobs resolve 0193a2b4c5d6 --resume --reason 'database of nas was restored' --yes
   signalbox jobs resolve 0193a2b4c5d6 --abandon --reason 'disk lost' --yes --json`,
 		Args:              cobra.ExactArgs(1),
@@ -329,7 +331,7 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 				}
 			}
 			if strings.TrimSpace(reason) == "" {
-				return usagef("--reason: say why; the audit log keeps it, and nobody else will know")
+				return usagef("--reason: is required; it is recorded in the audit log")
 			}
 			c, j, err := opts.theJob(cmd.Context(), args[0])
 			if err != nil {
@@ -339,7 +341,8 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 			if special := resolutions[decision+" "+j.V.Operation]; special != "" {
 				meaning = special
 			}
-			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), jobState(&j.V.Job), jobOperation(&j.V.Job), j.V.Title, jobWay(&j.V.Job), meaning)
+			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), jobState(&j.V.Job), archiveTerm(jobOperation(&j.V.Job)),
+				j.V.Title, jobWay(&j.V.Job), meaning)
 			if err := confirm.ask(opts, question); err != nil {
 				return err
 			}
@@ -347,8 +350,8 @@ For an eviction there is a fourth way: jobs restore puts the content back from t
 		},
 	}
 	confirm.add(cmd)
-	cmd.Flags().BoolVar(&resume, "resume", false, "go on from where control stands")
-	cmd.Flags().BoolVar(&complete, "complete", false, "take the job as completed")
+	cmd.Flags().BoolVar(&resume, "resume", false, "continue from the server's state")
+	cmd.Flags().BoolVar(&complete, "complete", false, "mark the job as completed")
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "end the job as failed; its files stay")
 	cmd.Flags().StringVar(&reason, "reason", "", "why; required, and kept in the audit log")
 	cmd.MarkFlagsOneRequired("resume", "complete", "abandon")

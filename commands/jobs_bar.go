@@ -110,7 +110,7 @@ func (p *panel) lines(j *shape.Job, now time.Time) []string {
 	}
 	switch {
 	case j.State == "stalled" && j.Waiting == nil:
-		line := "STALLED: no byte and no file has moved"
+		line := "STALLED: no progress"
 		if j.Progress.MovedAt != nil {
 			line += " for " + human.Elapsed(max(now.Sub(j.Progress.MovedAt.Std()), 0))
 		}
@@ -121,7 +121,7 @@ func (p *panel) lines(j *shape.Job, now time.Time) []string {
 			line += ": " + oneLine(j.Waiting.Detail)
 		}
 		if j.Waiting.RetryAt != nil {
-			line += "; next look " + human.Relative(j.Waiting.RetryAt.Std().Sub(now))
+			line += "; next check " + human.Relative(j.Waiting.RetryAt.Std().Sub(now))
 		}
 		out = append(out, line)
 	}

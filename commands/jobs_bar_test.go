@@ -116,13 +116,13 @@ TRANSFER     [########..........................]  25.0 %  step 2 of 5
 	}
 	j.State = "stalled"
 	got = strings.Join(p.lines(j, at.Add(130*time.Second)), "\n")
-	if !strings.HasSuffix(got, "\nSTALLED: no byte and no file has moved for 2m10s") || strings.Contains(got, "ETA") {
+	if !strings.HasSuffix(got, "\nSTALLED: no progress for 2m10s") || strings.Contains(got, "ETA") {
 		t.Errorf("stalled:\n%s", got)
 	}
 	retry := at.Add(time.Minute)
 	j.State, j.Waiting = "waiting", &shape.JobWait{Reason: "no_space", Detail: "attic has 1 GiB too little", RetryAt: (*shape.Time)(&retry)}
 	got = strings.Join(p.lines(j, at), "\n")
-	if !strings.Contains(got, "waiting: no space") || !strings.HasSuffix(got, "waits: attic has 1 GiB too little; next look in 1m00s") {
+	if !strings.Contains(got, "waiting: no space") || !strings.HasSuffix(got, "waits: attic has 1 GiB too little; next check in 1m00s") {
 		t.Errorf("waiting:\n%s", got)
 	}
 	// A narrow terminal never gets a line that wraps: what was drawn could not be drawn over.
@@ -224,19 +224,19 @@ func TestStoryWords(t *testing.T) {
 		event, detail, want string
 	}{
 		{"created", `{"operation":"transfer","title":"shows","by":"local"}`, "created: transfer of shows"},
-		{"created", `{"placeholder":true}`, "found at nas, which reported it; control did not know it"},
+		{"created", `{"placeholder":true}`, "found at nas, which reported it; the server did not know it"},
 		{"state", `{"from":"running","to":"cancelling","outcome":"failed","because":"no attempts left"}`, "running → cancelling, ends as failed; no attempts left"},
 		{"waiting", `{"reason":"client_offline","returns_to":"running","detail":"nas is away"}`, "waits: client offline; nas is away"},
 		{"command", `{"command":"execute_step","step":"stage","attempt":2}`, "command to nas: execute step STAGE (attempt 2)"},
 		{"command", `{"command":"reconcile_job","disposition":"restore_definition"}`, "command to nas: reconcile job restore definition"},
 		{"acked", `{"command":"assign_job","late":"parked"}`, "nas accepted assign job, late"},
 		{"rejected", `{"command":"assign_job","error":{"code":"busy","message":"another job","retryable":true}}`, "nas refused assign job; another job (busy)"},
-		{"exhausted", `{"command":"assign_job","attempts":3}`, "assign job was sent to nas 3 times without an answer"},
+		{"exhausted", `{"command":"assign_job","attempts":3}`, "assign job was sent to nas 3 times without a response"},
 		{"step", `{"event":"step_completed","sequence":7,"step":"commit","committed":true}`, "nas reports step completed COMMIT, event 7, committed"},
 		{"evidence", `{"step":"verify","sha256":"0123456789abcdef0123456789abcdef"}`, "evidence of VERIFY from nas, sha256 0123456789abcdef…"},
 		{"refused", `{"event":"progress","sequence":9,"code":"stale_lease","because":"the lease is over"}`, "refused event 9 of nas (progress): stale_lease; the lease is over"},
 		{"decision", `{"decision":"job.resolve","by":"key-1","reason":"disk lost"}`, "decided by key-1: job.resolve, because: disk lost"},
-		{"move", `{"evict_job":"0193"}`, "goes on with job 0193, which gives up the source copy"},
+		{"move", `{"evict_job":"0193"}`, "continues with job 0193, which evicts the source"},
 		{"evict_dropped", `{}`, "the move was cancelled: the copy stays, and the source is not evicted"},
 		{"novel", `{"a":1}`, `novel nas {"a":1}`},
 		{"state", `[]`, "state []"},

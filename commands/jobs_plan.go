@@ -36,8 +36,8 @@ type jobRequest struct {
 func newJobsPreviewCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "preview",
-		Short: "Find out what a job would do, and whether it can be done, without doing anything",
-		Long: `Find out what a job would do, and whether it can be done, without doing anything. The daemons are asked afresh. The exit code is
+		Short: "Show what a job would do and whether it can run, without changing anything",
+		Long: `Show what a job would do and whether it can run, without changing anything. The daemons are queried first. The exit code is
 0 when the job can be started, 1 when it cannot, 8 when it cannot now. The server keeps the preview: show shows it again.`,
 		Example: `  signalbox jobs preview transfer nas ubuntu-24.04 attic
   signalbox jobs preview adopt attic ubuntu-24.04 --list-files
@@ -52,15 +52,15 @@ func (p *jobPlan) addCommon(cmd *cobra.Command, preview bool) {
 	f := cmd.Flags()
 	p.given = f.Changed
 	f.BoolVar(&p.listFiles, "list-files", false, "show what happens to every file")
-	durationVar(f, &p.wait, "wait", 5*time.Minute, "longest wait for the preview: daemons may have to read large trees first")
+	durationVar(f, &p.wait, "wait", 5*time.Minute, "how long to wait for the preview: daemons may have to read large trees first")
 	if !preview {
 		p.confirm.add(cmd)
-		f.BoolVar(&p.watch, "watch", false, "follow the job until its work is done; the exit code tells the outcome")
+		f.BoolVar(&p.watch, "watch", false, "follow the job until its work is done; the exit code shows the outcome")
 	}
 }
 
 func (p *jobPlan) addPatterns(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&p.files, "files", nil, "only files whose path fits the pattern, as of a shell; ** stands for any directories; repeatable")
+	cmd.Flags().StringArrayVar(&p.files, "files", nil, "only files whose path matches this glob; ** matches any directories; repeatable")
 }
 
 func (p *jobPlan) addFiles(cmd *cobra.Command) {
@@ -82,10 +82,10 @@ func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *options) {
 	f := cmd.Flags()
 	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
 	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
-	f.BoolVar(&p.evictAfter, "evict-after", false, "give up the source's copy afterwards")
+	f.BoolVar(&p.evictAfter, "evict-after", false, "evict the source afterwards, which makes this a move")
 	p.addEviction(cmd)
-	f.BoolVar(&p.copies, "copy", false, "copy the bytes also where source and target share a file system and links would do")
-	f.BoolVar(&p.leaveOut, "leave-out", false, "go on without what cannot be carried, such as sockets and unreadable files; it stays at the source")
+	f.BoolVar(&p.copies, "copy", false, "copy the data even if source and target share a file system and could use links")
+	f.BoolVar(&p.leaveOut, "leave-out", false, "skip what cannot be transferred, such as sockets and unreadable files; it stays at the source")
 	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
 	p.word(cmd, &p.sparse, "sparse", "what to do with holes in files", "prefer", "require", "dense")
 	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
@@ -95,8 +95,8 @@ func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *options) {
 func (p *jobPlan) addEviction(cmd *cobra.Command) {
 	f := cmd.Flags()
 	durationVar(f, &p.retention, "retention", 0, "how long the files stay in the source's trash, from 0s to 90d (default 7d)")
-	durationVar(f, &p.maxVerifyAge, "max-verify-age", 0, "oldest reading of the target's copy that counts for release and purge, from 1s to 24h (default 24h)")
-	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also give up files that have further names elsewhere; those names stay")
+	durationVar(f, &p.maxVerifyAge, "max-verify-age", 0, "maximum age of the target's verification at release and purge, from 1s to 24h (default 24h)")
+	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&p.unchecked, "allow-unchecked", false, "evict even if the source's daemon is too old to check for edits made since the copy")
 }
 
@@ -124,16 +124,16 @@ func (p *jobPlan) word(cmd *cobra.Command, into *string, name, what string, word
 
 const confirmLong = `
 
-The preview is made and shown first; then the job is started, after a question on a terminal, with --yes elsewhere.`
+A preview is shown first. The job starts after you confirm, or with --yes.`
 
 func newJobsTransferCommand(opts *options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "transfer SOURCE RESOURCE TARGET",
 		Short: "Copy a resource from one daemon to another, or move it with --evict-after",
-		Long: `Copy a resource from one daemon to another: staged at the source, carried over the route, put in its place without ever replacing
+		Long: `Copy a resource from one daemon to another: staged at the source, sent over the route, put in place without ever replacing
 a file, read back and verified, and only then committed. The source stays as it is, unless --evict-after makes it a move: then
-the source's copy is given up once the target's is verified and committed.` + confirmLong,
+the source's copy is evicted once the target's is verified and committed.` + confirmLong,
 		Example: `  signalbox jobs transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
@@ -150,10 +150,10 @@ the source's copy is given up once the target's is verified and committed.` + co
 		cmd.Short = "Preview a transfer"
 		cmd.Example = `  signalbox jobs preview transfer nas ubuntu-24.04 attic
   signalbox jobs preview transfer nas ubuntu-24.04 attic --files '*.iso' --list-files --json`
-		cmd.Long = "Find out what a transfer would do, and whether it can be done."
+		cmd.Long = "Show what a transfer would do, and whether it can run."
 	}
 	p.addCarrying(cmd, opts)
-	cmd.Flags().BoolVar(&p.acceptDrop, "accept-drop", false, "accept pieces at the edges of the files that nobody can verify")
+	cmd.Flags().BoolVar(&p.acceptDrop, "accept-drop", false, "accept pieces at the edges of the files that cannot be verified")
 	p.word(cmd, &p.partfile, "partfile", "what to do with pieces shared with files that are left out", "auto", "copy", "explode", "drop")
 	p.addFiles(cmd)
 	p.addCommon(cmd, preview)
@@ -164,9 +164,9 @@ func newJobsAdoptCommand(opts *options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "adopt DAEMON RESOURCE",
-		Short: "Take over content that a daemon has already: verify it, then commit it",
-		Long: `Take over content that a daemon has already, moved there by hand or left by an older tool. Nothing is carried or changed: it is
-read and verified, and then committed, so that another copy may be given up.` + confirmLong,
+		Short: "Adopt content that is already on a daemon: verify it, then commit it",
+		Long: `Adopt content that is already on a daemon, moved there by hand or left by an older tool. Nothing is transferred or changed: it is
+read and verified, and then committed, so that another copy may be evicted.` + confirmLong,
 		Example: `  signalbox jobs adopt attic ubuntu-24.04
   signalbox jobs adopt attic ubuntu-24.04 --verify strict --yes --watch --json`,
 		Args:              cobra.ExactArgs(2),
@@ -181,7 +181,7 @@ read and verified, and then committed, so that another copy may be given up.` + 
 		cmd.Short = "Preview an adoption"
 		cmd.Example = `  signalbox jobs preview adopt attic ubuntu-24.04
   signalbox jobs preview adopt attic ubuntu-24.04 --list-files --json`
-		cmd.Long = "Find out whether content that a daemon has already can be taken over."
+		cmd.Long = "Check whether content that is already on a daemon can be adopted."
 	}
 	cmd.Flags().StringVar(&p.root, "root", "", "content root (default: the one that holds the resource)")
 	p.addFiles(cmd)
@@ -193,13 +193,13 @@ func newJobsEvictCommand(opts *options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "evict JOB|SOURCE [RESOURCE]",
-		Short: "Give up a source's copy of what a completed job has verified at its target",
-		Long: `Give up a source's copy of what a completed job has verified at its target. The target's copy is verified again first; then the
-source's files go to its trash. They are deleted when the retention is over and the target has proven its copy once more; until
+		Short: "Remove a source after a completed job has verified its copy at the target",
+		Long: `Remove a source after a completed job has verified its copy at the target. The target's copy is verified again first; then the
+source's files go to its trash. They are deleted after the retention period, once the target's copy is verified again; until
 then jobs restore puts them back. Files that changed meanwhile, or that other content shares, stay. --watch returns when the
 files are in the trash, and says when the purge is due.
 
-Name the completed job, or the daemon and the resource: then the newest completed transfer of it is meant. For content that
+Name the completed job, or the daemon and the resource: then the newest completed transfer of it is used. For content that
 was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 		Example: `  signalbox jobs evict 0193a2b4c5d6
   signalbox jobs evict nas ubuntu-24.04 --yes --watch
@@ -216,11 +216,11 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 		cmd.Short = "Preview an eviction"
 		cmd.Example = `  signalbox jobs preview evict 0193a2b4c5d6
   signalbox jobs preview evict nas ubuntu-24.04 --list-files --json`
-		cmd.Long = "Find out what giving up a source's copy would do, and whether it can be done."
+		cmd.Long = "Show what an eviction would do, and whether it can run."
 	}
 	f := cmd.Flags()
-	f.StringVar(&p.parent, "job", "", "the completed job that made the copy which stays")
-	f.BoolVar(&p.leaveOut, "leave-out", false, "go on without what the target does not hold; it stays at the source")
+	f.StringVar(&p.parent, "job", "", "the completed job that made the remaining copy")
+	f.BoolVar(&p.leaveOut, "leave-out", false, "skip what the target lacks; it stays at the source")
 	p.addPatterns(cmd)
 	p.addEviction(cmd)
 	p.addCommon(cmd, preview)

@@ -72,7 +72,7 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 				return err
 			}
 		}
-		return faultExit(preview.V.Error, "the %s cannot be done", r.operation(&preview.V))
+		return faultExit(preview.V.Error, "the %s cannot be done", archiveTerm(r.operation(&preview.V)))
 	}
 	if only {
 		if o.json {
@@ -119,7 +119,7 @@ func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait ti
 		method, path, body = http.MethodGet, apiPath("job-previews", r.mend), nil
 	}
 	if o.stdio.IsTerminal {
-		o.out.say("asking the daemons")
+		o.out.say("querying the daemons")
 	}
 	for {
 		seconds := max(int(min(time.Until(deadline), previewPatience)/time.Second), 1)
@@ -132,8 +132,8 @@ func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait ti
 			return v, nil
 		}
 		if !time.Now().Before(deadline) {
-			exit := exitf(ExitTimeout, "the preview was not done within %s", wait)
-			exit.hint = "the daemons may have to read much: try again with a longer --wait"
+			exit := exitf(ExitTimeout, "the preview did not finish within %s", wait)
+			exit.hint = "the daemons may have a lot to read: try again with a longer --wait"
 			return v, exit
 		}
 		method, path, body = http.MethodGet, apiPath("job-previews", v.V.ID), nil
@@ -151,9 +151,9 @@ func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 	what := fmt.Sprintf("%s (%s, %s)", r.resource.Name, human.Count(s.Requested, "file"), sizeText(s.RequestedBytes))
 	switch v.Operation {
 	case "adopt":
-		return fmt.Sprintf("Verify and take over %s at %s?", what, r.target.Name)
+		return fmt.Sprintf("Verify and adopt %s at %s?", what, r.target.Name)
 	case "evict":
-		return fmt.Sprintf("Give up the copy of %s at %s? The copy at %s is verified first and stays; the files at %s go to its trash and are deleted %s.",
+		return fmt.Sprintf("Evict the copy of %s at %s? The copy at %s is verified first and stays; the files at %s go to its trash and are deleted %s.",
 			what, r.source.Name, r.target.Name, r.source.Name, p.deleted())
 	}
 	q := fmt.Sprintf("Copy %s from %s to %s?", what, r.source.Name, r.target.Name)
@@ -164,10 +164,10 @@ func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 		q = fmt.Sprintf("Refresh the copy of %s at %s (%d new, %d changed, %d gone)? Old versions stay in its trash.", r.resource.Name, r.target.Name,
 			s.Refresh.New, s.Refresh.Changed, s.Refresh.Gone)
 		if p.evictAfter {
-			q += fmt.Sprintf(" Then the copy at %s is given up. It is deleted %s.", r.source.Name, p.deleted())
+			q += fmt.Sprintf(" Then the copy at %s is evicted. It is deleted %s.", r.source.Name, p.deleted())
 		}
 	case p.evictAfter:
-		q = fmt.Sprintf("Move %s from %s to %s? The copy at %s is given up when the one at %s is verified and committed. It is deleted %s.", what,
+		q = fmt.Sprintf("Move %s from %s to %s? The copy at %s is evicted when the one at %s is verified and committed. It is deleted %s.", what,
 			r.source.Name, r.target.Name, r.source.Name, r.target.Name, p.deleted())
 	}
 	return q
@@ -212,7 +212,8 @@ func (o *options) showPreview(r *jobRequest, v *shape.Preview) error {
 	case "evict":
 		way = r.source.Name + ", kept by " + r.target.Name
 	}
-	return o.previewFacts([][2]string{{"preview", v.ID}, {"operation", r.operation(v)}, {"resource", r.resource.Name}, {"daemons", way}}, v)
+	return o.previewFacts([][2]string{{"preview", v.ID}, {"operation", o.archiveLabel(r.operation(v))},
+		{"resource", r.resource.Name}, {"daemons", way}}, v)
 }
 
 // previewFacts shows what a preview found, below what it is about.
@@ -232,8 +233,9 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 	}
 	if v.Planned() {
 		facts = append(facts, refreshFacts(s.Refresh, s.LeftOut)...)
-		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)}, [2]string{"to carry", amount(s.Transfer, s.TransferBytes)},
-			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"made anew", count(s.Synthesized)},
+		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)},
+			[2]string{o.archiveLabel("to carry"), amount(s.Transfer, s.TransferBytes)},
+			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{o.archiveLabel("made anew"), count(s.Synthesized)},
 			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
 			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		facts = append(facts, arrivalFacts(s.Arrival)...)
@@ -262,7 +264,7 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 		o.out.text("warning: %s", printable(w))
 	}
 	if v.State == "passed" && len(v.Warnings) == 0 {
-		o.out.text("nothing stands in the way")
+		o.out.text("no problems found")
 	}
 	return nil
 }
@@ -271,7 +273,7 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 func parseSize(text string) (int64, error) {
 	n, err := human.ParseSize(text, map[string]int64{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40})
 	if err != nil || n < 1 || n > 1<<62 {
-		return 0, fmt.Errorf("%q is no size such as 500MiB or 10GiB", text)
+		return 0, fmt.Errorf("%q is not a size such as 500MiB or 10GiB", text)
 	}
 	return n, nil
 }

@@ -79,7 +79,7 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 	if err := writeTable(o.stdio.Err, changeColumns, changeRows(refused.ID, named)); err != nil {
 		return v, err
 	}
-	if err := p.confirm.ask(o, fmt.Sprintf("Go on without %s? What is left out stays at %s.",
+	if err := p.confirm.ask(o, fmt.Sprintf("Continue without %s? What is left out stays at %s.",
 		human.Count(uint64(len(named)), "file"), r.source.Name)); err != nil {
 		return v, err
 	}
@@ -89,7 +89,7 @@ func (o *options) consent(ctx context.Context, c *client, p *jobPlan, r *jobRequ
 	}
 	now, err := c.changed(ctx, v.V.ID, "left_out", allPlanned)
 	if err == nil && !slices.EqualFunc(named, now, func(a, b shape.PlannedFile) bool { return a.Path == b.Path }) {
-		err = exitf(ExitDegraded, "what would be left out has changed since the question; nothing was started: try again")
+		err = exitf(ExitDegraded, "what would be left out has changed since you confirmed; nothing was started: try again")
 	}
 	return v, err
 }

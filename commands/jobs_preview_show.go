@@ -12,10 +12,9 @@ func newJobsPreviewShowCommand(opts *options) *cobra.Command {
 	var f filters
 	cmd := &cobra.Command{
 		Use:   "show PREVIEW",
-		Short: "Show a preview that was made before, with what it says of every file",
-		Long: `Show a preview that was made before, with what it says of every file. Nobody is asked: it shows what was found out when the preview
-was made, also for a job that was started from it. A preview is named by its whole id: jobs preview and jobs show tell it. One that
-no job was made of is kept for 30 days.`,
+		Short: "Show an earlier preview with its plan for every file",
+		Long: `Show an earlier preview with its plan for every file. The daemons are not queried again, so this also works after
+the job has started. Use the full id, which jobs preview and jobs show print. Unused previews are kept for 30 days.`,
 		Example: `  signalbox jobs preview show 8e3de780-fab3-41f0-ace4-82794e6d850b
   signalbox jobs preview show 8e3de780-fab3-41f0-ace4-82794e6d850b --limit 500 --json`,
 		Args: cobra.ExactArgs(1),
@@ -25,7 +24,7 @@ no job was made of is kept for 30 days.`,
 			}
 			id, err := uuid.Parse(args[0])
 			if err != nil {
-				return usagef("PREVIEW: %q is not the whole id of a preview; `jobs show` tells the one of a job", args[0])
+				return usagef("PREVIEW: %q is not the full id of a preview; `jobs show` prints that of a job", args[0])
 			}
 			ctx := cmd.Context()
 			c, err := opts.newClient()
@@ -56,12 +55,12 @@ no job was made of is kept for 30 days.`,
 				return err
 			}
 			if next != nil {
-				opts.out.say("there are more files; --cursor %s goes on after these, --limit shows more at once", *next)
+				opts.out.say("there are more files; --cursor %s continues after these, --limit shows more at once", *next)
 			}
 			return nil
 		},
 	}
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list: the index of a file")
+	f.addCursor(cmd, "continue from this cursor of an earlier list: the index of a file")
 	return cmd
 }

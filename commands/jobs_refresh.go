@@ -15,9 +15,9 @@ func newJobsRefreshCommand(opts *options, preview bool) *cobra.Command {
 	p := &jobPlan{refresh: true}
 	cmd := &cobra.Command{
 		Use:   "refresh SOURCE RESOURCE TARGET",
-		Short: "Make an earlier copy equal to its source again; old versions stay in the target's trash",
-		Long: `Make an earlier copy equal to its source again. Only new and changed files are carried. What is changed or gone at the source goes
-to the target's trash and stays there until you remove it; jobs show tells where. Give --root and --dir as for the transfer that
+		Short: "Update an existing copy from its source; old versions stay in the target's trash",
+		Long: `Update an existing copy from its source. Only new and changed files are transferred. What is changed or gone at the source goes
+to the target's trash and stays there until you remove it; jobs show prints where. Give --root and --dir as for the transfer that
 made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
@@ -33,7 +33,7 @@ made the copy. Torrents cannot be refreshed.` + confirmLong,
 		cmd.Short = "Preview a refresh"
 		cmd.Example = `  signalbox jobs preview refresh nas holiday attic
   signalbox jobs preview refresh nas holiday attic --list-files --json`
-		cmd.Long = "Find out what is new, changed or gone at the source of a copy."
+		cmd.Long = "Show what is new, changed or gone at the source of a copy."
 	}
 	cmd.Flags().StringVar(&p.dir, "dir", "", "directory below the target's content root that holds the copy")
 	p.addCarrying(cmd, opts)

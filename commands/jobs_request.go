@@ -207,7 +207,7 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 			return parent, err
 		}
 		if parent.Operation != "transfer" || parent.Source == nil {
-			return parent, usagef("job %s is no transfer: name what is given up: evict SOURCE RESOURCE --job %s", parent.ID, shortID(parent.ID))
+			return parent, usagef("job %s is not a transfer: name what to evict: evict SOURCE RESOURCE --job %s", parent.ID, shortID(parent.ID))
 		}
 		r.source, r.resource = shape.Named{ID: parent.Source.DaemonID, Name: parent.Source.Name}, shape.Named{ID: parent.ResourceID, Name: parent.Title}
 		return parent, nil
@@ -241,11 +241,11 @@ func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *job
 func noParent(r *jobRequest, unproven string) error {
 	why := "no transfer of it is completed"
 	if unproven != "" {
-		why = fmt.Sprintf("job %s was taken as completed by a person, and its target has not reported that the copy is in effect", unproven)
+		why = fmt.Sprintf("job %s was marked as completed by a user, and its target has not reported that the copy is committed", unproven)
 	}
-	return &apiError{fault: fault.New(fault.NotFound, "%s cannot be given up at %s: %s; a copy is given up only when another one was verified",
+	return &apiError{fault: fault.New(fault.NotFound, "%s cannot be evicted at %s: %s; a copy is evicted only when another one was verified",
 		r.resource.Name, r.source.Name, why), wireCode: string(fault.NotFound),
-		hint: fmt.Sprintf("copy it with `signalbox jobs transfer %s %s TARGET`, or take over what is elsewhere with `signalbox jobs adopt MACHINE RESOURCE` and name that job with --job",
+		hint: fmt.Sprintf("copy it with `signalbox jobs transfer %s %s TARGET`, or adopt an existing copy with `signalbox jobs adopt MACHINE RESOURCE` and name that job with --job",
 			shellQuote(oneLine(r.source.Name)), shellQuote(oneLine(r.resource.Name)))}
 }
 

@@ -21,9 +21,9 @@ func newJobsRestoreCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "restore JOB|SOURCE [RESOURCE]",
-		Short: "Put the content of an eviction back from the source's trash",
-		Long: `Put the content of an eviction back from the source's trash, at any time before it is purged. The job may be waiting or held,
-and its target need not be there. From this moment on the job purges nothing; it ends as cancelled when every file is back.
+		Short: "Restore evicted content from the source's trash",
+		Long: `Restore evicted content from the source's trash, at any time before it is purged. The job may be waiting or held,
+and its target may be offline. From then on the job purges nothing; it ends as cancelled when every file is back.
 
 Name the eviction by its job, or by source and resource as for jobs evict.
 
@@ -38,7 +38,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Put %s back from the trash of %s, and end the eviction?", j.V.Title, jobWay(&j.V.Job))); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Restore %s from the trash of %s, and end the eviction?", j.V.Title, jobWay(&j.V.Job))); err != nil {
 				return err
 			}
 			body := shape.JobReason{Reason: reason}
@@ -60,7 +60,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 	}
 	confirm.add(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why; kept in the audit log")
-	cmd.Flags().BoolVar(&watch, "watch", false, "follow the job until the content is back; the exit code tells the outcome")
+	cmd.Flags().BoolVar(&watch, "watch", false, "follow the job until the content is back; the exit code shows the outcome")
 	return cmd
 }
 
@@ -106,7 +106,7 @@ func contentBack(j *shape.Job) string {
 	if !j.Restored() {
 		return ""
 	}
-	return fmt.Sprintf("%s is back in its place at %s", j.Title, j.Source.Name)
+	return fmt.Sprintf("%s is restored at %s", j.Title, j.Source.Name)
 }
 
 // restoreWarning names the settings that a torrent client has not taken back with the content.

@@ -32,7 +32,7 @@ func entryText(e *shape.JobEntry) string {
 	case "created":
 		s = "created: " + d.Operation + " of " + d.Title
 		if d.Placeholder {
-			s = "found at" + at + ", which reported it; control did not know it"
+			s = "found at" + at + ", which reported it; the server did not know it"
 		}
 	case "state":
 		s = words(d.From) + " → " + words(d.To)
@@ -42,10 +42,10 @@ func entryText(e *shape.JobEntry) string {
 	case "waiting":
 		s = "waits: " + words(d.Reason)
 		if d.Until != "" {
-			s += ", next look " + d.Until
+			s += ", next check " + d.Until
 		}
 	case "manual":
-		s = "held for a person"
+		s = "held for a decision"
 	case "command":
 		s = "command to" + at + ": " + command
 		if d.Disposition != "" {
@@ -61,7 +61,7 @@ func entryText(e *shape.JobEntry) string {
 	case "conflict":
 		s = strings.TrimSpace(at) + " holds another command under the id of " + command
 	case "exhausted":
-		s = fmt.Sprintf("%s was sent to%s %d times without an answer", command, at, d.Attempts)
+		s = fmt.Sprintf("%s was sent to%s %d times without a response", command, at, d.Attempts)
 	case "withdrawn":
 		s = "withdrawn: " + command
 	case "step":
@@ -81,7 +81,7 @@ func entryText(e *shape.JobEntry) string {
 			s += ": " + d.Code
 		}
 	case "reconcile":
-		s = "agreed with" + at + " by rule " + d.Rule
+		s = "reconciled with" + at + " by rule " + d.Rule
 	case "snapshot":
 		s = fmt.Sprintf("snapshot of%s: %d events, %d new", at, d.Events, d.NewEvents)
 		if d.Defect != "" {
@@ -100,7 +100,7 @@ func entryText(e *shape.JobEntry) string {
 	case "kept":
 		s = strings.TrimSpace(at) + " holds its copy, complete and unchanged"
 	case "move":
-		s = "goes on with job " + d.EvictJob + ", which gives up the source copy"
+		s = "continues with job " + d.EvictJob + ", which evicts the source"
 	case "evict_dropped":
 		s = "the move was cancelled: the copy stays, and the source is not evicted"
 		if d.EvictJob != "" {

@@ -27,11 +27,11 @@ func newJobsWatchCommand(opts *options) *cobra.Command {
 		Use:   "watch JOB",
 		Short: "Follow a job to its end: progress bars, or one line for each change",
 		Long: `Follow a job to its end. On a terminal it is drawn with bars of the job and of its step, bytes, rate and time left; elsewhere each
-change of state or step is a line, and each tenth of the job. With --cursor every command and answer is one too.
-A lost connection is taken up again, and nothing is missed.
+change of state or step is a line, and each tenth of the job. With --cursor every command and response gets a line too.
+A lost connection is resumed, and nothing is missed.
 
-The exit code tells the outcome: 0 completed, 1 failed or cancelled, 5 held for a person (see jobs explain). Interrupting is a
-normal end, too: exit code 0, and the job goes on.`,
+The exit code shows the outcome: 0 completed, 1 failed or cancelled, 5 held for a decision (see jobs explain). Interrupting is a
+normal end, too: exit code 0, and the job continues.`,
 		Example: `  signalbox jobs watch 0193a2b4c5d6
   signalbox jobs watch 0193a2b4c5d6 --cursor 0 --json`,
 		Args:              cobra.ExactArgs(1),
@@ -44,7 +44,7 @@ normal end, too: exit code 0, and the job goes on.`,
 			return opts.showStream(cmd.Context(), opts.watcher(cursor != ""), c, id.ID, cursor, follow, noGoal)
 		},
 	}
-	cmd.Flags().StringVar(&cursor, "cursor", "", "go on after this cursor; 0 starts with the job's beginning (default: from now on)")
+	cmd.Flags().StringVar(&cursor, "cursor", "", "continue from this cursor; 0 starts with the job's beginning (default: from now on)")
 	cmd.Flags().BoolVar(&follow, "follow", true, "wait for more; --follow=false ends after what is there")
 	return cmd
 }
@@ -59,7 +59,7 @@ func givenUp(j *shape.Job) string {
 	if !j.InTrash() || j.RetainUntil == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s is given up at %s; the purge is due at %s, once %s has proven its copy again. Until then `signalbox jobs restore %s` puts it back",
+	return fmt.Sprintf("%s is evicted at %s; the purge is due at %s, once %s has verified its copy again. Until then `signalbox jobs restore %s` puts it back",
 		j.Title, j.Source.Name, j.RetainUntil.Std().UTC().Format(time.RFC3339), j.Target.Name, j.ID)
 }
 
@@ -98,7 +98,7 @@ func (o *options) showStream(ctx context.Context, show watcher, c *client, id, c
 		o.out.say("%s", oneLine(reached(&last)))
 		return nil
 	case errors.Is(err, context.Canceled) && follow && last.ID != "":
-		o.out.say("job %s goes on", id)
+		o.out.say("job %s continues", id)
 		fallthrough
 	case err == nil && !last.Ended() && !last.Held() && s.cursor != "":
 		o.out.say("cursor: %s", s.cursor)
@@ -117,14 +117,14 @@ func jobOutcome(j *shape.Job) error {
 		if j.Error != nil {
 			exit.msg += ": " + j.Error.String()
 		}
-		exit.hint = "`signalbox jobs show " + j.ID + "` tells its story; put right what failed, then make a new job"
+		exit.hint = "`signalbox jobs show " + j.ID + "` shows its history; fix the cause, then start a new job"
 		return exit
 	case j.Restored():
 		return exitf(ExitFailed, "job %s was cancelled: %s", j.ID, oneLine(contentBack(j)))
 	case j.State == "cancelled":
 		return exitf(ExitFailed, "job %s was cancelled", j.ID)
 	case j.Held():
-		exit := exitf(ExitConflict, "job %s is held for a person", j.ID)
+		exit := exitf(ExitConflict, "job %s is held for a decision", j.ID)
 		if j.Error != nil {
 			exit.msg += ": " + j.Error.String()
 		}

@@ -24,22 +24,22 @@ func policyPath(name string, more ...string) string {
 func newPoliciesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "policies",
-		Short: "Keep copies of archived content, and give up sources, by rules that run by themselves",
-		Long: `Keep copies of archived content, and give up sources, by rules that run by themselves.
+		Short: "Copy content and evict sources automatically",
+		Long: `Copy content and evict sources automatically.
 
-A policy that is new or changed is a dry run: it shows what it would do, and why. Once it is enabled it queues jobs by itself.
+A new or changed policy is disabled, and its dry run shows what it would do and why. Once enabled, it queues jobs automatically.
 Its items are a batch with the policy's id, so batches pause, order and items work on them.`,
-		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --give-up-after 30d --give-up-ratio 2
+		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --evict-after 30d --evict-ratio 2
   signalbox policies enable finished
   signalbox policies show finished --verdict unmet`,
 	}
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
 		newPoliciesEnableCommand(opts),
-		opts.policyVerb("disable", "Have a policy queue no more jobs, and evict and purge nothing; running copies finish", ""),
-		opts.policyVerb("retry", "Have a policy try at once what has failed, or what a person has cancelled or taken back", ""),
-		opts.policyVerb("forget", "Have a policy forget content whose source was given up and of which no sound copy is left",
-			"Have policy %s no longer miss what it has lost?"),
-		opts.policyVerb("remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision", "Remove policy %s? Nothing keeps its copies any more."))
+		opts.policyVerb("disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
+		opts.policyVerb("retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
+		opts.policyVerb("forget", "Stop tracking evicted content that has no intact copy left",
+			"Stop tracking the lost content of policy %s?"),
+		opts.policyVerb("remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision", "Remove policy %s? Its copies will no longer be maintained."))
 	return cmd
 }
 
@@ -100,7 +100,7 @@ func (o *options) changePolicy(ctx context.Context, c *client, id, verb string, 
 	if o.json {
 		return o.out.object("policy", p)
 	}
-	o.out.text("policy %s is %s", p.V.Name, policyState(&p.V))
+	o.out.text("policy %s is %s", p.V.Name, archiveTerm(policyState(&p.V)))
 	return nil
 }
 
@@ -116,9 +116,9 @@ func policyState(p *shape.ArchivePolicy) string {
 
 func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
 	var flags policyFlags
-	verb, short, example := "update", "Change what the flags name, and show the dry run; the policy must be enabled again", " --copies 3"
+	verb, short, example := "update", "Change a policy and show its dry run; it must be enabled again", " --copies 3"
 	if create {
-		verb, short, example = "create", "Make a policy and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
+		verb, short, example = "create", "Create a policy and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
 	}
 	cmd := opts.policyCommand(verb, short, example, func(ctx context.Context, c *client, name string) error {
 		var p shape.ArchivePolicy
@@ -167,7 +167,7 @@ func newPoliciesListCommand(opts *options) *cobra.Command {
 			},
 			header: []string{"NAME", "IS", "UNMET", "BATCH", "RULE"},
 			row: func(p shape.ArchivePolicy) []string {
-				return []string{p.Name, policyState(&p), itoa(p.Unmet), shortID(p.ID), p.Text}
+				return []string{p.Name, opts.archiveLabel(policyState(&p)), itoa(p.Unmet), shortID(p.ID), p.Text}
 			},
 		}),
 	}
@@ -189,15 +189,15 @@ func newPoliciesShowCommand(opts *options) *cobra.Command {
 			return err
 		})
 	cmd.Flags().Var(&oneOf{into: &verdict, words: []string{"unmet", "due", "waiting", "met"}}, "verdict", "only unmet, due, waiting or met")
-	cmd.Flags().BoolVar(&refresh, "refresh", false, "ask the daemons first")
+	cmd.Flags().BoolVar(&refresh, "refresh", false, "refresh the inventories first")
 	f.addLimit(cmd)
-	f.addCursor(cmd, "go on after this cursor of an earlier list")
+	f.addCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
 }
 
 func newPoliciesEnableCommand(opts *options) *cobra.Command {
 	var confirm confirmation
-	cmd := opts.policyCommand("enable", "Show a fresh dry run, and then have the policy queue jobs by itself", " --yes", func(ctx context.Context, c *client, name string) error {
+	cmd := opts.policyCommand("enable", "Show a fresh dry run, then let the policy queue jobs automatically", " --yes", func(ctx context.Context, c *client, name string) error {
 		plan, err := opts.policyPlan(ctx, c, name, true, shape.PolicyPlanQuery{}, !opts.json)
 		if err != nil {
 			return err
@@ -215,7 +215,8 @@ func newPoliciesEnableCommand(opts *options) *cobra.Command {
 const dryRunPatience = 3 * time.Minute
 
 // policyPlan reads a page of a policy's plan, after the daemons were asked if fresh, and prints it if that is wanted.
-func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh bool, query shape.PolicyPlanQuery, shown bool) (*shape.PolicyPlan, error) {
+func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh bool, query shape.PolicyPlanQuery,
+	shown bool) (*shape.PolicyPlan, error) {
 	var plan record[shape.PolicyPlan]
 	patient, method, path := *c, http.MethodGet, policyPath(name, "plan")
 	if fresh {
@@ -232,7 +233,7 @@ func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh 
 
 func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 	p := &v.Policy
-	facts := [][2]string{{"policy", p.Name}, {"is", policyState(p)}, {"rule", p.Text}, {"hours", p.Rule.Hours},
+	facts := [][2]string{{"policy", p.Name}, {"is", o.archiveLabel(policyState(p))}, {"rule", p.Text}, {"hours", p.Rule.Hours},
 		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
 	for _, w := range v.Work {
 		facts = append(facts, [2]string{"to " + w.Operation,

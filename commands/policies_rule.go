@@ -25,23 +25,31 @@ type policyFlags struct {
 	given                         func(flag string) bool
 }
 
+// oldPolicyFlags has the earlier spellings of flags, which keep working.
+var oldPolicyFlags = map[string]string{"evict": "give-up", "evict-after": "give-up-after", "evict-ratio": "give-up-ratio"}
+
 func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
 	f := cmd.Flags()
-	r.given = f.Changed
-	f.StringVar(&r.from, "from", "", "the daemon whose content is meant: the source")
+	r.given = func(flag string) bool { return f.Changed(flag) || f.Changed(oldPolicyFlags[flag]) }
+	f.StringVar(&r.from, "from", "", "the source daemon")
 	addSelection(cmd, &r.selection)
-	f.IntVar(&r.copies, "copies", 2, "how many copies to keep, the source's included while it is there")
+	f.IntVar(&r.copies, "copies", 2, "how many copies to keep, including the source until it is evicted")
 	f.StringArrayVar(&r.on, "on", nil, "DAEMON or DAEMON:ROOT that must have a copy; repeatable")
 	f.StringArrayVar(&r.to, "to", nil, "DAEMON or DAEMON:ROOT where further copies may go, best first (default: wherever a route leads); repeatable")
-	f.BoolVar(&r.giveUp, "give-up", false, "give up the source as soon as the copies are kept without it")
-	durationVar(f, &r.seeded, "give-up-after", 0, "give it up only after so much seeding, such as 30d")
-	f.Float64Var(&r.ratio, "give-up-ratio", 0, "give it up only at this ratio or above; with --give-up-after both must hold")
-	durationVar(f, &r.retention, "retention", 0, "how long what is given up stays in the source's trash, from 0s to 90d (default 7d)")
-	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also give up files that have further names elsewhere; those names stay")
-	f.BoolVar(&r.refresh, "refresh", false, "make copies follow a source that changes; old versions stay in the target's trash")
+	f.BoolVar(&r.giveUp, "evict", false, "evict the source as soon as there are enough other copies")
+	durationVar(f, &r.seeded, "evict-after", 0, "evict it only after seeding this long, such as 30d")
+	f.Float64Var(&r.ratio, "evict-ratio", 0, "evict it only at this ratio or above; with --evict-after both must hold")
+	durationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
+	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
+	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
 	durationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
+	for name, old := range oldPolicyFlags {
+		alias := *f.Lookup(name)
+		alias.Name, alias.Usage = old, "same as --"+name
+		f.AddFlag(&alias)
+	}
 	for _, flag := range []string{"from", "on", "to"} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, opts.completeDaemons())
 	}
@@ -96,17 +104,17 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 }
 
 func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
-	conditions := r.given("give-up-after") || r.given("give-up-ratio")
+	conditions := r.given("evict-after") || r.given("evict-ratio")
 	switch {
-	case r.given("give-up") && !r.giveUp && conditions:
-		return usagef("--give-up=false excludes --give-up-after and --give-up-ratio")
+	case r.given("evict") && !r.giveUp && conditions:
+		return usagef("--evict=false excludes --evict-after and --evict-ratio")
 	case math.IsNaN(r.ratio) || math.IsInf(r.ratio, 0):
-		return usagef("--give-up-ratio: must be a number")
+		return usagef("--evict-ratio: must be a number")
 	case r.seeded != 0 && r.seeded < time.Second: // it would be sent as no condition at all
-		return usagef("--give-up-after: must be at least 1s, got %s", human.Duration(r.seeded))
+		return usagef("--evict-after: must be at least 1s, got %s", human.Duration(r.seeded))
 	case r.retention < 0:
 		return usagef("--retention: must be from 0s to 90d, got %s", human.Duration(r.retention))
-	case r.given("give-up") && !r.giveUp:
+	case r.given("evict") && !r.giveUp:
 		rule.GiveUp = nil
 	case rule.GiveUp == nil && (r.giveUp || conditions):
 		rule.GiveUp = &shape.PolicyGiveUp{}
@@ -114,14 +122,14 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 	g := rule.GiveUp
 	if g == nil {
 		if r.given("retention") || r.given("allow-library-links") {
-			return usagef("--retention and --allow-library-links are for a policy that gives up the source; add --give-up")
+			return usagef("--retention and --allow-library-links are for a policy that evicts the source; add --evict")
 		}
 		return nil
 	}
-	if r.given("give-up-after") {
+	if r.given("evict-after") {
 		g.SeededSeconds = int64(r.seeded / time.Second)
 	}
-	if r.given("give-up-ratio") {
+	if r.given("evict-ratio") {
 		g.Ratio = r.ratio
 	}
 	if r.given("retention") {

@@ -18,11 +18,11 @@ import (
 func newRoutesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "routes",
-		Short: "Make, test and remove routes: the ways of files from one daemon to another",
-		Long: `Make, test and remove routes: the ways of files from one daemon to another.
+		Short: "Manage the routes that transfer files between daemons",
+		Long: `Manage the routes that transfer files between daemons.
 
-A route is proven before it carries anything: the source leaves a probe file, and the target must find it. A route is named
-by its name, its id or a unique beginning of its id.`,
+A route is tested before it is used: the source writes a probe file, and the target must find it. A route is named
+by its name, its id or a unique id prefix.`,
 		Example: `  signalbox routes create nas-to-attic --from nas --to attic
   signalbox routes test nas-to-attic
   signalbox routes list`,
@@ -41,7 +41,7 @@ func notReady(r *shape.RouteDetail, code int) error {
 	if len(r.NotReadyBecause) > 0 {
 		exit.msg += ":\n  " + strings.Join(r.NotReadyBecause, "\n  ")
 	}
-	exit.hint = "`signalbox routes show " + shellQuote(r.Name) + "` tells what each side reported; `signalbox routes test " + shellQuote(r.Name) + "` tries again"
+	exit.hint = "`signalbox routes show " + shellQuote(r.Name) + "` shows what each side reported; `signalbox routes test " + shellQuote(r.Name) + "` tries again"
 	return exit
 }
 
@@ -64,13 +64,13 @@ func newRoutesCreateCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Make a route from one daemon to another, and find out how files can travel",
-		Long: `Make a route from one daemon to another. Every way is tried with a probe file: a directory that both reach, a direct connection
-in either direction, rsync over ssh if --ssh is given, and the server as a relay. Jobs take the best that works, and the next
-when that breaks. --kind keeps a route to one kind.
+		Short: "Create a route from one daemon to another, and test its transports",
+		Long: `Create a route from one daemon to another. Each transport is tested with a probe file: a directory that both reach, a direct connection
+in either direction, rsync over ssh if --ssh is given, and the server as a relay. Jobs use the best one that works, and fall
+back to the next if it fails. --kind restricts a route to one kind.
 
 The source writes into one of its outbox roots, and the target fetches the files into one of its receive roots. Where a
-daemon has only one, it need not be named. The route is made in any case; the exit code is 8 while it is not ready.`,
+daemon has only one, it need not be named. The route is created either way; the exit code is 8 while it is not ready.`,
 		Example: `  signalbox routes create nas-to-attic --from nas --to attic
   signalbox routes create box-to-nas --from box --to nas --kind direct --bandwidth 20MB --hours 22:00-06:00
   signalbox routes create box-to-nas --from box --to nas --ssh me@box.example.org --ssh-host-key box-host.pub
@@ -78,7 +78,7 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" || to == "" {
-				return usagef("--from and --to: name the daemons that have the files and get them")
+				return usagef("--from and --to: name the source and target daemons")
 			}
 			limited, err := limits.body(cmd)
 			if err != nil {
@@ -129,7 +129,7 @@ daemon has only one, it need not be named. The route is made in any case; the ex
 	cmd.Flags().StringVar(&kind, "kind", "", "automatic, shared_directory, direct, rsync_ssh or relayed (default: automatic; with --marker, shared_directory)")
 	limits.add(cmd)
 	ssh.add(cmd)
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "longest wait for the verdict, up to 2m; 0: do not wait")
+	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m; 0: do not wait")
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"automatic", "shared_directory", "direct", "rsync_ssh", "relayed"},
 		cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("from", opts.completeDaemons())
@@ -143,7 +143,7 @@ func (o *options) awaitRoute(ctx context.Context, c *client, method, path string
 	patient := *c
 	patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
 	if o.stdio.IsTerminal {
-		o.out.say("waiting for the verdict, up to %ds", seconds)
+		o.out.say("waiting for the result, up to %ds", seconds)
 	}
 	return r, patient.do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), nil, &r)
 }
@@ -252,9 +252,9 @@ func newRoutesTestCommand(opts *options) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "test ROUTE",
-		Short: "Probe a route anew over both sides, wait for the verdict, and say what is wrong",
-		Long: `Probe a route anew over both sides, wait for the verdict, and say what is wrong. The exit code is 0 when the route is ready,
-1 when it is not, and 7 when there is no verdict yet.`,
+		Short: "Test a route from both sides and report any problem",
+		Long: `Test a route from both sides and report any problem. The exit code is 0 when the route is ready,
+1 when it is not, and 7 when there is no result yet.`,
 		Example: `  signalbox routes test nas-to-attic
   signalbox routes test nas-to-attic --wait 2m --json`,
 		Args:              cobra.ExactArgs(1),
@@ -278,7 +278,7 @@ func newRoutesTestCommand(opts *options) *cobra.Command {
 			return notReady(&r.V, code)
 		},
 	}
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "longest wait for the verdict, up to 2m")
+	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m")
 	return cmd
 }
 
@@ -287,7 +287,7 @@ func newRoutesRemoveCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove ROUTE",
 		Short: "Remove a route that no active job uses",
-		Long: `Remove a route that no active job uses. Its name is free at once. Both daemons are told, and remove what they had set up for
+		Long: `Remove a route that no active job uses. Its name can be reused immediately. Both daemons remove what they had set up for
 it; no content is touched.`,
 		Example: `  signalbox routes remove nas-to-attic --yes
   signalbox routes remove 5d0c --yes --json`,
@@ -337,7 +337,7 @@ func (c *client) theRoute(ctx context.Context, arg string, source, target shape.
 		err := notFound("there is no route from %s to %s", source.Name, target.Name)
 		var api *apiError
 		if errors.As(err, &api) {
-			api.hint = "make one: `signalbox routes create NAME --from " + shellQuote(source.Name) + " --to " + shellQuote(target.Name) + "`"
+			api.hint = "create one: `signalbox routes create NAME --from " + shellQuote(source.Name) + " --to " + shellQuote(target.Name) + "`"
 		}
 		return shape.Named{}, err
 	case 1:

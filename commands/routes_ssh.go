@@ -34,7 +34,7 @@ func (s *sshFlags) login() (*shape.NewSSHLogin, error) {
 	l := &shape.NewSSHLogin{User: s.address[:at], Host: s.address[at+1:], Port: 22, Key: s.key}
 	if host, port, err := net.SplitHostPort(l.Host); err == nil {
 		if l.Port, err = strconv.Atoi(port); err != nil || l.Port < 1 || l.Port > 65535 {
-			return nil, usagef("--ssh: the port must be 1 to 65535, got %q; a path belongs into the target's [[ssh_key]]", port)
+			return nil, usagef("--ssh: the port must be 1 to 65535, got %q; a path belongs in the target's [[ssh_key]]", port)
 		}
 		l.Host = host
 	} else if inner, ok := strings.CutPrefix(l.Host, "["); ok {

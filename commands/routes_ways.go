@@ -19,8 +19,8 @@ import (
 type routeLimits struct{ bandwidth, hours string }
 
 func (l *routeLimits) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&l.bandwidth, "bandwidth", "", "most bytes per second over all jobs of the route, such as 20MB; none: no limit")
-	cmd.Flags().StringVar(&l.hours, "hours", "", `when files travel, by the target's clock, such as 22:00-06:00 or "mon-fri 01:00-07:00, sat,sun Europe/Berlin"; always: no limit`)
+	cmd.Flags().StringVar(&l.bandwidth, "bandwidth", "", "maximum bytes per second across all jobs of the route, such as 20MB; none: no limit")
+	cmd.Flags().StringVar(&l.hours, "hours", "", `when transfers may run, by the target's clock, such as 22:00-06:00 or "mon-fri 01:00-07:00, sat,sun Europe/Berlin"; always: no limit`)
 }
 
 // body has the flags that were given.
@@ -49,7 +49,7 @@ func newRoutesSetCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set ROUTE",
 		Short: "Change the bandwidth or the hours of a route",
-		Long:  `Change the bandwidth or the hours of a route. Running transfers follow as soon as both daemons are online, and keep what has arrived.`,
+		Long:  `Change the bandwidth or the hours of a route. Running transfers adjust once both daemons are online, without losing progress.`,
 		Example: `  signalbox routes set nas-to-attic --bandwidth 5MB --hours 22:00-06:00
   signalbox routes set nas-to-attic --bandwidth none --hours always --json`,
 		Args:              cobra.ExactArgs(1),
@@ -79,7 +79,7 @@ func newRoutesSetCommand(opts *options) *cobra.Command {
 		},
 	}
 	limits.add(cmd)
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "longest wait until both daemons have the change, up to 2m; 0: do not wait")
+	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait until both daemons have the change, up to 2m; 0: do not wait")
 	return cmd
 }
 
@@ -139,5 +139,5 @@ func (o *options) showWays(r shape.Route) error {
 		rows = append(rows, []string{w.Name, works, dash(whyNot(r, text(w.Reason)))})
 	}
 	o.out.text("")
-	return o.out.table([]string{"WAY", "WORKS", "WHY NOT"}, rows)
+	return o.out.table([]string{o.archiveLabel("WAY"), "WORKS", "WHY NOT"}, rows)
 }

@@ -122,7 +122,7 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 		if kept, err := os.ReadFile(r.vault.Path("content", ".archive-control/trash/"+mend.ID+"/"+name+"/b/c")); err != nil || string(kept) != rotten {
 			t.Errorf("%s: the rotten file is not in the trash: %v", name, err)
 		}
-		r.explained(mend.ID, "a scrub found rotten at vault")
+		r.explained(mend.ID, "a scrub found corrupt at vault")
 	}
 	r.Eventually("the metrics", func() bool {
 		return r.Metric(`signalbox_archive_scrubs_total{result="rotten"}`) == 3 && r.Metric("signalbox_archive_rotten_copies") == 0

@@ -41,7 +41,7 @@ func explainByJob(x *shape.DaemonCommandExplanation, e *command.Explanation, d *
 	}
 	x.Sentences = append(x.Sentences, fmt.Sprintf("It is %s of job %s, %s of %s: %s", what, of.ID, of.Operation, of.Title, d.Explanation.Summary))
 	if e.Over() {
-		x.NextAction = fmt.Sprintf("Nothing: the command is over. Its job: `signalbox jobs explain %s`.", of.ID)
+		x.NextAction = fmt.Sprintf("Nothing: the command has finished. Its job: `signalbox jobs explain %s`.", of.ID)
 		return
 	}
 	for _, s := range d.Explanation.Sentences {

@@ -122,7 +122,7 @@ func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUI
 		}
 	}
 	return copies.Mend{}, uuid.Nil, fault.New(fault.Conflict,
-		"no route leads from %[1]s to %[2]s; make one: `signalbox routes create NAME --from %[1]s --to %[2]s`",
+		"no route leads from %[1]s to %[2]s; create one: `signalbox routes create NAME --from %[1]s --to %[2]s`",
 		mends[0].Good.Daemon, mends[0].Rotten.Daemon)
 }
 
@@ -135,7 +135,7 @@ func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
 	}
 	return job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: m.Good.DaemonID, ResourceID: m.Good.ResourceID,
 		Target: m.Rotten.DaemonID, Mend: m.Rotten.ResourceID, Refresh: true, Route: over, Policies: p,
-		Origin: job.Origin{Reason: "it mends the files that a scrub found rotten at " + m.Rotten.Daemon}}
+		Origin: job.Origin{Reason: "it repairs the files that a scrub found corrupt at " + m.Rotten.Daemon}}
 }
 
 func showContent(c *copies.Content) shape.Content {

@@ -85,7 +85,8 @@ func (v *visit) countTabs(filter string, values []string, counts func(string) in
 	tabs := []link{{Label: "All", URL: v.hereWith(filter, "", "unsafe", ""), Current: chosen == "" && v.value("unsafe") == ""}}
 	for _, value := range values {
 		if n := counts(value); n > 0 || value == chosen {
-			tabs = append(tabs, link{Label: capitalized(value) + " " + number(n), URL: v.hereWith(filter, value, "unsafe", ""), Current: value == chosen})
+			tabs = append(tabs, link{Label: capitalized(shape.VerdictLabel(value)) + " " + number(n),
+				URL: v.hereWith(filter, value, "unsafe", ""), Current: value == chosen})
 		}
 	}
 	if len(tabs) == 1 && tabs[0].Current {
@@ -175,5 +176,5 @@ func typedSpan(seconds int64) string {
 }
 
 func hoursField(name, help string) field {
-	return field{Name: name, Label: "Hours", Placeholder: "22:00-06:00", Help: help + " Empty means always."}
+	return field{Name: name, Label: "Hours", Placeholder: "22:00-06:00", Help: help + " Leave empty for any time."}
 }

@@ -37,8 +37,8 @@ func TestACopyIsTriedAgainAdoptedAndRefreshed(t *testing.T) {
 			}
 		}
 	})
-	r.preview(r.nas, "transfer").shows("Copy them instead with “Copy the bytes even").lacks("--copy", "policies.")
-	preview := r.preview(r.nas, "transfer", "copy", "true").shows("Nothing stands in the way", "Its digests")
+	r.preview(r.nas, "transfer").shows("Copy them instead with “Copy the data instead").lacks("--copy", "policies.")
+	preview := r.preview(r.nas, "transfer", "copy", "true").shows("No problems found", "Its digests")
 	full.Store(true)
 	job := r.until(r.post(preview.leads("Copy…")).path, "at once: “Try again”")
 	r.s.Eventually("the job to be tried again", func() bool { return r.post(job.path+"/retry").status == http.StatusOK })
@@ -48,7 +48,7 @@ func TestACopyIsTriedAgainAdoptedAndRefreshed(t *testing.T) {
 		return strings.Contains(r.get(job.path).text(), "holiday completed")
 	})
 
-	r.until(r.post(r.preview(r.nas, "adopt").shows("Verify and take over holiday").leads("Adopt…")).path, "holiday completed").shows("Adopt on nas")
+	r.until(r.post(r.preview(r.nas, "adopt").shows("Verify and adopt holiday").leads("Adopt…")).path, "holiday completed").shows("Adopt on nas")
 
 	r.nas.Put(appliancetest.ContentRoot, "holiday/beach/3.jpg", []byte("new"))
 	r.s.Eventually("the new file to be listed", func() bool { return strings.Contains(r.post("/inventory").text(), "Only nas has") })
@@ -64,7 +64,7 @@ func TestAMoveWantsItsNameAndEndsInTheTrash(t *testing.T) {
 	t.Parallel()
 	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {})
 	preview := r.preview(r.nas, "move", "policies.trash_retention_seconds", "2d").shows("deleted after 2 days").lacks("--allow")
-	r.get(preview.leads("Change…")).shows("Keep what is given up in the trash for")
+	r.get(preview.leads("Change…")).shows("Keep evicted content in the trash for")
 	r.post(preview.leads("Move…")).is(http.StatusUnprocessableEntity)
 	r.until(r.post(preview.leads("Move…"), "confirm", "holiday").path, "holiday completed")
 	r.until("/jobs", "keep on attic in trash")
@@ -77,7 +77,7 @@ func TestAMoveWantsItsNameAndEndsInTheTrash(t *testing.T) {
 func TestAHeldJobIsResumedOrTakenAsCompleted(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	for decision, want := range map[string]string{"Resume…": "video-masters waiting", "Take as completed…": "video-masters completed"} {
+	for decision, want := range map[string]string{"Resume…": "video-masters waiting", "Mark as completed…": "video-masters completed"} {
 		t.Run(decision, func(t *testing.T) {
 			t.Parallel()
 			s := appliancetest.Start(t)
@@ -100,7 +100,7 @@ func TestWhatTheServerWouldRefuseHasNoButton(t *testing.T) {
 	s.Stop()
 	s.Write(`UPDATE archive_jobs SET undone = 1`)
 	s.Restart()
-	o.get(job.path).shows("Not possible. A daemon has undone its part.", "Abandon…").lacks("Resume…", "Cancel job", "Try again")
+	o.get(job.path).shows("Not possible. A daemon has rolled back its changes.", "Abandon…").lacks("Resume…", "Cancel job", "Try again")
 	o.post(job.path+"/resume", "reason", "looked at it").is(http.StatusConflict)
 }
 
@@ -111,7 +111,7 @@ func TestAPolicyTriesAgainAndForgets(t *testing.T) {
 	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {}, appliancetest.WithClock(clock))
 	r.post("/queue/pause")
 	policy := r.post("/policies/new", "name", "keep", "rule.source", r.nas.ID.String(), "rule.select.all", "true", "rule.on", r.attic.ID.String(),
-		"rule.copies", "1", "rule.give_up", "true", "rule.give_up.retention_seconds", "0s", "rule.give_up.allow_library_links", "true").shows("dry run").lacks("Try again")
+		"rule.copies", "1", "rule.give_up", "true", "rule.give_up.retention_seconds", "0s", "rule.give_up.allow_library_links", "true").shows("disabled").lacks("Try again")
 	batch := r.post(policy.path+"/enable", "revision", r.get(policy.path+"/enable").offered("revision"), "confirm", "keep").leads("View its jobs")
 	r.post(r.until(batch, "1 queued").leads("Cancel…")).shows("cancelled")
 	r.post(r.until(policy.path, "“Try again” allows it again").leads("Try again")).shows().lacks("allows it again")
@@ -122,7 +122,7 @@ func TestAPolicyTriesAgainAndForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	clock.By(time.Hour + time.Minute) // until then a copy that is not listed may only be late
-	r.s.Eventually("the loss to be seen", func() bool { return strings.Contains(r.post(policy.path+"/dry-run").text(), "Forget what is lost") })
-	r.get(policy.path + "/forget").shows("Without a sound copy now: holiday")
-	r.post(policy.path + "/forget").shows("No content fits")
+	r.s.Eventually("the loss to be seen", func() bool { return strings.Contains(r.post(policy.path+"/dry-run").text(), "Forget lost content") })
+	r.get(policy.path + "/forget").shows("Without an intact copy now: holiday")
+	r.post(policy.path + "/forget").shows("No content matches")
 }

@@ -36,7 +36,7 @@ func newArchiveRig(t *testing.T, fill func(nas, attic *appliancetest.Machine), o
 	ends := []string{"name", "up", "source", r.nas.ID.String(), "target", r.attic.ID.String()}
 	r.post("/routes/new", append(ends, "bandwidth", "fast")...).is(http.StatusUnprocessableEntity, "Must be a size")
 	made := r.post("/routes/new", append(ends, "bandwidth", "20MiB")...)
-	r.until(made.path, "Files can travel").shows("in use", "Bandwidth 20.0 MiB/s")
+	r.until(made.path, "Files can be transferred").shows("in use", "Bandwidth 20.0 MiB/s")
 	r.route = strings.TrimPrefix(made.path, "/routes/")
 	s.Eventually("the content to be listed", func() bool { return strings.Contains(r.post("/inventory").text(), "holiday") })
 	return r
@@ -84,7 +84,7 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 	r := newArchiveRig(t, func(nas, _ *appliancetest.Machine) {
 		must(syscall.Mkfifo(nas.Path(appliancetest.ContentRoot, "holiday/pipe"), 0o600))
 	})
-	content := r.get("/copies/holiday").shows("1 copy on 1 daemon", "it needs a second copy on another disk", "Read back Never").lacks("Give up")
+	content := r.get("/copies/holiday").shows("1 copy on 1 daemon", "it needs a second copy on another disk", "Verified Never").lacks("Evict")
 	r.get(r.get("/").leads("whether your files are safe")).shows("0 of 1 piece of content safe")
 	ask := content.leads("Copy to another machine")
 	wish := []string{"what", r.get(ask).offered("what"), "operation", "transfer", "copy", "true"}
@@ -102,21 +102,21 @@ func TestACopyFromPreviewToRotAndGivingUp(t *testing.T) {
 	must(os.WriteFile(file, bytes.Repeat([]byte("x"), 1024), 0o644))
 	must(os.Chtimes(file, was.ModTime(), was.ModTime()))
 	r.post(content.path + "/scrub?daemon=" + r.attic.ID.String()).shows("holiday")
-	rotten := r.until(content.path, "holiday rotten").shows("beach/2.jpg")
-	r.get(r.get("/").leads("View copies")).shows("1 has rotten files", "holiday")
-	r.post(r.get("/scrubs").shows("on attic rotten").leads("Read back everything…"), "daemon", r.nas.ID.String()).shows()
+	rotten := r.until(content.path, "holiday corrupt").shows("beach/2.jpg")
+	r.get(r.get("/").leads("View copies")).shows("1 has corrupt files", "holiday")
+	r.post(r.get("/scrubs").shows("on attic corrupt").leads("Scrub everything…"), "daemon", r.nas.ID.String()).shows()
 	r.until("/scrubs?daemon="+r.nas.ID.String(), "by a scrub")
-	mend := r.until(r.post(rotten.leads("Preview mending")).path, "holiday ready").shows("Replace the rotten files of holiday on attic from nas")
-	r.until(r.post(mend.leads("Mend…")).path, "holiday completed").shows("Mend on attic from nas")
-	r.until(content.path, "attic complete").lacks("rotten")
+	mend := r.until(r.post(rotten.leads("Preview repair")).path, "holiday ready").shows("Replace the corrupt files of holiday on attic from nas")
+	r.until(r.post(mend.leads("Repair…")).path, "holiday completed").shows("Repair on attic from nas")
+	r.until(content.path, "attic complete").lacks("corrupt")
 
-	choice := r.get(content.path+"/give-up").shows("Give up the copy on nas", "Adopt on nas").lacks("Give up the copy on attic")
+	choice := r.get(content.path+"/give-up").shows("Evict the copy on nas", "Adopt on nas").lacks("Evict the copy on attic")
 	evict := r.post(choice.path, "what", choice.offered("what"), "operation", "evict", "policies.trash_retention_seconds", "3d", "leave_out", "true",
 		"key", choice.offered("key"))
 	if got := r.get(evict.leads("Change…")).offered("policies.trash_retention_seconds"); got != "3d" {
 		t.Errorf("the form forgot 3d: %q", got)
 	}
-	start := r.until(evict.path, "holiday ready").shows("deleted after 3 days").leads("Give up…")
+	start := r.until(evict.path, "holiday ready").shows("deleted after 3 days").leads("Evict…")
 	r.post(start, "confirm", "yes").is(http.StatusUnprocessableEntity, "Does not match")
 	job := r.until(r.post(start, "confirm", "holiday").path, "in trash").lacks("Cancel job")
 	r.until(r.post(job.leads("Restore…")).path, "holiday restored")
@@ -131,7 +131,7 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	r.post("/queue/pause").shows("Batches paused")
 	r.post("/daemons/"+attic+"/limit", "jobs", "1").shows("limit 1")
 	wish := []string{"operation", "move", "source", nas, "target", attic}
-	r.post("/batches/new", wish...).is(http.StatusUnprocessableEntity, "Say which content is meant")
+	r.post("/batches/new", wish...).is(http.StatusUnprocessableEntity, "Enter directories")
 	batch := r.until(r.post("/batches/new", append(wish, "select.all", "true")...).path, "Start…").shows("1 ready", "attic-content on attic")
 	r.post(batch.path + "/start").is(http.StatusUnprocessableEntity)
 	r.post(batch.path+"/start", "confirm", "nas").shows("1 queued")
@@ -144,16 +144,16 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 
 	rule := []string{"rule.source", nas, "rule.select.all", "true", "rule.on", attic, "rule.hours", ""}
 	r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2", "rule.give_up.ratio", "2")...).is(http.StatusUnprocessableEntity, "Tick this")
-	policy := r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2")...).shows("dry run", "holiday")
+	policy := r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2")...).shows("disabled", "holiday")
 	read := r.get(policy.path + "/enable").offered("revision")
 	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.ratio", "NaN")...).is(http.StatusUnprocessableEntity, "Must be a number")
-	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.seeded_seconds", "30d")...).shows("dry run")
+	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.seeded_seconds", "30d")...).shows("disabled")
 	if got := r.get(policy.path + "/edit").offered("rule.give_up.seeded_seconds"); got != "30d" {
 		t.Errorf("the editor shows %q for 30d", got)
 	}
 	r.post(policy.path+"/enable", "revision", read, "confirm", "keep").is(http.StatusConflict)
 	r.post(policy.path+"/enable", "revision", r.get(policy.path+"/enable").offered("revision"), "confirm", "keep").shows("What it does next")
-	r.post(policy.path + "/disable").shows("dry run")
+	r.post(policy.path + "/disable").shows("disabled")
 
 	at := "/routes/" + r.route
 	r.post(at+"/limits", "bandwidth", "", "hours", "22:00-06:00").shows("No limit", "22:00-06:00")
@@ -161,7 +161,7 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	r.post(at + "/remove").shows("No routes yet")
 
 	for _, c := range [][3]string{{"batch_id", strings.TrimPrefix(batch.path, "/batches/"), "1 cancelled"}, {"daemon_id", nas, "--verdict rotten"},
-		{"policy_id", strings.TrimPrefix(policy.path, "/policies/"), "keep dry run"}} {
+		{"policy_id", strings.TrimPrefix(policy.path, "/policies/"), "keep disabled"}} {
 		r.get(notify.Page(notify.SystemTrouble, "default", map[string]string{c[0]: c[1]})).shows(c[2])
 	}
 	r.post(policy.path + "/remove").shows("No policies yet")

@@ -73,7 +73,7 @@ func TestATorrentIsStartedByItsBoxAndItsCopiesWearTheirBadges(t *testing.T) {
 			}
 		}
 	})
-	content := r.get("/copies/holiday").shows("nas complete, says its client")
+	content := r.get("/copies/holiday").shows("nas complete according to its client")
 	r.preview(r.nas, "transfer", "copy", "true").shows("Stays stopped in", "(“Start torrents at the target even if they are stopped at the source” changes that)")
 
 	form := r.get("/jobs/new")
@@ -91,7 +91,7 @@ func TestATorrentIsStartedByItsBoxAndItsCopiesWearTheirBadges(t *testing.T) {
 	r.s.Eventually("the job to vouch for both copies", func() bool {
 		r.post("/inventory")
 		text := r.get(content.path).text()
-		return strings.Contains(text, "attic complete") && !strings.Contains(text, "says its client")
+		return strings.Contains(text, "attic complete") && !strings.Contains(text, "according to its client")
 	})
 }
 
@@ -100,7 +100,7 @@ func TestPiecesAreDroppedOnlyByTheirBox(t *testing.T) {
 	r, _, _ := newTorrentRig(t, func(*appliancetest.Machine) {})
 	part := []string{"files", "a.mkv", "copy", "true"}
 	r.preview(r.nas, "transfer", part...).shows("these bytes go along").lacks("Pieces dropped")
-	accept := r.get("/jobs/new").ticked("Accept torrent pieces that nobody can verify")
+	accept := r.get("/jobs/new").ticked("Accept torrent pieces that cannot be verified")
 	preview := r.preview(r.nas, "transfer", append(part, accept...)...).shows("Pieces dropped 1", "as you accepted")
 	r.until(r.post(preview.leads("Copy…")).path, "holiday completed")
 	_, wanted := os.Stat(r.attic.Path(appliancetest.ContentRoot, "holiday/a.mkv"))

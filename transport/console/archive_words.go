@@ -11,12 +11,12 @@ import (
 
 // Labels that a form has and a sentence may point to.
 const (
-	labelCopyBytes    = "Copy the bytes even where hard links would do"
-	labelLibraryLinks = "Also give up files that have other names elsewhere"
+	labelCopyBytes    = "Copy the data instead of using hard links"
+	labelLibraryLinks = "Also evict files that have hard links elsewhere"
 	labelUnchecked    = "Evict even if the daemon is too old to check for edits"
 	labelLeaveStopped = "Do not start torrents at the target"
 	labelStart        = "Start torrents at the target even if they are stopped at the source"
-	labelAcceptDrop   = "Accept torrent pieces that nobody can verify"
+	labelAcceptDrop   = "Accept torrent pieces that cannot be verified"
 )
 
 // pageTerms has the console's words for each hint.
@@ -31,14 +31,14 @@ var pageTerms = map[string]string{
 	term.LeaveStopped:       inQuotes(labelLeaveStopped),
 	term.Start:              inQuotes(labelStart) + " changes that",
 	term.CopyOnly:           "choose Copy instead of Move",
-	term.RefreshAndGiveUp:   "refresh it, then choose “Give up one copy” on the page Copies",
-	term.ByEviction:         "on the page Copies",
+	term.RefreshAndGiveUp:   "refresh it, then choose “Evict one copy” on the Copies page",
+	term.ByEviction:         "on the Copies page",
 	term.Refresh:            "",
 	term.Restore:            "(“Restore” on its page)",
-	term.Mend:               "(“Preview mending” on the page Copies)",
-	term.Scrub:              "(“Read back now” on the page Copies)",
+	term.Mend:               "(“Preview repair” on the Copies page)",
+	term.Scrub:              "(“Scrub now” on the Copies page)",
 	term.RetryPolicy:        "“Try again”",
-	term.MendContent:        "“Preview mending” on its page",
+	term.MendContent:        "“Preview repair” on its page",
 }
 
 func inQuotes(label string) string { return "“" + label + "”" }

@@ -15,12 +15,12 @@ func batchRoutes() []route {
 		show("/batches/{id}", batchPage),
 		archiveDialog("/batches/{id}/start", startBatchForm),
 		archiveDialog("/batches/{id}/cancel", cancelBatchForm),
-		act("/batches/{id}/pause", changeBatch("pause", "The batch starts no more jobs and purges nothing. Jobs that run go on.")),
-		act("/batches/{id}/resume", changeBatch("resume", "The batch goes on.")),
+		act("/batches/{id}/pause", changeBatch("pause", "The batch starts no more jobs and purges nothing. Running jobs continue.")),
+		act("/batches/{id}/resume", changeBatch("resume", "The batch is resumed.")),
 		act("/batches/{id}/move", changeBatch("move", "The order is changed.")),
-		act("/batches/{id}/retry", changeBatch("retry", "This is a new batch of what was not done.")),
-		act("/queue/pause", pauseQueue(true, "The queue starts no more jobs and purges nothing. Jobs that run go on.")),
-		act("/queue/resume", pauseQueue(false, "The queue goes on.")),
+		act("/batches/{id}/retry", changeBatch("retry", "This is a new batch of the unfinished items.")),
+		act("/queue/pause", pauseQueue(true, "The queue starts no more jobs and purges nothing. Running jobs continue.")),
+		act("/queue/resume", pauseQueue(false, "The queue is resumed.")),
 		archiveDialog("/daemons/{id}/limit", daemonLimitForm),
 	}
 }
@@ -103,7 +103,7 @@ func batchesPage(v *visit) (*page, error) {
 	p := &page{View: "batches", Data: d, Title: "Batches", Live: true, CLI: cli("batches", "queue"),
 		Lead: count(left, "item waits", "items wait") + " in the queue, " + count(running, "is", "are") + " running."}
 	if left+running == 0 {
-		p.Lead = "Nothing waits in the queue."
+		p.Lead = "The queue is empty."
 	}
 	toggle := action{Label: "Pause the queue", Icon: "pause", URL: v.url("queue", "pause"), Post: true}
 	if d.Queue.Paused {

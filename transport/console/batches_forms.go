@@ -19,10 +19,10 @@ func selectionFields(prefix string, s shape.ResourceFilter) []field {
 			Advanced: name != "paths" && len(values) == 0}
 	}
 	return []field{
-		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY a line; * stands for any part of a name. Labels and categories are under More options.", s.Paths),
+		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY per line; * matches any part of a name. Labels and categories are under More options.", s.Paths),
 		{Name: prefix + "all", Label: "Or all its content", Kind: "checkbox", Value: tickedIf(s.All)},
-		lines("labels", "With one of these labels", "", "One a line.", s.Labels),
-		lines("categories", "In one of these categories", "", "One a line.", s.Categories),
+		lines("labels", "With one of these labels", "", "One per line.", s.Labels),
+		lines("categories", "In one of these categories", "", "One per line.", s.Categories),
 	}
 }
 
@@ -33,7 +33,7 @@ func (v *visit) selection(prefix string) (s shape.BatchSelection, _ error) {
 		s.Names = bind.Set(&names)
 	}
 	if !s.All && !s.HasTerms() && !s.Names.Set {
-		return s, fault.Field(prefix+"paths", "say which content is meant, or tick everything")
+		return s, fault.Field(prefix+"paths", "enter directories, or select all content")
 	}
 	return s, nil
 }
@@ -48,16 +48,16 @@ func newBatchForm(v *visit) (*form, error) {
 		f.Text = []string{"A batch works on the content of a daemon. Connect one first."}
 		return f, nil
 	}
-	hours := hoursField("hours", "Jobs start only then.")
+	hours := hoursField("hours", "Jobs start only during these hours.")
 	hours.Advanced = true
-	f.Verb, f.Text = "Preview", []string{"One preview sums up space and conflicts. It changes nothing."}
+	f.Verb, f.Text = "Preview", []string{"One preview summarizes space and conflicts. It changes nothing."}
 	f.Fields = slices.Concat([]field{
 		{Name: "operation", Label: "What to do", Kind: "radio", Value: "transfer",
-			Options: append(slices.Clone(jobOperationChoices), option{"evict", "Give up", "Put into the trash what a job has verified elsewhere."})},
+			Options: append(slices.Clone(jobOperationChoices), option{"evict", "Evict", "Move sources that have a verified copy to the trash."})},
 		{Name: "source", Label: "From", Kind: "select", Options: daemons, Required: true},
-		{Name: "target", Label: "To", Kind: "select", Options: append([]option{{Label: "None"}}, daemons...), Help: "To give up: the daemon that keeps the copies, or none for any."},
+		{Name: "target", Label: "To", Kind: "select", Options: append([]option{{Label: "None"}}, daemons...), Help: "To evict: the daemon that keeps the copies, or none for any."},
 	}, selectionFields("select.", shape.ResourceFilter{}), []field{
-		{Name: "select.names", Label: "With one of these names", Kind: "textarea", Help: "One name, path or infohash a line, in the order wanted.", Advanced: true}, hours,
+		{Name: "select.names", Label: "With one of these names", Kind: "textarea", Help: "One name, path or infohash per line, in order.", Advanced: true}, hours,
 	}, jobOptionFields())
 	f.Do = func() (*page, error) {
 		operation := v.value("operation")
@@ -87,7 +87,7 @@ func startBatchForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	ready := b.Counts["queued"]
-	f := &form{Title: "Start this batch?", Text: []string{sentence(b.Title), count(ready.Items, "item") + ", " + size(ready.Bytes) + ". What has a conflict is left out."},
+	f := &form{Title: "Start this batch?", Text: []string{sentence(b.Title), count(ready.Items, "item") + ", " + size(ready.Bytes) + ". Items with conflicts are left out."},
 		Verb: "Queue " + count(ready.Items, "item"), Cancel: v.url("batches", b.ID), CLI: cli("batches", "start", b.ID),
 		Do: func() (*page, error) { return changeBatch("start", "The batch is queued.")(v) }}
 	if b.Operation == "move" || b.Operation == "evict" {
@@ -100,7 +100,7 @@ func startBatchForm(v *visit) (*form, error) {
 		for _, item := range first.Items {
 			f.Confirm = cmp.Or(nameToType(cmp.Or(item.Source, &shape.JobPeer{}).Name), f.Confirm)
 		}
-		f.Text = append(f.Text, "Each goes to the source's trash once its other copy is verified, and is deleted when the retention is over.")
+		f.Text = append(f.Text, "Each goes to the source's trash once its other copy is verified, and is deleted after the retention period.")
 	}
 	return f, nil
 }
@@ -109,7 +109,7 @@ func cancelBatchForm(v *visit) (*form, error) {
 	var b batchRow
 	err := v.get(path("batches", v.PathValue("id")), &b)
 	what, line := count(b.cancellable(), "item"), []any{"batches", "cancel", b.ID}
-	running := "Jobs that run go on."
+	running := "Running jobs continue."
 	if item := v.value("item"); item != "" {
 		what, line = "item "+clip(10, item), append(line, item)
 	} else if b.evicts() {
@@ -130,8 +130,8 @@ func daemonLimitForm(v *visit) (*form, error) {
 	}
 	m := q.Machines[i]
 	return &form{Title: "Limit of " + m.Name, Verb: "Save", Cancel: v.url("batches"), CLI: cli("batches", "limit", m.DaemonID, m.Limit),
-		Fields: []field{{Name: "jobs", Label: "Jobs at a time", Kind: "number", Value: plain(m.Limit), Required: true,
-			Help: "0 to 32. Jobs that you start one by one count, but are never held back."}},
+		Fields: []field{{Name: "jobs", Label: "Concurrent jobs", Kind: "number", Value: plain(m.Limit), Required: true,
+			Help: "0 to 32. Jobs that you start individually count, but are never held back."}},
 		Do: func() (*page, error) {
 			a := amounts{v: v}
 			body := shape.DaemonLimit{Jobs: a.whole("jobs")}

@@ -52,7 +52,7 @@ func (v *visit) contentListPage(rows int64) (*page, *contentList, error) {
 	l.Rows, l.ContentTotals = pageUpTo(v, found.Items, found.NextCursor), found.ContentTotals
 	p := &page{Data: l, Live: true, CLI: cli(withFlags("copies list", "daemon", v.value("daemon"), "verdict", v.value("verdict"), "unsafe?", v.value("unsafe"))...)}
 	if len(daemons) > 0 {
-		p.Actions = v.ifOperates(action{Label: "Ask the daemons", Icon: "rotate-cw", URL: v.url("inventory"), Post: true})
+		p.Actions = v.ifOperates(action{Label: "Refresh inventory", Icon: "rotate-cw", URL: v.url("inventory"), Post: true})
 	}
 	return p, l, err
 }
@@ -73,9 +73,9 @@ func copiesPage(v *visit) (*page, error) {
 	p.Tabs = v.countTabs("verdict", copyVerdicts, func(verdict string) int { return l.Counts[verdict] })
 	p.Lead = number(l.Counts["safe"]) + " of " + count(all, "piece") + " of content safe."
 	if n := l.Counts["rotten"]; n > 0 {
-		p.Lead += " " + count(n, "has", "have") + " rotten files."
+		p.Lead += " " + count(n, "has", "have") + " corrupt files."
 	}
-	p.Lead += " Safe means two sound copies that share neither bytes nor a disk, one read back within " + seconds(l.MaxAgeSeconds) + "."
+	p.Lead += " Safe means two intact copies that share neither bytes nor a disk, one verified within " + seconds(l.MaxAgeSeconds) + "."
 	return p, nil
 }
 
@@ -85,9 +85,9 @@ func scrubsPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	if len(l.Rows.Items) > 0 {
-		p.Actions = append(p.Actions, v.ifOperates(action{Label: "Read back everything…", Icon: "shield-check", URL: v.url("scrubs", "new")})...)
+		p.Actions = append(p.Actions, v.ifOperates(action{Label: "Scrub everything…", Icon: "shield-check", URL: v.url("scrubs", "new")})...)
 	}
-	p.View, p.Title, p.Lead = "scrubs", "Scrubs", "When every byte of each copy was last read back. Copies that a job made are read again by age; others once you ask."
+	p.View, p.Title, p.Lead = "scrubs", "Scrubs", "A scrub reads every byte of a copy to detect bit rot. Copies made by a job are scrubbed periodically, others on request."
 	return p, nil
 }
 
@@ -106,16 +106,16 @@ func contentPage(v *visit) (*page, error) {
 	here := v.url("copies", c.Key)
 	var actions []action
 	if c.Verdict == "rotten" && len(c.Copies) > 1 && len(rottenCopies(c)) == 1 {
-		actions = append(actions, action{Label: "Preview mending", URL: here + "/mend", Post: true, Tone: "primary"})
+		actions = append(actions, action{Label: "Preview repair", URL: here + "/mend", Post: true, Tone: "primary"})
 	}
 	if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Online && x.CanScrub }) {
-		actions = append(actions, action{Label: "Read back now", Icon: "shield-check", URL: here + "/scrub", Post: true})
+		actions = append(actions, action{Label: "Scrub now", Icon: "shield-check", URL: here + "/scrub", Post: true})
 	}
 	actions = append(actions, action{Label: "Copy to another machine…", Icon: "copy", URL: query(v.url("jobs", "new"), "content", c.Key)})
 	if len(daemons) > 1 {
-		actions = append(actions, action{Label: "Give up one copy…", Icon: "trash-2", URL: here + "/give-up"})
+		actions = append(actions, action{Label: "Evict one copy…", Icon: "trash-2", URL: here + "/give-up"})
 	}
-	return &page{View: "content", Title: c.Name, State: c.Verdict, Live: true, Actions: v.ifOperates(actions...),
+	return &page{View: "content", Title: c.Name, State: c.Label(), Live: true, Actions: v.ifOperates(actions...),
 		Lead:   count(len(c.Copies), "copy", "copies") + " on " + count(len(daemons), "daemon") + ". " + size(c.Bytes) + " in " + count(c.Files, "file") + ".",
 		Crumbs: []link{{Label: "Copies", URL: v.url("copies")}}, CLI: cli("copies", "show", c.Key),
 		Data: struct {
@@ -151,12 +151,12 @@ func scrubContent(v *visit) (*page, error) {
 	for _, x := range order.Copies {
 		names = append(names, x.Daemon)
 	}
-	return done(v.back(v.url("copies", v.PathValue("key"))), "Reading back on "+strings.Join(names, " and ")+"."), err
+	return done(v.back(v.url("copies", v.PathValue("key"))), "Scrubbing on "+strings.Join(names, " and ")+"."), err
 }
 
 func scrubAllForm(v *visit) (*form, error) {
 	daemons, err := v.daemonChoices()
-	f := &form{Title: "Read back everything?", Verb: "Read back", Cancel: v.url("scrubs"),
+	f := &form{Title: "Scrub everything?", Verb: "Scrub", Cancel: v.url("scrubs"),
 		Text: []string{"Every byte of every listed copy is read and compared. That changes no file, but keeps the disks busy, perhaps for days."},
 		Fields: []field{{Name: "daemon", Label: "On", Kind: "select", Options: append([]option{{Label: "All daemons that are online"}}, daemons...)},
 			{Name: "in_hours", Label: "Only within the hours that are set for scrubs", Kind: "checkbox"}}}
@@ -169,7 +169,7 @@ func scrubAllForm(v *visit) (*form, error) {
 			if d.Refusal != nil {
 				said = append(said, "Not on "+d.Name+": "+*d.Refusal+".")
 			} else {
-				said = append(said, "Reading back "+count(d.Copies, "copy", "copies")+" on "+d.Name+".")
+				said = append(said, "Scrubbing "+count(d.Copies, "copy", "copies")+" on "+d.Name+".")
 			}
 		}
 		return done(f.Cancel, strings.Join(said, " ")), err
@@ -204,8 +204,8 @@ func giveUpForm(v *visit) (*form, error) {
 				URL: query(v.url("jobs", "new"), "what", whatOf(kept.DaemonID, kept.ResourceID), "operation", "adopt")})
 		}
 	}
-	f := &form{Title: "Give up one copy of " + clip(80, c.Name), View: "give-up", Data: unproven, Cancel: v.url("copies", c.Key),
-		Text: []string{"A copy is given up only when a job has verified the one that stays."}}
+	f := &form{Title: "Evict one copy of " + clip(80, c.Name), View: "give-up", Data: unproven, Cancel: v.url("copies", c.Key),
+		Text: []string{"A copy is evicted only when a job has verified the one that stays."}}
 	if len(what.Options) == 0 {
 		return f, nil
 	}
@@ -237,7 +237,7 @@ func (v *visit) proofsFor(c shape.Content, kept shape.Copy) (choices []option, e
 					(j.Operation == "adopt" && j.ResourceID == kept.ResourceID ||
 						j.Operation == "transfer" && j.Source.DaemonID == x.DaemonID && j.ResourceID == x.ResourceID)
 				if proves {
-					choices = append(choices, option{Value: j.ID + "/" + whatOf(x.DaemonID, x.ResourceID), Label: "Give up the copy on " + x.Daemon,
+					choices = append(choices, option{Value: j.ID + "/" + whatOf(x.DaemonID, x.ResourceID), Label: "Evict the copy on " + x.Daemon,
 						Help: "The one on " + kept.Daemon + " stays, and is verified again first."})
 				}
 				return proves

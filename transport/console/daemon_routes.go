@@ -43,7 +43,7 @@ func daemonRoutesPage(v *visit) (*page, error) {
 		Actions: v.ifOperates(action{Label: "New route…", Icon: "plus", URL: v.url("routes", "new"), Tone: "primary"}),
 		CLI:     cli(withFlags("routes list", "removed?", v.value("include_removed"))...)}
 	if len(rows) > 0 {
-		p.Lead = number(ready) + " of " + count(len(rows), "route") + " ready to carry files."
+		p.Lead = number(ready) + " of " + count(len(rows), "route") + " ready."
 	}
 	return p, nil
 }
@@ -58,9 +58,9 @@ func daemonRoutePage(v *visit) (*page, error) {
 		return nil, err
 	}
 	slices.SortStableFunc(r.Updates, func(a, b shape.RouteUpdate) int { return b.At.Std().Compare(a.At.Std()) })
-	lead := "Files cannot travel from "
+	lead := "Files cannot be transferred from "
 	if r.Ready {
-		lead = "Files can travel from "
+		lead = "Files can be transferred from "
 	}
 	var actions []action
 	if here := v.url("routes", id); r.RemovedAt == nil {

@@ -9,11 +9,11 @@ import (
 )
 
 func routeLimitFields(r shape.Route) []field {
-	bandwidth := field{Name: "bandwidth", Label: "Bandwidth", Placeholder: "20MB", Help: "Per second, over all jobs of the route. Empty means no limit."}
+	bandwidth := field{Name: "bandwidth", Label: "Bandwidth", Placeholder: "20MB", Help: "Per second, across all jobs of the route. Leave empty for no limit."}
 	if r.Bandwidth != nil {
 		bandwidth.Value = typedSize(*r.Bandwidth)
 	}
-	hours := hoursField("hours", "When files travel, by the target's clock.")
+	hours := hoursField("hours", "When transfers may run, by the target's clock.")
 	hours.Value = plain(r.Hours)
 	return []field{bandwidth, hours}
 }
@@ -40,7 +40,7 @@ func newRouteForm(v *visit) (*form, error) {
 		f.Text = []string{"A route leads from one daemon to another. Connect two daemons first."}
 		return f, nil
 	}
-	f.Verb, f.Text = "Create and test", []string{"Every way is tried with a probe file. Jobs take the best that works, and the next when that breaks."}
+	f.Verb, f.Text = "Create and test", []string{"Each transport is tested with a probe file. Jobs use the best one that works, and fall back if it fails."}
 	f.Fields = append([]field{
 		{Name: "source", Label: "From", Kind: "select", Options: daemons, Value: daemons[0].Value, Required: true},
 		{Name: "target", Label: "To", Kind: "select", Options: daemons, Value: daemons[1].Value, Required: true},
@@ -64,7 +64,7 @@ func newRouteForm(v *visit) (*form, error) {
 		}
 		var r shape.Route
 		err = v.call(http.MethodPost, "/routes", body, &r)
-		return done(v.url("routes", r.ID), "The route is made, and is being tested."), err
+		return done(v.url("routes", r.ID), "The route was created and is being tested."), err
 	}
 	return f, nil
 }
@@ -74,7 +74,7 @@ func routeLimitsForm(v *visit) (*form, error) {
 	if err := v.get(path("routes", v.PathValue("id")), &r); err != nil {
 		return nil, err
 	}
-	f := &form{Title: "Limits of " + r.Name, Text: []string{"Running transfers follow as soon as both daemons are online, and keep what has arrived."},
+	f := &form{Title: "Limits of " + r.Name, Text: []string{"Running transfers adjust once both daemons are online, without losing progress."},
 		Fields: routeLimitFields(r), Verb: "Save", Cancel: v.url("routes", r.ID), CLI: cli("routes", "set", r.ID, "--bandwidth", "20MB")}
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {

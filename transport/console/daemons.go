@@ -28,13 +28,13 @@ func askDaemons(v *visit) (*page, error) {
 		return daemonState(d) != "online" || d.ID != cmp.Or(v.value("daemon"), d.ID)
 	})
 	if len(daemons) == 0 {
-		return nil, fault.New(fault.Conflict, "no daemon is online to be asked")
+		return nil, fault.New(fault.Conflict, "no daemon is online")
 	}
 	var err error // one that fails must not keep the others from being asked
 	for _, d := range daemons {
 		err = cmp.Or(err, v.askDaemon(d.ID, "storage"), v.askDaemon(d.ID, "resources"))
 	}
-	return done(v.back(v.url("copies")), "Asked "+count(len(daemons), "daemon")+"."), err
+	return done(v.back(v.url("copies")), "Requested the inventory of "+count(len(daemons), "daemon")+"."), err
 }
 
 // daemonState does not call a daemon online while control only waits for it to come back.
@@ -123,11 +123,11 @@ func daemonPage(v *visit) (*page, error) {
 	switch p.State {
 	case "online":
 		p.Lead = "Connected from " + d.Remote + "."
-		p.Actions = v.ifOperates(action{Label: "Ask it now", Icon: "rotate-cw", URL: query(v.url("inventory"), "daemon", id), Post: true})
+		p.Actions = v.ifOperates(action{Label: "Refresh inventory", Icon: "rotate-cw", URL: query(v.url("inventory"), "daemon", id), Post: true})
 	case "paused":
-		p.Lead = "Paused. Its jobs wait until it goes on."
+		p.Lead = "Paused. Its jobs wait until it resumes."
 	default:
-		p.Lead = "Not connected. Its jobs wait until it is back."
+		p.Lead = "Not connected. Its jobs wait until it reconnects."
 	}
 	return p, nil
 }

@@ -99,7 +99,7 @@ func (v *visit) daemonSteps(authority *shape.Authority) (*page, error) {
 	case !d.Client && holder != "directory":
 		return nil, fault.Field("holder", "must be directory, qbittorrent or transmission")
 	case !strings.HasPrefix(d.Directory, "/") || strings.Trim(d.Directory, "/") == "":
-		return nil, fault.Field("directory", "must be a whole path, such as /srv/media")
+		return nil, fault.Field("directory", "must be an absolute path, such as /srv/media")
 	case strings.ContainsAny(d.Directory, "\"\\$`%") || strings.ContainsFunc(d.Directory, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return nil, fault.Field("directory", "must be one line without %s, which the shell and systemd read differently", "\" \\ $ ` %")
 	case d.Client && !plainAddress.MatchString(client):

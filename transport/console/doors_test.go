@@ -164,7 +164,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 	form := func(pairs ...string) seen { // of two values the first counts
 		return admin.post("/connect/daemon", append(pairs, "name", "nas", "holder", "qbittorrent", "directory", "/srv/media", "address", s.URL())...)
 	}
-	for _, c := range [][3]string{{"name", "a b", "Must be up to 63"}, {"holder", "ftp", "Must be directory"}, {"directory", "media", "whole path"},
+	for _, c := range [][3]string{{"name", "a b", "Must be up to 63"}, {"holder", "ftp", "Must be directory"}, {"directory", "media", "absolute path"},
 		{"directory", "/a\nEND\nb", "one line"}, {"directory", "/$(id)", "one line"}, {"client", "http://a:b@127.0.0.1", "without a password"},
 		{"address", "http://vm.example", "unencrypted"}} {
 		form(c[0], c[1]).is(http.StatusUnprocessableEntity, c[2])
@@ -203,7 +203,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 	m.Start()
 	s.Eventually("the content is listed", func() bool { return strings.Contains(admin.post(progress).text(), "Its content is listed: holiday") })
 	signedIn(t, s, "viewer").get(progress).shows("nas is online", "a second machine").lacks("refused", "Connect another")
-	admin.get("/connect/daemon/progress").lacks("was refused")
+	admin.get("/connect/daemon/progress").shows("No connection was refused")
 	form().is(http.StatusUnprocessableEntity, "has this name already")
 }
 

@@ -62,7 +62,7 @@ func (j jobRow) Purpose() string {
 	case j.Operation == "evict":
 		return "Remove from " + source + ", keep on " + target
 	case j.Mend:
-		return "Mend on " + target + " from " + source
+		return "Repair on " + target + " from " + source
 	case j.Refresh:
 		return "Refresh " + target + " from " + source
 	case j.EvictAfter:

@@ -19,31 +19,31 @@ type jobDecision struct {
 
 // heldDecisions are the ways out of a hold.
 func heldDecisions(j shape.JobDetail) []jobDecision {
-	resume := jobDecision{Name: "resume", Verb: "Resume", Effect: "The daemons go on from where the server stands. If that contradicts what they find, the job is held again.",
+	resume := jobDecision{Name: "resume", Verb: "Resume", Effect: "The daemons continue from the server's state. If that contradicts what they find, the job is held again.",
 		Files: "What has arrived at the target is kept, and the rest follows. The source stays as it is."}
-	complete := jobDecision{Name: "complete", Verb: "Take as completed", Final: true, Files: "Every file stays as it is.",
-		Effect: "The server believes, without further proof, that the content is whole at the target. The source can be given up only if the target had reported its commit."}
+	complete := jobDecision{Name: "complete", Verb: "Mark as completed", Final: true, Files: "Every file stays as it is.",
+		Effect: "The server assumes, without verifying it, that the content is intact at the target. The source can be evicted only if the target had reported its commit."}
 	abandon := jobDecision{Name: "abandon", Verb: "Abandon", Final: true, Effect: "The job ends as failed, and the daemons forget it.",
-		Files: "Every file stays where it is, for you to look at and remove."}
+		Files: "Every file stays where it is, for you to inspect and remove."}
 	switch {
 	case j.Operation == "adopt":
 		resume.Files = "The files are only read."
 	case j.EvictAfter && !j.KeepsSource:
 		resume.Files = "What has arrived at the target is kept, and the rest follows. Once all is verified, the source's files go to its trash."
-		complete.Files = "Every file stays as it is. The move ends here: the source is not given up."
+		complete.Files = "Every file stays as it is. The move ends here: the source is not evicted."
 	case j.Operation == "evict":
-		resume.Files = "What is in the trash is deleted once the retention is over and the other copy is proven."
+		resume.Files = "What is in the trash is deleted after the retention period, once the other copy is verified."
 		if j.Restore != nil {
 			resume.Files = "What is still in the trash is put back."
 		}
-		complete.Effect = "The server believes, without further proof, that the source's copy is given up."
+		complete.Effect = "The server assumes, without verifying it, that the source's copy is evicted."
 		complete.Files = "What is in the trash stays there until you remove it. What is not there yet stays in its place."
 	}
 	return []jobDecision{resume, complete, abandon}
 }
 
 var (
-	cancelDecision = jobDecision{Name: "cancel", Verb: "Cancel job", Effect: "The daemons undo their parts, one after the other.",
+	cancelDecision = jobDecision{Name: "cancel", Verb: "Cancel job", Effect: "The daemons roll back their changes in turn.",
 		Files: "The source stays as it was. Nothing that the job made at the target is left."}
 	restoreDecision = jobDecision{Name: "restore", Verb: "Restore", Effect: "The job deletes nothing from now on, and ends when every file is back.",
 		Files: "The files move from the trash to their places. Nothing is replaced: if a name is taken, the job is held."}
@@ -71,7 +71,7 @@ func jobDecisions(j shape.JobDetail) (all []jobDecision) {
 		if bar := plain(offered.Barred); bar != "" {
 			d.Barred = cmp.Or(map[string]string{
 				"no_definition": "The server has no record of what the job was to do.",
-				"undone":        "A daemon has undone its part.",
+				"undone":        "A daemon has rolled back its changes.",
 				"ended":         "The job has ended on " + plain(offered.Daemon) + ".",
 			}[bar], sentence(words(bar)))
 		}
@@ -94,7 +94,7 @@ func (v *visit) jobActions(j shape.JobDetail) (actions []action) {
 		actions = append(actions, action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)})
 	}
 	if j.State == "failed" && j.Operation != "evict" && !j.Foreign && j.Source != nil {
-		actions = append(actions, action{Label: "Start anew…", Icon: "rotate-cw", URL: query(v.url("jobs", "new"),
+		actions = append(actions, action{Label: "Start again…", Icon: "rotate-cw", URL: query(v.url("jobs", "new"),
 			"what", whatOf(j.Source.DaemonID, j.ResourceID), "operation", jobRow{j.Job}.choice(), "route", plain(j.RouteID))})
 	}
 	return v.ifOperates(actions...)
@@ -113,7 +113,7 @@ func (j jobRow) choice() string {
 
 func retryJob(v *visit) (*page, error) {
 	id := v.PathValue("id")
-	return done(v.url("jobs", id), "The job is tried again."), v.call(http.MethodPost, path("jobs", id, "retry"), shape.JobRetry{}, nil)
+	return done(v.url("jobs", id), "Retrying the job."), v.call(http.MethodPost, path("jobs", id, "retry"), shape.JobRetry{}, nil)
 }
 
 func jobDecisionForm(v *visit) (*form, error) {

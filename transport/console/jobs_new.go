@@ -14,8 +14,8 @@ import (
 var jobOperationChoices = []option{
 	{"transfer", "Copy", "The source stays as it is."},
 	{"move", "Move", "Copy, verify, then put the source into its trash."},
-	{"refresh", "Refresh", "Make an earlier copy equal to the source. Old versions go to the target's trash."},
-	{"adopt", "Adopt", "Verify it where it is, so that another copy may be given up. Nothing travels."},
+	{"refresh", "Refresh", "Update an existing copy from the source. Old versions go to the target's trash."},
+	{"adopt", "Adopt", "Verify it where it is, so that another copy may be evicted. Nothing is transferred."},
 }
 
 // whatOf names a resource with its daemon in one value.
@@ -32,7 +32,7 @@ func newJobForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Start a job", Cancel: v.url("jobs")}
 	if len(contents) == 0 {
-		f.Text = []string{"No daemon has reported any complete content yet. On the page Copies, choose “Ask the daemons”."}
+		f.Text = []string{"No daemon has reported any complete content yet. On the Copies page, choose “Refresh inventory”."}
 		return f, nil
 	}
 	var routes []shape.Route
@@ -41,7 +41,7 @@ func newJobForm(v *visit) (*form, error) {
 	}
 	what := field{Name: "what", Label: "Content", Kind: "select", Options: contents, Required: true}
 	if more {
-		what.Help = "Not here? Find it on the page Copies, and start from there."
+		what.Help = "Not here? Find it on the Copies page, and start from there."
 	}
 	route := field{Name: "route", Label: "To", Kind: "select"}
 	for _, r := range routes {
@@ -51,13 +51,13 @@ func newJobForm(v *visit) (*form, error) {
 	}
 	what.Value, route.Value = firstTrip(contents, routes, v.URL.Query().Has("content"))
 	if len(route.Options) == 0 {
-		route.Options, route.Help = []option{{Label: "No route leads from there"}}, "Make one on the page Routes first."
+		route.Options, route.Help = []option{{Label: "No route leads from there"}}, "Create one on the Routes page first."
 	}
 	f.Verb, f.Text = "Preview", []string{"The preview changes nothing. You start the job from there."}
 	f.Fields = slices.Concat([]field{what, {Name: "operation", Label: "What to do", Kind: "radio", Options: jobOperationChoices, Value: "transfer"}, route,
-		{Name: "files", Label: "Only these files", Kind: "textarea", Placeholder: "**/*.iso", Help: "One pattern a line. Empty means all.", Advanced: true}},
+		{Name: "files", Label: "Only these files", Kind: "textarea", Placeholder: "**/*.iso", Help: "One pattern per line. Leave empty for all.", Advanced: true}},
 		jobOptionFields(), []field{{Name: "policies.conflict", Label: "If a file's name is taken", Kind: "select", Advanced: true,
-			Options: []option{{Label: "As usual"}, {Value: "fail", Label: "Refuse"}, {Value: "adopt_identical", Label: "Keep it if it is identical"}}}})
+			Options: []option{{Label: "Default"}, {Value: "fail", Label: "Refuse"}, {Value: "adopt_identical", Label: "Keep it if it is identical"}}}})
 	f.takeQuery(v)
 	f.Do = func() (*page, error) { return previewJob(v) }
 	return f, nil
@@ -131,12 +131,12 @@ func jobOptionFields() []field {
 	fields := slices.Concat([]field{
 		{Name: "destination.root", Label: "Root at the target", Help: "Needed only if it has several content roots."},
 		{Name: "destination.dir", Label: "Directory below that root"},
-		{Name: "destination.category", Label: "Category in the target's torrent client", Help: "Empty means as at the source."},
+		{Name: "destination.category", Label: "Category in the target's torrent client", Help: "Leave empty to keep the source's."},
 		{Name: "stopped", Label: labelLeaveStopped, Kind: "checkbox"},
 		{Name: "start", Label: labelStart, Kind: "checkbox"},
 		{Name: "accept_drop", Label: labelAcceptDrop, Kind: "checkbox", Help: "They lie at the edges of files that are not requested."},
 		{Name: "copy", Label: labelCopyBytes, Kind: "checkbox"},
-		{Name: "policies.verify_level", Label: "Verification", Kind: "select", Options: append([]option{{Label: "As usual"}}, options("quick", "standard", "strict")...)},
+		{Name: "policies.verify_level", Label: "Verification", Kind: "select", Options: append([]option{{Label: "Default"}}, options("quick", "standard", "strict")...)},
 		{Name: "policies.keep_free_bytes", Label: "Space to keep free at the target", Placeholder: "1GiB"},
 	}, giveUpFields())
 	for i := range fields {
@@ -147,10 +147,10 @@ func jobOptionFields() []field {
 
 func giveUpFields() []field {
 	return []field{
-		{Name: "policies.trash_retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
-		{Name: "allow_library_links", Label: labelLibraryLinks + "; those names stay", Kind: "checkbox"},
+		{Name: "policies.trash_retention_seconds", Label: "Keep evicted content in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
+		{Name: "allow_library_links", Label: labelLibraryLinks + "; those links stay", Kind: "checkbox"},
 		{Name: "allow_unchecked", Label: labelUnchecked, Kind: "checkbox"},
-		{Name: "leave_out", Label: "Go on without files that cannot be carried; they stay at the source", Kind: "checkbox"},
+		{Name: "leave_out", Label: "Skip files that cannot be transferred; they stay at the source", Kind: "checkbox"},
 	}
 }
 

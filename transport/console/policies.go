@@ -17,9 +17,9 @@ func policyRoutes() []route {
 		archiveDialog("/policies/{id}/edit", policyEditor),
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
 		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
-		act("/policies/{id}/dry-run", changePolicy("dry-run", "The daemons were asked. This is the plan now.")),
+		act("/policies/{id}/dry-run", changePolicy("dry-run", "The inventory and the plan were refreshed.")),
 		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs, and evicts and purges nothing. Running copies finish.")),
-		act("/policies/{id}/retry", changePolicy("retry", "What had failed is tried again.")),
+		act("/policies/{id}/retry", changePolicy("retry", "Retrying the failed steps.")),
 	}
 }
 
@@ -33,7 +33,7 @@ type policyRow struct{ shape.ArchivePolicy }
 func (p policyRow) Status() string {
 	switch {
 	case !p.Enabled:
-		return "dry run"
+		return "disabled"
 	case p.Paused:
 		return "paused"
 	case p.Unmet > 0:
@@ -69,7 +69,7 @@ func policyWork(plan shape.PolicyPlan) (lines []string) {
 	for _, w := range plan.Work {
 		what := count(w.Items, "piece") + " of content, " + size(w.Bytes) + ","
 		lines = append(lines, map[string]string{"transfer": "Copy " + what + " to ", "refresh": "Refresh " + what + " on ",
-			"adopt": "Verify " + what + " on ", "evict": "Give up " + what + " on "}[w.Operation]+w.Daemon+".")
+			"adopt": "Verify " + what + " on ", "evict": "Evict " + what + " on "}[w.Operation]+w.Daemon+".")
 	}
 	if len(lines) == 0 {
 		return []string{"There is nothing to start now."}
@@ -92,7 +92,7 @@ func policyPage(v *visit) (*page, error) {
 	if p.Enabled {
 		actions[0] = action{Label: "Disable", Icon: "pause", URL: here + "/disable", Post: true}
 	}
-	actions = append(actions, action{Label: "Ask the daemons", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
+	actions = append(actions, action{Label: "Refresh inventory", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
 	// What a person has cancelled only waits, and is not counted as unmet.
@@ -100,7 +100,7 @@ func policyPage(v *visit) (*page, error) {
 		remedies = append(remedies, action{Label: "Try again", URL: here + "/retry", Post: true})
 	}
 	if slices.ContainsFunc(plan.Items, lost) {
-		remedies = append(remedies, action{Label: "Forget what is lost…", URL: here + "/forget"})
+		remedies = append(remedies, action{Label: "Forget lost content…", URL: here + "/forget"})
 	}
 	return &page{View: "policy", Title: p.Name, State: p.Status(), Lead: sentence(p.Text), Live: true, Actions: v.ifOperates(actions...),
 		Tabs:   v.countTabs("verdict", []string{"unmet", "due", "waiting", "met"}, func(verdict string) int { return plan.Counts[verdict] }),
@@ -151,13 +151,13 @@ func policyDecisionForm(v *visit) (*form, error) {
 	f := &form{Danger: true, Cancel: v.url("policies", p.ID), CLI: cli("policies", decision, p.Name)}
 	switch decision {
 	case "remove":
-		f.Title, f.Verb, f.Text = "Remove "+p.Name+"?", "Remove policy", []string{"Copies stay, and what the policy has in the trash waits for your decision. Nothing keeps the copies any more."}
+		f.Title, f.Verb, f.Text = "Remove "+p.Name+"?", "Remove policy", []string{"Copies stay, and what the policy has in the trash waits for your decision. The copies will no longer be maintained."}
 		f.Do = func() (*page, error) {
 			return done(v.url("policies"), "The policy is removed."), v.call(http.MethodDelete, v.policyPath(), nil, nil)
 		}
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
-		f.Text = []string{"The policy no longer misses content whose source was given up and of which no sound copy is left."}
+		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left."}
 		var plan shape.PolicyPlan
 		if err := v.get(apiQuery(v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet", Limit: pageRows}), &plan); err != nil {
 			return nil, err
@@ -169,9 +169,9 @@ func policyDecisionForm(v *visit) (*form, error) {
 			}
 		}
 		if len(names) > 0 {
-			f.Text = append(f.Text, "Without a sound copy now: "+clip(600, strings.Join(names, ", "))+".")
+			f.Text = append(f.Text, "Without an intact copy now: "+clip(600, strings.Join(names, ", "))+".")
 		}
-		f.Do = func() (*page, error) { return changePolicy("forget", "What was lost is forgotten.")(v) }
+		f.Do = func() (*page, error) { return changePolicy("forget", "The lost content is no longer tracked.")(v) }
 	default:
 		return nil, fault.New(fault.NotFound, "there is no such page")
 	}

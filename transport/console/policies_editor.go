@@ -25,7 +25,7 @@ func policyEditor(v *visit) (*form, error) {
 			return nil, err
 		}
 		method, at = http.MethodPut, v.policyPath()
-		f = &form{Title: "Edit " + p.Name, Cancel: v.url("policies", p.ID), Text: []string{"A changed policy is a dry run until you enable it again."}}
+		f = &form{Title: "Edit " + p.Name, Cancel: v.url("policies", p.ID), Text: []string{"A changed policy is disabled until you enable it again."}}
 	} else if len(daemons) == 0 {
 		f.Fields, f.Text = nil, []string{"A policy keeps copies of what a daemon has. Connect one first."}
 		return f, nil
@@ -45,7 +45,7 @@ func policyEditor(v *visit) (*form, error) {
 		}
 		// The policy is saved in any case, and its page then shows the plan by what the daemons told last.
 		_ = v.call(http.MethodPost, apiQuery(path("archive", "policies", p.ID, "dry-run"), shape.PolicyPlanQuery{Limit: 1}), nil, nil)
-		return done(v.url("policies", p.ID), "Saved as a dry run."), nil
+		return done(v.url("policies", p.ID), "Saved. Review the dry run, then enable the policy."), nil
 	}
 	return f, nil
 }
@@ -67,7 +67,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 	if r.GiveUp != nil {
 		g = *r.GiveUp
 	}
-	ratio, retention, hours := "", "", hoursField("rule.hours", "Jobs start only then.")
+	ratio, retention, hours := "", "", hoursField("rule.hours", "Jobs start only during these hours.")
 	if g.Ratio != 0 {
 		ratio = plain(g.Ratio)
 	}
@@ -77,18 +77,18 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 	hours.Value, hours.Advanced = r.Hours, true
 	return slices.Concat([]field{{Name: "rule.source", Label: "Content of", Kind: "select", Options: daemons, Value: string(r.Source), Required: true}},
 		selectionFields("rule.select.", r.Select.ResourceFilter), []field{
-			{Name: "rule.copies", Label: "Copies to keep", Kind: "number", Value: plain(r.Copies), Required: true, Help: "The source counts while it is there."},
+			{Name: "rule.copies", Label: "Copies to keep", Kind: "number", Value: plain(r.Copies), Required: true, Help: "The source counts until it is evicted."},
 			{Name: "rule.on", Label: "Machines that must have a copy", Kind: "checkboxes", Options: daemons, Values: ids(r.On)},
-			{Name: "rule.give_up", Label: "Give up the source once the copies are kept without it", Kind: "checkbox", Value: tickedIf(r.GiveUp != nil)},
-			{Name: "rule.give_up.seeded_seconds", Label: "Give it up only after seeding for", Help: "Such as 30d. Empty means at once.", Value: span(g.SeededSeconds)},
-			{Name: "rule.give_up.ratio", Label: "And only from this ratio on", Help: "Such as 2. Empty means any.", Value: ratio},
-			{Name: "rule.give_up.retention_seconds", Label: "Keep what is given up in the trash for", Placeholder: "7d", Value: retention, Advanced: true},
-			{Name: "rule.give_up.allow_library_links", Label: labelLibraryLinks + "; those names stay", Kind: "checkbox",
+			{Name: "rule.give_up", Label: "Evict the source once there are enough other copies", Kind: "checkbox", Value: tickedIf(r.GiveUp != nil)},
+			{Name: "rule.give_up.seeded_seconds", Label: "Evict it only after seeding for", Help: "Such as 30d. Leave empty to evict immediately.", Value: span(g.SeededSeconds)},
+			{Name: "rule.give_up.ratio", Label: "And only at this ratio or above", Help: "Such as 2. Leave empty for any.", Value: ratio},
+			{Name: "rule.give_up.retention_seconds", Label: "Keep evicted content in the trash for", Placeholder: "7d", Value: retention, Advanced: true},
+			{Name: "rule.give_up.allow_library_links", Label: labelLibraryLinks + "; those links stay", Kind: "checkbox",
 				Value: tickedIf(g.AllowLibraryLinks), Advanced: true},
 			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
-			{Name: "rule.refresh", Label: "Make copies follow a source that changes", Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
+			{Name: "rule.refresh", Label: "Update copies when the source changes", Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
-			{Name: "rule.every_seconds", Label: "Ask the daemons every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
+			{Name: "rule.every_seconds", Label: "Refresh inventory every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
 		})
 }

@@ -72,11 +72,11 @@ func (p *previewView) plan() (verb string, text []string) {
 	}
 	switch {
 	case p.Operation == "adopt":
-		verb, text = "Adopt", []string{"Verify and take over " + what + " on " + p.Target + "."}
+		verb, text = "Adopt", []string{"Verify and adopt " + what + " on " + p.Target + "."}
 	case p.Operation == "evict":
-		verb, text = "Give up", []string{"Give up " + what + " on " + p.Source + ", and keep it on " + p.Target + "."}
+		verb, text = "Evict", []string{"Evict " + what + " on " + p.Source + ", and keep it on " + p.Target + "."}
 	case p.Asked.Mend:
-		verb, text = "Mend", []string{"Replace the rotten files of " + p.Name + " on " + p.Target + " from " + p.Source + ".", "The rotten files stay in the trash."}
+		verb, text = "Repair", []string{"Replace the corrupt files of " + p.Name + " on " + p.Target + " from " + p.Source + ".", "The corrupt files stay in the trash."}
 	case s.Refresh != nil:
 		verb, text = "Refresh", []string{"Make " + what + " on " + p.Target + " equal to the one on " + p.Source + ".", "Old versions stay in the trash."}
 	case p.Asked.EvictAfter:

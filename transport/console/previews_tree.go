@@ -38,7 +38,7 @@ type planNode struct {
 
 // Fate is what happens to a file.
 func (n *planNode) Fate() string {
-	return cmp.Or(plain(n.File.Change), map[string]string{"transfer": "to carry", "present_at_target": "at the target", "synthesize": "made anew",
+	return cmp.Or(plain(n.File.Change), map[string]string{"transfer": "to transfer", "present_at_target": "at the target", "synthesize": "recreated",
 		"omit": "not requested"}[n.File.Action], n.File.Action)
 }
 

@@ -12,11 +12,11 @@ import (
 // The pages' words for what a job's explanation names.
 var (
 	jobSummaries = map[string]string{
-		"preflight": "The job checks the content and the daemons afresh.",
-		"retention": "The copy that was given up is kept in the trash until its time is over.",
+		"preflight": "The job is checking the content and the daemons again.",
+		"retention": "The evicted copy stays in the trash until the retention period ends.",
 	}
-	daemonCommandLabels = map[string]string{"assign_job": "Take the job", "cancel_job": "Cancel the job", "close_job": "Close the job",
-		"reconcile_job": "Agree on where the job stands", "request_job_snapshot": "Report the job"}
+	daemonCommandLabels = map[string]string{"assign_job": "Accept the job", "cancel_job": "Cancel the job", "close_job": "Close the job",
+		"reconcile_job": "Reconcile the job", "request_job_snapshot": "Report the job"}
 
 	// By command line: the page that shows the same, and the button that does the same.
 	advisedPages = map[string]struct{ label, area string }{"daemons show": {"View daemon", "daemons"}, "routes test": {"View route", "routes"},

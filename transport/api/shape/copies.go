@@ -14,13 +14,24 @@ type Content struct {
 	Pairs       []CopyPair      `json:"pairs"`
 }
 
+// VerdictLabel is the name that users see for a verdict or for the kind of a finding.
+func VerdictLabel(value string) string {
+	if value == "rotten" {
+		return "corrupt"
+	}
+	return value
+}
+
+// Label is the verdict as users see it.
+func (c Content) Label() string { return VerdictLabel(c.Verdict) }
+
 // Remedy says what would make the content safer, where the reason does not; "" otherwise.
 func (c Content) Remedy() string {
 	switch c.Verdict {
 	case "single":
 		return "to be safe, it needs a second copy on another disk"
 	case "shared":
-		return "they would be lost together, also if two daemons hold them; to be safe, it needs a copy on another disk"
+		return "they would be lost together, even if two daemons hold them; to be safe, it needs a copy on another disk"
 	}
 	return ""
 }
@@ -67,7 +78,7 @@ func (x Copy) ChangeText() string {
 		return what + " was modified or missing after the last verification, which no longer counts"
 	case "touched":
 		return what + " has a new inode or ctime, as after a remount, a new hard link or an edit that kept the mtime; the copy still " +
-			"counts, but no evict relies on it until it is read again"
+			"counts, but no eviction relies on it until it is read again"
 	}
 	return ""
 }
@@ -93,6 +104,9 @@ type Finding struct {
 	Path string `json:"path"`
 	Kind string `json:"kind" doc:"rotten (corrupt), unreadable, edited or removed"`
 }
+
+// Label is the kind as users see it.
+func (f Finding) Label() string { return VerdictLabel(f.Kind) }
 
 // CopyPair tells what two copies share: yes, no or unknown. A and B are their places in the list.
 type CopyPair struct {

@@ -19,7 +19,7 @@ exports.copy = async (browser, given) => {
   const content = page.url();
   await click(main, 'Copy to another machine');
   await click(dialog, 'More options');
-  await dialog.getByLabel('Copy the bytes').check();
+  await dialog.getByLabel('Copy the data').check();
   await dialog.getByRole('button', { name: 'Preview' }).click();
 
   await state(page, 'needs consent');
@@ -52,7 +52,7 @@ exports.heldByKeyboard = async (browser, given) => {
   const page = await visit(browser, given.base, 'operator', '/jobs?state=manual');
   await choose(page, 'Skip to content');
   await choose(page, 'video-masters');
-  await see(page, 'The daemon says');
+  await see(page, 'Last event');
   await choose(page, 'Skip to content');
   await choose(page, 'Abandon…');
   await page.locator('#dialog [name=reason]:focus').waitFor();
@@ -62,5 +62,5 @@ exports.heldByKeyboard = async (browser, given) => {
   await look(page, 'abandon', given, false);
   await page.keyboard.press('Enter');
   await state(page, 'failed');
-  await see(page, 'Start anew');
+  await see(page, 'Start again');
 };
