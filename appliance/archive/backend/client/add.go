@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -149,7 +150,7 @@ func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.R
 			return nil, err
 		}
 	}
-	return nil, errors.Join(err, b.dropNotes(v.id, addingNote))
+	return nil, errors.Join(err, b.dropNotes(v.id, mtimesNote, addingNote))
 }
 
 // plan is the view of an entry that is to be.
@@ -199,7 +200,7 @@ func (b *Backend) hadBefore(ctx context.Context, plan *view, proven *verify.Resu
 	if err := b.learnProven(ctx, v, proven); err != nil {
 		return nil, err
 	}
-	return v, b.dropNotes(v.id, addingNote)
+	return v, b.dropNotes(v.id, mtimesNote, addingNote)
 }
 
 // addition says how the client gets the content of a view that is proven.
@@ -249,6 +250,10 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	if err != nil {
 		return err
 	}
+	reselected, err := v.recordReselection(c.Wanted)
+	if err != nil {
+		return err
+	}
 	if err := b.o.Driver.Arrange(ctx, handle, a, c); err != nil {
 		return err
 	}
@@ -265,7 +270,7 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	}
 	var t Torrent
 	switch {
-	case len(c.Wanted) > 0:
+	case len(reselected) > 0:
 		t, err = b.awaitReselection(ctx, handle)
 	case a.Reading == Trusted && len(c.Renames) == 0:
 		t, err = b.verdict(ctx, handle, true)
@@ -284,10 +289,10 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 			return err
 		}
 	}
-	if err := b.awaitReturn(ctx, v, c.Wanted); err != nil {
+	if err := b.awaitReturn(ctx, v, slices.Sorted(maps.Keys(reselected))); err != nil {
 		return err
 	}
-	v.restoreMtimes(c.Wanted)
+	v.restoreMtimes(reselected)
 	return nil
 }
 
@@ -392,5 +397,5 @@ func (b *Backend) added(ctx context.Context, v *view) error {
 			return err
 		}
 	}
-	return b.dropNotes(v.id, addingNote)
+	return b.dropNotes(v.id, mtimesNote, addingNote)
 }

@@ -15,6 +15,7 @@ const notesDir = pathrule.ControlDir + "/client"
 // The endings of notes.
 const (
 	addingNote  = ".adding"  // the torrent file, from before the client gets it until all is arranged
+	mtimesNote  = ".mtimes"  // a reselection as JSON, until the addition ends
 	keptNote    = ".torrent" // the torrent file, if the client does not give it back
 	stoppedNote = ".stopped" // empty: it ran until Quiesce
 	copyNote    = ".copy"    // its partfile on the way to another name

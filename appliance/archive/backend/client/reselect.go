@@ -2,15 +2,47 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"path"
 	"slices"
 	"time"
 
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
 )
 
 // qBittorrent deselects the files of a new torrent that match its "Excluded file names", and may move them into a folder beside
 // them. An upload of a torrent file cannot opt out of that, so they are selected again afterwards.
+
+// reselection has the original mtimes, in nanoseconds, of the files that are selected again. Its keys index the client's file list.
+type reselection map[int]int64
+
+// recordReselection saves the mtimes of the wanted files before the client changes them, and merges those that an interrupted
+// attempt saved. A file that does not match the torrent may have been edited since, so it keeps its current mtime.
+func (v *view) recordReselection(wanted []int) (reselection, error) {
+	saved, mtimes := reselection{}, reselection{}
+	data, err := v.root.ReadFile(noteName(v.id, mtimesNote), maxEntryBytes)
+	if err == nil {
+		_ = json.Unmarshal(data, &saved) // a damaged note loses only mtimes and must not block a restore
+	} else if !beneath.IsNotFound(err) {
+		return nil, err
+	}
+	for k, i := range v.listed() {
+		original, known := saved[k]
+		if known && original != 0 && v.completed(i) == v.m.Files[i].Bytes { // 0: the file was missing
+			mtimes[k] = original
+		} else if _, isWanted := slices.BinarySearch(wanted, k); known || isWanted {
+			mtimes[k] = v.files[i].stat.MtimeNS
+		}
+	}
+	if len(mtimes) == 0 {
+		return nil, nil
+	}
+	if data, err = json.Marshal(mtimes); err != nil {
+		return nil, err
+	}
+	return mtimes, putNote(v.root, v.id, mtimesNote, data)
+}
 
 // awaitReselection waits until the client's word about a torrent counts the files that were just selected again. Until then it
 // may say "complete" of a torrent with nothing selected, without having looked at a byte.
@@ -45,13 +77,13 @@ func (b *Backend) awaitReturn(ctx context.Context, v *view, reselected []int) er
 // restoreMtimes undoes what libtorrent does to a file that is selected again: it sets its size, and with that its mtime. The ctime
 // stays changed, so no earlier reading counts for the file, and VERIFY reads it again.
 // Errors are left to COMMIT, which compares the times with the manifest.
-func (v *view) restoreMtimes(reselected []int) {
+func (v *view) restoreMtimes(reselected reselection) {
 	listed := v.listed()
-	for _, k := range reselected {
+	for k, mtime := range reselected {
 		f := &v.files[listed[k]]
 		name := path.Join(v.at.Dir, f.name)
-		if now, err := v.root.Lstat(name); err == nil && f.there && now.Size == f.stat.Size && now.MtimeNS != f.stat.MtimeNS {
-			_ = v.root.SetTime(name, f.stat.Mtime())
+		if now, err := v.root.Lstat(name); err == nil && f.there && now.Size == f.stat.Size && now.MtimeNS != mtime {
+			_ = v.root.SetTime(name, time.Unix(0, mtime))
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (b *Backend) remove(ctx context.Context, id, job string, record, forget fun
 	if err != nil {
 		return nil, err
 	}
-	if err := b.dropNotes(id, addingNote, keptNote, stoppedNote, copyNote); err != nil {
+	if err := b.dropNotes(id, mtimesNote, addingNote, keptNote, stoppedNote, copyNote); err != nil {
 		return nil, err
 	}
 	return b.TrashedEntry(ctx, id, job)
