@@ -6,6 +6,9 @@ import pb "signalbox/appliance/archive/archivepb"
 // would pass.
 func foundSourceEdited(d Detail) bool {
 	id := d.Definition.GetSource().GetIdentity()
-	return id.GetInfohashV1()+id.GetInfohashV2() != "" && d.Error.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT &&
-		d.Error.GetDetails()["path"] != ""
+	return id.GetInfohashV1()+id.GetInfohashV2() != "" && blamesChangedFile(d.Error)
+}
+
+func blamesChangedFile(e *pb.ErrorDetail) bool {
+	return e.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && e.GetDetails()["path"] != ""
 }

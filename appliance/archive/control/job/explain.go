@@ -58,6 +58,7 @@ func (jt *jobTx) explain(d Detail) (Explanation, error) {
 
 func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	j, now, step := &jt.row, jt.rtx.Now(), stepPart(d.Step)
+	lastCopy := false
 	switch j.State {
 	case statePending:
 		x.Summary, x.waitsFor = term.Say("The job was made and not started."), "a person"
@@ -95,8 +96,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		x.Summary = term.Say("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
 		x.waitsFor = jt.waitsFor(stateCancelling)
 	case stateManual:
-		lastCopy, err := jobAlerted(jt.rtx, archive.AlertLastCopy, j.TargetNo, j.No)
-		if err != nil {
+		if lastCopy, err = jobAlerted(jt.rtx, archive.AlertLastCopy, j.TargetNo, j.No); err != nil {
 			return err
 		}
 		jt.explainManual(x, d, lastCopy)
@@ -125,7 +125,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	}
 	if ended := jt.endedAtSource(); ended != "" {
 		x.say("%s", ended)
-	} else if jt.view.PurgeDue() && d.PurgeHold.Code == "" && (j.State == stateWaiting || j.State == stateManual) {
+	} else if jt.view.PurgeDue() && d.PurgeHold.Code == "" && (j.State == stateWaiting || lastCopy) {
 		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
 			jt.peers[j.SourceNo].Name, jt.peers[j.TargetNo].Name)
 	}
@@ -241,6 +241,9 @@ func (jt *jobTx) explainManual(x *telling, d Detail, lastCopy bool) {
 		return
 	case lastCopy:
 		x.Summary = term.Say("The job is held: the copy at the target is missing or changed, so the trash may hold the last one.")
+		return
+	case jt.row.Operation == pb.JobOperation_JOB_OPERATION_EVICT && blamesChangedFile(d.Error):
+		x.Summary = term.Say("The job is held: a file at the source differs from the copy, and purging it would lose the changes.")
 		return
 	}
 	for _, s := range d.Participants {

@@ -145,6 +145,12 @@ func (jt *jobTx) alertPurge(out decide.Outcome) error {
 		why = "a command was never acknowledged"
 	case waitOperator:
 	default:
+		if hold, err := jt.heldByOrigin(); err != nil {
+			return err
+		} else if hold.Code != "" {
+			return jt.alarm(archive.AlertPurgeWaits, j.SourceNo,
+				fmt.Sprintf("%s stays in the trash of daemon %s while %s", j.Title, jt.peers[j.SourceNo].Name, hold.Why))
+		}
 		if jt.tx.Now().Sub(j.RetainUntil) < jt.e.o.RetryCap || jt.purgeCameLate(out) {
 			return nil
 		}

@@ -223,3 +223,33 @@ func TestReleasePastItsCommitDoesNotExpire(t *testing.T) {
 	r.pass(25 * time.Hour)
 	r.nas.step(id, release)
 }
+
+func TestPurgeThatWaitsForAUserAlertsAtOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.released(time.Hour)
+	r.originHold = job.Hold{Why: "policy keep is disabled", Code: job.PolicyDisabled}
+	r.pass(time.Hour)
+	r.alerted(id, 1, archive.AlertPurgeWaits)
+	if detail := r.show(id).Alerts[0].Detail; !strings.HasSuffix(detail, "while policy keep is disabled") {
+		t.Error(detail)
+	}
+	r.originHold = job.Hold{}
+	r.pass(5 * time.Minute)
+	r.alerted(id, 1)
+	r.nas.step(id, purge)
+}
+
+func TestEditedTrashIsExplainedFirst(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.released(time.Hour)
+	r.pass(time.Hour)
+	r.nas.accept(r.nas.one(archive.ExecuteStep))
+	r.nas.does(id, pb.JobEventKind_JOB_EVENT_KIND_HELD, failing(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT), func(e *pb.JobEvent) {
+		e.Error.Message, e.Error.Details = "a.flac differs", map[string]string{"path": "a.flac"}
+	})
+	if x := r.in(id, manual).Explanation; !strings.Contains(x.Summary, "differs from the copy") || !strings.Contains(x.Sentences[0], "a.flac") {
+		t.Errorf("%s %q", x.Summary, x.Sentences)
+	}
+}

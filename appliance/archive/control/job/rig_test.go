@@ -54,6 +54,8 @@ type rig struct {
 	epoch  uuid.UUID
 	nas    *actor // source
 	vault  *actor // target
+
+	originHold job.Hold // what the batch or policy of every job answers
 }
 
 // counts is an observer.
@@ -194,7 +196,8 @@ func (r *rig) boot() {
 	r.queue = command.NewQueue(r.db, r.reg, command.Options{Clock: r.clk, Hub: r.hub})
 	r.eng = job.New(job.Parts{Store: r.db, Commands: r.queue, Daemons: r.reg,
 		Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte(strings.Repeat("m", 32))))), Hub: r.hub, Preflight: r.checks,
-		Storage: r.stor, Routes: r.routes, People: r.seen}, job.Options{Clock: r.clk, Observer: r.seen, KeepProgress: 100})
+		Storage: r.stor, Routes: r.routes, People: r.seen,
+		Hold: func(store.Reader, *job.Job) (job.Hold, error) { return r.originHold, nil }}, job.Options{Clock: r.clk, Observer: r.seen, KeepProgress: 100})
 	r.reg.SetHooks(registry.Hooks{OnRegister: r.eng.OnRegister, OnOffline: []func(*store.Tx, int64) error{r.eng.OnOffline}})
 	for _, k := range job.Kinds() {
 		r.queue.Handle(k, r.eng)
