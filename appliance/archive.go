@@ -259,7 +259,8 @@ func (p *archiveControl) daemonTokens() ([]registry.Digest, error) {
 			return nil, fmt.Errorf("token of daemons: %w", err)
 		}
 		if minted {
-			p.log.Info().Str("file", filepath.Join(p.cfg.DataDir, DaemonTokenFile)).Msg("token of archive daemons made; each daemon needs a copy")
+			p.log.Info().Str("file", filepath.Join(p.cfg.DataDir, DaemonTokenFile)).Msg("created the token for archive daemons; each " +
+				"daemon needs a copy")
 		}
 		token = text.Reveal()
 	}

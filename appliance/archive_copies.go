@@ -36,10 +36,11 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		},
 	})
 	p.metrics.ofCopies = []prometheus.Collector{scrubs,
-		scraped("signalbox_archive_rotten_copies", "Copies with rotten files that are not mended.", func(ctx context.Context) (float64, error) {
-			n, err := p.copies.CountRotten(ctx)
-			return float64(n), err
-		})}
+		scraped("signalbox_archive_rotten_copies", "Copies with corrupt files that are not repaired.",
+			func(ctx context.Context) (float64, error) {
+				n, err := p.copies.CountRotten(ctx)
+				return float64(n), err
+			})}
 }
 
 // onListed and onAbsent are hooks of the inventory, which is built before the copies.

@@ -23,11 +23,11 @@ func newDaemonCommand(opts *options) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "daemon",
-		Short: "Run and look after an archive daemon on this machine",
-		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to control, which is the
+		Short: "Run and manage an archive daemon on this machine",
+		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to the
 server ("signalbox serve"). A daemon keeps its own database and needs one configuration file.
 
-What control knows of daemons is shown by "signalbox daemons".`,
+"signalbox daemons" shows the daemons that the server knows.`,
 		Example: `  signalbox daemon init --config nas.toml --control wss://box.example/daemon/v2 --name nas --content media=/srv/media
   signalbox daemon check --config nas.toml
   signalbox daemon run --config nas.toml`,
@@ -48,7 +48,7 @@ func (o *options) daemonFile(flag string) (string, error) {
 		}
 	}
 	if flag == "" {
-		return "", usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG; signalbox daemon init makes one")
+		return "", usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG; signalbox daemon init creates one")
 	}
 	return flag, nil
 }
@@ -69,11 +69,10 @@ func newDaemonRunCommand(opts *options, load func() (*daemonconfig.Config, error
 	return &cobra.Command{
 		Use:   "run",
 		Short: "Run the daemon",
-		Long: `Run the daemon until SIGTERM or SIGINT. It takes up the steps that an earlier run left, connects to control, and keeps
-connecting for as long as it runs. A crash needs no repair: the next run goes on from the journal.
+		Long: `Run the daemon until SIGTERM or SIGINT. It connects to the server and reconnects whenever the connection is lost.
 
-Steps that run when it stops are cut off where they are and gone on with by the next run. Under systemd it tells when it is
-ready (Type=notify).`,
+Steps that are interrupted by a stop or a crash resume from the journal at the next start; no repair is needed. Under systemd
+the daemon reports when it is ready (Type=notify).`,
 		Example: `  signalbox daemon run --config /etc/signalbox/daemon.toml
   SIGNALBOX_DAEMON_CONFIG=nas.toml signalbox daemon run`,
 		Args: cobra.NoArgs,
@@ -98,14 +97,14 @@ func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := handleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon takes its configuration only when it starts") })
+	ctx, stop := handleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon reads its configuration only when it starts") })
 	defer stop()
 	watching, quiet := context.WithCancel(ctx)
 	defer quiet()
 	err = h.Run(ctx, func() {
 		log.Info().Str("version", version).Str("name", c.Name).Str("client_id", c.ClientID).Str("control", c.Control).Str("data_dir", c.DataDir).Msg("ready")
 		if err := notifier.Ready(); err != nil {
-			log.Warn().Err(err).Msg("systemd was not told")
+			log.Warn().Err(err).Msg("could not notify systemd")
 		}
 		go notifier.Watchdog(watching, clock.System(), func() bool { return true })
 	})
@@ -121,12 +120,11 @@ func newDaemonStatusCommand(opts *options, load func() (*daemonconfig.Config, er
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show what the running daemon is doing",
-		Long: `Show the running daemon's connection, jobs, routes and how much waits to be delivered, read over the socket in its data
-directory. Exit code 6 when it does not run.
+		Long: `Show the running daemon's connection, jobs, routes and undelivered events, read from the socket in its data directory.
+Exit code 6 if it is not running.
 
-Directories that jobs have left are listed too: those of jobs that this daemon does not work on, and those that it put aside
-below .archive-control/leftovers of a root because a database that was lost had made them. So is trash that this daemon has
-forgotten, and so are the old versions that refreshes have kept. Nothing removes any of them by itself.`,
+Leftovers are listed too: directories of inactive jobs, directories moved to .archive-control/leftovers after the loss of a
+database, trash that the daemon has no record of, and old versions kept by refreshes. None of these is removed automatically.`,
 		Example: `  signalbox daemon status --config nas.toml
   signalbox daemon status --config nas.toml --json`,
 		Args: cobra.NoArgs,
@@ -209,13 +207,13 @@ func (o *options) showDaemonStatus(s daemonhost.Status) error {
 		return err
 	}
 	if len(s.OldVersions) > 0 {
-		o.out.say("old versions are what a refresh replaced or found gone at the source; nothing purges them: once the job has ended, " +
-			"remove the directory when you need them no more")
+		o.out.say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
+			"remove the directory when you no longer need them")
 	}
 	if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
 		return err
 	}
-	defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` at control puts it back " +
+	defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` on the server restores it " +
 		"(JOB is the directory's name); if the job has ended, move the files back by hand")
 	return o.leftoverTable("FORGOTTEN TRASH", s.ForgottenTrash)
 }

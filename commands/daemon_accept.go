@@ -13,13 +13,12 @@ func newDaemonAcceptCommand(opts *options, load func() (*daemonconfig.Config, er
 	return &cobra.Command{
 		Use:   "accept ROOT",
 		Short: "Take over a root whose disk was moved here from another machine",
-		Long: `Take over a root that belongs to another daemon. Every root carries a file .archive-control/owner with its id and the id of
-its daemon. Root ids are alike on many machines; by the daemon's id a disk that comes from another one is told from this
-machine's own, and the daemon does not start with it.
+		Long: `Take over a root that belongs to another daemon. The file .archive-control/owner in every root has the ids of the root and
+of its daemon. A daemon refuses to start with a disk from another machine, even if the root ids match.
 
-Say this only when the disk stays here. Jobs that the other daemon had begun on it do not go on, what they left in
-.archive-control and in outbox and receive roots is not removed, and the other daemon no longer starts with this disk. The
-root's id in the configuration must be the one that the disk carries.`,
+Use this only if the disk stays here. Jobs that the other daemon started on it do not continue, their files in
+.archive-control and in outbox and receive roots are not removed, and the other daemon no longer starts with this disk. The
+root's id in the configuration must match the one on the disk.`,
 		Example: `  signalbox daemon accept media --config nas.toml
   signalbox daemon accept media --config nas.toml --json`,
 		Args: cobra.ExactArgs(1),
@@ -37,11 +36,12 @@ root's id in the configuration must be the one that the disk carries.`,
 			}
 			switch a.Was {
 			case a.Daemon:
-				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) is this daemon's already\n", a.Root, a.Path)
+				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) already belongs to this daemon\n", a.Root, a.Path)
 			case "":
-				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) is this daemon's now\n", a.Root, a.Path)
+				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon\n", a.Root, a.Path)
 			default:
-				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) is this daemon's now; it was daemon %s's\n", a.Root, a.Path, a.Was)
+				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon; it belonged to daemon %s\n",
+					a.Root, a.Path, a.Was)
 			}
 			return err
 		},

@@ -20,13 +20,13 @@ func newDaemonCheckCommand(opts *options, load func() (*daemonconfig.Config, err
 	var offline bool
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Check the daemon's configuration, roots, token file and the way to control; exit code 1 when something is wrong",
+		Short: "Check the daemon's configuration, roots, token file and server connection; exit code 1 when something is wrong",
 		Long: `Check everything a daemon needs before it runs: the configuration file, the token file and its mode, every root (owner, space,
-what its file system can do), shared outboxes, the key and the port for routes, and whether control answers. The token
+what its file system can do), shared outboxes, the key and the port for routes, and whether the server responds. The token
 itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.
 
-Of a torrent client it tries the password, the version and the path map, and warns of an incomplete folder and of automatic
-management. To prove a path it puts a small file there for a moment.`,
+With a torrent client it tests the password, the version and the path map, and warns of an incomplete folder and of automatic
+management. To test a path it briefly writes a small file there.`,
 		Example: `  signalbox daemon check --config nas.toml
   signalbox daemon check --config nas.toml --offline --json`,
 		Args: cobra.NoArgs,
@@ -40,7 +40,7 @@ management. To prove a path it puts a small file there for a moment.`,
 			return opts.showDaemonCheck(daemonhost.Inspect(ctx, c, !offline))
 		},
 	}
-	cmd.Flags().BoolVar(&offline, "offline", false, "do not call control or the torrent client")
+	cmd.Flags().BoolVar(&offline, "offline", false, "do not contact the server or the torrent client")
 	return cmd
 }
 
@@ -71,7 +71,7 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 		}
 	}
 	if bad > 0 {
-		return exitf(ExitFailed, "%s to put right", human.Plural(bad, "finding", "findings"))
+		return exitf(ExitFailed, "%s to fix", human.Plural(bad, "finding", "findings"))
 	}
 	return nil
 }

@@ -30,16 +30,16 @@ func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
 	var in daemonInit
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Write the configuration of a new daemon and make its directories",
-		Long: `Write a configuration file with a new client ID and make the directories that belong to the daemon alone: its data
-directory, receive and outbox roots. Content roots must be there. Nothing that exists is changed.
+		Short: "Write the configuration of a new daemon and create its directories",
+		Long: `Write a configuration file with a new client ID and create the daemon's own directories: its data
+directory, receive and outbox roots. Content roots must exist. Nothing that exists is changed.
 
-Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Without --receive and --outbox, both are made in
+Roots are given as ID=PATH, or as PATH alone: the ID is then the kind. Without --receive and --outbox, both are created in
 .archive-control of the first content root. Keep others on the file system of the content too, then jobs can link and rename
 instead of copying. --ca-file becomes tls.ca_file.
 
 With --qbittorrent or --transmission a torrent client holds the content. It is asked for its folders, which become the content roots
-unless --content names some; for a client in a container the path map is found and proven. On a terminal you are asked for what is
+unless --content names some; for a client in a container the path map is detected and tested. On a terminal you are asked for what is
 missing, and a password that you type goes into a file beside the configuration. Nothing is written unless the client works.`,
 		Example: `  signalbox daemon init --config seedbox.toml --control wss://box.example/daemon/v2 --qbittorrent http://127.0.0.1:8080
   signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media
@@ -55,19 +55,20 @@ missing, and a password that you type goes into a file beside the configuration.
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&in.control, "control", "", "URL of control, which is the Signalbox server: wss://HOST/daemon/v2, or ws:// on loopback")
+	f.StringVar(&in.control, "control", "", "URL of the Signalbox server: wss://HOST/daemon/v2, or ws:// on loopback")
 	f.StringVar(&in.name, "name", "", "name of this machine; default: its host name")
-	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be brought back only between daemons that are both")
+	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be copied back only between daemons that are both")
 	f.StringVar(&in.dataDir, "state-dir", "", "directory of the daemon's database; default: the configuration file's name with -state")
-	f.StringVar(&in.tokenFile, "token-file", "daemon.token", "file with control's token, mode 0600 (daemon.token in the server's data directory)")
-	f.StringVar(&in.pin, "certificate-sha256", "", "pin control's certificate: 64 hex digits")
-	f.BoolVar(&in.allowPlain, "allow-plain", false, "permit ws:// to another machine: the token crosses the network in clear")
+	f.StringVar(&in.tokenFile, "token-file", "daemon.token", "file with the server's token, mode 0600 (daemon.token in the server's data "+
+		"directory)")
+	f.StringVar(&in.pin, "certificate-sha256", "", "pin the server's certificate: 64 hex digits")
+	f.BoolVar(&in.allowPlain, "allow-plain", false, "permit ws:// to another machine: the token crosses the network unencrypted")
 	f.StringArrayVar(&in.content, "content", nil, "content root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.receive, "receive", nil, "receive root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.outbox, "outbox", nil, "outbox root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.shared, "shared", nil, "where this machine sees another one's outbox, MARKER=PATH; may be repeated")
 	f.StringVar(&in.listen.Address, "listen", daemonconfig.ListenAuto, "where other daemons reach this one: auto (port 7701, or a free one), off, or [HOST]:PORT")
-	f.StringArrayVar(&in.listen.Advertise, "advertise", nil, "HOST:PORT that other daemons are told to dial; may be repeated; default: this machine's addresses")
+	f.StringArrayVar(&in.listen.Advertise, "advertise", nil, "HOST:PORT to advertise to other daemons; may be repeated; default: this machine's addresses")
 	in.client.add(cmd)
 	in.ssh.add(cmd)
 	return cmd
@@ -179,7 +180,7 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 		o.out.say("ssh key %s: %s", k.Name, rsync.Key(k).Instruction(authorized[k.Name]))
 	}
 	if _, err := os.Stat(c.TokenFile); err != nil {
-		o.out.say("Put control's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
+		o.out.say("Put the server's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
 	} else {
 		o.out.say("Next: signalbox daemon check --config %s", file)
 	}
@@ -208,7 +209,7 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 	for _, r := range c.Roots {
 		if r.Kind == daemonconfig.Content {
 			if st, err := os.Stat(r.Path); err != nil || !st.IsDir() {
-				return nil, usagef("content root %s: %s is no directory; make it, or name another", r.ID, r.Path)
+				return nil, usagef("content root %s: %s is not a directory; create it, or name another", r.ID, r.Path)
 			}
 			continue
 		}

@@ -31,7 +31,7 @@ func (in *clientInit) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&in.qbittorrent, "qbittorrent", "", "URL of the qBittorrent that holds the content, such as http://127.0.0.1:8080")
 	f.StringVar(&in.transmission, "transmission", "", "URL of the Transmission that holds the content, such as http://127.0.0.1:9091")
-	f.StringVar(&in.user, "client-user", "", "who signs in at the torrent client")
+	f.StringVar(&in.user, "client-user", "", "user name for the torrent client")
 	f.StringVar(&in.passwordFile, "client-password-file", "", "file with that user's password, mode 0600")
 	f.StringVar(&in.apiKeyFile, "client-api-key-file", "", "file with an API key of qBittorrent 5.2 or later, mode 0600")
 	f.StringVar(&in.torrentsDir, "torrents-dir", "", "where this machine sees Transmission's folder torrents, or BT_backup of qBittorrent 4.4")
@@ -49,7 +49,7 @@ func (in *clientInit) backend() (b daemonconfig.Backend, err error) {
 	}
 	switch {
 	case b.URL == "" && (in.user+in.passwordFile+in.apiKeyFile+in.torrentsDir != "" || len(in.paths) > 0):
-		return b, usagef("--client-…, --torrents-dir and --path-map are about a torrent client: name it with --qbittorrent or --transmission")
+		return b, usagef("--client-…, --torrents-dir and --path-map need a torrent client: name it with --qbittorrent or --transmission")
 	case b.URL == "":
 		return daemonconfig.Backend{}, nil
 	case in.apiKeyFile != "" && in.transmission != "":

@@ -101,7 +101,7 @@ func TestDaemonInitAsksForWhatIsMissing(t *testing.T) {
 	h.nothingWritten()
 
 	h.daemon([]string{h.control(), p.Username, p.Password, "relative", t.TempDir(), h.content, ""}, args, ExitOK, `found qBittorrent v?5\.1\.0`,
-		"not the absolute path", "does not find it in its /container-downloads", `\[my-torrents\]`, "warning: client incomplete folder",
+		"not the absolute path", "does not see the file at its path /container-downloads", `\[my-torrents\]`, "warning: client incomplete folder",
 		"warning: client automatic management")
 	c := h.load()
 	if !reflect.DeepEqual(c.Backend.Paths, []daemonconfig.PathMap{{Client: inContainer.Client, Local: h.content}}) ||
@@ -116,7 +116,7 @@ func TestDaemonInitAsksForWhatIsMissing(t *testing.T) {
 
 	// Only control is wrong.
 	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client password", "ok +client version", "ok +client path map", "warning +client incomplete folder",
-		"warning +client automatic management", "1 finding to put right")
+		"warning +client automatic management", "1 finding to fix")
 	h.write("box.toml", strings.Replace(string(text), inContainer.Client, "/elsewhere", 1))
 	h.daemon(nil, []string{"check"}, ExitFailed, "WRONG +client path map")
 	h.write("box.password", "not the password\n")
@@ -144,7 +144,7 @@ func TestDaemonInitInAScript(t *testing.T) {
 		"hint: --qbittorrent takes the address")
 	h.nothingWritten()
 	h.daemon(nil, signed("--content", "films="+h.content, "--torrents-dir", h.program.TorrentsDir), ExitOK, "its /container-downloads is .*My Torrents here")
-	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to put right")
+	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to fix")
 
 	// Without a container nothing need be said.
 	h = newClientHome(t, "qbittorrent 5.3.0", clienttest.Options{})

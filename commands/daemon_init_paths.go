@@ -100,7 +100,7 @@ func (s *clientSetup) locate(ctx context.Context, folder string, named []string)
 		case s.client.Sees(ctx, m):
 			return use(m), nil
 		default:
-			s.o.out.say("no file can be put into %s, or %s does not find it in its %s", local, s.facts.Name, printable(folder))
+			s.o.out.say("cannot write to %s, or %s does not see the file at its path %s", local, s.facts.Name, printable(folder))
 		}
 	}
 	return "", nil

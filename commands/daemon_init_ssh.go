@@ -18,7 +18,7 @@ type sshKeyFlags struct{ keys, outboxes []string }
 
 func (s *sshKeyFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&s.keys, "ssh-key", nil, "key for pulling by rsync over ssh: NAME makes a new one, NAME=FILE takes yours; may be repeated")
+	f.StringArrayVar(&s.keys, "ssh-key", nil, "key for pulling by rsync over ssh: NAME creates a new one, NAME=FILE uses yours; may be repeated")
 	f.StringArrayVar(&s.outboxes, "ssh-outbox", nil, "for a key that rrsync does not confine, the other machine's outbox root: NAME=PATH")
 }
 

@@ -114,5 +114,5 @@ func KindOf(c *pb.Command) CommandKind {
 }
 
 // BothRoles is what to do about a daemon whose role is in the way.
-const BothRoles = `to move content both ways, give it role = "source_and_target", an outbox root, a receive root and a [[shared]] entry ` +
+const BothRoles = `to move content in both directions, give it role = "source_and_target", an outbox root, a receive root and a [[shared]] entry ` +
 	`for the other's outbox in its configuration, and restart it`

@@ -45,7 +45,7 @@ func (v *validator) client(b *Backend) {
 	}
 	switch {
 	case b.APIKeyFile != "" && b.User+b.PasswordFile != "":
-		v.add("backend.api_key_file", "takes the place of user and password_file: set one or the other")
+		v.add("backend.api_key_file", "replaces user and password_file: set one or the other")
 	case b.User != "" && b.PasswordFile == "":
 		v.add("backend.password_file", "must be set with backend.user: the file that holds the password")
 	case b.User == "" && b.PasswordFile != "":
@@ -68,7 +68,7 @@ func (v *validator) client(b *Backend) {
 // renderClient writes the keys of a torrent client.
 func renderClient(line func(string, ...any), b *Backend) {
 	line("# Web interface of a torrent client, and who signs in there. The password is in a file of mode 0600; qBittorrent from 5.2 on")
-	line("# takes a file with an API key in the place of both.")
+	line("# accepts a file with an API key instead.")
 	line("url = %q", b.URL)
 	line("user = %q", b.User)
 	line("password_file = %q", b.PasswordFile)

@@ -27,7 +27,7 @@ func TestClientRules(t *testing.T) {
 		"backend.url: must not hold a user":                      func(b *backend) { b.URL = "http://admin:hunter2@127.0.0.1:8080" },
 		"backend.password_file: must be set with":                func(b *backend) { b.PasswordFile = "" },
 		"backend.user: must be set with":                         func(b *backend) { b.User = "" },
-		"backend.api_key_file: takes the place":                  func(b *backend) { b.APIKeyFile = "key" },
+		"backend.api_key_file: replaces user":                    func(b *backend) { b.APIKeyFile = "key" },
 		"backend.api_key_file: is only for the kind qbittorrent": func(b *backend) { b.Kind, b.APIKeyFile = daemonconfig.Transmission, "key" },
 		"backend.url: is only for the kind":                      func(b *backend) { b.Kind = daemonconfig.Directory },
 		"backend.path 1: client must be an absolute path":        func(b *backend) { b.Paths[0].Client = "downloads" },

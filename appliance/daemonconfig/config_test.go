@@ -79,12 +79,12 @@ func TestRules(t *testing.T) {
 	}{
 		{"unknown key", change("allow_plain =", "alow_plain ="), []string{"alow_plain: is not a known key (d.toml:6)"}},
 		{"plain to another machine", change("wss://", "ws://"), []string{"control: box.example is on another machine and the token would " +
-			"cross the network in clear: use wss://, or set allow_plain = true where something else encrypts the way"}},
+			"cross the network unencrypted: use wss://, or set allow_plain = true where something else encrypts the connection"}},
 		{"disk of an outbox", change(`kind = "outbox"`, "kind = \"outbox\"\ndisk = \"tower\""),
 			[]string{"root 3 (out): disk is only for roots of kind content: no copy is kept in one of kind outbox"}},
 		{"plain on loopback", change("wss://box.example", "ws://127.0.0.1:7700"), nil},
 		{"token in the URL", change("/daemon/v2", "/daemon/v2?token=x"),
-			[]string{"control: must not hold a user, a query or a fragment: the token is sent after the connection stands"}},
+			[]string{"control: must not hold a user, a query or a fragment: the token is sent after connecting"}},
 		{"other scheme", change("wss://", "https://"), []string{"control: must be a ws:// or wss:// URL, such as wss://box.example/daemon/v2"}},
 		{"no name", change(`name = "nas"`, `name = ""`), []string{"name: must be a text of 1 to 128 bytes without control characters"}},
 		{"client id", change("0b5e7a4e-3c0f-4d8e-9a51-6f0c2d1e8b77", "0B5E7A4E-3c0f-4d8e-9a51-6f0c2d1e8b77"), []string{"client_id: must be a UUID in lower " +
@@ -96,7 +96,7 @@ func TestRules(t *testing.T) {
 		{"library mode", change(`library_mode = "0600"`, `library_mode = "rw"`), []string{`backend.library_mode: must be octal permission bits up to 0777 ` +
 			`that hold at least 0400, got "rw"`}},
 		{"search depth", change("search_depth = 3", "search_depth = 99"), []string{"backend.search_depth: must be 0 to 16, got 99"}},
-		{"rate", change(`read_rate = "0"`, `read_rate = "1"`), []string{"work.read_rate: must be 0 for no bound, or at least 64KiB a second"}},
+		{"rate", change(`read_rate = "0"`, `read_rate = "1"`), []string{"work.read_rate: must be 0 for no limit, or at least 64KiB a second"}},
 		{"no room for the socket", change(`data_dir = "state"`, `data_dir = "`+strings.Repeat("long/", 20)+`"`), []string{"data_dir: is too long: the status " +
 			"socket daemon.sock in it would have a path of 126 bytes, and at most 107 are possible"}},
 		{"workers", change("verifies_per_root = 1", "verifies_per_root = 0"), []string{"work.verifies_per_root: must be 1 to 16, got 0"}},
@@ -106,7 +106,7 @@ func TestRules(t *testing.T) {
 		{"root id", change(`id = "media"`, `id = "Media!"`), []string{"root 1 (Media!): id must be 1 to 63 characters of a-z, 0-9, '.', '_' and '-', " +
 			"beginning with a letter or digit"}},
 		{"root id twice", change(`id = "in"`, `id = "media"`), []string{"root 2 (media): id is taken by another root"}},
-		{"root in root", change(`"/srv/in"`, `"/srv/media/in"`), []string{"root 2 (in): its path and that of root 1 (media) lie in each other"}},
+		{"root in root", change(`"/srv/in"`, `"/srv/media/in"`), []string{"root 2 (in): its path and that of root 1 (media) are nested"}},
 		{"neighbours are not in each other", change(`"/srv/in"`, `"/srv/media2"`), nil},
 		{"kind", change(`kind = "receive"`, `kind = "inbox"`), []string{`root 2 (in): kind must be one of content, receive, outbox, got "inbox"`,
 			"root: a target needs a root of kind receive"}},

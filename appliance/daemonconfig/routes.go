@@ -65,7 +65,7 @@ func (l Listen) render(line func(format string, args ...any)) {
 	line("[listen]")
 	line("# Where other daemons reach this one: auto (port %d, or a free one), off, or [HOST]:PORT. Open only while a route can use it.", UsualPort)
 	line("address = %q", cmp.Or(l.Address, ListenAuto))
-	line("# What they are told to dial, as HOST:PORT: for a forwarded port or a container. Empty: the addresses of this machine.")
+	line("# Addresses advertised to them, as HOST:PORT: for a forwarded port or a container. Empty: the addresses of this machine.")
 	line("advertise = [%s]", strings.Join(quoted, ", "))
 	line("")
 }

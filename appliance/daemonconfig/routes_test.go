@@ -59,7 +59,7 @@ func TestDefaultRoots(t *testing.T) {
 	for _, path := range []string{"/srv/media/outbox", "/srv/media/.archive-control", "/srv/media/.archive-control/trash", in} {
 		e := full()
 		e.Roots[2].Path = path
-		if _, err := parse(e); err == nil || !strings.Contains(err.Error(), "lie in each other") {
+		if _, err := parse(e); err == nil || !strings.Contains(err.Error(), "are nested") {
 			t.Errorf("an outbox at %s: %v", path, err)
 		}
 	}

@@ -95,7 +95,7 @@ func (v *validator) between(path string, n, low, high int) {
 
 func (v *validator) rate(path string, n config.Size) {
 	if n < 0 || n > 0 && n < 64*config.KiB {
-		v.add(path, "must be 0 for no bound, or at least 64KiB a second")
+		v.add(path, "must be 0 for no limit, or at least 64KiB a second")
 	}
 }
 
@@ -125,10 +125,10 @@ func (v *validator) control(c *Config) {
 	case err != nil || u.Host == "" || u.Scheme != "wss" && u.Scheme != "ws":
 		v.add("control", "must be a ws:// or wss:// URL, such as wss://box.example/daemon/v2")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		v.add("control", "must not hold a user, a query or a fragment: the token is sent after the connection stands")
+		v.add("control", "must not hold a user, a query or a fragment: the token is sent after connecting")
 	case u.Scheme == "ws" && !c.AllowPlain && !loopback.Is(u.Hostname()):
-		v.add("control", "%s is on another machine and the token would cross the network in clear: use wss://, or set allow_plain = true "+
-			"where something else encrypts the way", u.Host)
+		v.add("control", "%s is on another machine and the token would cross the network unencrypted: use wss://, or set allow_plain = "+
+			"true where something else encrypts the connection", u.Host)
 	}
 }
 
@@ -156,7 +156,7 @@ func (v *validator) roots(c *Config) {
 		v.require(at+" path", r.Path, "must be set")
 		for j, other := range c.Roots[:i] {
 			if r.Path != "" && other.Path != "" && inside(r.Path, other.Path) && !r.Within(other) && !other.Within(r) {
-				v.add(at, "its path and that of root %d (%s) lie in each other", j+1, other.ID)
+				v.add(at, "its path and that of root %d (%s) are nested", j+1, other.ID)
 			}
 		}
 	}

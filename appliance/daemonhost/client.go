@@ -41,7 +41,7 @@ func ReadClientSecret(b *daemonconfig.Backend) (secret.Text, error) {
 	case err != nil:
 		return secret.Text{}, fmt.Errorf("%s: %w", key, err)
 	case !st.Mode().IsRegular():
-		return secret.Text{}, fmt.Errorf("%s: %s is no regular file", key, file)
+		return secret.Text{}, fmt.Errorf("%s: %s is not a regular file", key, file)
 	case st.Mode().Perm()&0o077 != 0:
 		return secret.Text{}, fmt.Errorf("%s: %s has mode %04o: others can read it, make it 0600", key, file, st.Mode().Perm())
 	}

@@ -78,7 +78,7 @@ func TestRootsLieApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.Roots[1].Path = link
-		}, "lies in root content"},
+		}, "is inside root content"},
 		{"content inside the outbox by a link", func(t *testing.T, c *daemonconfig.Config) {
 			mkdir(t, filepath.Join(c.Roots[2].Path, "a/b"))
 			link := filepath.Join(filepath.Dir(c.DataDir), "link")
@@ -86,7 +86,7 @@ func TestRootsLieApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.Roots[0].Path = link
-		}, "lies in root outbox"},
+		}, "is inside root outbox"},
 		{"one directory mounted twice", func(t *testing.T, c *daemonconfig.Config) {
 			needs.Root(t)
 			if err := unix.Mount(c.Roots[0].Path, c.Roots[1].Path, "", unix.MS_BIND, ""); err != nil {
@@ -103,12 +103,12 @@ func TestRootsLieApart(t *testing.T) {
 			m := machine(t)
 			c.make(t, m)
 			_, err := open(t, m, &bytes.Buffer{})
-			if err == nil || !strings.Contains(err.Error(), c.says) && !strings.Contains(err.Error(), "lies in root") {
+			if err == nil || !strings.Contains(err.Error(), c.says) && !strings.Contains(err.Error(), "is inside root") {
 				t.Errorf("got %v, want %q", err, c.says)
 			}
 			bad := 0
 			for _, f := range Inspect(t.Context(), m, false) {
-				if !f.OK && (strings.Contains(f.Text, c.says) || strings.Contains(f.Text, "lies in root")) {
+				if !f.OK && (strings.Contains(f.Text, c.says) || strings.Contains(f.Text, "is inside root")) {
 					bad++
 				}
 			}

@@ -37,9 +37,9 @@ func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 	if err != nil {
 		add("data_dir", err, "")
 	} else if st, err := os.Stat(c.DataDir); err != nil {
-		add("data_dir", nil, "%s will be made at the first run", c.DataDir)
+		add("data_dir", nil, "%s will be created at the first run", c.DataDir)
 	} else if !st.IsDir() {
-		add("data_dir", fmt.Errorf("%s is no directory", c.DataDir), "")
+		add("data_dir", fmt.Errorf("%s is not a directory", c.DataDir), "")
 	} else {
 		add("data_dir", nil, "%s", c.DataDir)
 	}
@@ -150,7 +150,8 @@ func inspectShared(s daemonconfig.Share) (string, error) {
 		return "", err
 	}
 	if owner.Root == "" {
-		return "", fmt.Errorf("%s is no outbox of a daemon: it has no owner file. Is it mounted, and has the other daemon run once?", s.Path)
+		return "", fmt.Errorf("%s is not an outbox of a daemon: it has no owner file. Is it mounted, and has the other daemon run once?",
+			s.Path)
 	}
 	return fmt.Sprintf("%s is outbox root %s of its machine", s.Path, owner.Root), nil
 }
@@ -170,5 +171,5 @@ func callControl(ctx context.Context, d *archiveclient.Dialer, url string) (stri
 		return "", err
 	}
 	conn.Close(1000, "")
-	return url + " answers; only `daemon run` tries the token", nil
+	return url + " responds; only `daemon run` tests the token", nil
 }

@@ -72,7 +72,7 @@ func inspectKey(dataDir string) (string, error) {
 	key, err := readKey(dataDir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return filepath.Join(dataDir, KeyFile) + " will be made at the next start", nil
+		return filepath.Join(dataDir, KeyFile) + " will be created at the next start", nil
 	case errors.Is(err, errKeyUnfit):
 		return err.Error(), nil
 	case err != nil:
@@ -86,9 +86,9 @@ func inspectListen(c *daemonconfig.Config) (string, error) {
 	told := cmp.Or(strings.Join(c.Listen.Advertise, ", "), "the addresses of this machine")
 	switch c.Listen.Address {
 	case daemonconfig.ListenOff:
-		return "off: this daemon dials the other one, or both use control's relay", nil
+		return "off: this daemon dials the other one, or both use the server's relay", nil
 	case daemonconfig.ListenAuto:
-		return fmt.Sprintf("port %d, or a free one, while a route may use it; other daemons are told %s", daemonconfig.UsualPort, told), nil
+		return fmt.Sprintf("port %d, or a free one, while a route may use it; advertising %s", daemonconfig.UsualPort, told), nil
 	}
 	l, err := listen(c.Listen)
 	if err == nil {
@@ -100,7 +100,7 @@ func inspectListen(c *daemonconfig.Config) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%w; change listen.address, or set it to %q", err, daemonconfig.ListenOff)
 	}
-	return fmt.Sprintf("%s; other daemons are told %s", c.Listen.Address, told), nil
+	return fmt.Sprintf("%s; advertising %s", c.Listen.Address, told), nil
 }
 
 // running reports whether the daemon of the configuration answers on its status socket.

@@ -77,7 +77,7 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 // moved adds what to do about a root of another daemon.
 func moved(id string, err error) error {
 	if errors.Is(err, beneath.ErrOtherDaemon) {
-		return fmt.Errorf("%w; if its disk was moved here for good, take it over: signalbox daemon accept %s", err, id)
+		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: signalbox daemon accept %s", err, id)
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func openDir(what, path string, hook beneath.Hook) (*beneath.Root, error) {
 	dir, err := beneath.Open(path, beneath.Options{Hook: hook})
 	switch {
 	case beneath.IsNotFound(err):
-		return nil, fmt.Errorf("%s: there is no directory %s; make it, or mount the file system that holds it", what, path)
+		return nil, fmt.Errorf("%s: there is no directory %s; create it, or mount the file system that holds it", what, path)
 	case err != nil:
 		return nil, fmt.Errorf("%s (%s): %w", what, path, err)
 	}
@@ -115,7 +115,7 @@ func apart(list []opened) error {
 				return fmt.Errorf("root %s (%s): %w", p[0].ID, p[0].Path, err)
 			}
 			if in {
-				return fmt.Errorf("root %s (%s) lies in root %s (%s): a file would have two names; give each root a directory of its own",
+				return fmt.Errorf("root %s (%s) is inside root %s (%s): a file would have two names; give each root a directory of its own",
 					p[0].ID, p[0].Path, p[1].ID, p[1].Path)
 			}
 		}

@@ -10,7 +10,7 @@ func (h *Host) scrubber(content scrub.Content) *scrub.Scrubber {
 	}
 	return scrub.New(scrub.Options{Disks: disks, Store: h.db, Content: content, Roots: h.roots, Clock: h.o.Clock, ReadRate: h.o.Config.Work.ReadRate.Bytes(),
 		Rotten: func(resource, path string) {
-			h.log.Error().Str("resource", resource).Str("file", path).Msg("a file is rotten")
+			h.log.Error().Str("resource", resource).Str("file", path).Msg("a file is corrupt")
 		},
-		Trouble: func(err error) { h.log.Warn().Err(err).Msg("a scrub did not get on; it is tried again") }})
+		Trouble: func(err error) { h.log.Warn().Err(err).Msg("a scrub failed; retrying") }})
 }

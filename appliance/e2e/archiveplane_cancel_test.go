@@ -115,7 +115,7 @@ func (r *stopRig) purgeWaits(id, why, code, command string) {
 	}
 	_, explanation := r.Admin("GET", "/jobs/"+id+"/explain", nil)
 	for text, want := range map[string]bool{`"waits_for":"a person"`: true, "signalbox " + command: true, "signalbox jobs restore": true,
-		"jobs retry": false, "tried again": false, "(unavailable)": false} {
+		"jobs retry": false, "will retry": false, "(unavailable)": false} {
 		if strings.Contains(string(explanation), text) != want {
 			r.t.Errorf("has %q: want %t: %s", text, want, explanation)
 		}

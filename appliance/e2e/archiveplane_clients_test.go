@@ -64,12 +64,12 @@ func TestTorrentsOfEveryVersionTowardsClients(t *testing.T) {
 	d.Put("content", "photos/a", noise(1, 100))
 
 	r.between(q, t3)
-	r.refused(r.copying("hybrid", nil), "unsupported_format", "Transmission 3.00", "no hybrid torrent")
+	r.refused(r.copying("hybrid", nil), "unsupported_format", "Transmission 3.00", "not support hybrid torrents")
 	r.warns(r.copying("resting", nil), "reads all 136.7 KiB once more", true)
 	r.between(d, t4)
 	r.refused(r.copying("photos", nil), "unsupported_format", "belongs to no torrent")
 	r.between(q, t4)
-	r.refused(r.copying("two", nil), "unsupported_format", "version 2 alone")
+	r.refused(r.copying("two", nil), "unsupported_format", "v2-only")
 	r.refused(r.preview(r.transfer("hybrid", map[string]any{"destination": map[string]any{"root": "t4-content", "labels": []string{"a,b"}}})),
 		"invalid_argument", "destination.labels", "commas")
 

@@ -50,7 +50,7 @@ func TestLimitActionTravelsAndARestoreWarns(t *testing.T) {
 	evicted := r.awaitWait(r.startJob(r.preview(r.evict(copied.ID, "pack", nil))).ID, "retention")
 	from.program.Mock.Fail(func(call string) bool { return strings.HasSuffix(call, "setShareLimits") })
 	r.restores(evicted.ID, had)
-	r.explained(evicted.ID, "not put back: action and mode at the share limit")
+	r.explained(evicted.ID, "not restored: action and mode at the share limit")
 	if got, _ := from.program.Torrent(t, p.hash); got.Activity != torrents.Running {
 		t.Errorf("restored as %+v", got)
 	}

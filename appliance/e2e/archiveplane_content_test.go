@@ -85,7 +85,7 @@ func scenePayloadComesLate(r *archiveRig) {
 			r.vault.clock.By(10 * time.Second)
 			return j.State == "stalled"
 		})
-		r.explained(j.ID, "makes no progress", "Look at the daemon")
+		r.explained(j.ID, "makes no progress", "Check the daemon")
 		sameListing(r.t, listing(r.t, r.vault.Path("content", "")), nil)
 		if err := os.Rename(r.nas.Path("outbox", "late"), filepath.Join(jobDir(r.nas, "outbox", j.ID), missing)); err != nil {
 			r.t.Fatal(err)

@@ -74,7 +74,7 @@ func sceneTargetDiskFull(r *archiveRig) {
 	r.vault.once("transfer: intent", func() { empty = fill(t, r.vault.Path("receive", ""), 2<<20) })
 	j := r.awaitWait(r.run("films", nil).ID, "no_space")
 	r.fails(j, "no_space", "payload/00000001")
-	r.explained(j.ID, "waits for free space", "Make room")
+	r.explained(j.ID, "waits for free space", "Free some space")
 	if _, err := os.Stat(payload(r.vault, "receive", j.ID, 1, 1)); err != nil {
 		t.Errorf("the partial file is gone: %v", err)
 	}
@@ -201,7 +201,7 @@ func TestArchiveReceiveRootUnmounted(t *testing.T) {
 	r.vault.onStep(pb.JobStep_JOB_STEP_TRANSFER, func(*pb.Command) { unmount() })
 	j := r.awaitWait(r.run("films", nil).ID, "retry_backoff")
 	r.fails(j, "unavailable", "another directory")
-	r.explained(j.ID, "after a pause")
+	r.explained(j.ID, "after a delay")
 	if below, err := os.ReadDir(root); err != nil || len(below) > 0 {
 		t.Errorf("below the mount point: %v, %v", below, err)
 	}

@@ -65,7 +65,7 @@ func sceneMove(r *archiveRig) {
 		return next.ID != ""
 	})
 	next = r.awaitWait(next.ID, "retention")
-	r.explained(next.ID, "kept in the trash until its time is over")
+	r.explained(next.ID, "stays in the trash until the retention is over")
 	sameListing(r.t, listing(r.t, r.vault.Path("content", "films")), had)
 	sameListing(r.t, listing(r.t, r.nas.Path("content", "")), map[string]string{"stays/d": string(noise(3, 10))})
 	if n := len(trash(r.t, r.nas)); n != 2 {

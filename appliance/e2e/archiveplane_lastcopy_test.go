@@ -45,7 +45,7 @@ func (r *archiveRig) restores(id string, had map[string]string) {
 	r.t.Helper()
 	r.Do("POST", "/jobs/"+id+"/restore", map[string]any{}, 200, nil)
 	r.await(id, "cancelled")
-	r.explained(id, "back in its place")
+	r.explained(id, "was restored")
 	sameListing(r.t, listing(r.t, r.nas.Path("content", "")), had)
 	if left := trash(r.t, r.nas); len(left) > 0 {
 		r.t.Errorf("left in the trash: %v", left)

@@ -42,7 +42,7 @@ func TestArchiveClockBehind(t *testing.T) {
 	sameListing(t, trash(t, r.nas), held)
 	r.nas.clock.By(31 * time.Minute) // its own half hour is over, control's not_before is not
 	r.await(j.ID, "stalled")
-	r.explained(j.ID, "Step PURGE waits for the clock of daemon nas", "behind", "Set the clock")
+	r.explained(j.ID, "Step PURGE waits for the clock of daemon nas", "behind", "Correct the clock")
 	sameListing(t, trash(t, r.nas), held)
 	r.nas.clock.By(48 * time.Hour)
 	j = r.hurry(j.ID, "completed")
@@ -124,7 +124,7 @@ func TestArchiveReleaseTooLate(t *testing.T) {
 	r.nas.clock.By(20 * time.Minute)
 	r.nas.Start()
 	j = r.awaitJob(j.ID, "refused", func(j archiveJob) bool { return j.Error != nil || j.State == "completed" })
-	r.fails(j, "stale_fingerprint", "nothing was given up")
+	r.fails(j, "stale_fingerprint", "nothing was evicted")
 	if n := len(trash(t, r.nas)); n != 0 {
 		t.Errorf("%d files were released", n)
 	}

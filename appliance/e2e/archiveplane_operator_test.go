@@ -155,7 +155,7 @@ func sceneOperatorHold(r *archiveRig) {
 		return j.Waiting != nil && j.Waiting.Reason == "operator_hold"
 	})
 	r.fails(j, "unavailable")
-	r.explained(j.ID, "waits for a person", "jobs retry", "failed 5 of 5 times")
+	r.explained(j.ID, "waits for a user", "jobs retry", "failed 5 of 5 times")
 	r.listed("job_held", j.ID, true)
 	moveBack(r.t, marker)
 	r.Do("POST", "/jobs/"+j.ID+"/retry", map[string]any{"attempts": 2}, 200, nil)

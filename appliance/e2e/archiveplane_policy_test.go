@@ -128,7 +128,7 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 	r.awaitWait(id, "retry_backoff")
 	r.Eventually("the reason", func() bool {
 		j := r.job(id)
-		return j.Waiting != nil && strings.Contains(j.Waiting.Detail, "policy keep wants a copy at third")
+		return j.Waiting != nil && strings.Contains(j.Waiting.Detail, "policy keep requires a copy at third")
 	})
 	if len(trash(t, from.machine)) == 0 {
 		t.Fatal("the trash is empty")

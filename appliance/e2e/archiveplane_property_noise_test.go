@@ -106,7 +106,7 @@ func (d *propDaemon) Dial(ctx context.Context) (daemon.Conn, error) {
 	n := d.fleet.net
 	n.moved()
 	if d.away.Load() {
-		return nil, errors.New("control cannot be reached")
+		return nil, errors.New("the server cannot be reached")
 	}
 	n.mu.Lock()
 	n.busy++

@@ -69,7 +69,7 @@ func TestDirectRouteSaysWhyNoWayWorks(t *testing.T) {
 	r := newApartRig(t, false, false)
 	r.makeRoute(map[string]any{"kind": "direct", "source_root": nil, "target_root": nil}) // of daemons that were never asked for their roots
 	v := r.awaitRoute("to be degraded", func(v archiveRoute) bool { return v.State == "degraded" })
-	if why := strings.Join(v.NotReadyBecause, "\n"); !strings.Contains(why, "no way works") || v.whyNot("target_dials") == "" || v.whyNot("source_dials") == "" {
+	if why := strings.Join(v.NotReadyBecause, "\n"); !strings.Contains(why, "no transport works") || v.whyNot("target_dials") == "" || v.whyNot("source_dials") == "" {
 		t.Errorf("%+v", v)
 	}
 	r.listed("route_broken", r.route, true)
@@ -134,7 +134,7 @@ func TestJobWaitsForAWay(t *testing.T) {
 	r.goesOn(j.ID, "its start")
 	direct.shut()
 	r.listedAsWaiting("route_not_ready")
-	r.explained(j.ID, "no way works", "routes test "+r.route)
+	r.explained(j.ID, "no transport works", "routes test "+r.route)
 	direct.Always(nil)
 	r.Do("PATCH", "/routes/"+r.route, map[string]any{"bandwidth": nil}, 200, nil)
 	r.arrives(j.ID, "films", film)

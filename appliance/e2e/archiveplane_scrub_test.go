@@ -56,7 +56,7 @@ func (r *archiveRig) foundRotten(c shape.Content, file string) shape.Content {
 	r.t.Helper()
 	r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": r.vault.ID}, 202, nil)
 	return r.content(c.Name, "rotten", func(c shape.Content) bool {
-		return c.Reason == file+" is rotten at vault" && !c.Copies[len(c.Copies)-1].Scrub.Running
+		return c.Reason == file+" is corrupt at vault" && !c.Copies[len(c.Copies)-1].Scrub.Running
 	})
 }
 
@@ -95,13 +95,13 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 		r.vault.clock.By(2 * time.Minute)
 		told("rotten files", r.vault.ID.String())
 		r.listed("system_trouble", r.vault.ID.String(), true)
-		if _, status := r.Admin("GET", "/status", nil); !strings.Contains(string(status), name+"/b/c is rotten") {
+		if _, status := r.Admin("GET", "/status", nil); !strings.Contains(string(status), name+"/b/c is corrupt") {
 			t.Errorf("the status does not name the file: %s", status)
 		}
 		if n := r.Metric("signalbox_archive_rotten_copies"); n != 1 {
 			t.Errorf("%v rotten copies are counted", n)
 		}
-		r.refused(r.preview(r.evict(job, name, nil)), "integrity_failure", name+"/b/c", "copies mend")
+		r.refused(r.preview(r.evict(job, name, nil)), "integrity_failure", name+"/b/c", "copies repair")
 
 		p := r.mendPreview(c)
 		if r.Count("SELECT count(*) FROM audit_log WHERE action = 'preview.create' AND target_id = ?", p.ID) != 1 {
@@ -186,10 +186,10 @@ func TestArchiveMendChangesNothingElse(t *testing.T) {
 	was, err := os.Stat(file)
 	must(t, err)
 	r.vault.Put("content", "films/a", noise(3, 1001))
-	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found rotten")
+	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found corrupt")
 	r.vault.Put("content", "films/a", noise(3, 1000))
 	must(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Hour)))
-	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found rotten")
+	r.refused(r.mendPreview(c), "stale_fingerprint", "films/a", "after it was found corrupt")
 	must(t, os.Chtimes(file, time.Time{}, was.ModTime()))
 
 	r.await(r.startJob(r.mendPreview(c)).ID, "completed")

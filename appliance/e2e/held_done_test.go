@@ -65,7 +65,7 @@ func TestHeldJobLeavesTheListWhenItsDaemonHasDoneIt(t *testing.T) {
 			decideHeld(t, r.Server, "/archive/held/skip", 0)
 			if c.then == "released" {
 				r.restores(id, had)
-			} else if text := wantInResponse(t, r.Server, "GET", "/jobs/"+id+"/explain", "put back or resolved"); strings.Contains(text, "The purge waits") {
+			} else if text := wantInResponse(t, r.Server, "GET", "/jobs/"+id+"/explain", "restored the content or resolved"); strings.Contains(text, "The purge waits") {
 				t.Error(text)
 			}
 		})

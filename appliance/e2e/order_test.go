@@ -58,7 +58,7 @@ func TestOrderOfStopAndStart(t *testing.T) {
 	s.Issue(m, "cancel-task", cancelFields("t-0"))
 	command(t, ws)
 	holders := roleHolders(t, s)
-	h.wantInOrder(t, "log: master secret created", "log: token of archive daemons made")
+	h.wantInOrder(t, "log: master secret created", "log: created the token for archive daemons")
 
 	stopUnder(t, s, holders)
 	h.wantInOrder(t,

@@ -1,6 +1,7 @@
 package term
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 )
@@ -28,11 +29,16 @@ const (
 	Scrub              = "(signalbox copies scrub)"
 	RetryPolicy        = "`signalbox policies retry NAME`"
 	MendContent        = "`signalbox copies mend CONTENT`"
+	Repair             = "(signalbox copies repair)"
+	RepairContent      = "`signalbox copies repair CONTENT`"
 )
 
 // hints lists the longer of two texts with the same prefix first.
 var hints = []string{LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, AllowUnchecked, DropPieces, LeaveStoppedPolicy, LeaveStopped,
-	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Mend, Scrub, RetryPolicy, MendContent}
+	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Mend, Scrub, RetryPolicy, MendContent, Repair, RepairContent}
+
+// firstWording gives all wordings of a hint the same Value.
+var firstWording = map[string]string{Repair: Mend, RepairContent: MendContent}
 
 // Phrases that are still written, and recognised below.
 const (
@@ -75,7 +81,13 @@ var (
 )
 
 // ParseStored splits a stored sentence of the archive into plain text, hints, mentions of the server, and ages.
-func ParseStored(text string) []Part { return parse(storedParts, text) }
+func ParseStored(text string) []Part {
+	parts := parse(storedParts, text)
+	for i, p := range parts {
+		parts[i].Value = cmp.Or(firstWording[p.Value], p.Value)
+	}
+	return parts
+}
 
 // ParseMarkup splits a sentence into plain text, code, times and job ids.
 func ParseMarkup(text string) []Part { return parse(markupParts, text) }

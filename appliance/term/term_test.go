@@ -38,3 +38,16 @@ func TestBriefOmitsAsides(t *testing.T) {
 		t.Errorf("%q is shortened to %q", s, s.Brief())
 	}
 }
+
+func TestRewordedHintsKeepTheirValue(t *testing.T) {
+	for text, want := range map[string]string{
+		"(signalbox copies mend)":           Mend,
+		"(signalbox copies repair)":         Mend,
+		"`signalbox copies mend CONTENT`":   MendContent,
+		"`signalbox copies repair CONTENT`": MendContent,
+	} {
+		if parts := ParseStored("first " + text); len(parts) != 3 || parts[1] != (Part{Text: text, Kind: KindHint, Value: want}) {
+			t.Errorf("%s: %+v", text, parts)
+		}
+	}
+}

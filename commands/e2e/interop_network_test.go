@@ -80,7 +80,7 @@ func halfOpen(t *testing.T, binary string) {
 	// The last heartbeat came at most one interval, and what a busy machine adds, before the hole.
 	within(t, "control's mark after the hole began", off.Sub(holed), threshold-heartbeat-heartbeat/2, threshold+slack)
 	within(t, "the daemon's own close after the hole began", closed.Sub(holed), 2*heartbeat-300*time.Millisecond, 3*heartbeat+slack)
-	if !bytes.Contains(l.vault.tail(), []byte("control did not acknowledge 2 heartbeats")) {
+	if !bytes.Contains(l.vault.tail(), []byte("the server did not acknowledge 2 heartbeats")) {
 		t.Errorf("the daemon does not tell why it closed:\n%s", l.vault.tail())
 	}
 	l.await(slack, "control closes the silent socket", func() (bool, any) {

@@ -76,7 +76,7 @@ func (c *conn) Register(ctx context.Context, e *pb.Envelope) (*pb.Envelope, erro
 		return nil, err
 	}
 	if len(b) > c.most {
-		return nil, fault.New(fault.TooLarge, "the registration has %d bytes, at most %d are taken", len(b), c.most)
+		return nil, fault.New(fault.TooLarge, "the registration has %d bytes, at most %d are accepted", len(b), c.most)
 	}
 	c.options.Client = e.GetClientId()
 	if err := c.queueUrgent(ctx, b); err != nil {
@@ -148,13 +148,13 @@ func (c *conn) Receive() (*frame.Frame, error) {
 		return nil, c.cause()
 	}
 	if kind != websocket.TextMessage {
-		err := fault.New(fault.Incompatible, "control sent a binary frame")
+		err := fault.New(fault.Incompatible, "the server sent a binary frame")
 		c.end(daemon.CloseViolation, "check 1", nil, err)
 		return nil, c.cause()
 	}
 	f, v := frame.Decode(data, c.options)
 	if v != nil {
-		err := fault.Wrap(fault.Incompatible, v, "control sent a frame that breaks the protocol")
+		err := fault.Wrap(fault.Incompatible, v, "the server sent a frame that breaks the protocol")
 		c.end(daemon.CloseViolation, fmt.Sprintf("check %d", v.Check), c.protocolError(v), err)
 		return nil, c.cause()
 	}
@@ -180,9 +180,9 @@ func readError(err error) error {
 	var ce *websocket.CloseError
 	switch {
 	case errors.As(err, &ce) && ce.Code != websocket.CloseAbnormalClosure:
-		return fault.Wrap(fault.Unavailable, err, "control closed the connection with %d", ce.Code)
+		return fault.Wrap(fault.Unavailable, err, "the server closed the connection with %d", ce.Code)
 	case errors.Is(err, websocket.ErrReadLimit):
-		return fault.Wrap(fault.TooLarge, err, "control sent a frame over the agreed limit (archive.max_envelope_size)")
+		return fault.Wrap(fault.TooLarge, err, "the server sent a frame over the agreed limit (archive.max_envelope_size)")
 	}
 	return fault.Wrap(fault.Unavailable, err, "the connection broke")
 }

@@ -66,7 +66,7 @@ func New(o Options) (*Dialer, error) {
 	case u.Scheme != "wss" && u.Scheme != "ws":
 		return nil, fault.Field("control", "must begin with wss:// or, on this machine, ws://")
 	case u.Scheme == "ws" && !o.AllowPlain && !loopback.Is(u.Hostname()):
-		return nil, fault.Field("control", "ws:// sends the token in clear: use wss://, or allow it with allow_plain")
+		return nil, fault.Field("control", "ws:// sends the token unencrypted: use wss://, or allow it with allow_plain")
 	case o.TokenFile == "":
 		return nil, fault.Field("token_file", "is required")
 	}
@@ -106,11 +106,11 @@ func tlsConfig(o Options) (*tls.Config, error) {
 	c.InsecureSkipVerify = true // the pin takes the place of names and roots
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if len(s.PeerCertificates) == 0 {
-			return errors.New("control showed no certificate")
+			return errors.New("the server presented no certificate")
 		}
 		found := sha256.Sum256(s.PeerCertificates[0].Raw)
 		if subtle.ConstantTimeCompare(found[:], pin) != 1 {
-			return fmt.Errorf("control's certificate has the SHA-256 %x, not the pinned one", found)
+			return fmt.Errorf("the server's certificate has the SHA-256 %x, not the pinned one", found)
 		}
 		return nil
 	}
@@ -136,7 +136,7 @@ func readToken(file string) (secret.Text, error) {
 		return secret.Text{}, fmt.Errorf("token file: %w", err)
 	}
 	if !st.Mode().IsRegular() {
-		return secret.Text{}, fault.Field("token_file", "%s is no regular file", file)
+		return secret.Text{}, fault.Field("token_file", "%s is not a regular file", file)
 	}
 	if mode := st.Mode().Perm(); mode&0o077 != 0 {
 		return secret.Text{}, fault.Field("token_file", "%s has mode %04o: others can read the token, make it 0600", file, mode)
@@ -186,9 +186,9 @@ func (d *Dialer) socket(ctx context.Context, address, subprotocol string, header
 		}
 		if resp != nil {
 			_ = resp.Body.Close()
-			return nil, fault.Wrap(fault.Unavailable, err, "control answered %s instead of opening a socket", resp.Status)
+			return nil, fault.Wrap(fault.Unavailable, err, "the server responded with %s instead of opening a socket", resp.Status)
 		}
-		return nil, fault.Wrap(fault.Unavailable, err, "control cannot be reached")
+		return nil, fault.Wrap(fault.Unavailable, err, "the server cannot be reached")
 	}
 	if ws.Subprotocol() != subprotocol {
 		_ = ws.Close()

@@ -96,7 +96,7 @@ func (c *conn) dispatch(ctx context.Context, e *pb.Envelope) (proto.Message, err
 			Msg("the daemon reports a protocol error")
 		return nil, nil
 	}
-	return nil, fault.New(fault.Invalid, "payload: is not for control")
+	return nil, fault.New(fault.Invalid, "payload: is not for the server")
 }
 
 // answer keeps a nil acknowledgement from becoming a message that is not nil.
@@ -215,7 +215,7 @@ func (c *conn) OnClose(ctx context.Context, closed session.Closed) {
 	c.srv.svc.Registry.Detach(c.link)
 	c.srv.svc.Inventory.OnDetach(c.link)
 	if err := c.srv.svc.Jobs.StopPurges(ctx, c.link); err != nil {
-		c.srv.svc.Log.Warn().Err(err).Str("daemon", c.client).Msg("purges that rest on the daemon go on until it is found offline")
+		c.srv.svc.Log.Warn().Err(err).Str("daemon", c.client).Msg("purges that depend on the daemon continue until it is marked offline")
 	}
 	if err := c.sending.Close(ctx, "the connection ended ("+closed.Reason.String()+") before the bytes were known to have left"); err != nil {
 		c.srv.svc.Log.Warn().Err(err).Str("daemon", c.client).Msg("the end of a delivery was not stored")

@@ -68,7 +68,7 @@ func put(e *pb.Envelope, payload proto.Message) error {
 	case *pb.ProtocolError:
 		e.Payload = &pb.Envelope_ProtocolError{ProtocolError: m}
 	default:
-		return fmt.Errorf("control sends no %T", payload)
+		return fmt.Errorf("the server sends no %T", payload)
 	}
 	return nil
 }

@@ -70,9 +70,9 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			"kind", "event"),
 		failures:    vector("background_failures_total", "Background writes of the registry that failed and are tried again.", "what"),
 		takeovers:   counter("takeovers_total", "Sockets replaced by a newer connection of the same daemon."),
-		offline:     counter("offline_total", "Daemons marked offline for silence."),
+		offline:     counter("offline_total", "Daemons marked offline for missing heartbeats."),
 		stale:       counter("stale_messages_total", "Messages dropped because their generation was not current."),
-		dropped:     counter("dropped_messages_total", "Messages not stored for a passing reason of ours."),
+		dropped:     counter("dropped_messages_total", "Messages not stored because of a temporary server error."),
 		unknownAcks: counter("unknown_acks_total", "Acknowledgements of commands that are not in the database."),
 	}
 	for _, name := range payloads {

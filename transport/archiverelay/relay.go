@@ -113,7 +113,7 @@ func (v *Relay) admit(r *http.Request) (e *end, result string, err error) {
 	token, err := base64.RawURLEncoding.DecodeString(encoded)
 	defer clear(token)
 	if err != nil || !v.svc.Authentic(token) {
-		return nil, "token", fault.New(fault.Unauthenticated, "the token is not the one this control accepts")
+		return nil, "token", fault.New(fault.Unauthenticated, "the token is not the one this server accepts")
 	}
 	e = &end{relay: v, paired: make(chan struct{}), in: make(chan []byte, queued)}
 	if e.daemon, err = uuid.Parse(r.URL.Query().Get("daemon")); err != nil {

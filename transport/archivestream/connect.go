@@ -41,7 +41,7 @@ func (n *Node) call(ctx, soon context.Context, dial dialFunc, peer *pb.PeerEndpo
 func (n *Node) callAny(ctx, soon context.Context, peer *pb.PeerEndpoint) (*link, error) {
 	addresses := peer.GetAddresses()
 	if len(addresses) == 0 {
-		return nil, broken("the other daemon listens at no address")
+		return nil, broken("the other daemon is not listening on any address")
 	}
 	soon, cancel := context.WithCancel(soon)
 	defer cancel()
@@ -206,9 +206,9 @@ func (n *Node) take(soon context.Context, route *pb.Route) (*offer, error) {
 		case <-changed:
 		case <-soon.Done():
 			if addresses := route.GetTarget().GetPeer().GetAddresses(); len(addresses) > 0 {
-				return nil, broken("the source has not called at %s", strings.Join(addresses, ", "))
+				return nil, broken("the source has not connected to %s", strings.Join(addresses, ", "))
 			}
-			return nil, broken("the target listens at no address")
+			return nil, broken("the target is not listening on any address")
 		}
 	}
 }

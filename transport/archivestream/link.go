@@ -146,7 +146,7 @@ func (l *link) handshake(role func(net.Conn, *tls.Config) *tls.Conn, config *tls
 	state := l.tls.ConnectionState()
 	key, ok := state.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
 	if !ok || state.NegotiatedProtocol != protocol {
-		return l.fail(broken("what answers is not an archive daemon"))
+		return l.fail(broken("the peer is not an archive daemon"))
 	}
 	l.peer = hex.EncodeToString(key)
 	return nil

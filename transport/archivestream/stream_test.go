@@ -54,7 +54,7 @@ func TestOnlyTheRoutesKeysAreAccepted(t *testing.T) {
 		stop := r.offer()
 		_, err := r.target.Way(pb.RouteWay_ROUTE_WAY_SOURCE_DIALS).Fetch(t.Context(), r.route)
 		stop()
-		failsWith(t, err, interrupted, "the source has not called at nowhere, target")
+		failsWith(t, err, interrupted, "the source has not connected to nowhere, target")
 		if len(told) != 1 {
 			t.Fatalf("the source was told %v", told)
 		}

@@ -62,7 +62,7 @@ func (w *Way) Carry(ctx context.Context, d *work.Delivery) (string, error) {
 		})
 		switch {
 		case err == nil:
-			return fmt.Sprintf("%s: %d bytes came, stream %d was the last (not counted: what earlier tries brought)", wayNames[w.way], bytes, streams), nil
+			return fmt.Sprintf("%s: %d bytes received, stream %d was the last (earlier attempts not counted)", wayNames[w.way], bytes, streams), nil
 		case ctx.Err() != nil:
 			return "", context.Cause(ctx)
 		case !moved || !isCut(err):

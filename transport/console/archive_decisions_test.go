@@ -96,7 +96,7 @@ func TestWhatTheServerWouldRefuseHasNoButton(t *testing.T) {
 	s := appliancetest.Start(t)
 	sample.Open(t, s.URL(), s.Config.DataDir).FillHeldJob()
 	o := signedIn(t, s, "operator")
-	job := o.get(o.get("/").leads("Compare and decide")).shows("Resume…", "The job is held: the server cannot").lacks("holds it as")
+	job := o.get(o.get("/").leads("Compare and decide")).shows("Resume…", "The job is held: the server cannot").lacks("has recorded it as")
 	s.Stop()
 	s.Write(`UPDATE archive_jobs SET undone = 1`)
 	s.Restart()

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/backend"
 )
 
-const unreached = "the target does not reach an ssh server at {address}; check the name, the port and the firewall"
+const unreached = "the target cannot reach an ssh server at {address}; check the name, the port and the firewall"
 
 // causes are what rsync, rrsync and ssh say, and what that means. Exit codes tell too little: every trouble of ssh is 255.
 // The first that fits counts.
@@ -22,19 +22,22 @@ var causes = []struct {
 	advice string
 }{
 	{regexp.MustCompile(`Host key verification failed|no matching host key type`), "HOST_KEY_MISMATCH",
-		"{address} has another host key than the route has pinned; if it was changed on purpose, make the route anew with the new --ssh-host-key"},
+		"{address} has another host key than the route has pinned; if it was changed on purpose, create the route again with the new " +
+			"--ssh-host-key"},
 	{regexp.MustCompile(`Load key|no such identity`), "PERMISSION_DENIED",
 		"ssh cannot use the key {key}; `signalbox daemon check` at the target says why"},
 	{regexp.MustCompile(`Permission denied \([a-z]|Too many authentication failures`), "PERMISSION_DENIED",
-		"{address} does not let {user} in with the key {key}; put the line that `signalbox daemon check` prints at the target into that user's ~/.ssh/authorized_keys"},
+		"{address} refuses the login of {user} with the key {key}; put the line that `signalbox daemon check` prints at the target into " +
+			"that user's ~/.ssh/authorized_keys"},
 	{regexp.MustCompile(`Could not resolve hostname|connect to host|during banner exchange|kex_exchange_identification`), "UNAVAILABLE", unreached},
 	{regexp.MustCompile(`rsync: (command )?not found|command not found: r?rsync|rsync: No such file`), "UNSUPPORTED",
 		"{address} does not find rsync or rrsync; install rsync there, or give rrsync's full path in authorized_keys"},
 	{regexp.MustCompile(`protocol version mismatch`), "UNSUPPORTED",
-		"something else than rsync answers at {address}; {user} needs a shell that prints nothing at login, such as /bin/sh, not nologin"},
+		"something other than rsync responds at {address}; {user} needs a shell that prints nothing at login, such as /bin/sh, not nologin"},
 	{regexp.MustCompile(`write-only server|Another instance of rrsync`), "UNAVAILABLE",
 		"rrsync at {address} refuses; start it as `rrsync -ro` in authorized_keys"},
-	{regexp.MustCompile(`No space left on device|Disk quota exceeded`), "NO_SPACE", "the target's disk is full; make room in its receive root"},
+	{regexp.MustCompile(`No space left on device|Disk quota exceeded`), "NO_SPACE", "the target's disk is full; free some space in its " +
+		"receive root"},
 	{regexp.MustCompile(`File too large`), "FILESYSTEM_LIMIT", "the file system of the receive root cannot hold a file of this size"},
 	{regexp.MustCompile(`(?i)\[(receiver|generator)\] (write|open|close|mkstemp|ftruncate|recv_generator).* failed.*\((5|13|30)\)|(write|close) failed on`),
 		"WRITE_ERROR", "rsync cannot write to the receive root; check its disk"},
@@ -42,7 +45,7 @@ var causes = []struct {
 		"{user} may not read the outbox at {address}; log in as the user that the source's daemon runs as"},
 	{regexp.MustCompile(`No such file or directory|Restricted directory does not exist`), "UNAVAILABLE",
 		"the key {key} does not lead to the source's outbox at {address}; name that directory after `rrsync -ro` in authorized_keys or, " +
-			"for a key that is not confined, as outbox of the [[ssh_key]], and see that it is mounted"},
+			"for a key that is not confined, as outbox of the [[ssh_key]], and check that it is mounted"},
 	{regexp.MustCompile(`Input/output error|read errors mapping`), "READ_ERROR", "rsync at {address} cannot read the outbox; check its disk"},
 }
 
@@ -60,7 +63,7 @@ func explain(login *pb.RsyncEndpoint, key Key, said string, err error) error {
 		}
 	}
 	// The first complaint is the cause; rsync's own closing words follow it.
-	return backend.Fail("TRANSFER_INTERRUPTED", "rsync from %s broke off (%s)", address(login), quote(append(lines, err.Error())[0]))
+	return backend.Fail("TRANSFER_INTERRUPTED", "rsync from %s was interrupted (%s)", address(login), quote(append(lines, err.Error())[0]))
 }
 
 func advise(advice string, login *pb.RsyncEndpoint, key Key) string {

@@ -14,10 +14,10 @@ func TestExplain(t *testing.T) {
 	t.Parallel()
 	const closing = "\nrsync error: unexplained error (code 255) at io.c(232) [Receiver=3.2.7]\n"
 	for _, c := range [][3]string{
-		{"ssh: connect to host nas port 22: Connection refused\r", "UNAVAILABLE", "does not reach an ssh server at nas:22"},
+		{"ssh: connect to host nas port 22: Connection refused\r", "UNAVAILABLE", "cannot reach an ssh server at nas:22"},
 		{"ssh: Could not resolve hostname nas: Name or service not known", "UNAVAILABLE", "check the name"},
 		{"bash: line 1: rsync: command not found", "UNSUPPORTED", "install rsync"},
-		{`rsync: [receiver] write failed on "/in/jobs/j/payload/1": No space left on device (28)`, "NO_SPACE", "make room"},
+		{`rsync: [receiver] write failed on "/in/jobs/j/payload/1": No space left on device (28)`, "NO_SPACE", "free some space"},
 		{`rsync: [receiver] write failed on "/in/jobs/j/payload/1": Input/output error (5)`, "WRITE_ERROR", "check its disk"},
 		{`rsync: [receiver] close failed on "/in/jobs/j/payload/1": Stale file handle (116)`, "WRITE_ERROR", "check its disk"},
 		{`rsync: [sender] read errors mapping "/out/jobs/j/payload/1": Input/output error (5)`, "READ_ERROR", "nas:22 cannot read"},

@@ -22,7 +22,7 @@ func (k Key) AuthorizedLine(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("%w; make a key with: ssh-keygen -t ed25519 -N '' -f FILE", err)
 	case !st.Mode().IsRegular():
-		return "", fmt.Errorf("%s is no file", k.File)
+		return "", fmt.Errorf("%s is not a file", k.File)
 	case st.Mode().Perm()&0o077 != 0:
 		return "", fmt.Errorf("%s has mode %04o and ssh would refuse it; chmod 600 it", k.File, st.Mode().Perm())
 	}

@@ -51,7 +51,8 @@ func (c *Client) read(ctx context.Context, login *pb.RsyncEndpoint, from, name s
 	defer root.Close()
 	text, err := root.ReadFile(name, limit)
 	if beneath.IsNotFound(err) {
-		return nil, backend.Fail("UNAVAILABLE", "%s at %s is no regular file of at most %d bytes", path.Join(from, name), address(login), limit)
+		return nil, backend.Fail("UNAVAILABLE", "%s at %s is not a regular file of at most %d bytes",
+			path.Join(from, name), address(login), limit)
 	}
 	return text, err
 }

@@ -105,7 +105,8 @@ func (t *stream) flush(ctx context.Context, last bool, next string) error {
 		return err
 	}
 	if now != t.revision {
-		return refuse(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "the inventory changed from revision %d to %d while it was told", t.revision, now)
+		return refuse(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "the inventory changed from revision %d to %d while it was being sent",
+			t.revision, now)
 	}
 	c := t.chunk()
 	t.fill(c)

@@ -108,7 +108,7 @@ func (d *Daemon) deadline(ctx context.Context, t time.Duration) (context.Context
 		defer timer.Stop()
 		select {
 		case <-timer.C():
-			cancel(fault.New(fault.Timeout, "control did not answer within %v", t))
+			cancel(fault.New(fault.Timeout, "the server did not respond within %v", t))
 		case <-ctx.Done():
 		}
 	})
@@ -149,7 +149,7 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 	generation := a.GetConnectionGeneration()
 	if generation == 0 || generation > math.MaxInt64 {
 		conn.Close(CloseViolation, "connection_generation")
-		return nil, fault.Field("connection_generation", "control sent %d, which is outside its range", generation)
+		return nil, fault.Field("connection_generation", "the server sent %d, which is outside its range", generation)
 	}
 	limits := valid.LowerLimits(d.o.Offer, a.GetLimits())
 	l := a.GetLiveness()

@@ -255,7 +255,7 @@ func decideExecute(c *pb.Command, x *pb.ExecuteStepCommand, f Facts) Outcome {
 	row := f.Job.Row
 	if row.State != pb.JobState_JOB_STATE_ASSIGNED {
 		if len(f.Job.open()) > 0 {
-			return rejected(pb.ErrorCode_ERROR_CODE_BUSY, "another step of the job is at work")
+			return rejected(pb.ErrorCode_ERROR_CODE_BUSY, "another step of the job is running")
 		}
 		return rejected(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the job is %s here", stateName(row.State))
 	}
@@ -296,9 +296,9 @@ func decideClose(x *pb.CloseJob, f Facts) Outcome {
 	row := f.Job.Row
 	switch {
 	case len(f.Job.open()) > 0:
-		return rejected(pb.ErrorCode_ERROR_CODE_BUSY, "a step of the job is at work")
+		return rejected(pb.ErrorCode_ERROR_CODE_BUSY, "a step of the job is running")
 	case row.State == pb.JobState_JOB_STATE_MANUAL:
-		return rejected(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the job is held for a person here")
+		return rejected(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the job is held for a user here")
 	case !terminal(x.GetFinalState()):
 		return rejected(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "close_job.final_state: must be COMPLETED, FAILED or CANCELLED")
 	}
@@ -366,14 +366,14 @@ func (m Machine) takesPart(d *pb.JobDefinition, role pb.ParticipantRole) string 
 			return "another client is the source of the job"
 		}
 		if m.Role == pb.ClientRole_CLIENT_ROLE_TARGET {
-			return "this daemon is no source"
+			return "this daemon is not a source"
 		}
 	case pb.ParticipantRole_PARTICIPANT_ROLE_TARGET:
 		if d.GetTargetClientId() != m.ClientID {
 			return "another client is the target of the job"
 		}
 		if m.Role == pb.ClientRole_CLIENT_ROLE_SOURCE {
-			return "this daemon is no target"
+			return "this daemon is not a target"
 		}
 	default:
 		return "must be SOURCE or TARGET"
@@ -383,7 +383,7 @@ func (m Machine) takesPart(d *pb.JobDefinition, role pb.ParticipantRole) string 
 
 func decideQuery(f Facts) Outcome {
 	if f.OpenQueries >= maxOpenSnapshots {
-		return rejected(pb.ErrorCode_ERROR_CODE_BUSY, "%d inventory answers are at work", f.OpenQueries)
+		return rejected(pb.ErrorCode_ERROR_CODE_BUSY, "%d inventory queries are running", f.OpenQueries)
 	}
 	return accepted()
 }

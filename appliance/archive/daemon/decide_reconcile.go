@@ -21,10 +21,10 @@ func decideReconcile(c *pb.Command, f Facts) Outcome {
 	case a.GetRevision() > highestCounter || a.GetLastEventSequence() > highestCounter:
 		return rejected(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "reconcile_job.authoritative: the revision or sequence is too high")
 	case p.GetExpectedRevision() < row.ConfirmedRevision:
-		return rejected(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "control has confirmed revision %d, the command expects %d",
+		return rejected(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "the server has confirmed revision %d, the command expects %d",
 			row.ConfirmedRevision, p.GetExpectedRevision())
 	case p.GetExpectedLastEventSequence() < row.ConfirmedSequence:
-		return rejected(pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE, "control has confirmed event %d, the command expects %d",
+		return rejected(pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE, "the server has confirmed event %d, the command expects %d",
 			row.ConfirmedSequence, p.GetExpectedLastEventSequence())
 	}
 	switch x.GetDisposition() {
@@ -52,7 +52,7 @@ func resume(c *pb.Command, f Facts) Outcome {
 	x, row := c.GetReconcileJob(), f.Job.Row
 	a := x.GetAuthoritative()
 	if row.Undone {
-		return rejected(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the job was cancelled here, which cannot be taken back")
+		return rejected(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the job was cancelled here, which cannot be undone")
 	}
 	if row.Committed && !a.GetCommitted() {
 		return rejected(pb.ErrorCode_ERROR_CODE_COMMIT_CONFLICT, "the job is committed here")

@@ -92,11 +92,11 @@ const (
 	WhatStepFailed   = "step failed"
 	WhatHeld         = "job held"
 	WhatCancelled    = "job cancelled"
-	WhatCleanup      = "clean-up of a job failed, it is tried again"
+	WhatCleanup      = "cleanup of a job failed; retrying"
 	WhatStore        = "database refused a write"
-	WhatProtocol     = "control reported an error"
+	WhatProtocol     = "the server reported an error"
 	WhatRoute        = "route changed"
-	WhatWayBroke     = "a way of a route broke"
+	WhatWayBroke     = "a transport of a route failed"
 	WhatInventory    = "inventory answer failed"
 )
 

@@ -308,7 +308,8 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (li
 	case want != "" && want != revision:
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content is at revision %s, the query expects %s", revision, want)
 	case tree.Files.Len() > valid.MaxFilesPerTree:
-		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "the resource has %d files, at most %d can be told", tree.Files.Len(), valid.MaxFilesPerTree)
+		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "the resource has %d files, at most %d can be reported",
+			tree.Files.Len(), valid.MaxFilesPerTree)
 	case !archive.Identified(tree.Header.GetResource().GetIdentity()):
 		d.identify(Reading{ResourceID: id})
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_BUSY, "the content is being identified")
@@ -358,7 +359,7 @@ func parseToken(q *pb.InventoryQuery) (place, error) {
 	_, err := fmt.Sscanf(token, "%d.%d.%s", &p.revision, &p.offset, &of)
 	p.shape = strings.TrimPrefix(of, question(q))
 	if err != nil || p.revision == 0 || p.offset < 0 || token != pageToken(q, p.revision, p.offset, p.shape) {
-		return place{}, refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "page_token: is not one of this question")
+		return place{}, refuse(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "page_token: belongs to a different query")
 	}
 	return p, nil
 }

@@ -86,7 +86,7 @@ func (k *sharedDirectory) checkShare(r *pb.Route) *pb.ErrorDetail {
 	if k.share(r) == nil {
 		marker := archive.SharedMarker(r)
 		return valid.Detail(pb.ErrorCode_ERROR_CODE_PATH_UNMAPPED,
-			fmt.Sprintf("this daemon is not told where it sees the shared outbox %q: add a [[shared]] entry with this marker", marker), "marker", marker)
+			fmt.Sprintf("this daemon has no path for the shared outbox %q: add a [[shared]] entry with this marker", marker), "marker", marker)
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func (k *withWays) tryWays(ctx context.Context, p RouteProbe, result *pb.ProbeRe
 	case len(p.Route.GetWays()) == 0:
 		return got[0].err // of a kind that is its own only way
 	default:
-		return backend.Fail("UNAVAILABLE", "no way works (%s)", strings.Join(reasons, "; "))
+		return backend.Fail("UNAVAILABLE", "no transport works (%s)", strings.Join(reasons, "; "))
 	}
 	return nil
 }
@@ -138,9 +138,9 @@ func (k *withWays) fetch(ctx context.Context, p RouteProbe, way pb.RouteWay, wor
 	case way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY:
 		text, err = k.fetchShared(ctx, p.Route)
 	case way == pb.RouteWay_ROUTE_WAY_SOURCE_DIALS && len(p.Route.GetTarget().GetPeer().GetAddresses()) == 0:
-		err = backend.Fail("UNAVAILABLE", "the target listens at no address") // so there is no call to wait for
+		err = backend.Fail("UNAVAILABLE", "the target is not listening on any address") // so there is no call to wait for
 	case w == nil:
-		err = backend.Fail("UNSUPPORTED", "this daemon does not have this way")
+		err = backend.Fail("UNSUPPORTED", "this daemon does not support this transport")
 	case way == pb.RouteWay_ROUTE_WAY_RSYNC_SSH:
 		text, err = k.fetchByLogin(ctx, p, w)
 	default:
@@ -150,9 +150,9 @@ func (k *withWays) fetch(ctx context.Context, p RouteProbe, way pb.RouteWay, wor
 	case err != nil:
 		return nil, err
 	case nonce == "":
-		return nil, backend.Fail("UNAVAILABLE", "what came is no probe file of this route")
+		return nil, backend.Fail("UNAVAILABLE", "the received file is not a probe file of this route")
 	case nonce != p.Nonce && !working: // a way that has proven itself may see the source's next probe before this side is asked
-		return nil, backend.Fail("UNAVAILABLE", "the probe file that came is not the latest: the way may lead to a stale copy of the outbox")
+		return nil, backend.Fail("UNAVAILABLE", "the received probe file is not the latest: the transport may lead to a stale copy of the outbox")
 	}
 	return text, nil
 }
@@ -177,7 +177,7 @@ func (k *withWays) fetchShared(ctx context.Context, r *pb.Route) ([]byte, error)
 			return f.text, f.err
 		case <-earlier.(chan struct{}):
 		case <-ctx.Done():
-			return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q does not answer", archive.SharedMarker(r))
+			return nil, backend.Fail("UNAVAILABLE", "the shared outbox %q does not respond", archive.SharedMarker(r))
 		}
 	}
 }

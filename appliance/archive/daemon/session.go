@@ -114,7 +114,7 @@ func (s *session) handle(f *frame.Frame) error {
 		s.reportsAck(p.CopyReportsAck)
 	case *pb.Envelope_ProtocolError:
 		e := p.ProtocolError.GetError()
-		err := fault.New(fault.Incompatible, "control reports %s: %s", e.GetCode(), e.GetMessage())
+		err := fault.New(fault.Incompatible, "the server reports %s: %s", e.GetCode(), e.GetMessage())
 		s.d.tell(Notice{What: WhatProtocol, Generation: s.generation, Code: e.GetCode(), Err: err})
 		if p.ProtocolError.GetFatal() {
 			return err
@@ -135,7 +135,7 @@ func (s *session) beat() error {
 		sequence := s.beats
 		s.mu.Unlock()
 		if missing >= missedBeats {
-			return fault.New(fault.Timeout, "control did not acknowledge %d heartbeats", missing)
+			return fault.New(fault.Timeout, "the server did not acknowledge %d heartbeats", missing)
 		}
 		hb := &pb.Heartbeat{Sequence: sequence, SentAt: timestamppb.New(s.d.o.Clock.Now()), OutboxDepth: s.d.outboxDepth(s.ctx),
 			BusyWorkers: s.d.busyWorkers()}

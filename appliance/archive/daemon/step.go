@@ -69,8 +69,8 @@ func (d *Daemon) stateFull(err error) error {
 }
 
 func (d *Daemon) makeRoom() string {
-	return fmt.Sprintf("daemon %s could not write its database: the disk of its data_dir is full or busy; make room there, "+
-		"and its jobs go on by themselves", d.o.Name)
+	return fmt.Sprintf("daemon %s could not write its database: the disk of its data_dir is full or busy; free some space there, and its "+
+		"jobs continue automatically", d.o.Name)
 }
 
 // gone is nil for a lease that has ended: the runner looks at the job anew.
@@ -168,7 +168,8 @@ func (d *Daemon) confirmation(w *work) func(context.Context) error {
 		}
 		now := d.o.Clock.Now().Round(0) // the date: the monotonic clock stands still while a machine sleeps
 		if now.Sub(last).Abs() > archive.PurgeDelay {
-			return &StepError{Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_TIMEOUT, "the purge had to wait; it goes on when the target's copy is proven again")}
+			return &StepError{Detail: valid.Detail(pb.ErrorCode_ERROR_CODE_TIMEOUT, "the purge had to wait; it continues when the "+
+				"target's copy is verified again")}
 		}
 		last = now
 		return nil

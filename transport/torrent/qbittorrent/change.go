@@ -65,7 +65,7 @@ func (d *Driver) Add(ctx context.Context, a client.Add) error {
 		})
 	switch {
 	case status == http.StatusUnsupportedMediaType:
-		return backend.Fail("UNSUPPORTED_FORMAT", "qBittorrent does not take the torrent file")
+		return backend.Fail("UNSUPPORTED_FORMAT", "qBittorrent rejects the torrent file")
 	case failed || status == http.StatusConflict:
 		return backend.Fail("RESOURCE_CONFLICT", "qBittorrent does not add the torrent: it has it already, or its log says why")
 	}
@@ -80,7 +80,7 @@ func (d *Driver) Arrange(ctx context.Context, handle string, a client.Add, c cli
 	for _, r := range c.Renames {
 		status, err := d.post(ctx, "torrents/renameFile", url.Values{"hash": {handle}, "oldPath": {r.From}, "newPath": {r.To}})
 		if status == http.StatusConflict {
-			return backend.Fail("PATH_CONFLICT", "qBittorrent does not take the name %q", r.To).With("path", r.To)
+			return backend.Fail("PATH_CONFLICT", "qBittorrent rejects the name %q", r.To).With("path", r.To)
 		}
 		if err != nil {
 			return err

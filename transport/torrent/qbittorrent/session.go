@@ -129,8 +129,8 @@ func (d *Driver) session(ctx context.Context, over int) (int, error) {
 }
 
 func (d *Driver) refuse(what string) error {
-	d.refused = client.Unavailable(client.TopicPassword, "qBittorrent refuses %s; it is not tried again, for qBittorrent would ban this address: "+
-		"mend it and restart the daemon", what)
+	d.refused = client.Unavailable(client.TopicPassword, "qBittorrent refuses %s; it is not tried again, because qBittorrent would ban "+
+		"this address: correct it and restart the daemon", what)
 	return d.refused
 }
 

@@ -84,7 +84,7 @@ func (p *Peer) failed(ctx context.Context, err error) error {
 		errno   syscall.Errno
 		network net.Error
 	)
-	why := "the connection broke off"
+	why := "the connection was lost"
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -101,20 +101,20 @@ func (p *Peer) failed(ctx context.Context, err error) error {
 	case errors.As(err, &errno):
 		why = errno.Error()
 	case errors.As(err, &network) && network.Timeout():
-		why = "it does not answer in time"
+		why = "it timed out"
 	}
 	return client.Unavailable(client.TopicReach, "%s at %s cannot be reached: %s", p.Name, p.host, why)
 }
 
 // Stranger is the error of an answer that the client would not give.
 func (p *Peer) Stranger() error {
-	return client.Unavailable(client.TopicReach, "what answers at %s is not the interface of %s; see whether the address is right", p.URL, p.Name)
+	return client.Unavailable(client.TopicReach, "the service at %s is not the interface of %s; check the address", p.URL, p.Name)
 }
 
 // Unexpected is the error of a status that a call has no meaning for.
 func (p *Peer) Unexpected(call string, status int) error {
 	if status/100 == 3 {
-		return client.Unavailable(client.TopicReach, "%s leads to another address, where no password is sent; configure that one", p.URL)
+		return client.Unavailable(client.TopicReach, "%s redirects to another address, where no password is sent; configure that one", p.URL)
 	}
 	return client.Unavailable(client.TopicReach, "%s at %s answers %s with HTTP status %d", p.Name, p.URL, call, status)
 }

@@ -142,15 +142,15 @@ func (d *Driver) turnedAway(method string, resp *http.Response) error {
 		if d.o.Username == "" && d.o.Password.IsZero() {
 			d.refused = client.Unavailable(client.TopicPassword, "Transmission asks for a user name and a password, and none is configured")
 		} else {
-			d.refused = client.Unavailable(client.TopicPassword, "Transmission refuses the user name or the password; it is not tried again: "+
-				"mend it and restart the daemon")
+			d.refused = client.Unavailable(client.TopicPassword, "Transmission refuses the user name or the password; it is not tried "+
+				"again: correct it and restart the daemon")
 		}
 		return d.refused
 	case http.StatusForbidden:
-		return client.Unavailable(client.TopicReach, "Transmission does not let this machine in: put its address into rpc-whitelist, or restart "+
+		return client.Unavailable(client.TopicReach, "Transmission refuses this machine: put its address into rpc-whitelist, or restart "+
 			"Transmission if it has had too many wrong passwords")
 	case http.StatusMisdirectedRequest:
-		return client.Unavailable(client.TopicReach, "Transmission does not answer to that host name: put it into rpc-host-whitelist, or use its address")
+		return client.Unavailable(client.TopicReach, "Transmission rejects that host name: put it into rpc-host-whitelist, or use its address")
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
 		return d.peer.Stranger()
 	}

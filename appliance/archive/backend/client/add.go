@@ -99,7 +99,8 @@ func (b *Backend) add(ctx context.Context, v *view, s Settings, proven *verify.R
 	}
 	if found && b.local(t.Dir) != b.local(dir) {
 		at, _ := b.MapPath(t.Dir)
-		return nil, backend.Fail("RESOURCE_CONFLICT", "%s has the torrent %q already, at its %s", v.about.Name, shown(m.Name), shown(t.Dir)).
+		return nil, backend.Fail("RESOURCE_CONFLICT", "%s already has the torrent %q, at its path %s",
+			v.about.Name, shown(m.Name), shown(t.Dir)).
 			With("root_id", at.RootID).With("path", shown(at.Dir))
 	}
 	if found && (t.Activity == Running || !hasNote(v.root, v.id, addingNote)) {
@@ -194,7 +195,8 @@ func (b *Backend) hadBefore(ctx context.Context, plan *view, proven *verify.Resu
 	}
 	for i := range v.files {
 		if v.files[i].selected != plan.files[i].selected {
-			return nil, backend.Fail("RESOURCE_CONFLICT", "%s has the torrent %q already, with another selection", v.about.Name, shown(v.m.Name))
+			return nil, backend.Fail("RESOURCE_CONFLICT", "%s already has the torrent %q, with a different selection",
+				v.about.Name, shown(v.m.Name))
 		}
 	}
 	if err := b.learnProven(ctx, v, proven); err != nil {
@@ -261,7 +263,7 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 		left, err := b.changes(ctx, v, a)
 		done := len(left.Wanted)+len(left.Unwanted)+len(left.Renames) == 0
 		if err == nil && !done && waited > patience {
-			err = backend.Fail("UNSAFE_STATE", "%s does not take the selection or the names of the files of %q", v.about.Name, shown(v.m.Name))
+			err = backend.Fail("UNSAFE_STATE", "%s does not accept the file selection or file names of %q", v.about.Name, shown(v.m.Name))
 		}
 		return done, err
 	})
@@ -282,7 +284,8 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	}
 	v.t = t
 	if b.local(t.Dir) != b.local(a.Dir) || t.Managed || t.Activity == Running {
-		return backend.Fail("UNSAFE_STATE", "%s has not taken %q stopped and at its %s, as it was told", v.about.Name, shown(v.m.Name), shown(a.Dir))
+		return backend.Fail("UNSAFE_STATE", "%s did not add %q as requested: stopped, and at its path %s",
+			v.about.Name, shown(v.m.Name), shown(a.Dir))
 	}
 	if v.incomplete() < 0 {
 		if err := b.convince(ctx, v); err != nil {
@@ -317,7 +320,7 @@ func (b *Backend) changes(ctx context.Context, v *view, a Add) (c Changes, err e
 		}
 		for _, name := range []string{from, from + v.about.Suffix} { // the client would move it over the content
 			if _, err := v.root.Lstat(path.Join(v.at.Dir, name)); !beneath.IsNotFound(err) {
-				return c, backend.Fail("PATH_CONFLICT", "%s cannot be told that %s is called %s while something has the old name; move that away",
+				return c, backend.Fail("PATH_CONFLICT", "%s cannot rename %s to %s while another file has the old name; move that away",
 					v.about.Name, shown(from), shown(to)).With("path", shown(name))
 			}
 		}
@@ -332,7 +335,8 @@ func (b *Backend) convince(ctx context.Context, v *view) (err error) {
 		return nil
 	}
 	if v.t.Diverted {
-		return backend.Fail("UNSAFE_STATE", "%s holds %q incomplete, and a check might move it to the incomplete folder; turn that off for this torrent",
+		return backend.Fail("UNSAFE_STATE", "%s reports %q as incomplete, and a check might move it to the incomplete folder; turn that "+
+			"off for this torrent",
 			v.about.Name, shown(v.m.Name))
 	}
 	for i, t := range v.m.Files {
@@ -367,7 +371,7 @@ func (b *Backend) disagreement(ctx context.Context, v *view) error {
 		return v.wantsMore()
 	}
 	f := &v.files[v.listed()[i]]
-	return backend.Fail("RESOURCE_INCOMPLETE", "%s does not accept %s, which was read and is right; see whether its user may read the file (mode %04o, owner %d:%d)",
+	return backend.Fail("RESOURCE_INCOMPLETE", "%s does not accept %s, which was verified; check that its user can read the file (mode %04o, owner %d:%d)",
 		v.about.Name, shown(f.name), f.stat.Mode.Perm(), f.stat.UID, f.stat.GID).With("path", shown(f.name))
 }
 
@@ -384,7 +388,8 @@ func (v *view) wantsMore() error {
 				"unselect that file at the source", v.about.Name, name).With("path", name)
 		}
 	}
-	return backend.Fail("RESOURCE_INCOMPLETE", "%s has every selected file of %q, and still holds it incomplete; see its log", v.about.Name, shown(v.m.Name))
+	return backend.Fail("RESOURCE_INCOMPLETE", "%s has every selected file of %q, but still reports it as incomplete; see its log",
+		v.about.Name, shown(v.m.Name))
 }
 
 // added ends an addition. The torrent file is kept if the client does not give it back.

@@ -77,7 +77,7 @@ func (b *Backend) Diagnose(ctx context.Context) []Finding {
 		f.fail(TopicReach, err)
 		return f
 	}
-	f.add(TopicPassword, Good, "%s lets this daemon in", a.Name)
+	f.add(TopicPassword, Good, "%s accepts this daemon's login", a.Name)
 	if a.Untried {
 		f.add(TopicVersion, Warning, "%s %s is newer than every version that is known to work; try a small torrent first", a.Name, a.Version)
 	} else {
@@ -121,16 +121,17 @@ func (b *Backend) diagnosePaths(ctx context.Context, f *findings, a *About, list
 	for _, dir := range slices.Sorted(maps.Keys(dirs)) {
 		switch err := b.provePath(ctx, a, dir); {
 		case errors.As(err, new(unwritable)):
-			f.add(TopicPathMap, Warning, "no file can be put into %s, so its path cannot be proven and nothing can arrive there: %s", b.local(dir),
+			f.add(TopicPathMap, Warning, "cannot write to %s, so its path cannot be tested and it cannot receive content: %s", b.local(dir),
 				backend.Detail(err).GetMessage())
 		case err != nil:
 			f.fail(TopicPathMap, err)
 		default:
-			f.add(TopicPathMap, Good, "%s finds in its %s what is put into %s", a.Name, dir, b.local(dir))
+			f.add(TopicPathMap, Good, "%s sees at its path %s the files written to %s", a.Name, dir, b.local(dir))
 		}
 	}
 	if len(outside) > 0 {
-		f.add(TopicPathMap, Warning, "%d of %d torrents lie below no content root and cannot be copied, such as those in the client's %s; add a root or map the path",
+		f.add(TopicPathMap, Warning, "%d of %d torrents are outside the content roots and cannot be copied, such as those in the "+
+			"client's %s; add a root or map the path",
 			len(outside), len(list), shown(outside[0].Dir))
 	}
 }
@@ -211,8 +212,8 @@ func diagnoseSettings(f *findings, a *About, list []Torrent) {
 	}
 	switch {
 	case a.Diverts && a.IncompleteDir != "":
-		f.add(TopicIncompleteFolder, Warning, "%s moves a torrent to %s when a check finds one wrong piece, over what lies there; torrents that arrive by a job "+
-			"are exempt, its %d others are not", a.Name, shown(a.IncompleteDir), diverted)
+		f.add(TopicIncompleteFolder, Warning, "%s moves a torrent to %s when a check finds one wrong piece, overwriting files there; "+
+			"torrents that arrive by a job are exempt, its %d others are not", a.Name, shown(a.IncompleteDir), diverted)
 	case diverted > 0:
 		f.add(TopicIncompleteFolder, Warning, "%d torrents have an incomplete folder of their own, to which %s moves them when a check finds one wrong piece",
 			diverted, a.Name)

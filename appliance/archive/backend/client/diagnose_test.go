@@ -42,7 +42,7 @@ func diagnosis(t *testing.T, start starter) {
 
 	elsewhere := t.TempDir()
 	all = r.with(func(o *client.Options) { o.Roots = rootAt(t, elsewhere) }).Diagnose(t.Context())
-	wantFinding(t, all, client.TopicPathMap, client.Warning, "1 of 1 torrents lie below no content root")
+	wantFinding(t, all, client.TopicPathMap, client.Warning, "1 of 1 torrents are outside the content roots")
 	all = r.with(func(o *client.Options) {
 		o.Roots, o.Paths = rootAt(t, elsewhere), []client.Mapping{{Client: r.dir, Local: elsewhere}}
 	}).Diagnose(t.Context())

@@ -112,7 +112,7 @@ type Settings struct {
 type Tuning = json.RawMessage
 
 // ErrTuning is the error of Tune for what its Tuning cannot have given.
-var ErrTuning = errors.New("not the tuning of a torrent")
+var ErrTuning = errors.New("invalid torrent settings")
 
 // Untuned is the error of a Tune that has set all but some settings.
 type Untuned struct {

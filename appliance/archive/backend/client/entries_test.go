@@ -409,7 +409,7 @@ func TestClientThatCannotReadTheFilesDoesNotKeepTheTorrent(t *testing.T) {
 		s := r.lay("")
 		must(t, os.Chmod(r.dir+"/show/a", 0o600))
 		_, err := r.AddStopped(t.Context(), s.at(""))
-		wantError(t, err, "RESOURCE_INCOMPLETE", "does not accept show/a, which was read and is right; see whether its user may read the file (mode 0600")
+		wantError(t, err, "RESOURCE_INCOMPLETE", "does not accept show/a, which was verified; check that its user can read the file (mode 0600")
 		r.wantEmptyClient()
 	})
 }

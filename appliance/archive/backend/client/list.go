@@ -147,7 +147,7 @@ func summarize(a *About, t *Torrent, s shape, at backend.Location, w *watch) *ar
 		m.NewestMtime = w.newest.Message()
 	}
 	if t.Activity == Broken {
-		m.Problem = a.Name + " does not find its files or cannot use them; see whether their disk is mounted"
+		m.Problem = a.Name + " does not find its files or cannot use them; check that their disk is mounted"
 	}
 	if year := t.Added.Year(); year >= 2000 && year < 2200 {
 		m.AddedAt = timestamppb.New(t.Added)

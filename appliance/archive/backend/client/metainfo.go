@@ -68,14 +68,14 @@ func (b *Backend) clientsMetainfo(ctx context.Context, t Torrent) ([]byte, *torr
 // readTorrentFile reads in the client's own folder.
 func (b *Backend) readTorrentFile(t Torrent) ([]byte, error) {
 	fail := func(why string) error {
-		return noMetainfo{backend.Fail("UNSUPPORTED", "the torrent file of %q cannot be had: %s", shown(t.Name), why)}
+		return noMetainfo{backend.Fail("UNSUPPORTED", "the torrent file of %q is unavailable: %s", shown(t.Name), why)}
 	}
 	dir := b.o.TorrentsDir
 	if dir == "" {
 		dir = b.local(path.Dir(t.File))
 	}
 	if dir == "" || !strings.HasSuffix(t.File, ".torrent") {
-		return nil, fail("this client does not hand it out, and the configuration does not say where its folder of torrent files is")
+		return nil, fail("this client does not export it, and the configuration does not say where its folder of torrent files is")
 	}
 	root, err := beneath.Open(dir, beneath.Options{})
 	if err != nil {

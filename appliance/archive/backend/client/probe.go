@@ -101,7 +101,7 @@ func (b *Backend) findsTorrent(ctx context.Context, dir, name string) (seen bool
 		return false, err
 	}
 	// Transmission checks one torrent at a time, so the probe may have to wait for hours.
-	bounded, cancel := context.WithTimeoutCause(ctx, time.Minute, Unavailable(TopicPathMap, "the torrent client is busy with checking, so the path map cannot be proven now"))
+	bounded, cancel := context.WithTimeoutCause(ctx, time.Minute, Unavailable(TopicPathMap, "the torrent client is busy checking, so the path map cannot be tested now"))
 	defer cancel()
 	t, err := b.verdict(bounded, m.V1Hex(), true)
 	if err != nil {

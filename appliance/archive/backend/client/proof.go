@@ -210,7 +210,7 @@ func (b *Backend) Check(ctx context.Context, id string, progress func(verify.Pro
 	b.memory.looked(v, out.ContentRevision, b.o.Clock.Now())
 	if i := r.FirstBad; i >= 0 && r.Files[i].State == verify.Unproven {
 		name := shown(v.m.Files[i].Path)
-		out.Err = backend.Fail("RESOURCE_INCOMPLETE", "the file %s shares a piece with a file that is not there, or not right", name).With("path", name)
+		out.Err = backend.Fail("RESOURCE_INCOMPLETE", "the file %s shares a piece with a file that is missing or corrupt", name).With("path", name)
 	} else {
 		out.Err = r.Err(verify.Content{Torrent: v.m})
 	}

@@ -239,5 +239,5 @@ func (b *Backend) retune(ctx context.Context, v *view, e entry) (warning string,
 			return "", err
 		}
 	}
-	return v.about.Name + " has the torrent again, but these were not put back: " + strings.Join(lost, "; "), nil
+	return v.about.Name + " has the torrent again, but these were not restored: " + strings.Join(lost, "; "), nil
 }

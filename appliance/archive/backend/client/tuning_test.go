@@ -103,14 +103,14 @@ func TestRefusedSettingsAreNamedAndTheTorrentSeeds(t *testing.T) {
 		r.p.Seed(t, s.raw, clienttest.Torrent{})
 		lost, kept := "", `"uploadLimit":70`
 		if r.qbittorrent() {
-			lost, kept = "put back: upload limit", `"super_seeding":true`
+			lost, kept = "restored: upload limit", `"super_seeding":true`
 			r.p.Do(t, "torrents/setUploadLimit", map[string]any{"hashes": s.hash, "limit": "71680"})
 			r.p.Do(t, "torrents/setSuperSeeding", map[string]any{"hashes": s.hash, "value": "true"})
 			r.p.Mock.Fail(func(call string) bool { return call == "torrents/setUploadLimit" })
 		} else {
 			r.p.Do(t, "torrent-set", map[string]any{"ids": []string{s.hash}, "uploadLimit": 70, "group": "slow"})
 			if r.p.Mock.RefuseGroups(); r.p.Version >= "4" {
-				lost = "put back: bandwidth group"
+				lost = "restored: bandwidth group"
 			}
 		}
 		_, err := r.RemoveEntry(t.Context(), s.id, "job")

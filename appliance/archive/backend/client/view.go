@@ -143,7 +143,7 @@ func (b *Backend) clientsFiles(ctx context.Context, v *view) ([]File, error) {
 		return nil, err
 	}
 	if !slices.EqualFunc(list, v.listed(), func(f File, i int) bool { return f.Bytes == v.m.Files[i].Bytes }) {
-		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s lists other files of %q than its torrent file has", v.about.Name, shown(v.m.Name))
+		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s lists files of %q that differ from its torrent file", v.about.Name, shown(v.m.Name))
 	}
 	return list, nil
 }

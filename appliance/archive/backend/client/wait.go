@@ -112,7 +112,7 @@ func restless(t Torrent) error {
 	if why == "" {
 		why = "the client does not stop it"
 	}
-	return backend.Fail("UNSAFE_STATE", "the torrent %q does not come to rest: %s", shown(t.Name), why)
+	return backend.Fail("UNSAFE_STATE", "the torrent %q is still busy: %s", shown(t.Name), why)
 }
 
 // start starts a torrent that the client holds complete, and stops it at once if it then downloads. One that has reached its
@@ -141,7 +141,8 @@ func (b *Backend) start(ctx context.Context, handle string, forced bool) (Torren
 	if err := b.stop(ctx, handle); err != nil {
 		return t, err
 	}
-	return t, backend.Fail("UNSAFE_STATE", "the torrent client missed some of %q when it was started, and was stopped at once", shown(t.Name))
+	return t, backend.Fail("UNSAFE_STATE", "the torrent client found parts of %q missing when it was started, and was stopped at once",
+		shown(t.Name))
 }
 
 // forget removes a torrent without its files. The client's answer to that tells nothing, so it is asked until it is gone.
@@ -152,7 +153,7 @@ func (b *Backend) forget(ctx context.Context, handle string) error {
 	return b.poll(ctx, func(waited time.Duration) (bool, error) {
 		list, err := b.o.Driver.Get(ctx, handle)
 		if err == nil && len(list) > 0 && waited > patience {
-			err = backend.Fail("TIMEOUT", "the torrent client still lists %q, which it was told to forget", shown(list[0].Name))
+			err = backend.Fail("TIMEOUT", "the torrent client still lists %q after its removal", shown(list[0].Name))
 		}
 		return len(list) == 0, err
 	})

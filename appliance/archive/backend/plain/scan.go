@@ -284,7 +284,7 @@ func (b *Backend) ambiguous(t *torrentRef, ties []place) error {
 	for _, p := range ties[:min(len(ties), 10)] {
 		names = append(names, b.o.Roots[p.root].ID+":"+shown(join(p.dir, t.name)))
 	}
-	return backend.Fail("RESOURCE_CONFLICT", "the content of %q was found in %d places that fit equally; say in the torrent's sidecar which one it is",
+	return backend.Fail("RESOURCE_CONFLICT", "the content of %q was found in %d places that match equally well; choose one in the torrent's sidecar",
 		shown(t.name), len(ties)).With("places", strings.Join(names, ", "))
 }
 

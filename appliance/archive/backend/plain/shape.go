@@ -100,7 +100,7 @@ func (s *snapshot) odd() error {
 		case archivepb.FileKind_FILE_KIND_DIRECTORY:
 			continue
 		case archivepb.FileKind_FILE_KIND_UNCARRIED:
-			return backend.Fail("UNSUPPORTED_FORMAT", "%s cannot be carried: %s", shown(f.path), f.reason).With("path", shown(f.path))
+			return backend.Fail("UNSUPPORTED_FORMAT", "%s cannot be copied: %s", shown(f.path), f.reason).With("path", shown(f.path))
 		}
 		if err := pathrule.Check(pathrule.Raw(f.path)); err != nil {
 			return err

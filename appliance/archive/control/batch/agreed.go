@@ -48,7 +48,7 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 	case fresh.Files > a.Files:
 		return fmt.Sprintf("it would take %d files, not %d", fresh.Files, a.Files)
 	case fresh.Carried > a.Carried:
-		return fmt.Sprintf("it would carry %s, not %s", human.Size(fresh.Carried), human.Size(a.Carried))
+		return fmt.Sprintf("it would transfer %s, not %s", human.Size(fresh.Carried), human.Size(a.Carried))
 	case fresh.LeftOut > a.LeftOut || fresh.Dropped > a.Dropped:
 		return "more would be left out"
 	}
@@ -60,7 +60,8 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 	return ""
 }
 
-// gist is a warning without its numbers and the names that it quotes or lists.
+// gist is a warning without its numbers and the names that it quotes or lists. Stored previews are compared by it, so
+// rewording a warning before its first colon stops the items that were queued before the upgrade.
 func gist(warning string) string {
 	var b strings.Builder
 	quoted, escaped := false, false

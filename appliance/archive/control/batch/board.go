@@ -103,7 +103,7 @@ func (b *board) blocked(batch *Batch, l lane, named uuid.UUID) string {
 		case !m.Online:
 			return fmt.Sprintf("daemon %s is offline", m.Name)
 		case m.Barred:
-			return fmt.Sprintf("daemon %s gets no jobs while two databases answer to its id", m.Name)
+			return fmt.Sprintf("daemon %s gets no jobs while two databases use its id", m.Name)
 		}
 	}
 	if l.operation == transferJob {

@@ -131,7 +131,8 @@ func (s Selection) Gaps(daemon string, tells bool, u inventory.Unhashed, listed 
 	switch {
 	case len(s.Labels)+len(s.Categories) > 0:
 	case !tells:
-		gaps = append(gaps, fmt.Sprintf("daemon %s is too old to tell what it has not hashed yet, and that is left out; upgrade it", daemon))
+		gaps = append(gaps, fmt.Sprintf("daemon %s is too old to report content that it has not hashed yet, which is left out; upgrade it",
+			daemon))
 	case u.Others > 0:
 		gaps = append(gaps, fmt.Sprintf("daemon %s has %d more resources to hash than it could name; they are left out until it has", daemon, u.Others))
 	}

@@ -22,7 +22,7 @@ func TestEveryGapOfAPreviewIsAnnounced(t *testing.T) {
 			}
 		}
 	}
-	warned(r.preview("nas", "attic", nil), "nas is too old to tell")
+	warned(r.preview("nas", "attic", nil), "nas is too old to report")
 
 	// Too much to wait for; alpha has been listed since.
 	leftOut, err := archive.Stored(&pb.Unhashed{Count: 5, Resources: []*pb.UnhashedResource{
@@ -34,7 +34,7 @@ func TestEveryGapOfAPreviewIsAnnounced(t *testing.T) {
 	r.resources = append(r.resources, resource("", "", "elsewhere"))
 	id := r.preview("nas", "attic", nil)
 	r.says(id, "alpha", Queued, "")
-	r.says(id, "huge", Refused, "has not hashed it yet")
+	r.says(id, "huge", Refused, "is still hashing it")
 	warned(id, "3 more resources", "1, such as elsewhere")
 
 	r.resources = append(r.resources, resource("media", "", "huge"))

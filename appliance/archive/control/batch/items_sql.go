@@ -122,7 +122,7 @@ func releaseHeld(tx *store.Tx) error {
 
 // cancelItems ends the items of a batch that have no job; itemNo 0: all of them.
 func cancelItems(tx *store.Tx, batchNo, itemNo int64) error {
-	_, err := tx.Exec(`UPDATE archive_batch_items SET state = 'cancelled', detail = 'a person took it out of the queue', ended_at = ?1, retry_at = NULL,
+	_, err := tx.Exec(`UPDATE archive_batch_items SET state = 'cancelled', detail = 'a user removed it from the queue', ended_at = ?1, retry_at = NULL,
 		holder_id = NULL WHERE state IN ('new', 'queued') AND batch_no = ?2 AND ?3 IN (0, item_no)`, tx.Now(), batchNo, itemNo)
 	return err
 }

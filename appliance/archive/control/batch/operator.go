@@ -41,7 +41,7 @@ func (w *Wish) complete() error {
 		return fault.Field("hours", "%v", err)
 	}
 	if r.Operation != transferJob && (r.Destination != nil || w.Dir != nil) {
-		return fault.Field("destination", "is for what is carried: transfer, move and refresh")
+		return fault.Field("destination", "applies only to transfer, move and refresh")
 	}
 	if w.Dir != nil {
 		if err := pathrule.CheckDir(*w.Dir); err != nil {
@@ -145,7 +145,7 @@ func (q *Queue) Retry(ctx context.Context, ref, by string) (uuid.UUID, error) {
 			return err
 		}
 		if b.Operation == OfPolicy {
-			return fault.New(fault.Conflict, "the batch is a policy's: retry the policy")
+			return fault.New(fault.Conflict, "the batch belongs to a policy: retry the policy")
 		}
 		if w, err = selectWish(tx, b.No); err != nil || b.State == NoPreview {
 			return err
@@ -217,7 +217,7 @@ func (q *Queue) Cancel(ctx context.Context, ref string, items []int64) error {
 			return eachQueued(tx, b, items, func(it *Item) error { return cancelItems(tx, b.No, it.No) })
 		}
 		if b.Operation == OfPolicy {
-			return fault.New(fault.Conflict, "the batch is a policy's: pause it, or disable the policy")
+			return fault.New(fault.Conflict, "the batch belongs to a policy: pause it, or disable the policy")
 		}
 		b.State, b.EndedAt = Withdrawn, tx.Now()
 		no := b.No

@@ -140,7 +140,7 @@ func (p *previewer) item(c choice, claims map[string]string) Item {
 	it.Name, it.Bytes, req.ResourceID = inventory.NameOf(r), r.GetSelectedBytes(), r.GetResource().GetResourceId()
 	if c.unhashed() {
 		it.Bytes = r.GetLogicalBytes()
-		return refuse("unhashed", "daemon %s has not hashed it yet, and is at it; `signalbox batches retry BATCH` takes it up later", p.source.Name)
+		return refuse("unhashed", "daemon %s is still hashing it; run `signalbox batches retry BATCH` later", p.source.Name)
 	}
 	req.Origin = job.Origin{Batch: p.batch.ID, Reason: fmt.Sprintf("batch %s: %s", p.batch.ID.String()[:8], p.batch.Title)}
 	if p.target != nil {

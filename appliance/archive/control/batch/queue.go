@@ -285,10 +285,10 @@ func (it *Item) follow(j jobFacts, now time.Time) bool {
 	case j.state == pb.JobState_JOB_STATE_FAILED:
 		it.end(Failed, j.detail, now)
 		if it.Request.EvictAfter && j.operation == evictJob {
-			it.Detail = "it is copied and not given up: " + j.detail
+			it.Detail = "copied, but the source was not evicted: " + j.detail
 		}
 	case j.state == pb.JobState_JOB_STATE_CANCELLED:
-		it.end(Cancelled, "a person cancelled its job", now)
+		it.end(Cancelled, "a user cancelled its job", now)
 	case j.state == pb.JobState_JOB_STATE_COMPLETED && it.Request.EvictAfter && j.operation == transferJob:
 		switch {
 		case j.followUp != 0:
@@ -296,7 +296,7 @@ func (it *Item) follow(j jobFacts, now time.Time) bool {
 		case j.intent == decide.Stopped:
 			it.end(Cancelled, "it is copied; the move was cancelled, so the source was not evicted", now)
 		default:
-			it.end(Failed, "its transfer was taken as completed by a person, so the source was not given up", now)
+			it.end(Failed, "a user marked its transfer as completed, so the source was not evicted", now)
 		}
 	case j.state == pb.JobState_JOB_STATE_COMPLETED, j.operation == evictJob && j.committed && j.wait == pb.WaitReason_WAIT_REASON_RETENTION:
 		it.end(Done, "", now)

@@ -46,7 +46,7 @@ func TestOrderPauseAndLimits(t *testing.T) {
 	r.running("a")
 	r.says(second, "f", Queued, "the batch is paused")
 	r.must(r.Cancel(ctx, second, nil))
-	r.says(second, "f", Cancelled, "a person")
+	r.says(second, "f", Cancelled, "a user")
 	if err := r.Start(ctx, second, "ann"); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a cancelled batch is started: %v", err)
 	}
@@ -150,7 +150,7 @@ func TestAMoveIsDoneWhenTheSourceIsInTheTrash(t *testing.T) {
 	r.endJob("b", pb.JobState_JOB_STATE_FAILED)
 	r.running("a")
 	r.says(id, "a", Done, "")
-	r.says(id, "b", Failed, "copied and not given up")
+	r.says(id, "b", Failed, "copied, but the source was not evicted")
 }
 
 // A full disk costs a preview now and then, however many items wait for it.
@@ -168,7 +168,7 @@ func TestThousandsOfItemsWaitCheaply(t *testing.T) {
 		t.Errorf("%d previews in four rounds", r.fresh)
 	}
 	r.running("")
-	r.says(id, "r00050", Queued, "daemon attic had no room")
+	r.says(id, "r00050", Queued, "daemon attic had no space")
 	r.tamper = nil
 	r.must(r.Pause(t.Context(), id, false))
 	r.running("r00000 r00001")

@@ -132,7 +132,7 @@ func (v *viewer) batches(list []Batch) (out []View, err error) {
 
 func (v *viewer) waits(b *Batch, it *Item) term.Sentence {
 	if _, checking := v.checking[it.No]; checking {
-		return term.Plain("its fresh preview is being made")
+		return term.Plain("it is being previewed again")
 	}
 	if why := v.board.waits(b, it); why.String() != "" {
 		return why
@@ -144,7 +144,7 @@ func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
 	out := ItemView{Item: it, Source: v.board.machines[it.SourceNo], Target: v.board.machines[it.TargetNo], Why: it.Detail}
 	switch it.State {
 	case Unchecked:
-		out.Why = "the preview has not come to it"
+		out.Why = "not previewed yet"
 	case Queued:
 		out.Why = v.waits(b, &it).String()
 	}
@@ -192,7 +192,7 @@ func (q *Queue) Wait(ctx context.Context, ref string) error {
 		select {
 		case <-w.C():
 		case <-ctx.Done():
-			return fault.Wrap(fault.Canceled, context.Cause(ctx), "the batch was not waited for")
+			return fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the batch")
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 			return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: fault.Message(err)})
 		}
 	} else if why := it.Agreed.exceeded(agreedOf(&p), req.Refresh); why != "" {
-		return q.setBack(ctx, it, &pb.ErrorDetail{Message: "it is not as it was previewed: " + why})
+		return q.setBack(ctx, it, &pb.ErrorDetail{Message: "it has changed since the preview: " + why})
 	}
 	_, err = q.o.Jobs.Start(ctx, p.ID, job.StartOptions{Within: func(tx *store.Tx, jobNo int64) error { return q.take(tx, it.No, jobNo, routes) }},
 		job.By{Principal: b.StartedBy})
@@ -150,7 +150,8 @@ func (q *Queue) setBack(ctx context.Context, it *Item, d *pb.ErrorDetail) error 
 			return err
 		}
 		if code == pb.ErrorCode_ERROR_CODE_NO_SPACE {
-			return putOffLane(tx, it, it.RootBytes, fmt.Sprintf("daemon %s had no room for %s, which is no larger", d.GetDetails()["daemon"], it.Name), it.RetryAt)
+			return putOffLane(tx, it, it.RootBytes, fmt.Sprintf("daemon %s had no space for %s, which is no larger",
+				d.GetDetails()["daemon"], it.Name), it.RetryAt)
 		}
 		// They come first next time, so that a cause which is the item's own after all does not stop them.
 		return putOffLane(tx, it, 0, it.Name+" could not start: "+it.Detail, now.Add(it.RetryAt.Sub(now)/2))

@@ -107,12 +107,12 @@ func judge(row Row, ack *pb.CommandAck) (State, string) {
 	case pb.AckStatus_ACK_STATUS_REJECTED:
 		state = Rejected
 	default:
-		return Conflict, "the daemon holds another payload under this id"
+		return Conflict, "the daemon has a different payload with this id"
 	}
 	// A command that the daemon could not read in full has the digest of what it could read.
 	unread := state == Rejected && ack.Error.GetCode() == pb.ErrorCode_ERROR_CODE_UNSUPPORTED
 	if ack.PayloadSha256 != row.SHA256 && !unread {
-		return Conflict, "the daemon's digest of the payload is another one"
+		return Conflict, "the daemon has a different digest of the payload"
 	}
 	if row.State.Answered() && row.State != state && row.State != Conflict {
 		return Conflict, fmt.Sprintf("the daemon answers %s after %s", state, row.State)

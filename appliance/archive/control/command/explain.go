@@ -84,15 +84,15 @@ func (q *Queue) waiting(tx store.Reader, row Row) (string, error) {
 	link, ok := q.owners.Current(row.Daemon.No)
 	switch {
 	case row.State == Parked:
-		return fmt.Sprintf("All %d sends are used up without an answer; a late answer is still taken.", row.Allowance), nil
+		return fmt.Sprintf("All %d attempts went unanswered; a late response is still accepted.", row.Allowance), nil
 	case !owner.Online || !ok:
 		return "The daemon is offline: nothing is sent, and no attempt is spent.", nil
 	case owner.Paused && row.Kind == archive.AssignJob:
-		return "Two databases answer to the daemon's id; it gets no new assignments until one of them stays.", nil
+		return "Two databases use the daemon's id; it gets no new assignments until only one does.", nil
 	}
 	h := q.handlers[row.Kind]
 	if h == nil {
-		return "Nobody handles this kind of command.", nil
+		return "This kind of command has no handler.", nil
 	}
 	may, err := h.MaySend(tx, link, row)
 	switch {
@@ -104,23 +104,24 @@ func (q *Queue) waiting(tx store.Reader, row Row) (string, error) {
 				return why, err
 			}
 		}
-		return "It is held until what comes before it is settled.", nil
+		return "It is held until earlier work has finished.", nil
 	case row.State == Pending:
 		return "It is sent as soon as the connection takes it.", nil
 	case row.Attempts >= row.Allowance:
-		return fmt.Sprintf("Send %d of %d was the last one; sending ends when no answer comes.", row.Attempts, row.Allowance), nil
+		return fmt.Sprintf("Attempt %d of %d was the last; without a response, the command is not sent again.",
+			row.Attempts, row.Allowance), nil
 	}
-	return fmt.Sprintf("There is no answer to send %d of %d; the next follows %s after the last, or after a reconnect.", row.Attempts,
+	return fmt.Sprintf("No response to attempt %d of %d; the next follows %s after the last, or after a reconnect.", row.Attempts,
 		row.Allowance, q.owners.Liveness().CommandRetry.Round(time.Second)), nil
 }
 
 // words says where the command stands.
 func (e *Explanation) words(now time.Time) {
 	r, who := &e.Row, "daemon "+e.Daemon
-	e.WaitsFor, e.NextAction = "nothing", "Nothing: the command is over."
+	e.WaitsFor, e.NextAction = "nothing", "Nothing: the command has finished."
 	if !e.Over() {
 		e.WaitsFor = who
-		e.NextAction = fmt.Sprintf("Look at the daemon: `signalbox daemons show %s`.", r.Daemon.ID)
+		e.NextAction = fmt.Sprintf("Check the daemon: `signalbox daemons show %s`.", r.Daemon.ID)
 	}
 	switch r.State {
 	case Pending:
@@ -139,13 +140,13 @@ func (e *Explanation) words(now time.Time) {
 	case Rejected:
 		e.Summary = fmt.Sprintf("The command was refused by %s: %s.", who, strings.TrimSuffix(r.Ack.GetError().GetMessage(), "."))
 	case Conflict:
-		e.Summary = fmt.Sprintf("What %s answered contradicts what control knows of the command.", who)
+		e.Summary = fmt.Sprintf("The response of %s contradicts the server's record of the command.", who)
 	case Withdrawn:
-		e.Summary = "The command was taken back: it is not sent any more."
+		e.Summary = "The command was withdrawn and will not be sent again."
 	case Superseded:
-		e.Summary = "A newer decision has taken the place of the command."
+		e.Summary = "A newer decision has superseded the command."
 	case Closed:
-		e.Summary = "The command is over."
+		e.Summary = "The command has finished."
 	}
 }
 

@@ -35,15 +35,15 @@ func TestExplain(t *testing.T) {
 	}
 	expect("as soon as")
 	r.expect(s, row)
-	expect("send 1 of 3; the next follows 15s after")
+	expect("attempt 1 of 3; the next follows 15s after")
 	for range 2 {
 		r.clock.Advance(15 * time.Second)
 		r.expect(s, row)
 	}
-	expect("the last one")
+	expect("was the last")
 	r.clock.Advance(15 * time.Second)
 	r.expect(s)
-	expect("used up")
+	expect("went unanswered")
 	told := func(state, summary, waits, action string) {
 		t.Helper()
 		e, err := r.queue.Explain(ctx, row.ID)

@@ -115,7 +115,7 @@ func (q *Queue) Enqueue(tx *store.Tx, n New) (Row, error) {
 	c := n.Command
 	kind := archive.KindOf(c)
 	if q.handlers[kind] == nil {
-		return Row{}, fault.New(fault.Internal, "nobody handles commands of kind %s", kind)
+		return Row{}, fault.New(fault.Internal, "no handler for commands of kind %s", kind)
 	}
 	id, err := commandID(c)
 	if err != nil {

@@ -51,7 +51,7 @@ func TestVerdicts(t *testing.T) {
 		}
 		return x
 	}
-	const good = "safe: 2 copies; every byte at b was read back 24 days ago"
+	const good = "safe: 2 copies; every byte at b was verified 24 days ago"
 	const unsure = "unproven: 2 copies, but whether a and b share a disk is unknown (root.disk in their configurations can say)"
 	for copies, want := range map[string]string{
 		"a, b read":                       good,
@@ -69,9 +69,9 @@ func TestVerdicts(t *testing.T) {
 		"a, b old read":                   unsure,
 		"a offline, b read":               unsure,
 		"a zfs, b zfs read":               unsure,
-		"a, b":                            "unread: 2 copies, but none was ever read back",
-		"a, b long":                       "unread: 2 copies, but the last reading is too old: every byte at b was read back 91 days ago",
-		"a, b, c partial read":            "unread: 2 copies, but none was ever read back",
+		"a, b":                            "unread: 2 copies, but none was ever verified",
+		"a, b long":                       "unread: 2 copies, but the last verification is too old: every byte at b was verified 91 days ago",
+		"a, b, c partial read":            "unread: 2 copies, but none was ever verified",
 		"a sda, b sda read":               "shared: the copies at a and b are on one disk",
 		"a, b linked read":                "shared: the copies at a and b share their bytes (hard links or clones)",
 		"a, b linked, c linked read":      "shared: the copies at a and b share their bytes (hard links or clones)",
@@ -80,7 +80,7 @@ func TestVerdicts(t *testing.T) {
 		"a, a read":                       "single: only a has a copy",
 		"a read, b partial":               "single: only a has a complete copy; the one at b is not",
 		"a partial, b partial":            "incomplete: no copy is complete",
-		"a read, b read, c rotten":        "rotten: f and 1 more are rotten at c",
+		"a read, b read, c rotten":        "rotten: f and 1 more are corrupt at c",
 	} {
 		c := &Content{}
 		for text := range strings.SplitSeq(copies, ", ") {
@@ -279,14 +279,14 @@ func TestOldDaemonsAreSaidToBeUnable(t *testing.T) {
 	r := newRig(t)
 	r.hold(1)
 	key := KeyOf(r.ref(0, 0).Identity)
-	if _, err := r.Scrub(t.Context(), key, r.links[1].Daemon.ID); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "old is unable") {
+	if _, err := r.Scrub(t.Context(), key, r.links[1].Daemon.ID); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "old cannot scrub") {
 		t.Errorf("scrub: %v", err)
 	}
 	if ordered, err := r.Scrub(t.Context(), key, uuid.Nil); err != nil || len(ordered) != 1 {
 		t.Errorf("scrub of all: %v, %v", ordered, err)
 	}
 	r.report(&pb.CopyReport{Resource: r.ref(0, 0), RottenCount: 1})
-	if _, err := r.Mends(t.Context(), key, uuid.Nil, uuid.Nil); err == nil || !strings.Contains(err.Error(), "old is unable") {
+	if _, err := r.Mends(t.Context(), key, uuid.Nil, uuid.Nil); err == nil || !strings.Contains(err.Error(), "old cannot scrub") {
 		t.Errorf("mend: %v", err)
 	}
 }

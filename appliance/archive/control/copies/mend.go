@@ -51,13 +51,13 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 		case rotten == nil:
 			rotten = x
 		case rotten.DaemonNo != x.DaemonNo:
-			return nil, fault.Field("daemon", "is required: the copies at %s and %s are both rotten", rotten.Daemon, x.Daemon)
+			return nil, fault.Field("daemon", "is required: the copies at %s and %s are both corrupt", rotten.Daemon, x.Daemon)
 		}
 	}
 	switch {
 	case rotten == nil && !plain(c.Identity) && slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.Report.GetEditedCount() > 0 }):
-		return nil, fault.New(fault.Conflict, "no file is rotten, but some are gone or have another size; move those that are left away, "+
-			"and `signalbox jobs transfer SOURCE RESOURCE TARGET` brings what is missing")
+		return nil, fault.New(fault.Conflict, "no file is corrupt, but some are missing or differ in size; move those that differ away, "+
+			"then copy the missing files with `signalbox jobs transfer SOURCE RESOURCE TARGET`")
 	case rotten == nil:
 		return nil, fault.New(fault.Conflict, "no rotten file is known there, so there is nothing to mend; `signalbox copies scrub CONTENT` looks for rot")
 	case !rotten.CanScrub:
@@ -67,8 +67,8 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 }
 
 func sources(rotten *Copy, others []*Copy, from uuid.UUID) (list []Mend, err error) {
-	err = fault.New(fault.Conflict, "no other daemon is known to have a copy to mend from; one that was moved may still be in the trash: "+
-		"`signalbox jobs list --open --operation evict` shows those, and `signalbox jobs restore JOB` puts one back")
+	err = fault.New(fault.Conflict, "no other daemon is known to have a copy to repair from; one that was moved may still be in the "+
+		"trash: `signalbox jobs list --open --operation evict` shows those, and `signalbox jobs restore JOB` restores one")
 	if from != uuid.Nil {
 		err = fault.New(fault.Conflict, "must be another daemon that has a copy").At("from")
 	}

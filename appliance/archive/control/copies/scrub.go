@@ -94,7 +94,7 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 
 // Unable is the refusal of a daemon without archive.CapScrub.
 func Unable(daemon string) error {
-	return fault.New(fault.Conflict, "daemon %s is unable to scrub and mend: it does not announce %s; upgrade it", daemon, archive.CapScrub)
+	return fault.New(fault.Conflict, "daemon %s cannot scrub or repair: it does not announce %s; upgrade it", daemon, archive.CapScrub)
 }
 
 // Scrub has the copies of some content read back at once: those of one daemon, or for uuid.Nil of all that are able and

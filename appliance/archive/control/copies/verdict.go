@@ -41,11 +41,11 @@ func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string)
 		return Unread, fmt.Sprintf("%d copies, but %s", n, c.Copies[i].ChangeText())
 	}
 	if youngest.ReadAt.IsZero() {
-		return Unread, fmt.Sprintf("%d copies, but none was ever read back", n)
+		return Unread, fmt.Sprintf("%d copies, but none was ever verified", n)
 	}
-	read := fmt.Sprintf("every byte at %s was read back %s", youngest.Daemon, ago(now.Sub(youngest.ReadAt)))
+	read := fmt.Sprintf("every byte at %s was verified %s", youngest.Daemon, ago(now.Sub(youngest.ReadAt)))
 	if now.Sub(youngest.ReadAt) > maxAge {
-		return Unread, fmt.Sprintf("%d copies, but the last reading is too old: %s", n, read)
+		return Unread, fmt.Sprintf("%d copies, but the last verification is too old: %s", n, read)
 	}
 	if doubt := c.Doubt(2, Any); doubt != "" {
 		return Unproven, fmt.Sprintf("%d copies, but %s", n, doubt)
@@ -85,11 +85,11 @@ func (c *Content) alone(one *Copy) (Verdict, string) {
 func (x *Copy) RotText() string {
 	switch rotten := archive.RottenFiles(x.Report); {
 	case len(rotten) == 0:
-		return fmt.Sprintf("the copy at %s has rotten files", x.Daemon)
+		return fmt.Sprintf("the copy at %s has corrupt files", x.Daemon)
 	case x.Damaged == 1:
-		return fmt.Sprintf("%s is rotten at %s", rotten[0].GetPath(), x.Daemon)
+		return fmt.Sprintf("%s is corrupt at %s", rotten[0].GetPath(), x.Daemon)
 	default:
-		return fmt.Sprintf("%s and %d more are rotten at %s", rotten[0].GetPath(), x.Damaged-1, x.Daemon)
+		return fmt.Sprintf("%s and %d more are corrupt at %s", rotten[0].GetPath(), x.Damaged-1, x.Daemon)
 	}
 }
 

@@ -17,13 +17,13 @@ func dropEvent(reason string) Verdict { return Verdict{Drop, codeNone, reason} }
 func Judge(j *Job, a Arrival) Verdict {
 	m, p := a.Message, j.Party(a.Role)
 	if p == nil {
-		return refuseEvent(codeLease, "the daemon is no participant of the job")
+		return refuseEvent(codeLease, "the daemon is not a participant of the job")
 	}
 	if !p.Decided || j.reconciling(a.Role) { // archive 4.1
 		return dropEvent("the job is not decided at the daemon")
 	}
 	if j.leftOut(a.Role) {
-		return dropEvent("the job restores and goes on without its target")
+		return dropEvent("the job is restoring and continues without its target")
 	}
 	if j.ClaimsOtherCommit(a.Role, commitDigest(m)) {
 		return Verdict{Clash, codeCommit, OtherCommit}
@@ -39,10 +39,10 @@ func Judge(j *Job, a Arrival) Verdict {
 	}
 	v := judgeLease(j, p, a)
 	if v.Ruling == Refuse && j.State == manual { // nothing is commanded
-		return dropEvent("held for a person: " + v.Reason)
+		return dropEvent("held for a user: " + v.Reason)
 	}
 	if v.Ruling == Clash && j.State == manual && j.Code == v.Code { // the daemon repeats what is not acknowledged
-		return dropEvent("held for a person already")
+		return dropEvent("already held for a user")
 	}
 	return v
 }
@@ -101,7 +101,7 @@ func judgeCursor(j *Job, p *Participant, r *Command, m *pb.JobEvent, sequence ui
 	case p.Committed && !m.GetCommitted():
 		return Verdict{Clash, codeCommit, "the commit flag went back"}
 	case m.GetCommitted() && !p.Committed && !j.commitSent(r.Role):
-		return Verdict{Clash, codeCommit, "the daemon commits and was never told to"}
+		return Verdict{Clash, codeCommit, "the daemon committed without a command to do so"}
 	}
 	return j.Record.judge(m)
 }

@@ -38,7 +38,7 @@ func (c *change) cancelJob() error {
 	case s == manual:
 		return c.refuse("cancelled")
 	case j.Committed && j.evicts() && j.Restore == NoRestore:
-		return fault.New(fault.Conflict, "the job is committed: the content is in the trash, and `signalbox jobs restore %s` puts it back", j.ID)
+		return fault.New(fault.Conflict, "the job is committed: the content is in the trash, and `signalbox jobs restore %s` restores it", j.ID)
 	case j.Committed:
 		return fault.New(fault.Conflict, "the job is committed: it can only go forward")
 	default: // ASSIGNING, RUNNING, STALLED, WAITING; not committed | operator cancels | CANCELLING (CANCELLED) | wind-down

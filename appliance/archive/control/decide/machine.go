@@ -137,7 +137,7 @@ func (c *change) grant(e OperatorGrant) error {
 		granted = true
 	}
 	if !granted {
-		return fault.New(fault.Conflict, "the job does not wait for anything that trying again could end")
+		return fault.New(fault.Conflict, "the job is not waiting for anything that a retry would resolve")
 	}
 	c.do(Audit{Granted})
 	return nil
@@ -299,7 +299,7 @@ func (c *change) cleared() error {
 		return c.refuse("let go on")
 	}
 	if j.Wait == waitOperator {
-		return fault.New(fault.Conflict, "the job waits for a person")
+		return fault.New(fault.Conflict, "the job waits for a user")
 	}
 	if !derived(j.Wait) {
 		c.unwait()

@@ -61,7 +61,7 @@ func (r Record) judge(m *pb.JobEvent) Verdict {
 	}
 	for _, c := range r.claims(m.GetEvidence()) {
 		if differ(c.said, c.recorded) {
-			return Verdict{Clash, code, fmt.Sprintf("the evidence of %s has %s %q, and control's record has %q", archive.Word(m.GetStep()),
+			return Verdict{Clash, code, fmt.Sprintf("the evidence of %s has %s %q, and the server's record has %q", archive.Word(m.GetStep()),
 				c.field, c.said, c.recorded)}
 		}
 	}
@@ -74,7 +74,7 @@ func differ(a, b string) bool { return a != "" && b != "" && a != b }
 func (j *Job) withPerson() bool { return j.State == manual || j.EndedByPerson }
 
 // OtherCommit is the reason to hold a job for which ClaimsOtherCommit is true.
-const OtherCommit = "the daemon has other evidence of its commit than control has stored"
+const OtherCommit = "the daemon's evidence of its commit differs from the server's"
 
 // ClaimsOtherCommit reports whether a digest of commit evidence, from an event or from the cursor of an acknowledgement, is
 // not that of the participant's stored commit, and the job is to be held for it: archive 4.2 row 6 outside a reconciliation.

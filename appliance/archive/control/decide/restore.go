@@ -60,8 +60,8 @@ func (j *Job) MayRestore() error {
 	case !j.Committed && terminal(j.State) && !j.EndedByPerson:
 		return fault.New(fault.Conflict, "the job has ended without putting anything into the trash")
 	case terminal(j.State) || j.Placeholder || j.Undone || j.Party(source) != nil && j.Party(source).Closed:
-		return fault.New(fault.Conflict, "the source no longer takes commands for the job: what it released and has neither purged nor put back is in "+
-			".archive-control/trash/%s of its content root, under its own names; move it back by hand", j.ID)
+		return fault.New(fault.Conflict, "the source no longer takes commands for the job: what it released and has neither purged nor "+
+			"restored is in .archive-control/trash/%s of its content root, under its own names; move it back by hand", j.ID)
 	case !j.Committed && (j.State != manual || !j.commitSent(source)):
 		return fault.New(fault.Conflict, "nothing is in the trash yet: `signalbox jobs cancel %s` keeps the content where it is", j.ID)
 	}

@@ -37,7 +37,7 @@ func (v *snapshotCheck) run() string {
 	p := v.job.Party(v.role)
 	switch {
 	case p == nil:
-		return "the daemon is no participant of the job"
+		return "the daemon is not a participant of the job"
 	case v.s.Failed != codeNone:
 		return "the daemon could not make a snapshot"
 	case !v.s.Complete:
@@ -95,11 +95,11 @@ func (v *snapshotCheck) compareHeld() ([]*pb.JobEvent, string) {
 		e, ok := held[seq]
 		switch {
 		case !ok:
-			return nil, "an event that control acknowledged is not the one it holds"
+			return nil, "an event that the server acknowledged is not the one it holds"
 		case e.Role != v.role:
 			return nil, "an event has a sequence of the other participant"
 		case !proto.Equal(e.Message, m):
-			return nil, "an event differs from control's copy"
+			return nil, "an event differs from the server's copy"
 		}
 	}
 	for _, e := range v.s.Events {
@@ -115,7 +115,7 @@ func (v *snapshotCheck) missing(shown map[uint64]bool) string {
 	first := v.s.Events[0].GetSequence()
 	for _, e := range v.known.Events {
 		if seq := e.Message.GetSequence(); e.Role == v.role && seq >= first && seq <= v.job.Sequence && !shown[seq] {
-			return "an event that control holds is missing"
+			return "an event that the server has stored is missing"
 		}
 	}
 	return ""
@@ -168,7 +168,7 @@ func (v *snapshotCheck) lease(id uuid.UUID) string {
 	case listed == nil:
 		return "a lease is not in the snapshot's command list"
 	case r == nil || r.Role != v.role || !r.isLease():
-		return "a lease is unknown to control"
+		return "a lease is unknown to the server"
 	case listed.GetLeaseState() == leaseRetired || r.Lease == leaseRetired || r.Status == Superseded:
 		return "a lease is retired"
 	case listed.GetStatus() != pb.AckStatus_ACK_STATUS_ACCEPTED && listed.GetStatus() != pb.AckStatus_ACK_STATUS_DUPLICATE:
@@ -219,7 +219,7 @@ func (v *snapshotCheck) finish(p *Participant, fresh int) string {
 		}
 		for _, e := range v.s.Evidence {
 			if valid.EvidenceStep(e) == step && !v.completedAnew(step) && archive.EvidenceDigest(e) != archive.EvidenceDigest(stored) {
-				return "the evidence of a step differs from control's copy"
+				return "the evidence of a step differs from the server's copy"
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func (v *snapshotCheck) finish(p *Participant, fresh int) string {
 	case p.Committed && !k.Committed:
 		return "the commit flag went back"
 	case k.Committed && !v.job.commitSent(v.role):
-		return "the daemon commits and was never told to"
+		return "the daemon committed without a command to do so"
 	case k.CommitEvidence != "" && p.CommitEvidence != "" && k.CommitEvidence != p.CommitEvidence:
 		return "the digest of the commit evidence is not that of the evidence"
 	case k.CommitEvidence != "" && p.CommitEvidence == "":

@@ -43,7 +43,7 @@ func violation(format string, args ...any) step {
 func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
 	snapshot, err := uuid.Parse(c.GetSnapshotId())
 	if err != nil || snapshot == uuid.Nil {
-		return violation("snapshot_id: %q is no UUID", c.GetSnapshotId())
+		return violation("snapshot_id: %q is not a UUID", c.GetSnapshotId())
 	}
 	var out step
 	if q.Snapshot != snapshot {
@@ -74,7 +74,7 @@ func accept(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) step {
 	if limit := limitOf(c, r.Entries+q.Entries-int64(entries)); r.Entries+q.Entries > limit {
 		out.verdict = fail
 		out.error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED,
-			Message: fmt.Sprintf("the answer has more than %d entries", limit)}
+			Message: fmt.Sprintf("the response has more than %d entries", limit)}
 		return out
 	}
 	if !c.GetLastChunk() {

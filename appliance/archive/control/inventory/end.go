@@ -168,7 +168,7 @@ func (i *Inventory) cut(tx *store.Tx, daemonNo, generation int64) error {
 		}
 		r, ok, err := selectRequest(tx, q.RequestNo)
 		if err == nil && ok {
-			err = i.interrupted(tx, &r, "the connection ended before the answer was complete")
+			err = i.interrupted(tx, &r, "the connection ended before the response was complete")
 		}
 		if err != nil {
 			return err

@@ -35,5 +35,5 @@ func (i *Inventory) HeldBecause(tx store.Reader, row command.Row) (string, error
 	if ok, err := i.maySend(tx, row.No); err != nil || ok {
 		return "", err
 	}
-	return "The daemon has as many inventory queries to answer as it may.", nil
+	return "The daemon is at its limit of concurrent inventory queries.", nil
 }

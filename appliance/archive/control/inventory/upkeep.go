@@ -23,7 +23,7 @@ func (i *Inventory) Start(ctx context.Context) error {
 				err = i.again(tx, &r)
 			} else {
 				err = i.end(tx, &r, Failed, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true,
-					Message: "control was restarted before the answer was complete"})
+					Message: "the server was restarted before the response was complete"})
 			}
 			if err != nil {
 				return err
@@ -127,9 +127,9 @@ func (i *Inventory) timeOut(ctx context.Context, queryNo int64) error {
 		if err != nil || !ok || r.State != Open {
 			return err
 		}
-		message := "no part of the answer came within " + FirstChunk.String()
+		message := "no response within " + FirstChunk.String()
 		if q.Chunks > 0 {
-			message = "the next part of the answer did not come within " + ChunkIdle.String()
+			message = "the next part of the response did not arrive within " + ChunkIdle.String()
 		}
 		return i.end(tx, &r, Failed, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_TIMEOUT, Retryable: true, Message: message})
 	})

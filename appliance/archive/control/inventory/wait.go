@@ -88,7 +88,7 @@ func (i *Inventory) Wait(ctx context.Context, requestNo int64) (Result, error) {
 }
 
 func notWaitedFor(ctx context.Context) error {
-	return fault.Wrap(fault.Canceled, context.Cause(ctx), "the answer was not waited for")
+	return fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the response")
 }
 
 func (r *Request) result() Result {

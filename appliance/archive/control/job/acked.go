@@ -135,7 +135,7 @@ func (e *Engine) CommandExhausted(tx *store.Tx, row command.Row) error {
 		"attempts": row.Attempts}); err != nil {
 		return err
 	}
-	c := cause{what: row.Kind.String() + " was sent without an answer until its attempts were used up", from: row}
+	c := cause{what: row.Kind.String() + " got no response, and has no attempts left", from: row}
 	if err := jt.advance(decide.Exhausted{ID: row.ID}, c); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 	j := &jt.row
 	if _, _, ok := jt.awaitsSourceClock(d); ok && (j.State == stateRunning || j.State == stateStalled) {
-		return jt.does("Set the clock that is wrong, that of the daemon's machine or of the server's: %s. Until then the trash stays.",
+		return jt.does("Correct the clock of the daemon's machine or of the server: %s. Until then the trash stays.",
 			"daemons show", jt.daemonIn(stateRunning)), nil
 	}
 	switch j.State {
@@ -26,12 +26,12 @@ func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 			return jt.adviceHeld(d, c)
 		}
 	case stateStalled:
-		return jt.does("Look at the daemon, its disk and its mounts: %s. The job goes on when bytes move again.", "daemons show",
+		return jt.does("Check the daemon, its disk and its mounts: %s. The job continues when data flows again.", "daemons show",
 			jt.daemonIn(stateRunning)), nil
 	case stateWaiting:
 		advice, err := jt.adviceWait(d)
 		if j.Restore == decide.NoRestore && jt.view.MayRestore() == nil {
-			advice = advice.Then(jt.does(" To have the content back instead: %s.", "jobs restore"))
+			advice = advice.Then(jt.does(" To restore the content instead: %s.", "jobs restore"))
 		}
 		return advice, err
 	case stateManual:
@@ -41,7 +41,7 @@ func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 	case stateFailed:
 		return jt.adviceFailed(d), nil
 	}
-	return jt.does("Nothing: it goes on by itself; %s follows it.", "jobs watch").As(term.CodeNothing), nil
+	return jt.does("Nothing: it continues automatically; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
 
 // does puts a command line into a sentence: of the job, unless something else is named.
@@ -67,7 +67,7 @@ func (jt *jobTx) adviceHeld(d Detail, c *Sent) (term.Sentence, error) {
 	if p := jt.peers[c.Daemon.No]; p.Paused {
 		return jt.does("Give one of the two daemons another configuration: %s.", "daemons show", p.ID.String()), nil
 	}
-	return jt.does("Nothing: what holds the command back passes by itself; %s follows it.", "jobs watch").As(term.CodeNothing), nil
+	return jt.does("Nothing: the command is only delayed; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
 
 // adviceRoute is for a job whose route is not ready.
@@ -77,10 +77,10 @@ func (jt *jobTx) adviceRoute(d Detail) (term.Sentence, error) {
 		return term.Sentence{}, err
 	}
 	if broken {
-		return jt.does("Cancel it: %s. Then remove the route, create it again and make the job anew: the route will not be ready again.",
+		return jt.does("Cancel it: %s. Then remove the route, create it again and start a new job: the route will not be ready again.",
 			"jobs cancel"), nil
 	}
-	return jt.does("Have the route probed anew: %s. It says what is wrong, and the job goes on when the route is ready.",
+	return jt.does("Test the route: %s. That shows what is wrong, and the job continues when the route is ready.",
 		"routes test", jt.routeID(d)), nil
 }
 
@@ -99,36 +99,35 @@ func (jt *jobTx) adviceWait(d Detail) (term.Sentence, error) {
 	switch j.Wait {
 	case waitOffline:
 		if who := jt.daemonIn(stateUnknown); who != "" {
-			return jt.does("Start the daemon or repair its connection: %s. The job goes on when it has registered.", "daemons show", who), nil
+			return jt.does("Start the daemon or repair its connection: %s. The job continues when it has registered.", "daemons show", who), nil
 		}
 	case waitUnacked:
-		return jt.does("Look at the daemon, then grant more sends: %s. A late answer counts too.", "jobs retry"), nil
+		return jt.does("Check the daemon, then allow more attempts: %s. A late response is still accepted.", "jobs retry"), nil
 	case waitRoute:
 		if j.RouteNo != 0 {
 			return jt.adviceRoute(d)
 		}
 	case waitSpace:
-		return jt.does("Make room, then have it tried at once: %s. It is looked at again without that too, and finished files are not "+
-			"copied again.", "jobs retry"), nil
+		return jt.does("Free some space, then retry: %s. The job also retries automatically, and finished files are not copied again.", "jobs retry"), nil
 	case waitBackend:
-		return jt.does("Start or mend that torrent client (signalbox daemon check on its machine tells what is wrong), then have it tried at once: %s. It is tried again without that too.",
+		return jt.does("Start or fix that torrent client (signalbox daemon check on its machine shows what is wrong), then retry: %s. The job also retries automatically.",
 			"jobs retry"), nil
 	case waitBackoff:
-		return jt.does("Nothing: it is tried again by itself; %s has it tried at once.", "jobs retry").As(term.CodeNothing), nil
+		return jt.does("Nothing: it retries automatically; %s retries it now.", "jobs retry").As(term.CodeNothing), nil
 	case waitReserved:
 		holder, err := jt.holder()
 		if err != nil {
 			return term.Sentence{}, err
 		}
 		if holder != uuid.Nil {
-			return jt.does("Wait for the other job, or end it: %s says where it stands.", "jobs explain", holder.String()), nil
+			return jt.does("Wait for the other job, or end it: %s shows its status.", "jobs explain", holder.String()), nil
 		}
 	case waitOperator:
-		return jt.does("Put right what failed, then grant attempts: %s.", "jobs retry"), nil
+		return jt.does("Fix the cause, then allow more attempts: %s.", "jobs retry"), nil
 	case waitRetention:
-		return jt.does("Nothing until the retention is over; %s has the time.", "jobs show").As(term.CodeNothing), nil
+		return jt.does("Nothing until the retention is over; %s shows when.", "jobs show").As(term.CodeNothing), nil
 	}
-	return jt.does("Nothing: it goes on by itself; %s follows it.", "jobs watch").As(term.CodeNothing), nil
+	return jt.does("Nothing: it continues automatically; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
 
 // adviceManual is for a held job. What would be refused is not offered.
@@ -137,30 +136,31 @@ func (jt *jobTx) adviceManual(d Detail) term.Sentence {
 	resumes, id := bar == "", jt.row.ID.String()
 	switch restores := jt.view.MayRestore() == nil; {
 	case restores && jt.row.Restore != decide.NoRestore && jt.view.Code == pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE:
-		return jt.does("The trash has no more to give. End the job: %s. Then transfer the content back from the target.", "jobs resolve", id,
+		return jt.does("The missing files are not in the trash. End the job: %s. Then transfer the content back from the target.",
+			"jobs resolve", id,
 			"--abandon --reason 'WHY'").Then(jt.does(" Or put the files in their place yourself, then: %s.", "jobs restore"))
 	case restores && jt.row.Restore != decide.NoRestore:
-		return jt.does("Put right what is in the way, then: %s.", "jobs restore").
+		return jt.does("Fix what blocks the restore, then: %s.", "jobs restore").
 			Then(jt.does(" Or end the job and leave every file where it is: %s.", "jobs resolve", id, "--abandon --reason 'WHY'"))
 	case restores && resumes:
-		return jt.does("Put the content back at the source: %s.", "jobs restore").Then(jt.does(" Or put right what is wrong, then go on with "+
-			"the eviction: %s; --complete or --abandon in the place of --resume end it and leave the trash to you.", "jobs resolve", id, "--resume --reason 'WHY'"))
+		return jt.does("Restore the content at the source: %s.", "jobs restore").Then(jt.does(" Or fix the cause, then resume the "+
+			"eviction: %s; --complete or --abandon instead of --resume end it and leave the trash to you.", "jobs resolve", id, "--resume --reason 'WHY'"))
 	}
 	if !resumes {
-		return jt.does("Look at the content on both sides, then decide: %s, or --complete in the place of --abandon if the job's work is there.",
+		return jt.does("Check the content on both sides, then decide: %s, or --complete instead of --abandon if the job's work is done.",
 			"jobs resolve", id, "--abandon --reason 'WHY'")
 	}
-	return jt.does("Look at the content on both sides, then decide: %s, or --complete or --abandon in the place of --resume.",
+	return jt.does("Check the content on both sides, then decide: %s, or --complete or --abandon instead of --resume.",
 		"jobs resolve", id, "--resume --reason 'WHY'")
 }
 
 // adviceFailed is how a job is made anew.
 func (jt *jobTx) adviceFailed(d Detail) term.Sentence {
 	if jt.row.Placeholder {
-		return term.Say("Look at the daemon's own directories for files of the job.")
+		return term.Say("Check the daemon's own directories for files of the job.")
 	}
 	asked := d.Asked()
-	const again = "Put right what failed, then look whether it would pass: %s. A retry is a new job."
+	const again = "Fix the cause, then preview it again: %s. A retry is a new job."
 	source, target, resource := asked.Source.String(), asked.Target.String(), quoted(asked.ResourceID)
 	switch jt.row.Operation {
 	case pb.JobOperation_JOB_OPERATION_ADOPT:

@@ -212,7 +212,7 @@ func (jt *jobTx) act(a decide.Action, c cause) error {
 	case decide.Retire:
 		return jt.onCommand(a.ID, "", "", q.Retire)
 	case decide.Withdraw:
-		return jt.onCommand(a.ID, EntryWithdrawn, "taken back: it is not sent again", q.Withdraw)
+		return jt.onCommand(a.ID, EntryWithdrawn, "withdrawn: it is not sent again", q.Withdraw)
 	case decide.Supersede:
 		return jt.onCommand(a.ID, EntryWithdrawn, "replaced by a newer decision", q.Supersede)
 	case decide.Park:
@@ -282,7 +282,7 @@ func (jt *jobTx) act(a decide.Action, c cause) error {
 	case decide.Alert:
 		return jt.alert(a, c)
 	}
-	return fault.New(fault.Internal, "an action %T that nobody knows", a)
+	return fault.New(fault.Internal, "unknown action %T", a)
 }
 
 // onCommand changes a command row and notes it.

@@ -110,7 +110,7 @@ func TestLateCancelOfAnEvictWhoseSourceCannotRestore(t *testing.T) {
 	r.nas.does(id, completedEvent)
 	r.clk.Advance(2 * archive.DefaultTrashRetention)
 	r.run()
-	if d := r.in(id, manual); !strings.Contains(d.Explanation.Summary, "its purge was called off") {
+	if d := r.in(id, manual); !strings.Contains(d.Explanation.Summary, "its purge was cancelled") {
 		t.Errorf("%+v", d.Explanation)
 	}
 }

@@ -70,7 +70,7 @@ func (jt *jobTx) full() (string, error) {
 			return "", err
 		}
 		if most := int64(limits.GetMaxActiveCursors()); most > 0 && int64(n) >= most {
-			return fmt.Sprintf("daemon %s takes part in %d jobs, which is all that it can (archive.max_active_jobs)", peer.Name, n), nil
+			return fmt.Sprintf("daemon %s takes part in %d jobs, which is its limit (archive.max_active_jobs)", peer.Name, n), nil
 		}
 	}
 	return "", nil
@@ -141,7 +141,7 @@ func (e *Engine) check(ctx context.Context, jobNo int64) error {
 	if failed != nil {
 		e.observer.Failed("preflight", failed)
 		out = Outcome{Wait: waitBackoff, Error: &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true,
-			Message: "the preflight could not be made: " + fault.Message(failed)}}
+			Message: "the preflight could not run: " + fault.Message(failed)}}
 	}
 	return e.checked(ctx, jobNo, out)
 }
@@ -244,5 +244,5 @@ func (e *Engine) room(ctx context.Context, jobNo int64) error {
 	if err != nil || !ok || ctx.Err() != nil {
 		return err
 	}
-	return e.clear(ctx, jobNo, waitSpace, "there is room again")
+	return e.clear(ctx, jobNo, waitSpace, "there is enough space again")
 }

@@ -409,7 +409,7 @@ func TestExplainSaysWhoMustAct(t *testing.T) {
 	r.clk.Advance(5 * time.Second)
 	x, err = r.explain(id)
 	r.ok("explain", err)
-	if x.WaitsFor != "daemon nas" || !strings.Contains(strings.Join(x.Sentences, "\n"), "was sent to daemon nas once without an answer, last 5s ago") {
+	if x.WaitsFor != "daemon nas" || !strings.Contains(strings.Join(x.Sentences, "\n"), "was sent to daemon nas once without a response, last 5s ago") {
 		t.Fatalf("%+v", x)
 	}
 	if d := r.show(id); len(d.Commands) != 3 || len(d.Commands[2].Deliveries) != 1 || d.Steps[0].State != job.StepActive ||

@@ -72,7 +72,7 @@ func (jt *jobTx) followUp() error {
 func (jt *jobTx) startEvict() error {
 	hold, err := jt.heldByOrigin()
 	if err == nil && hold.Why == "" {
-		err = jt.advance(decide.OperatorStart{}, cause{what: "the move goes on with giving up the source copy", by: By{Principal: jt.row.CreatedBy}})
+		err = jt.advance(decide.OperatorStart{}, cause{what: "the move continues by evicting the source", by: By{Principal: jt.row.CreatedBy}})
 	}
 	jt.done()
 	return err

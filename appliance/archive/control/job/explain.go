@@ -27,10 +27,10 @@ func (x *telling) sayAs(code, format string, args ...any) {
 	x.Sentences = append(x.Sentences, term.Say(format, args...).As(code))
 }
 
-// The server's name in the daemons' protocol, within a sentence and at its start.
+// The server, within a sentence and at its start.
 var (
-	control      = term.Part{Text: "control", Kind: term.KindServer}
-	controlFirst = term.Part{Text: "Control", Kind: term.KindServer}
+	server      = term.Part{Text: "the server", Kind: term.KindServer}
+	serverFirst = term.Part{Text: "The server", Kind: term.KindServer}
 )
 
 func stepPart(step pb.JobStep) term.Part {
@@ -61,16 +61,16 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	lastCopy := false
 	switch j.State {
 	case statePending:
-		x.Summary, x.waitsFor = term.Say("The job was made and not started."), "a person"
+		x.Summary, x.waitsFor = term.Say("The job was created but not started."), "a person"
 		if hold, err := jt.heldByOrigin(); err != nil {
 			return err
 		} else if hold.Why != "" {
 			x.Summary = term.Say("The evict of this move has not started: %s.", hold.Why)
 		}
 	case statePreflight:
-		x.Summary, x.waitsFor = term.Say("The preflight checks the content and the daemons afresh."), "the preflight"
+		x.Summary, x.waitsFor = term.Say("The preflight is checking the content and the daemons again."), "the preflight"
 	case stateAssigning:
-		x.Summary, x.waitsFor = term.Say("The daemons are being told about the job."), jt.waitsFor(stateAssigning)
+		x.Summary, x.waitsFor = term.Say("The job is being assigned to its daemons."), jt.waitsFor(stateAssigning)
 	case stateRunning, stateStalled:
 		x.Summary = term.Say("Step %s runs (%d of %d).", step, j.Position+1, max(len(d.Steps), 1))
 		x.waitsFor = jt.waitsFor(stateRunning)
@@ -78,7 +78,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 			x.Summary = term.Say("Step %s is to begin (%d of %d), and its command is held back.", step, j.Position+1, max(len(d.Steps), 1))
 		}
 		if jt.view.PurgeDue() && slices.Contains(jt.actors(stateRunning), roleTarget) {
-			x.Summary = term.Say("The retention is over: the target proves its copy again before the trash is emptied.")
+			x.Summary = term.Say("The retention is over: the target verifies its copy again before the trash is purged.")
 		}
 		if behind, until, ok := jt.awaitsSourceClock(d); ok {
 			x.Summary, x.waitsFor = term.Say("Step %s waits for the clock of daemon %s.", step, jt.peers[j.SourceNo].Name), "time"
@@ -93,7 +93,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	case stateWaiting:
 		jt.explainWait(x, d, now)
 	case stateCancelling:
-		x.Summary = term.Say("The job is being wound down, one daemon at a time; it ends as %s.", stateText(j.Outcome))
+		x.Summary = term.Say("The job is being stopped, one daemon at a time; it ends as %s.", stateText(j.Outcome))
 		x.waitsFor = jt.waitsFor(stateCancelling)
 	case stateManual:
 		if lastCopy, err = jobAlerted(jt.rtx, archive.AlertLastCopy, j.TargetNo, j.No); err != nil {
@@ -106,7 +106,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 			x.Summary = term.Say("The job has failed.")
 		}
 		if j.Restore == decide.Restored {
-			x.say("The content is back in its place at daemon %s.", jt.peers[j.SourceNo].Name)
+			x.say("The content was restored at daemon %s.", jt.peers[j.SourceNo].Name)
 			for _, s := range d.Steps {
 				if s.Evidence != nil && s.Evidence.Message.GetRestore().GetWarning() != "" {
 					x.say("Warning: %s.", s.Evidence.Message.GetRestore().GetWarning())
@@ -114,7 +114,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 			}
 		}
 		if j.Placeholder {
-			x.say("%s does not know this job: only a daemon had it. It was abandoned there, and its files were left.", controlFirst)
+			x.say("%s does not know this job: only a daemon had it. It was abandoned there, and its files were left.", serverFirst)
 		}
 	}
 	if err := jt.explainLeft(x); err != nil {
@@ -126,7 +126,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 	if ended := jt.endedAtSource(); ended != "" {
 		x.say("%s", ended)
 	} else if jt.view.PurgeDue() && d.PurgeHold.Code == "" && (j.State == stateWaiting || lastCopy) {
-		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is proven again.",
+		x.say("The purge waits: nothing is deleted from the trash of daemon %s before the copy at daemon %s is verified again.",
 			jt.peers[j.SourceNo].Name, jt.peers[j.TargetNo].Name)
 	}
 	if x.NextAction, err = jt.advice(d); err != nil {
@@ -149,13 +149,13 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		switch {
 		case isTerminal(j.State) && (s.Closed || !s.Assigned):
 		case isTerminal(j.State) && !s.Peer.Online:
-			x.say("Daemon %s does not know yet that the job is over: it is told when it registers.", s.Peer.Name)
+			x.say("Daemon %s does not know yet that the job has ended: it is notified when it registers.", s.Peer.Name)
 		case !s.Peer.Online && !isTerminal(j.State):
 			x.sayAs(term.CodeOffline, "Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimeText(s.Peer.LastSeenAt, now))
 		}
 	}
 	if why := j.Asked().Origin.Reason; why != "" {
-		x.say("Why it was made: %s.", why)
+		x.say("Why it was created: %s.", why)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 			x.waitsFor = jt.waitsFor(stateUnknown)
 		}
 	case waitUnacked:
-		x.Summary, x.waitsFor = term.Say("A command was sent as often as allowed and never acknowledged."), jt.waitsFor(j.Kept)
+		x.Summary, x.waitsFor = term.Say("A command was never acknowledged and has no attempts left."), jt.waitsFor(j.Kept)
 	case waitRoute:
 		x.Summary, x.waitsFor = term.Say("The job waits for its route."), "the route"
 	case waitSpace:
@@ -202,21 +202,21 @@ func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 	case waitBackend:
 		x.Summary, x.waitsFor = term.Say("The job waits for the torrent client of a daemon."), "time"
 	case waitBackoff:
-		x.Summary, x.waitsFor = term.Say("The job is tried again after a pause."), "time"
+		x.Summary, x.waitsFor = term.Say("The job will retry after a delay."), "time"
 	case waitReconcile:
-		x.Summary, x.waitsFor = term.Say("%s and a daemon are agreeing on where the job stands.", controlFirst), jt.waitsFor(j.Kept)
+		x.Summary, x.waitsFor = term.Say("%s and a daemon are reconciling the job's state.", serverFirst), jt.waitsFor(j.Kept)
 	case waitReserved:
 		x.Summary, x.waitsFor = term.Say("The job waits for another job."), "another job"
 	case waitOperator:
-		x.Summary, x.waitsFor = term.Say("The job waits for a person."), "a person"
+		x.Summary, x.waitsFor = term.Say("The job waits for a user."), "a person"
 	case waitRetention:
-		x.Summary, x.waitsFor = term.Say("The released copy is kept in the trash until its time is over."), "time"
+		x.Summary, x.waitsFor = term.Say("The evicted copy stays in the trash until the retention is over."), "time"
 	}
 	if j.WaitDetail != "" && (d.Error == nil || d.Error.GetMessage() != j.WaitDetail) {
 		x.sayAs(term.CodeWaitDetail, "%s.", strings.TrimSuffix(j.WaitDetail, "."))
 	}
 	if !j.RetryAt.IsZero() {
-		x.say("The next look is %s.", archive.TimeText(j.RetryAt, now))
+		x.say("The next check is %s.", archive.TimeText(j.RetryAt, now))
 	}
 	if j.Failures > 0 && j.Kept != statePreflight && d.Step != 0 {
 		step := d.Step
@@ -227,17 +227,17 @@ func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 		}
 		x.say("Step %s has failed %d of %d times.", stepPart(step), j.Failures, j.Allowance)
 	}
-	x.sayAs(term.CodeReturnsTo, "It goes on as %s.", stateText(j.Kept))
+	x.sayAs(term.CodeReturnsTo, "It continues as %s.", stateText(j.Kept))
 }
 
 func (jt *jobTx) explainManual(x *telling, d Detail, lastCopy bool) {
-	x.Summary, x.waitsFor = term.Say("The job is held: %s cannot decide it, and neither side cleans anything up.", control), "a person"
+	x.Summary, x.waitsFor = term.Say("The job is held: %s cannot resolve it, and neither side cleans anything up.", server), "a person"
 	switch {
 	case jt.row.Restore == decide.Restoring:
-		x.Summary = term.Say("The job is held: the content could not be put back. Nothing is purged.")
+		x.Summary = term.Say("The job is held: the content could not be restored. Nothing is purged.")
 		return
 	case jt.view.Code == pb.ErrorCode_ERROR_CODE_CANCELLED && jt.view.Step() == pb.JobStep_JOB_STEP_PURGE:
-		x.Summary = term.Say("The job is held: its purge was called off. Restore the content, or resume the job to purge it.")
+		x.Summary = term.Say("The job is held: its purge was cancelled. Restore the content, or resume the job to purge it.")
 		return
 	case lastCopy:
 		x.Summary = term.Say("The job is held: the copy at the target is missing or changed, so the trash may hold the last one.")
@@ -252,10 +252,12 @@ func (jt *jobTx) explainManual(x *telling, d Detail, lastCopy bool) {
 			words = "committed"
 		}
 		if s.Reported == nil {
-			x.sayAs(term.CodeSide, "Daemon %s (%s): %s holds it as %s; it has reported no cursor.", s.Peer.Name, roleText(s.Role), control, words)
+			x.sayAs(term.CodeSide, "Daemon %s (%s): %s has recorded it as %s; it has reported no cursor.",
+				s.Peer.Name, roleText(s.Role), server, words)
 			continue
 		}
-		x.sayAs(term.CodeSide, "Daemon %s (%s): %s holds it as %s; it reported %s at revision %d, event %d, %s.", s.Peer.Name, roleText(s.Role), control, words,
+		x.sayAs(term.CodeSide, "Daemon %s (%s): %s has recorded it as %s; it reported %s at revision %d, event %d, %s.",
+			s.Peer.Name, roleText(s.Role), server, words,
 			stateText(s.Reported.GetState()), s.Reported.GetRevision(), s.Reported.GetLastEventSequence(),
 			map[bool]string{true: "committed", false: "not committed"}[s.Reported.GetCommitted()])
 	}
@@ -275,13 +277,13 @@ func (jt *jobTx) explainCommand(x *telling, c Sent, now time.Time) {
 	case c.State == command.Pending:
 		x.say("Command %s waits to be sent to daemon %s.", what, name)
 	case c.State == command.Sent:
-		x.say("Command %s (%s) was sent to daemon %s %s without an answer, last %s.", what, c.ID, name, times(c.Attempts),
+		x.say("Command %s (%s) was sent to daemon %s %s without a response, last %s.", what, c.ID, name, times(c.Attempts),
 			archive.TimeText(c.LastSentAt, now))
 	case c.State == command.Parked:
-		x.say("Command %s (%s) was sent to daemon %s %s, as often as allowed, last %s, without an answer.", what, c.ID, name,
+		x.say("Command %s (%s) was sent to daemon %s %s, as often as allowed, last %s, without a response.", what, c.ID, name,
 			times(c.Attempts), archive.TimeText(c.LastSentAt, now))
 	case c.State == command.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN:
-		x.say("Daemon %s accepted %s %s and has not ended it.", name, what, archive.TimeText(c.AckedAt, now))
+		x.say("Daemon %s accepted %s %s and has not finished it.", name, what, archive.TimeText(c.AckedAt, now))
 	}
 }
 

@@ -32,7 +32,7 @@ func (e *Engine) standstill(tx store.Reader, l *Listed) (*Standstill, error) {
 	case err != nil:
 		return nil, err
 	case !h.Open(now):
-		return &Standstill{Reason: "route_hours", Detail: "the route carries " + h.String(), Until: h.NextOpen(now), hours: h.String()}, nil
+		return &Standstill{Reason: "route_hours", Detail: "the route transfers " + h.String(), Until: h.NextOpen(now), hours: h.String()}, nil
 	case noWay != "":
 		return &Standstill{Reason: "route_not_ready", Detail: noWay}, nil
 	}
@@ -67,12 +67,14 @@ func (jt *jobTx) explainRoute(x *telling, d Detail) error {
 	}
 	if s := d.Standstill; s != nil && !s.Until.IsZero() {
 		x.Summary, x.waitsFor = term.Say("The job waits for the hours of its route."), "time"
-		x.say("The route carries %s; it opens %s. What has arrived is kept.", s.hours, archive.TimeText(s.Until, jt.rtx.Now()))
-		x.NextAction = jt.does("Nothing: it goes on by itself. To have it go on now: %s.", "routes set", jt.routeID(d), "--hours always").As(term.CodeNothing)
+		x.say("The route transfers %s; it opens %s. What has arrived is kept.", s.hours, archive.TimeText(s.Until, jt.rtx.Now()))
+		x.NextAction = jt.does("Nothing: it continues automatically. To continue now: %s.",
+			"routes set", jt.routeID(d), "--hours always").As(term.CodeNothing)
 		return nil
 	} else if s != nil {
-		x.Summary, x.waitsFor = term.Say("The job waits until a way of its route works."), "the route"
-		x.NextAction = jt.does("Start the source if it is offline, or mend one of the ways; the job goes on by itself. To look at once: %s.", "routes test", jt.routeID(d))
+		x.Summary, x.waitsFor = term.Say("The job waits until a transport of its route works."), "the route"
+		x.NextAction = jt.does("Start the source if it is offline, or fix one of the transports; the job continues automatically. To "+
+			"check now: %s.", "routes test", jt.routeID(d))
 	}
 	ready, why, err := jt.e.routes.Ready(jt.rtx, d.RouteNo)
 	if err == nil && !ready {

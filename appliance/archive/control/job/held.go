@@ -47,7 +47,7 @@ func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
 		ev = decide.OperatorRestore{}
 		if err := jt.mayRestore(); err != nil {
 			detail = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_MANUAL_REQUIRED,
-				Message: "a user skipped the purge after a restore of the server, and the content cannot be put back: " + fault.Message(err)}
+				Message: "a user skipped the purge after a restore of the server, and the content cannot be restored: " + fault.Message(err)}
 			ev = decide.ConflictSeen{Role: pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE, Code: detail.Code}
 		}
 	}
@@ -77,7 +77,7 @@ func (jt *jobTx) endedAtSource() string {
 	if jt.row.State != stateManual || jt.row.Operation != pb.JobOperation_JOB_OPERATION_EVICT || p == nil {
 		return ""
 	}
-	const how = "it has purged the trash, or a user had the content put back or resolved the job."
+	const how = "it has purged the trash, or a user has restored the content or resolved the job."
 	daemon := jt.peers[jt.row.SourceNo].Name
 	switch {
 	case p.Reported != nil && p.Reported.State == stateCompleted:

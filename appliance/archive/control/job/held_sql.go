@@ -33,7 +33,7 @@ func selectHeldJobs(tx store.Reader) ([]held.Item, error) {
 		it := held.Item{Kind: held.Eviction}
 		err := row.Scan(&it.No, &it.ID, &it.Name, &committed, &daemon, &it.DueAt)
 		if it.Detail = "at " + daemon + "; skipping cancels the job"; committed {
-			it.Kind, it.Detail = held.Purge, "at "+daemon+"; skipping puts back what is still in the trash"
+			it.Kind, it.Detail = held.Purge, "at "+daemon+"; skipping restores what is still in the trash"
 		}
 		return it, err
 	}, `SELECT job_no, id, title, committed, coalesce((SELECT name FROM daemons WHERE daemon_no = source_daemon_no), ''),

@@ -79,19 +79,19 @@ func explainCode(c pb.ErrorCode) string {
 }
 
 var codeWords = map[pb.ErrorCode]string{
-	pb.ErrorCode_ERROR_CODE_COMMAND_CONFLICT:   "the daemon holds another payload under the id of a command",
-	pb.ErrorCode_ERROR_CODE_STALE_REVISION:     "control and the daemon stand at different revisions of the job",
-	pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE:     "control and the daemon stand at different places in the job's events",
-	pb.ErrorCode_ERROR_CODE_STALE_LEASE:        "an event came under a command that is not in force",
+	pb.ErrorCode_ERROR_CODE_COMMAND_CONFLICT:   "the daemon has a different payload with the id of a command",
+	pb.ErrorCode_ERROR_CODE_STALE_REVISION:     "the server and the daemon are at different revisions of the job",
+	pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE:     "the server and the daemon are at different positions in the job's events",
+	pb.ErrorCode_ERROR_CODE_STALE_LEASE:        "an event arrived for a command that is not active",
 	pb.ErrorCode_ERROR_CODE_EVENT_CONFLICT:     "two different events claim the same place in the job's history",
 	pb.ErrorCode_ERROR_CODE_BUSY:               "another job or command uses what this one needs",
 	pb.ErrorCode_ERROR_CODE_CANCELLED:          "ended by request",
-	pb.ErrorCode_ERROR_CODE_UNSAFE_STATE:       "the daemon's state of the job contradicts what control knows",
-	pb.ErrorCode_ERROR_CODE_COMMIT_CONFLICT:    "control and the daemons disagree about whether the job was committed",
-	pb.ErrorCode_ERROR_CODE_MANUAL_REQUIRED:    "the job is held for a person",
+	pb.ErrorCode_ERROR_CODE_UNSAFE_STATE:       "the daemon's state of the job contradicts the server's record",
+	pb.ErrorCode_ERROR_CODE_COMMIT_CONFLICT:    "the server and the daemons disagree about whether the job was committed",
+	pb.ErrorCode_ERROR_CODE_MANUAL_REQUIRED:    "the job is held for a user",
 	pb.ErrorCode_ERROR_CODE_STATE_LOST:         "one side has forgotten what it had acknowledged: a database was lost or restored",
-	pb.ErrorCode_ERROR_CODE_PROTOCOL_VIOLATION: "the daemon broke a rule of the protocol",
-	pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT:   "a value is outside its rules",
+	pb.ErrorCode_ERROR_CODE_PROTOCOL_VIOLATION: "the daemon violated the protocol",
+	pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT:   "a value is invalid",
 	pb.ErrorCode_ERROR_CODE_INTERNAL:           "an unclassified fault",
 }
 

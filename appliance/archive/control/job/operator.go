@@ -47,7 +47,7 @@ func (r Request) validate() error {
 	case r.Operation == pb.JobOperation_JOB_OPERATION_ADOPT && r.Source != r.Target:
 		return fault.Field("source", "must be the target itself: ADOPT moves nothing between daemons")
 	case r.Operation != pb.JobOperation_JOB_OPERATION_ADOPT && r.Source == r.Target:
-		return fault.Field("target", "must be another daemon than the source")
+		return fault.Field("target", "must differ from the source")
 	case r.ResourceID == "" || len(r.ResourceID) > 160:
 		return fault.Field("resource_id", "must have 1 to 160 bytes")
 	case transfer && r.Route == uuid.Nil:
@@ -65,7 +65,7 @@ func (r Request) validate() error {
 	case r.EvictAfter && !transfer:
 		return fault.Field("evict_after", "is for TRANSFER only")
 	case r.EvictAfter && r.Mend != "":
-		return fault.Field("evict_after", "is not for a mend")
+		return fault.Field("evict_after", "does not apply to a repair")
 	case r.MaxVerifyAge < 0:
 		return fault.Field("max_verify_age", "must not be negative")
 	}
@@ -222,7 +222,7 @@ func (e *Engine) Restore(ctx context.Context, id uuid.UUID, reason string, by By
 	if len(reason) > maxReason {
 		return fault.Field("reason", "must have at most %d bytes", maxReason)
 	}
-	return e.decision(ctx, id, decide.OperatorRestore{}, cause{what: "an operator wants the content back", reason: reason, by: by})
+	return e.decision(ctx, id, decide.OperatorRestore{}, cause{what: "an operator requested a restore", reason: reason, by: by})
 }
 
 // mayRestore is decide's MayRestore with what the source has announced.
@@ -244,7 +244,7 @@ func (e *Engine) Retry(ctx context.Context, id uuid.UUID, attempts int, by By) e
 	if attempts < 0 || attempts > maxAttempts {
 		return fault.Field("attempts", "must be 1 to %d", maxAttempts)
 	}
-	return e.decision(ctx, id, decide.OperatorGrant{Attempts: uint32(attempts)}, cause{what: "an operator has it tried again",
+	return e.decision(ctx, id, decide.OperatorGrant{Attempts: uint32(attempts)}, cause{what: "an operator requested a retry",
 		grant: uint32(attempts), by: by})
 }
 
@@ -340,7 +340,8 @@ func (jt *jobTx) alertsOfEnd(was Job) error {
 		why = ": " + strings.TrimSuffix(detail.GetMessage(), ".")
 	}
 	return jt.e.daemons.RaiseAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo, fmt.Sprintf(
-		"%s is copied and not given up: job %s failed%s. Put that right, then `signalbox jobs evict %s`", j.Title, j.ID, why, parent.ID))
+		"%s is copied, but the source was not evicted: job %s failed%s. Fix that, then run `signalbox jobs evict %s`",
+		j.Title, j.ID, why, parent.ID))
 }
 
 // clearAlerts closes what the job's hold had raised: a person has looked at it.

@@ -164,7 +164,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	op, ok := pb.JobOperation_value[in.Operation]
 	if !ok {
-		return fault.Field("operation", "%q is no job operation", in.Operation)
+		return fault.Field("operation", "%q is not a job operation", in.Operation)
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,

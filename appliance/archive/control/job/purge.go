@@ -98,7 +98,7 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 		}
 	}
 	ev.Code = found.GetCode()
-	if err := jt.advance(ev, cause{what: "the copy that stays was looked at", detail: found}); err != nil {
+	if err := jt.advance(ev, cause{what: "the remaining copy was checked", detail: found}); err != nil {
 		return err
 	}
 	jt.done()
@@ -156,7 +156,7 @@ func (jt *jobTx) alertPurge(out decide.Outcome) error {
 		}
 	}
 	return jt.alarm(archive.AlertPurgeWaits, j.SourceNo, fmt.Sprintf(
-		"%s stays in the trash of daemon %s until the copy at daemon %s is proven again: %s", j.Title, jt.peers[j.SourceNo].Name,
+		"%s stays in the trash of daemon %s until the copy at daemon %s is verified again: %s", j.Title, jt.peers[j.SourceNo].Name,
 		jt.peers[j.TargetNo].Name, strings.TrimSuffix(why, ".")))
 }
 
@@ -164,7 +164,7 @@ func (jt *jobTx) alertPurge(out decide.Outcome) error {
 func (jt *jobTx) alertLastCopy(why string) error {
 	j := &jt.row
 	return jt.alarm(archive.AlertLastCopy, j.TargetNo, fmt.Sprintf(
-		"the trash of daemon %s may hold the last copy of %s: %s. `signalbox jobs restore %s` puts it back", jt.peers[j.SourceNo].Name, j.Title,
+		"the trash of daemon %s may hold the last copy of %s: %s. `signalbox jobs restore %s` restores it", jt.peers[j.SourceNo].Name, j.Title,
 		strings.TrimSuffix(why, "."), j.ID))
 }
 
@@ -178,6 +178,6 @@ func (jt *jobTx) alarm(kind archive.AlertKind, daemonNo int64, detail string) er
 	if err := jt.e.daemons.RaiseAlert(jt.tx, kind, daemonNo, jt.row.No, detail); err != nil || open {
 		return err
 	}
-	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, kind.Alarm(), jt.does("%s says why; ", "jobs explain").Then(jt.does("%s puts the content back.", "jobs restore")).String()+
+	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, kind.Alarm(), jt.does("%s says why; ", "jobs explain").Then(jt.does("%s restores the content.", "jobs restore")).String()+
 		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
 }

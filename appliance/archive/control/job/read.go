@@ -222,7 +222,7 @@ func (e *Engine) Watch(ctx context.Context, id uuid.UUID, cursor string) (*Watch
 			return err
 		}
 		if after > head {
-			return fault.New(fault.Stale, "cursor: %d is beyond the last entry; the database was restored, begin anew", after)
+			return fault.New(fault.Stale, "cursor: %d is beyond the last entry; the database was restored, start over", after)
 		}
 		if id != uuid.Nil {
 			j, err := find(tx, id)

@@ -226,7 +226,7 @@ func (e *Engine) unknown(tx *store.Tx, link archive.Link, k *decide.Cursor, foun
 		jt.row.TargetNo = link.Daemon.No
 	}
 	in := decide.Input{Role: k.Role, K: k, Registration: true, NewEpoch: found.NewEpoch, RolledBack: found.Daemon}
-	if err := jt.reconciled(in, "the daemon has a job that control does not know"); err != nil {
+	if err := jt.reconciled(in, "the daemon has a job that the server does not know"); err != nil {
 		return nil, err
 	}
 	jt.done()

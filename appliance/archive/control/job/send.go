@@ -63,7 +63,7 @@ func (jt *jobTx) held(row command.Row) (string, error) {
 	}
 	peer := jt.peers[p.DaemonNo]
 	if row.Kind == archive.AssignJob && peer.Paused {
-		return fmt.Sprintf("Two databases answer to the id of daemon %s: it gets no new jobs until one of them has been stable.",
+		return fmt.Sprintf("Two databases use the id of daemon %s: it gets no new jobs until one of them has been stable.",
 			peer.Name), nil
 	}
 	undecided, err := jobUndecidedAt(jt.rtx, p.DaemonNo)
@@ -87,7 +87,7 @@ func (jt *jobTx) heldStep(row command.Row) (string, error) {
 	if jt.expired(row) {
 		e, no := jt.e, jt.row.No
 		e.work.add(task{jobNo: no, kind: taskExpire})
-		return "The verification at the target is too old: it is made again before the source gives anything up.", nil
+		return "The verification at the target is too old: it is repeated before the source is evicted.", nil
 	}
 	if jt.row.RouteNo == 0 {
 		return "", nil
@@ -120,7 +120,7 @@ func (jt *jobTx) heldWords(p *Participant) string {
 	case p.Decided == 0 || p.Decided != peer.Generation:
 		return fmt.Sprintf("The job is not reconciled with daemon %s.", peer.Name)
 	case jt.view.OldCopy && !jt.allRegistered():
-		return "Control runs an older copy of its database: nothing is sent until every daemon of the job has registered."
+		return "The server runs an older copy of its database: nothing is sent until every daemon of the job has registered."
 	}
 	return fmt.Sprintf("The job is %s.", stateText(jt.row.State))
 }

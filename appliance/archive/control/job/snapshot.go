@@ -205,7 +205,7 @@ func (jt *jobTx) snapshot(link archive.Link, request command.Row, c *collected) 
 	if checked.Defect != "" {
 		in := decide.Input{Job: &jt.view, Role: role, K: k, Snapshot: request.ID}
 		out := decide.SnapshotFailed(in, checked)
-		return jt.apply(out, cause{what: "a snapshot does not hold: " + checked.Defect, input: &in})
+		return jt.apply(out, cause{what: "a snapshot is invalid: " + checked.Defect, input: &in})
 	}
 	for _, ev := range checked.Events {
 		if err := jt.happened(jt.part(role), ev); err != nil {

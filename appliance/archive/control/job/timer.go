@@ -158,7 +158,7 @@ func (e *Engine) do(ctx context.Context, t task) {
 	e.observer.Failed(what, err)
 	if t.kind == taskCheck {
 		out := Outcome{Wait: waitBackoff, Error: &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true,
-			Message: "the preflight could not be made: " + fault.Message(err)}}
+			Message: "the preflight could not run: " + fault.Message(err)}}
 		if err := e.checked(ctx, t.jobNo, out); err != nil && ctx.Err() == nil {
 			e.observer.Failed(what, err)
 		}
@@ -304,7 +304,7 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 			return err
 		}
 		if row.State == stateRunning { // the check of the target has not ended, or was lost
-			return e.move(tx, row, decide.TimePassed{}, "its time has come")
+			return e.move(tx, row, decide.TimePassed{}, "its wait has ended")
 		}
 		if row.State != stateWaiting {
 			row.RetryAt = time.Time{}
@@ -329,7 +329,7 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 		if row.Wait == waitReconcile {
 			return e.askAgain(tx, row)
 		}
-		return e.cleared(tx, row, "its time has come")
+		return e.cleared(tx, row, "its wait has ended")
 	})
 }
 

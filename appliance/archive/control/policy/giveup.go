@@ -27,7 +27,7 @@ func (w *world) needs(c *copies.Content, x *copies.Copy) *Policy {
 // unread is a copy that would count if it were.
 func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outcome, unread *copies.Copy) {
 	if q := pl.needs(c, source); q != nil {
-		return problemf("the source cannot be given up: policy %s wants a copy at %s", q.Name, source.Daemon), nil
+		return problemf("the source cannot be evicted: policy %s requires a copy at %s", q.Name, source.Daemon), nil
 	}
 	stays := func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo && x.Sound() }
 	online := func(x *copies.Copy) bool { return stays(x) && x.Online }
@@ -43,7 +43,7 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 		}
 		want := q.Rule.Copies
 		if missing := pl.missing(&q.Rule, c); len(missing) > 0 {
-			o := waitf("the source stays until %s has the copy that policy %s wants", pl.nameOf(missing[0].Daemon), q.Name)
+			o := waitf("the source stays until %s has the copy that policy %s requires", pl.nameOf(missing[0].Daemon), q.Name)
 			if !q.Enabled {
 				o = problemf("%s, which is not enabled", o.why)
 			}
@@ -51,11 +51,11 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 		}
 		switch n := c.IndependentAmong(stays); {
 		case n < want:
-			return problemf("the source cannot be given up: policy %s keeps %s, and %d would stay", q.Name, copiesText(want), n), nil
+			return problemf("the source cannot be evicted: policy %s keeps %s, and %d would stay", q.Name, copiesText(want), n), nil
 		case c.IndependentAmong(online) < want:
 			return waitf("the source stays while daemon %s is offline", first(stays, online).Daemon), nil
 		case !c.Apart(want, online):
-			return problemf("the source cannot be given up: policy %s keeps %s, and %s", q.Name, copiesText(want), c.Doubt(want, online)), nil
+			return problemf("the source cannot be evicted: policy %s keeps %s, and %s", q.Name, copiesText(want), c.Doubt(want, online)), nil
 		case !c.Apart(want, proven):
 			unread = first(online, proven)
 		}

@@ -34,7 +34,7 @@ func (s *Service) askCopies(ctx context.Context, key string, sourceNo int64) err
 			continue // and does not count
 		}
 		if err := s.askCopy(ctx, x, x.DaemonNo != sourceNo); err != nil {
-			return fault.New(fault.Unavailable, "daemon %s could not tell of its copy: %s", x.Daemon, fault.Message(err))
+			return fault.New(fault.Unavailable, "daemon %s could not report on its copy: %s", x.Daemon, fault.Message(err))
 		}
 	}
 	return nil
@@ -104,11 +104,11 @@ func (w *world) lacking(c *copies.Content, e eviction) string {
 		}
 		for _, p := range q.Rule.On {
 			if m := w.machine(p.Daemon); !counts(c.At(m.No)) {
-				return fmt.Sprintf("policy %s wants a copy at %s, and none there is sound, read back and online", q.Name, m.Name)
+				return fmt.Sprintf("policy %s requires a copy at %s, and none there is intact, verified and online", q.Name, m.Name)
 			}
 		}
 		if n := c.IndependentAmong(counts); n < q.Rule.Copies {
-			return fmt.Sprintf("policy %s keeps %s, and %d would stay sound, read back and online", q.Name, copiesText(q.Rule.Copies), n)
+			return fmt.Sprintf("policy %s keeps %s, and %d would stay intact, verified and online", q.Name, copiesText(q.Rule.Copies), n)
 		}
 		if !c.Apart(q.Rule.Copies, counts) {
 			return fmt.Sprintf("policy %s keeps %s, and %s", q.Name, copiesText(q.Rule.Copies), c.Doubt(q.Rule.Copies, counts))

@@ -105,7 +105,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 }
 
 func rotten(daemon string) outcome {
-	return problemf("the copy at %s is rotten; "+term.MendContent+" puts that right", daemon)
+	return problemf("the copy at %s is corrupt; "+term.RepairContent+" fixes that", daemon)
 }
 
 // better prefers a daemon that is online; then the one that is queued already, so that a plan holds still; then the order of To,
@@ -169,7 +169,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return rotten(target.Name)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
-		return problemf("another policy has given it up at %s; "+term.RetryPolicy+" copies it back", target.Name)
+		return problemf("another policy has evicted it at %s; "+term.RetryPolicy+" copies it back", target.Name)
 	case from == nil:
 		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)
 	}
@@ -202,13 +202,13 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		// Only an earlier copy of this very resource is built on, and not one that a policy keeps for its own sake.
 		kept := slices.ContainsFunc(pl.policies, func(q *Policy) bool { return pl.covers(q, old) })
 		if kept || pl.commits.Basis(from.DaemonNo, from.Summary.GetResource(), target.No) == nil {
-			return problemf("other content lies at %s of daemon %s", place, target.Name)
+			return problemf("other content exists at %s of daemon %s", place, target.Name)
 		}
 		s.Bytes -= min(s.Bytes, old.Bytes)
 		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() == ""
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
-		return problemf("daemon %s has no room for %s below root %s", target.Name, human.Size(s.Bytes), s.Root)
+		return problemf("daemon %s has no space for %s below root %s", target.Name, human.Size(s.Bytes), s.Root)
 	}
 	return outcome{step: s}
 }

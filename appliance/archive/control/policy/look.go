@@ -85,7 +85,7 @@ func (s *Service) lookFor(ctx context.Context, ref string) (failures []string, e
 	}
 	for i, err := range s.look(ctx, daemons) {
 		if err != nil {
-			failures = append(failures, fmt.Sprintf("daemon %s did not answer, so what it told last counts: %s", daemons[i].Name, fault.Message(err)))
+			failures = append(failures, fmt.Sprintf("daemon %s did not respond, so its last report is used: %s", daemons[i].Name, fault.Message(err)))
 		}
 	}
 	return failures, nil

@@ -118,7 +118,7 @@ func (w *world) missed(key, name string) Decision {
 		}
 	}
 	return Decision{Key: key, Name: name, Verdict: Unmet,
-		Why: "its source was given up, and no daemon lists it any more: it was changed or removed, or a disk is away"}
+		Why: "its source was evicted, and no daemon lists it any more: it was changed or removed, or a disk is not mounted"}
 }
 
 // notes tell now what would otherwise show only when seeding is over, or never.
@@ -126,13 +126,13 @@ func (pl *planner) notes(covered int) []string {
 	r, notes := &pl.p.Rule, []string{}
 	for _, m := range pl.daemonsOf(r) {
 		if at := pl.listed[m.No]; at.IsZero() {
-			notes = append(notes, fmt.Sprintf("daemon %s has not told yet what it has", m.Name))
+			notes = append(notes, fmt.Sprintf("daemon %s has not reported its inventory yet", m.Name))
 		} else if !m.Online {
-			notes = append(notes, fmt.Sprintf("daemon %s is offline; what it has is as of %s", m.Name, archive.TimeText(at, pl.now)))
+			notes = append(notes, fmt.Sprintf("daemon %s is offline; its inventory is as of %s", m.Name, archive.TimeText(at, pl.now)))
 		}
 	}
 	if covered == 0 {
-		notes = append(notes, fmt.Sprintf("daemon %s lists nothing that fits", pl.nameOf(r.Source)))
+		notes = append(notes, fmt.Sprintf("daemon %s lists nothing that matches", pl.nameOf(r.Source)))
 	}
 	if source := pl.machine(r.Source); source.No != 0 {
 		var listed []*pb.ResourceSummary
@@ -145,7 +145,7 @@ func (pl *planner) notes(covered int) []string {
 		notes = append(notes, r.Selection.Gaps(source.Name, tells, u, listed)...)
 	}
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
-		notes = append(notes, fmt.Sprintf("no source can be given up: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
+		notes = append(notes, fmt.Sprintf("no source can be evicted: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
 	}
 	return notes
 }
@@ -222,9 +222,9 @@ func (pl *planner) next(c *copies.Content) outcome {
 func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 	switch j, ok := pl.jobOn(c); {
 	case ok && !j.trash:
-		return waitf("job %s is at work on it", j.id), true
+		return waitf("job %s is working on it", j.id), true
 	case ok && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0):
-		return problemf("a copy is missing, and no job can begin while job %[1]s has the source's in its trash; `signalbox jobs restore %[1]s` brings that back", j.id), true
+		return problemf("a copy is missing, and no job can begin while job %[1]s has the source's in its trash; `signalbox jobs restore %[1]s` restores that", j.id), true
 	case ok:
 		if due, _ := pl.due(c); due {
 			return waitf("job %s has another copy in its trash", j.id), true
@@ -265,15 +265,16 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		s := x.Summary
 		switch {
 		case x.Damaged > 0:
-			return problemf("no copy is sound: the one at %s is rotten", x.Daemon)
+			return problemf("no copy is intact: the one at %s is corrupt", x.Daemon)
 		case s.GetProblem() != "":
-			return problemf("no copy is sound: at %s, %s", x.Daemon, s.GetProblem())
+			return problemf("no copy is intact: at %s, %s", x.Daemon, s.GetProblem())
 		case s.GetPartialSelection() && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
-			return problemf("only some files are selected at %s, and a part counts as no copy; `signalbox jobs transfer SOURCE RESOURCE TARGET` copies it", x.Daemon)
+			return problemf("only some files are selected at %s, and a partial copy does not count; `signalbox jobs transfer SOURCE "+
+				"RESOURCE TARGET` copies it", x.Daemon)
 		}
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
-		return problemf("its source was given up, and no copy is complete any more")
+		return problemf("its source was evicted, and no copy is complete any more")
 	}
 	return waitf("it is not complete yet")
 }
@@ -287,11 +288,11 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 	facts := source.Summary.GetSeeding()
 	switch {
 	case !source.Sound():
-		return false, "it is not sound, so nobody can tell that the copies hold all it has"
+		return false, "it is not intact, so the copies cannot be checked against it"
 	case g.Seeded == 0 && g.Ratio == 0:
-		return true, "the source is to be given up"
+		return true, "the source is to be evicted"
 	case facts == nil:
-		return false, "no torrent client tells of its seeding"
+		return false, "no torrent client reports on its seeding"
 	}
 	var parts []string
 	seeded := time.Duration(min(facts.GetSeconds(), uint64(36500*day/time.Second))) * time.Second
@@ -328,7 +329,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
-			o := waitf("a person has cancelled or taken back its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
+			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true
 			return o, true
 		case a.policyNo == pl.p.No && (targetNo == 0 || a.targetNo == targetNo):
@@ -341,7 +342,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 	o := problemf("its last %s failed: %s", archive.Word(operation), last.detail)
 	o.retryAt = last.endedAt.Add(afterFailure.Delay(n-1, 1))
 	if last.state != batch.Failed {
-		o = problemf("its last %s went well, and the inventories do not show it", archive.Word(operation))
+		o = problemf("its last %s succeeded, but the inventories do not show it", archive.Word(operation))
 		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n-1, 1))
 	}
 	return o, pl.now.Before(o.retryAt)

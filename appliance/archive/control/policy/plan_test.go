@@ -169,13 +169,13 @@ func TestPlan(t *testing.T) {
 		{"shared bytes are one copy", func(s *scene) { s.copied(attic); s.film.Pairs = []copies.Pair{{A: 0, B: 1, Bytes: copies.Yes}} }, Due, "transfer box>cellar", "share bytes"},
 		{"what stays shares a disk", func(s *scene) { s.ripe(); s.film.Pairs = []copies.Pair{{A: 1, B: 2, Disk: copies.Yes}} }, Due, "transfer box>shed", "1 of 2"},
 		{"unknown disks are said", func(s *scene) { s.copied(attic); s.blur() }, Met, "-", "2 copies, but whether box and attic share a disk is unknown"},
-		{"and free nothing", func(s *scene) { s.ripe(); s.blur() }, Unmet, "-", "cannot be given up: policy p1 keeps 2 copies, and whether attic and cellar share"},
+		{"and free nothing", func(s *scene) { s.ripe(); s.blur() }, Unmet, "-", "cannot be evicted: policy p1 keeps 2 copies, and whether attic and cellar share"},
 		{"a client's word is said", func(s *scene) { s.put(s.film, attic).Claimed = true }, Met, "-", "only its torrent client says that the one at attic"},
 		{"a copy that is being verified", func(s *scene) { x := s.put(s.film, attic); x.Complete, x.Verifying = false, true }, Waiting, "-", "being verified"},
 		{"an incomplete copy is completed", func(s *scene) { s.put(s.film, attic).Complete = false }, Due, "transfer box>attic", ""},
-		{"a rotten copy is left to a person", func(s *scene) { s.copied(attic).Damaged = 1 }, Unmet, "transfer box>cellar", "at attic is rotten"},
-		{"a rotten copy keeps the source", func(s *scene) { s.ripe(); s.copied(shed); s.film.At(attic).Damaged = 1 }, Unmet, "-", "rotten"},
-		{"a rotten source is why a copy lacks", func(s *scene) { s.film.At(box).Damaged = 1; s.copied(attic); s.rule.To = at(attic) }, Unmet, "-", "at box is rotten"},
+		{"a rotten copy is left to a person", func(s *scene) { s.copied(attic).Damaged = 1 }, Unmet, "transfer box>cellar", "at attic is corrupt"},
+		{"a rotten copy keeps the source", func(s *scene) { s.ripe(); s.copied(shed); s.film.At(attic).Damaged = 1 }, Unmet, "-", "corrupt"},
+		{"a rotten source is why a copy lacks", func(s *scene) { s.film.At(box).Damaged = 1; s.copied(attic); s.rule.To = at(attic) }, Unmet, "-", "at box is corrupt"},
 		{"a rotten source is not copied", func(s *scene) { s.film.At(box).Damaged = 1; s.copied(cellar) }, Due, "transfer cellar>attic", ""},
 		{"downloading", func(s *scene) { s.film.At(box).Complete = false }, Waiting, "-", "not complete"},
 		{"a copy that nobody read", func(s *scene) { s.seeded(); s.copied(attic); s.put(s.film, cellar) }, Due, "adopt cellar>cellar", "verified first"},
@@ -184,7 +184,7 @@ func TestPlan(t *testing.T) {
 		{"an offline copy frees nothing", func(s *scene) { s.ripe(); s.offline(cellar) }, Waiting, "-", "cellar is offline"},
 
 		{"another policy's number", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(box), Copies: 3}).Enabled = false }, Unmet, "-", "p2 keeps 3 copies, and 2 would stay"},
-		{"another policy's place", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(attic), Copies: 1, On: at(box)}) }, Unmet, "-", "p2 wants a copy at box"},
+		{"another policy's place", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(attic), Copies: 1, On: at(box)}) }, Unmet, "-", "p2 requires a copy at box"},
 		{"another policy's copy first", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(box), Copies: 1, On: at(shed)}) }, Waiting, "-", "until shed has"},
 		{"a daemon that cannot check its source", func(s *scene) { s.ripe(); s.machines[box].Unchecked = true }, Unmet, "-", "daemon box is too old to check"},
 		{"kept after the source", func(s *scene) { s.ripe(); s.giveUp(box); s.lose(cellar) }, Due, "transfer attic>cellar", "1 of 2"},
@@ -200,8 +200,8 @@ func TestPlan(t *testing.T) {
 			s.policies[0].Rule, s.policies[0].UpdatedAt = Rule{Source: idOf(attic), Copies: 2, On: at(box)}, s.now.Add(time.Second)
 		}, Due, "transfer attic>box", "box must"},
 		{"lost after the source", func(s *scene) { s.ripe(); s.giveUp(box); s.contents = nil }, Unmet, "-", "no daemon lists it"},
-		{"taken back by a person", func(s *scene) { s.ripe(); s.tried(evict, attic, batch.Cancelled, 90*day) }, Waiting, "-", "taken back"},
-		{"a job has it", func(s *scene) { s.ripe(); s.open["film0"] = openJob{} }, Waiting, "-", "at work"},
+		{"taken back by a person", func(s *scene) { s.ripe(); s.tried(evict, attic, batch.Cancelled, 90*day) }, Waiting, "-", "undone"},
+		{"a job has it", func(s *scene) { s.ripe(); s.open["film0"] = openJob{} }, Waiting, "-", "working on it"},
 		{"short while in the trash", func(s *scene) { s.ripe(); s.giveUp(box); s.lose(cellar); s.open["film0"] = openJob{trash: true} }, Unmet, "-", "jobs restore"},
 
 		{"just copied, not listed yet", func(s *scene) { s.tried(transfer, attic, batch.Done, time.Minute) }, Waiting, "-", "attic has yet to list"},
@@ -218,16 +218,16 @@ func TestPlan(t *testing.T) {
 			s.tried(transfer, attic, batch.Failed, 29*time.Minute)
 		}, Unmet, "-", "it broke"},
 		{"no route", func(s *scene) { s.routes = nil }, Unmet, "-", "no route leads from box to attic"},
-		{"no room", func(s *scene) { s.rule.Copies, s.film.Bytes = 1, 8<<30 }, Unmet, "-", "no room for 8.0 GiB"},
+		{"no room", func(s *scene) { s.rule.Copies, s.film.Bytes = 1, 8<<30 }, Unmet, "-", "no space for 8.0 GiB"},
 		{"which root", func(s *scene) { s.rule.Copies, s.roots[attic] = 1, []*pb.StorageEntry{{RootId: "a"}, {RootId: "b"}} }, Unmet, "-", "as attic:a"},
-		{"a stranger in its place", func(s *scene) { s.rule.Copies, s.rule.Refresh = 1, true; s.put(s.content("film"), attic) }, Unmet, "-", "other content lies"},
+		{"a stranger in its place", func(s *scene) { s.rule.Copies, s.rule.Refresh = 1, true; s.put(s.content("film"), attic) }, Unmet, "-", "other content exists"},
 		{"an older version is added to", func(s *scene) { s.commit(s.put(s.content("film"), attic)) }, Due, "transfer box>attic", ""},
 		{"or refreshed", func(s *scene) { s.rule.Refresh = true; s.commit(s.put(s.content("film"), attic)) }, Due, "refresh box>attic", ""},
 		{"but not one that is kept", func(s *scene) {
 			old := s.content("film")
 			s.commit(s.put(old, attic))
 			s.rule.Copies, s.rule.Refresh, s.givenUp[old.Key] = 1, true, []givenUp{{1, box, "film", s.now}}
-		}, Unmet, "-", "other content lies"},
+		}, Unmet, "-", "other content exists"},
 	} {
 		s := newScene()
 		c.set(s)
@@ -283,8 +283,8 @@ func TestAPurgeIsJudgedAgain(t *testing.T) {
 		{(*scene).blur, "share a disk is unknown"},
 		{func(s *scene) { s.offline(cellar) }, "1 would stay"},
 		{func(s *scene) { s.lose(cellar); s.put(s.film, shed) }, "1 would stay"},
-		{func(s *scene) { s.lose(attic); s.copied(shed) }, "p1 wants a copy at attic"},
-		{func(s *scene) { s.film = nil }, "p1 wants a copy at attic"},
+		{func(s *scene) { s.lose(attic); s.copied(shed) }, "p1 requires a copy at attic"},
+		{func(s *scene) { s.film = nil }, "p1 requires a copy at attic"},
 	} {
 		s := newScene()
 		s.ripe()

@@ -121,7 +121,7 @@ func (r *Rule) complete() error {
 		field := r.fieldOf(i)
 		switch {
 		case p.Daemon == r.Source:
-			return fault.Field(field, "must be another daemon than the source")
+			return fault.Field(field, "must differ from the source")
 		case seen[p.Daemon]:
 			return fault.Field(field, "names a daemon that is named already")
 		case len(p.Root) > 128:
@@ -160,7 +160,7 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 		text += "; refresh them when the source changes"
 	}
 	if g := r.GiveUp; g != nil {
-		text += "; give up the source"
+		text += "; evict the source"
 		if g.Seeded > 0 {
 			text += " after " + human.FlooredSpan(g.Seeded) + " of seeding"
 		}

@@ -155,7 +155,7 @@ func (s *Service) Create(ctx context.Context, name string, r Rule, by string) er
 			return fault.New(fault.Conflict, "there is a policy %s already", name)
 		}
 		if len(w.policies) >= maxPolicies {
-			return fault.New(fault.Conflict, "there are %d policies, which is the most", maxPolicies)
+			return fault.New(fault.Conflict, "there are %d policies, which is the limit", maxPolicies)
 		}
 		b, err := batch.NewStanding(tx, by)
 		if err != nil {

@@ -80,7 +80,7 @@ func checkParticipants(f *Facts) *pb.ErrorDetail {
 				fmt.Sprintf("daemon %s cannot be the %s", p.Name, what), "daemon", p.Name)
 		case p.Paused:
 			return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "stop the other daemon that runs with its ID",
-				fmt.Sprintf("daemon %s gets no jobs while two databases answer to its ID", p.Name), "daemon", p.Name)
+				fmt.Sprintf("daemon %s gets no jobs while two databases use its ID", p.Name), "daemon", p.Name)
 		}
 		return nil
 	}
@@ -188,8 +188,8 @@ func checkRoute(f *Facts) *pb.ErrorDetail {
 
 func checkReservations(f *Facts) *pb.ErrorDetail {
 	if e := f.Eviction; e != nil && e.Active && f.Refresh {
-		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has emptied its trash, or take it back "+term.Restore,
-			fmt.Sprintf("job %s gives up a source for the copy at daemon %s, which must stay as it is meanwhile", e.Job, f.Target.Name), "job_id", e.Job.String())
+		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has emptied its trash, or restore it "+term.Restore,
+			fmt.Sprintf("job %s evicts a source for the copy at daemon %s, which must stay as it is meanwhile", e.Job, f.Target.Name), "job_id", e.Job.String())
 	}
 	if h := f.Holder; h != nil {
 		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until it has ended", fmt.Sprintf("job %s holds %s", h.Job, h.What), "job_id", h.Job.String())
@@ -197,7 +197,7 @@ func checkReservations(f *Facts) *pb.ErrorDetail {
 	for _, p := range []*Peer{&f.Source, &f.Target} {
 		if most := int(p.Limits.GetMaxActiveCursors()); most > 0 && p.ActiveJobs >= most {
 			return failure(pb.ErrorCode_ERROR_CODE_BUSY, "wait until one has ended",
-				fmt.Sprintf("daemon %s takes part in %d jobs, which is all that it can (archive.max_active_jobs)", p.Name, p.ActiveJobs), "daemon", p.Name)
+				fmt.Sprintf("daemon %s takes part in %d jobs, which is its limit (archive.max_active_jobs)", p.Name, p.ActiveJobs), "daemon", p.Name)
 		}
 	}
 	return nil
@@ -218,7 +218,7 @@ func checkSource(f *Facts) *pb.ErrorDetail {
 	}
 	if len(f.SourceTree.Files) == 0 {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "",
-			fmt.Sprintf("%s at daemon %s holds no files that can be carried", quote(f.SourceTree.top()), f.Source.Name), "daemon", f.Source.Name)
+			fmt.Sprintf("%s at daemon %s holds no files that can be copied", quote(f.SourceTree.top()), f.Source.Name), "daemon", f.Source.Name)
 	}
 	return checkOutdated(f)
 }
@@ -291,7 +291,7 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 	switch state {
 	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "wait for it, or stop it there",
-			fmt.Sprintf("the client of daemon %s is at work on this content (%s)", f.Target.Name, stateText(state)))
+			fmt.Sprintf("the client of daemon %s is busy with this content (%s)", f.Target.Name, stateText(state)))
 	}
 	if state != pb.BackendState_BACKEND_STATE_NOT_MANAGED {
 		for index := range f.Requested.All() {
@@ -304,12 +304,12 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
 		next := "adopt it there instead of copying it"
 		if f.EvictAfter {
-			next = "give up the source's copy " + term.ByEviction + "; if no job has verified the target's, adopt it there first"
+			next = "evict the source's copy " + term.ByEviction + "; if no job has verified the target's, adopt it there first"
 		}
 		if f.compared != nil {
 			next += ", or refresh it" + term.Refresh + " for modes, owners, times and hard links"
 			if f.EvictAfter {
-				next = "to verify that copy and give up the source's, " + term.RefreshAndGiveUp
+				next = "to verify that copy and evict the source's, " + term.RefreshAndGiveUp
 			}
 		}
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,

@@ -139,7 +139,7 @@ var variants = []variant{
 	{6, "its client is checking", good, func(f *Facts) {
 		atTarget(f, 1)
 		f.TargetTree.Header.BackendState = pb.BackendState_BACKEND_STATE_CHECKING
-	}, unsafeState, "nas is at work on this content (CHECKING)"},
+	}, unsafeState, "nas is busy with this content (CHECKING)"},
 	{6, "nothing to bring", good, func(f *Facts) { atTarget(f, 3) }, resourceConflict, "every requested file already; adopt it"},
 	{6, "nothing to bring in a move", good, func(f *Facts) {
 		atTarget(f, 3)
@@ -178,8 +178,8 @@ var variants = []variant{
 	{6, "commit of other content", goodEviction, func(f *Facts) {
 		f.Commit.Resource = proto.CloneOf(f.Commit.Resource)
 		f.Commit.Resource.Identity = &pb.ResourceIdentity{InfohashV1: strings.Repeat("c", 40)}
-	}, resourceConflict, "is not what the job has brought"},
-	{6, "no commit", goodEviction, func(f *Facts) { f.Commit = nil }, invalid, "rests on the commit"},
+	}, resourceConflict, "is not what the job has copied"},
+	{6, "no commit", goodEviction, func(f *Facts) { f.Commit = nil }, invalid, "requires the commit"},
 
 	{7, "nothing requested", good, func(f *Facts) { f.Requested = archive.IndexSet{} }, invalid, "no file is requested"},
 	{7, "index beyond the tree", good, func(f *Facts) { f.Requested = archive.Span(0, 4) }, invalid, "no file 3"},

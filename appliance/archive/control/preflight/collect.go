@@ -263,7 +263,8 @@ func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*T
 	}
 	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
 	if fault.Is(err, fault.Stale) {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again", fmt.Sprintf("the content tree of daemon %s was fetched anew meanwhile", peer.Name)), nil
+		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again", fmt.Sprintf("the content tree of daemon %s was fetched again meanwhile",
+			peer.Name)), nil
 	}
 	return t, nil, err
 }

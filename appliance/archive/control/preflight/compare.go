@@ -131,7 +131,7 @@ func (c *comparison) fit(f *Facts, same []*File) []*File {
 	slices.SortStableFunc(runs, func(a, b stretch) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, r := range runs[most:] {
 		for _, s := range same[r.from:r.to] {
-			c.again[s.Index] = "unchanged, but carried again: the changes are too scattered for one job to list"
+			c.again[s.Index] = "unchanged, but copied again: the changes are too scattered for one job to list"
 		}
 	}
 	return slices.DeleteFunc(same, func(s *File) bool { return c.again[s.Index] != "" })
@@ -247,7 +247,7 @@ func checkRefresh(f *Facts) *pb.ErrorDetail {
 	place := fmt.Sprintf("%s in root %s", quote(f.destinationPath(f.SourceTree.top())), f.Destination.GetContentRootId())
 	switch {
 	case !f.SourceTree.plain():
-		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "copy it: only the files that are missing are carried",
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "copy it: only the files that are missing are transferred",
 			"the content is a torrent, whose files never change, so it cannot be refreshed")
 	case f.compared == nil && f.OccupantTree == nil:
 		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it first, or name the place of the copy as the destination",

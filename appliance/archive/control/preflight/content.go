@@ -75,7 +75,7 @@ func checkRoot(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name one of its content roots",
 			fmt.Sprintf("daemon %s has no content root %s", f.Target.Name, quote(dest.GetContentRootId())), "root_id", dest.GetContentRootId())
 	case entry.GetError() != nil:
-		return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "look at that directory on its machine",
+		return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "check that directory on its machine",
 			fmt.Sprintf("content root %s of daemon %s is not usable: %s", dest.GetContentRootId(), f.Target.Name, entry.GetError().GetMessage()), "root_id", dest.GetContentRootId())
 	case !entry.GetWritable():
 		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "let the daemon write there, or choose another root",
@@ -113,7 +113,7 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 		return broken
 	}
 	if found := pathrule.Conflicts(paths, f.profile()); len(found) > 0 {
-		return pathFailure(found[0], "leave one of them out, or choose a target that tells them apart")
+		return pathFailure(found[0], "leave one of them out, or choose a target that distinguishes them")
 	}
 	return nil
 }
@@ -241,7 +241,7 @@ func checkPieces(f *Facts) *pb.ErrorDetail {
 	if mode == pb.PartfileMode_PARTFILE_MODE_DROP && gaps > 0 && torrentBackend(&f.Target) &&
 		f.Policies.GetActivation() == pb.ActivationPolicy_ACTIVATION_POLICY_START {
 		return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, "leave it stopped (LEAVE_STOPPED), or request the files beside them too",
-			fmt.Sprintf("%d pieces are given up, and the client of daemon %s would download them when it is started", gaps, f.Target.Name))
+			fmt.Sprintf("%d pieces are dropped, and the client of daemon %s would download them when it is started", gaps, f.Target.Name))
 	}
 	return nil
 }

@@ -76,14 +76,14 @@ func otherContent(f *Facts) *pb.ErrorDetail {
 		next += ", or upgrade daemon " + old.Name + " to have them compared file by file"
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
-		fmt.Sprintf("what daemon %s would give up is not what the job has brought to daemon %s", f.Source.Name, f.Target.Name))
+		fmt.Sprintf("what daemon %s would evict is not what the job has copied to daemon %s", f.Source.Name, f.Target.Name))
 }
 
 // checkKept makes sure that what the source gives up is at the target.
 func checkKept(f *Facts) *pb.ErrorDetail {
 	switch {
 	case f.Commit == nil:
-		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name a completed job", "an eviction rests on the commit of a transfer or an adoption")
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name a completed job", "an eviction requires the commit of a transfer or an adoption")
 	case f.Commit.GetClientId() != f.Target.Ref.ID.String():
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "name the daemon that keeps the content",
 			fmt.Sprintf("the commit is not of daemon %s", f.Target.Name))
@@ -159,7 +159,8 @@ func checkRelease(f *Facts) *pb.ErrorDetail {
 	}
 	if e := f.sourceRoot(); e != nil && e.GetError() == nil && !e.GetWritable() {
 		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "let the daemon write there",
-			fmt.Sprintf("daemon %s cannot write to content root %s, so it can give up nothing there", f.Source.Name, e.GetRootId()), "root_id", e.GetRootId())
+			fmt.Sprintf("daemon %s cannot write to content root %s, so it cannot evict anything there",
+				f.Source.Name, e.GetRootId()), "root_id", e.GetRootId())
 	}
 	for s := range f.requestedFiles {
 		if d := checkTrashName(&f.Source, f.Resource.GetRelativeDir(), s); d != nil {
@@ -214,8 +215,8 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 	}
 	if f.sharesBytes() && !f.AllowLibraryLinks {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy the bytes ("+term.CopyBytes+"), or allow library links ("+term.LibraryLinks+")",
-			fmt.Sprintf("daemons %s and %s seem to share a file system: the files would be linked, not copied, and a file with two names is "+
-				"not given up", f.Source.Name, f.Target.Name))
+			fmt.Sprintf("daemons %s and %s seem to share a file system: the files would be linked, not copied, and a file with two names "+
+				"is not evicted", f.Source.Name, f.Target.Name))
 	}
 	if f.byDigest() {
 		return nil
@@ -229,12 +230,12 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 	for i := range f.SourceTree.Files {
 		if s := &f.SourceTree.Files[i]; s.worthKeeping(shared) && !f.Requested.Contains(s.Index) {
 			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "request it too, or "+term.CopyOnly,
-				fmt.Sprintf("a torrent is given up as a whole, and file %s is not requested: it would be lost", quote(s.Path)), "path", s.Path)
+				fmt.Sprintf("a torrent is evicted as a whole, and file %s is not requested: it would be lost", quote(s.Path)), "path", s.Path)
 		}
 	}
 	if mode, gaps, _ := f.partfile(); gaps > 0 && mode == pb.PartfileMode_PARTFILE_MODE_DROP && f.TargetTree == nil && f.OccupantTree == nil {
 		return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, term.CopyOnly,
-			fmt.Sprintf("%d pieces cannot be proven at daemon %s, so the source cannot be given up", gaps, f.Target.Name))
+			fmt.Sprintf("%d pieces cannot be verified at daemon %s, so the source cannot be evicted", gaps, f.Target.Name))
 	}
 	return nil
 }

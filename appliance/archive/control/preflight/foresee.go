@@ -68,7 +68,7 @@ func checkStart(f *Facts) *pb.ErrorDetail {
 	// A torrent that the target knows may be in its library already.
 	handed := f.TargetTree != nil || f.Operation == adopt && f.SourceTree.Header.GetBackendState() == pb.BackendState_BACKEND_STATE_SEEDING
 	if why := f.contentRoot().GetCannotStart(); why != "" && !handed {
-		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "mend that, or leave it stopped ("+term.LeaveStopped+")",
+		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "fix that, or leave it stopped ("+term.LeaveStopped+")",
 			fmt.Sprintf("daemon %s cannot start the torrent: %s", f.Target.Name, why), "daemon", f.Target.Name)
 	}
 	refuse := func(s *File, why string) *pb.ErrorDetail {

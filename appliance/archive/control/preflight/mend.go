@@ -40,17 +40,19 @@ func rotten(p *Peer, r *pb.CopyReport, next string) *pb.ErrorDetail {
 	if list := archive.RottenFiles(r); len(list) > 0 {
 		return rottenFile(p, list[0].GetPath(), next)
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found rotten files at daemon %s", p.Name), "daemon", p.Name)
+	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found corrupt files at daemon %s",
+		p.Name), "daemon", p.Name)
 }
 
 func rottenFile(p *Peer, path, next string) *pb.ErrorDetail {
-	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found file %s rotten at daemon %s", quote(path), p.Name),
+	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found file %s corrupt at daemon %s",
+		quote(path), p.Name),
 		"path", path, "daemon", p.Name)
 }
 
 // checkRot keeps a rotten copy from being the one that stays, and rotten bytes from spreading.
 func checkRot(f *Facts) *pb.ErrorDetail {
-	const next = "mend it first " + term.Mend
+	const next = "repair it first " + term.Repair
 	if f.Operation == evict {
 		return rotten(&f.Target, f.TargetReport, next)
 	}
@@ -85,7 +87,7 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 		return d, err
 	}
 	if f.TargetTree == nil {
-		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it anew", fmt.Sprintf("daemon %s no longer has the copy", f.Target.Name)), nil
+		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it again", fmt.Sprintf("daemon %s no longer has the copy", f.Target.Name)), nil
 	}
 	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
 		f.TargetReport, err = known.Report(tx, f.Target.Ref.No, f.Mend)
@@ -94,7 +96,8 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 		return nil, err
 	}
 	if len(f.mends()) == 0 {
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", fmt.Sprintf("no file is known to be rotten at daemon %s", f.Target.Name)), nil
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", fmt.Sprintf("no file is known to be corrupt at daemon %s",
+			f.Target.Name)), nil
 	}
 	var indices []uint32
 	source, there := f.SourceTree.byPath(), f.TargetTree.byPath()
@@ -102,12 +105,13 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 		s := source[r.GetPath()]
 		if s == nil || s.Kind != kindRegular || f.SourceTree.plain() != f.TargetTree.plain() ||
 			f.SourceTree.plain() && hex.EncodeToString(s.SHA256[:]) != r.GetSha256() {
-			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "mend from another copy",
+			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "repair from another copy",
 				fmt.Sprintf("daemon %s does not have %s as it was at daemon %s", f.Source.Name, quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
 		}
 		if f.TargetTree.plain() && editedSince(f.TargetReport, s, there[r.GetPath()]) {
-			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "read the copy again first "+term.Scrub,
-				fmt.Sprintf("%s was changed at daemon %s after it was found rotten", quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
+			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "scrub the copy again first "+term.Scrub,
+				fmt.Sprintf("%s was changed at daemon %s after it was found corrupt",
+					quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
 		}
 		indices = append(indices, s.Index)
 	}
@@ -143,7 +147,7 @@ func (f *Facts) mendComparison() *comparison {
 		switch t := c.at[s.Path]; {
 		case t == nil:
 		case bad[s.Path] && (t.Kind == kindUncarried || t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME):
-			retired, c.again[s.Index] = append(retired, t.Index), "it is rotten"
+			retired, c.again[s.Index] = append(retired, t.Index), "it is corrupt"
 		case t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME && t.Disk == s.Disk:
 			present = append(present, s.Index) // also one that only shares a piece with a rotten file; MATERIALIZE compares it
 		}
@@ -154,7 +158,7 @@ func (f *Facts) mendComparison() *comparison {
 
 func checkMend(f *Facts) *pb.ErrorDetail {
 	if !f.SourceTree.plain() && !archive.IdentityMatch(f.SourceTree.Header.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) {
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "mend from a copy of the same torrent",
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "repair from a copy of the same torrent",
 			fmt.Sprintf("daemons %s and %s have different torrents", f.Source.Name, f.Target.Name))
 	}
 	for t := range f.compared.tree.entries {

@@ -274,12 +274,13 @@ func warnings(f *Facts) (out term.Sentences) {
 		add("daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without "+term.LeaveStopped, f.Target.Name)
 	}
 	if f.copiesToMove {
-		add("daemons %s and %s seem to share a file system: the files are copied, for linked ones are given up only with "+term.LibraryLinks,
+		add("daemons %s and %s seem to share a file system: the files are copied, because linked ones are evicted only with "+term.LibraryLinks,
 			f.Source.Name, f.Target.Name)
 	}
 	if f.sharesBytes() {
-		add("the outbox of daemon %s and the receive root of daemon %s are on one file system, it seems: the files are linked, not copied, and both "+
-			"sides share their bytes; a disk that fails takes both, and who writes into one changes the other. Copy them instead with "+
+		add("the outbox of daemon %s and the receive root of daemon %s are on one file system, it seems: the files are linked, not "+
+			"copied, and both sides share their bytes; a disk failure loses both, and writing to one changes the other. Copy them "+
+			"instead with "+
 			term.CopyBytesByPolicy, f.Source.Name, f.Target.Name)
 	}
 	if f.Operation == transfer {

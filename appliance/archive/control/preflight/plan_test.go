@@ -160,8 +160,8 @@ func TestChooseFiles(t *testing.T) {
 		{[]string{"a/**/2.mkv", "c.mkv"}, archive.Indices(2, 3), ""},
 		{[]string{"**/**/b/**/2.mkv"}, archive.Indices(2), ""},
 		{[]string{"**"}, archive.Span(0, 4), ""},
-		{[]string{"a/*.mkv", "x/*"}, archive.IndexSet{}, `"x/*" fits no file`},
-		{[]string{".pad/*"}, archive.IndexSet{}, "fits no file"},
+		{[]string{"a/*.mkv", "x/*"}, archive.IndexSet{}, `"x/*" matches no file`},
+		{[]string{".pad/*"}, archive.IndexSet{}, "matches no file"},
 	} {
 		got, d := choose(tree, nil, test.patterns, false)
 		if !got.Equal(test.want) || (d == nil) != (test.fails == "") || !strings.Contains(d.GetMessage(), test.fails) {

@@ -102,7 +102,7 @@ func (p *Preflight) Start(ctx context.Context) error {
 				return err
 			}
 			v.State, v.FinishedAt = Failed, tx.Now()
-			v.Error = failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "make it again", "control was restarted before the preview was finished")
+			v.Error = failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "make it again", "the server was restarted before the preview was finished")
 			if err := updatePreview(tx, &v); err != nil {
 				return err
 			}
@@ -129,7 +129,7 @@ func (p *Preflight) PreviewFiles(ctx context.Context, req job.Request, patterns 
 	full := len(p.queue) >= maxQueued
 	p.mu.Unlock()
 	if full {
-		return uuid.Nil, fault.New(fault.Unavailable, "%d previews wait to be made; try again later", maxQueued)
+		return uuid.Nil, fault.New(fault.Unavailable, "%d previews are queued; try again later", maxQueued)
 	}
 	err = p.store.Update(ctx, "preview", func(tx *store.Tx) error {
 		if err := p.known(tx, &t.o); err != nil {
@@ -197,8 +197,8 @@ func (p *Preflight) known(tx store.Reader, o *order) error {
 	case evict:
 		def, commit, ok, err := selectParent(tx, o.request.Parent)
 		if err == nil && !ok {
-			err = fault.New(fault.NotFound, "job %s is no completed transfer or adoption whose target has reported its commit: "+
-				"only such a copy is one that another can be given up for", o.request.Parent).At("parent")
+			err = fault.New(fault.NotFound, "job %s is not a completed transfer or adoption whose target has reported its commit, which "+
+				"an eviction requires", o.request.Parent).At("parent")
 		}
 		o.parent, o.commit = def, commit
 		return err
@@ -391,7 +391,7 @@ func (p *Preflight) Room(ctx context.Context, r job.RoomRequest) (bool, error) {
 func (p *Preflight) routeOf(ctx context.Context, id string) (*pb.Route, error) {
 	routeID, err := uuid.Parse(id)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%q is no UUID", id).At("route_id")
+		return nil, fault.New(fault.Invalid, "%q is not a UUID", id).At("route_id")
 	}
 	var m *pb.Route
 	err = p.store.View(ctx, func(tx store.Reader) error {

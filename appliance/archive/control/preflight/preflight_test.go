@@ -62,7 +62,7 @@ func TestPreviewChoosesFilesByPattern(t *testing.T) {
 	if !proto.Equal(v.Draft.GetRequested(), archive.Span(1, 2).Message()) || !slices.Equal(v.Summary.Patterns, []string{"e[12].mkv"}) {
 		t.Errorf("%v, %v", v.Draft.GetRequested(), v.Summary.Patterns)
 	}
-	if v := r.preview(r.transfer(), "*.avi"); v.State != preflight.Failed || !strings.Contains(v.Error.GetMessage(), `"*.avi" fits no file`) {
+	if v := r.preview(r.transfer(), "*.avi"); v.State != preflight.Failed || !strings.Contains(v.Error.GetMessage(), `"*.avi" matches no file`) {
 		t.Errorf("%+v", v)
 	}
 }

@@ -24,7 +24,7 @@ func (p *Preflight) Wait(ctx context.Context, id uuid.UUID) (Preview, error) {
 		select {
 		case <-w.C():
 		case <-ctx.Done():
-			return v, fault.Wrap(fault.Canceled, context.Cause(ctx), "the preview was not waited for")
+			return v, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the preview")
 		}
 	}
 }

@@ -24,7 +24,7 @@ func validRequest(r job.Request, patterns []string) error {
 	case r.Operation == adopt && r.Source != r.Target:
 		return fault.Field("target", "an adoption has one daemon: it must equal the source")
 	case r.Operation != adopt && r.Source == r.Target:
-		return fault.Field("target", "must be another daemon than the source")
+		return fault.Field("target", "must differ from the source")
 	case len(r.ResourceID) < 1 || len(r.ResourceID) > 160:
 		return fault.Field("resource_id", "1 to 160 bytes, got %d", len(r.ResourceID))
 	case r.Operation == transfer && r.Route == uuid.Nil:
@@ -74,7 +74,7 @@ func validPolicies(p *pb.JobPolicies) error {
 		{"quiesce", int32(p.GetQuiesce()), pb.QuiescePolicy_name}, {"activation", int32(p.GetActivation()), pb.ActivationPolicy_name},
 		{"cleanup", int32(p.GetCleanup()), pb.CleanupPolicy_name}} {
 		if e.names[e.value] == "" {
-			return fault.Field("policies."+e.field, "%d is no known value", e.value)
+			return fault.Field("policies."+e.field, "%d is not a known value", e.value)
 		}
 	}
 	if d := p.GetTrashRetention(); d != nil && (!d.IsValid() || d.AsDuration() < 0 || d.AsDuration() > archive.MaxTrashRetention) {

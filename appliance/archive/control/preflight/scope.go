@@ -209,9 +209,9 @@ func checkConsent(f *Facts) *pb.ErrorDetail {
 		return nil
 	}
 	first, text := f.omissions()
-	what, next := "cannot be carried to", "go on with the rest"
+	what, next := "cannot be copied to", "continue with the rest"
 	if f.Operation == evict {
-		what, next = "would be lost for want of a copy at", "refresh the copy first"+term.Refresh+", or give up only the rest"
+		what, next = "would be lost, having no copy at", "refresh the copy first"+term.Refresh+", or evict only the rest"
 	}
 	return failure(f.leftOut[first.Index].code, fmt.Sprintf("%s"+term.LeaveOut+": what is left out stays at daemon %s", next, f.Source.Name),
 		fmt.Sprintf("%s %s daemon %s: %s", entryCount(len(f.leftOut)), what, f.Target.Name, text),

@@ -29,7 +29,7 @@ func validPatterns(list []string) error {
 		}
 		for part := range strings.SplitSeq(p, "/") {
 			if _, err := path.Match(part, ""); err != nil {
-				return fault.Field("files", "%q is no pattern", p)
+				return fault.Field("files", "%q is not a valid pattern", p)
 			}
 		}
 	}
@@ -137,8 +137,8 @@ func choose(t *Tree, named *pb.IndexSet, patterns []string, links bool) (archive
 	}
 	for i, ok := range used {
 		if !ok {
-			return archive.IndexSet{}, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "look at the paths of the tree",
-				fmt.Sprintf("the pattern %s fits no file", quote(patterns[i])), "pattern", patterns[i])
+			return archive.IndexSet{}, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "check the paths of the tree",
+				fmt.Sprintf("the pattern %s matches no file", quote(patterns[i])), "pattern", patterns[i])
 		}
 	}
 	return archive.Indices(list...), nil

@@ -193,7 +193,7 @@ func usable(e *pb.StorageEntry, p *Peer, id, kind string, want pb.RootKind) *pb.
 		return failure(pb.ErrorCode_ERROR_CODE_ROUTE_NOT_READY, "configure it, or create the route again with another root",
 			fmt.Sprintf("daemon %s no longer has the %s root %s", p.Name, kind, quote(id)), "root_id", id)
 	case e.GetError() != nil:
-		return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "look at that directory on its machine",
+		return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "check that directory on its machine",
 			fmt.Sprintf("%s root %s of daemon %s is not usable: %s", kind, id, p.Name, e.GetError().GetMessage()), "root_id", id)
 	case !e.GetWritable():
 		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "let the daemon write there",
@@ -240,7 +240,7 @@ func enough(needs []Need) *pb.ErrorDetail {
 		if n.KeepFree > 1 { // 1 is how a request says "nothing"
 			kept = fmt.Sprintf(" beside the %s that stay free", human.Size(n.KeepFree))
 		}
-		return failure(pb.ErrorCode_ERROR_CODE_NO_SPACE, "make room, or request fewer files",
+		return failure(pb.ErrorCode_ERROR_CODE_NO_SPACE, "free some space, or request fewer files",
 			fmt.Sprintf("daemon %s needs %s for %s%s, and has %s", n.Daemon, human.Size(n.Bytes), what, kept, human.Size(n.FreeBytes)),
 			"root_id", n.RootID, "needed_bytes", fmt.Sprint(n.Bytes), "keep_free_bytes", fmt.Sprint(n.KeepFree), "free_bytes", fmt.Sprint(n.FreeBytes),
 			"daemon", n.Daemon)

@@ -51,7 +51,7 @@ func checkStated(f *Facts) *pb.ErrorDetail {
 	}
 	if found := f.SourceTree.Header.GetShapeRevision(); found != f.PreviewedShape {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "make a new preview",
-			fmt.Sprintf("directories, links, modes, owners or what cannot be carried have changed at daemon %s since the preview", f.Source.Name),
+			fmt.Sprintf("directories, links, modes, owners or unsupported files have changed at daemon %s since the preview", f.Source.Name),
 			"expected", f.PreviewedShape, "found", found)
 	}
 	if f.Operation == transfer {

@@ -205,10 +205,10 @@ func checkClient(f *Facts) *pb.ErrorDetail {
 	switch {
 	case v2 && !v1 && c.GetNoV2Only():
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "choose a target with qBittorrent or a directory",
-			f.targetText()+" takes no torrent of version 2 alone")
+			f.targetText()+" does not support v2-only torrents")
 	case v2 && v1 && c.GetNoHybrid():
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "upgrade it to 4.0 or later, or choose another target",
-			f.targetText()+" takes no hybrid torrent")
+			f.targetText()+" does not support hybrid torrents")
 	case !f.holdsCategory(f.Destination.GetCategory()):
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose one without commas, backslashes, or slashes at its ends",
 			fmt.Sprintf("destination.category: %s cannot hold %s", f.targetText(), quote(f.Destination.GetCategory())))
@@ -263,7 +263,8 @@ func (f *Facts) stateWarnings() []string {
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	if f.Mend != "" && f.TargetTree != nil {
 		if shared := f.TargetTree.Header.GetSharedWith(); len(shared) > 0 {
-			add("other torrents of daemon %s use files of this copy, %s for one: the rotten ones are replaced for them too", f.Target.Name, shared[0])
+			add("other torrents of daemon %s use files of this copy, %s for one: the corrupt ones are replaced for them too",
+				f.Target.Name, shared[0])
 		}
 	}
 	if f.knownToClient() {

@@ -60,7 +60,7 @@ func (r *Registry) refuse(code pb.ErrorCode, format string, args ...any) *Refusa
 const retryUnavailable = 5 * time.Second
 
 func (r *Registry) unavailable(err error) *Refusal {
-	f := r.refuse(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "control cannot register daemons now")
+	f := r.refuse(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "the server cannot register daemons now")
 	f.Detail.Retryable, f.RetryAfter, f.Err = true, min(retryUnavailable, r.opts.Liveness.ReconnectCap), err
 	f.Detail.RetryAfter = durationpb.New(f.RetryAfter)
 	return f
@@ -85,11 +85,11 @@ const defaultCursors = 256
 func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Registration, *Refusal) {
 	req := q.Register
 	if v := req.GetProtocolVersion(); v.GetMajor() != Major {
-		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, "control speaks major version %d, the daemon %d", Major,
+		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, "the server speaks major version %d, the daemon %d", Major,
 			v.GetMajor())
 	}
 	if !r.Authentic(token) {
-		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_UNAUTHENTICATED, "the token is not the one this control accepts")
+		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_UNAUTHENTICATED, "the token is not the one this server accepts")
 	}
 	in, err := parse(req)
 	if err != nil {
@@ -239,11 +239,11 @@ func (r *Registry) alert(tx *store.Tx, d *Daemon, change epochChange, found Roll
 	var errs []error
 	if change == replaced {
 		errs = append(errs, r.RaiseAlert(tx, archive.AlertEpochChanged, d.No, 0, fmt.Sprintf(
-			"%s came with another state database (epoch %s, before %s)", d.Name, d.Epoch, d.PreviousEpoch)))
+			"%s connected with a different state database (epoch %s, before %s)", d.Name, d.Epoch, d.PreviousEpoch)))
 	}
 	if change == alternating {
 		errs = append(errs, r.RaiseAlert(tx, archive.AlertDuplicateDaemon, d.No, 0, fmt.Sprintf(
-			"two state databases answer to the id of %s (epochs %s and %s); it gets no new assignments until one stays for %s",
+			"two state databases use the id of %s (epochs %s and %s); it gets no new assignments until one stays for %s",
 			d.Name, d.Epoch, d.PreviousEpoch, r.opts.Liveness.StableReset)))
 	}
 	if found.Daemon {
@@ -270,7 +270,7 @@ func (r *Registry) alertSkew(tx *store.Tx, d *Daemon) error {
 	if d.ClockSkew < 0 {
 		ahead = "behind"
 	}
-	return r.RaiseAlert(tx, archive.AlertClockSkew, d.No, 0, fmt.Sprintf("the clock of %s is %s %s that of control; times it reports are off",
+	return r.RaiseAlert(tx, archive.AlertClockSkew, d.No, 0, fmt.Sprintf("the clock of %s is %s %s that of the server; times it reports are off",
 		d.Name, human.RoundedSpan(d.ClockSkew.Abs()), ahead))
 }
 

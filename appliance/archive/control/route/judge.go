@@ -104,7 +104,7 @@ func (v *Verdict) side(f SideFacts, role pb.ParticipantRole) {
 			return
 		}
 	case s.refused():
-		v.worse(pb.RouteState_ROUTE_STATE_FAILED, s.Error, "%s did not take the route: %s", who, s.Error.GetMessage())
+		v.worse(pb.RouteState_ROUTE_STATE_FAILED, s.Error, "%s rejected the route: %s", who, s.Error.GetMessage())
 	case !s.Accepted:
 		v.worse(pb.RouteState_ROUTE_STATE_PROVISIONING, nil, "%s has not confirmed the route yet", who)
 	}

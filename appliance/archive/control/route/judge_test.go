@@ -31,7 +31,7 @@ func TestJudgeTellsWhatIsMissing(t *testing.T) {
 		{"all conditions hold", func(*Facts) {}, pb.RouteState_ROUTE_STATE_READY, ""},
 		{"1: source has not confirmed", func(f *Facts) { f.Source.Side.Accepted = false }, pb.RouteState_ROUTE_STATE_PROVISIONING, "source seedbox has not confirmed"},
 		{"1: target has not confirmed", func(f *Facts) { f.Target.Side.Accepted = false }, pb.RouteState_ROUTE_STATE_PROVISIONING, "target nas has not confirmed"},
-		{"1: target refused", func(f *Facts) { f.Target.Side.Accepted, f.Target.Side.Error = false, failed }, pb.RouteState_ROUTE_STATE_FAILED, "did not take the route: cannot write"},
+		{"1: target refused", func(f *Facts) { f.Target.Side.Accepted, f.Target.Side.Error = false, failed }, pb.RouteState_ROUTE_STATE_FAILED, "rejected the route: cannot write"},
 		{"1: target not asked", func(f *Facts) { f.Target.Side = nil }, pb.RouteState_ROUTE_STATE_PROVISIONING, "has not been asked"},
 		{"2: source in quarantine", func(f *Facts) { f.Source.Side.Quarantined, f.Source.Side.Quarantine = true, "a gap" }, pb.RouteState_ROUTE_STATE_DEGRADED, "quarantine until its history is compared: a gap"},
 		{"2: target in quarantine", func(f *Facts) { f.Target.Side.Quarantined = true }, pb.RouteState_ROUTE_STATE_DEGRADED, "quarantine"},

@@ -47,7 +47,7 @@ func sharedCross(s, t *Side) string {
 	case t.Probe.GetNonceSeen() == "":
 		return "the target found no probe file of the source: check that it sees the source's outbox directory"
 	case t.Probe.GetNonceSeen() != s.Nonce:
-		return "the target read an older probe file: it may look at another directory than the source, or at a stale mount"
+		return "the target read an older probe file: it may see a different directory than the source, or a stale mount"
 	case s.Probe.GetSha256() == "" || t.Probe.GetSha256() != s.Probe.GetSha256():
 		return fmt.Sprintf("the target read the probe file with other bytes (SHA-256 %.12s…) than the source wrote (%.12s…)",
 			t.Probe.GetSha256(), s.Probe.GetSha256())

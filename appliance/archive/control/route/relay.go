@@ -28,7 +28,7 @@ func (r *Routes) RelaySide(ctx context.Context, daemonID, routeID uuid.UUID) (si
 				return nil
 			}
 		}
-		return fault.New(fault.NotFound, "control relays no such route for this daemon")
+		return fault.New(fault.NotFound, "the server relays no such route for this daemon")
 	})
 	return side, err
 }

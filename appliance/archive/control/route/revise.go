@@ -37,7 +37,7 @@ func validLimits(o *pb.RouteOptions) error {
 // keepsLimits refuses limits that the target, which carries, would take and ignore.
 func keepsLimits(t Daemon, o *pb.RouteOptions) error {
 	if (o.GetBandwidthBytesPerSecond() != 0 || o.GetSchedule() != "") && !has(t.Capabilities, archive.CapRouteLimits) {
-		return fault.New(fault.Conflict, "daemon %s does not keep a bandwidth or hours (UNSUPPORTED); upgrade it", t.Name).At("target")
+		return fault.New(fault.Conflict, "daemon %s does not support bandwidth limits or hours (UNSUPPORTED); upgrade it", t.Name).At("target")
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (r *Routes) Carries(tx store.Reader, routeNo int64) (h hours.Hours, noWay s
 	}
 	v, err := view(tx, row)
 	if len(v.Ways()) > 0 && archive.WayInUse(v.targetProbe()) == pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
-		noWay = orText(v.TargetSide.Error, "no way works")
+		noWay = orText(v.TargetSide.Error, "no transport works")
 	}
 	return v.Hours(), noWay, err
 }

@@ -143,7 +143,7 @@ func validNew(n New) error {
 	case n.Target == uuid.Nil:
 		return fault.Field("target", "is required")
 	case n.Source == n.Target:
-		return fault.Field("target", "must be another daemon than the source")
+		return fault.Field("target", "must differ from the source")
 	case n.Options.GetInPlaceWrites():
 		return fault.Field("options.in_place_writes", "only false is valid in this version")
 	case len(n.SharedMarker) > 160 || strings.ContainsFunc(n.SharedMarker, unicode.IsControl):

@@ -84,7 +84,7 @@ func TestTestAfterFailure(t *testing.T) {
 	r.create()
 	c := r.s.receive()[0]
 	r.s.ack(c, pb.AckStatus_ACK_STATUS_REJECTED, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_NOT_FOUND, Message: "no outbox root"})
-	r.wantState(pb.RouteState_ROUTE_STATE_FAILED, "did not take the route: no outbox root")
+	r.wantState(pb.RouteState_ROUTE_STATE_FAILED, "rejected the route: no outbox root")
 	if err := r.routes.Test(ctx, r.id); err != nil {
 		t.Fatal(err)
 	}

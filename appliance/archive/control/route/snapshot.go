@@ -150,12 +150,12 @@ func differs(tx store.Reader, s *Side, snap *pb.RouteSnapshot) (string, error) {
 	case n > last || n == 0 && last > 0:
 		return fmt.Sprintf("the daemon's history has %d updates and ends with number %d", n, last), nil
 	case first > s.LastSequence+1:
-		return fmt.Sprintf("the daemon's history begins with update %d, and control has only %d", first, s.LastSequence), nil
+		return fmt.Sprintf("the daemon's history begins with update %d, and the server has only %d", first, s.LastSequence), nil
 	}
 	for n, u := range snap.GetUpdates() {
 		if u.GetSequence() != first+uint64(n) || u.GetCreationCommandId() != snap.GetCreationCommandId() || u.GetRouteId() != snap.GetRouteId() ||
 			u.GetSide() != snap.GetSide() {
-			return fmt.Sprintf("the daemon's history does not hold together at update %d", first+uint64(n)), nil
+			return fmt.Sprintf("the daemon's history is inconsistent at update %d", first+uint64(n)), nil
 		}
 		stored, ok, err := routeUpdateAt(tx, s, u.GetSequence())
 		if err != nil {
@@ -326,7 +326,7 @@ func (r *Routes) askAgain(tx *store.Tx, s *Side, asked int64, came Came) (int64,
 	case came == NewDatabase:
 		s.Quarantine = newDatabase
 	case came == OldCopy && !s.renewed():
-		s.Quarantine = "the daemon or control came back with an older copy of its database"
+		s.Quarantine = "the daemon or the server restarted with an older copy of its database"
 	}
 	s.Quarantined, s.AskedNo, s.AskedAfter, s.UpdatedAt = true, asked, s.LastSequence, tx.Now()
 	return asked, putSide(tx, s)

@@ -27,12 +27,12 @@ func TestSnapshotsThatCannotBeAdopted(t *testing.T) {
 		{"with a hole", func(s *pb.RouteSnapshot) []*pb.RouteSnapshot {
 			s.Updates = s.Updates[:1]
 			return []*pb.RouteSnapshot{s}
-		}, "does not hold together at update 2"},
+		}, "is inconsistent at update 2"},
 		{"cut behind what was sent", func(s *pb.RouteSnapshot) []*pb.RouteSnapshot {
 			s.LastSequence, s.Updates = 4, []*pb.RouteUpdate{proto.CloneOf(s.Updates[1])}
 			s.Updates[0].Sequence = 4
 			return []*pb.RouteSnapshot{s}
-		}, "begins with update 4, and control has only 2"},
+		}, "begins with update 4, and the server has only 2"},
 		{"cut, with another update than was sent", func(s *pb.RouteSnapshot) []*pb.RouteSnapshot {
 			s.Updates = []*pb.RouteUpdate{proto.CloneOf(s.Updates[1])}
 			s.Updates[0].UpdateId = uuid.NewString()
@@ -45,7 +45,7 @@ func TestSnapshotsThatCannotBeAdopted(t *testing.T) {
 		{"out of order", func(s *pb.RouteSnapshot) []*pb.RouteSnapshot {
 			s.Updates[0], s.Updates[1] = s.Updates[1], s.Updates[0]
 			return []*pb.RouteSnapshot{s}
-		}, "does not hold together"},
+		}, "is inconsistent"},
 		{"of another creation", func(s *pb.RouteSnapshot) []*pb.RouteSnapshot {
 			s.CreationCommandId = uuid.NewString()
 			return []*pb.RouteSnapshot{s}
@@ -137,7 +137,7 @@ func TestRefusedSequenceIsReconciled(t *testing.T) {
 	missed := r.s.next(&pb.Command{}, pb.RouteState_ROUTE_STATE_READY)
 	missed.Probe = r.s.log[1].Probe
 	r.s.ack(r.s.receive()[0], pb.AckStatus_ACK_STATUS_REJECTED, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE, Message: "at 3"})
-	r.wantState(pb.RouteState_ROUTE_STATE_FAILED, "another sequence")
+	r.wantState(pb.RouteState_ROUTE_STATE_FAILED, "different sequence")
 	r.s.tell(r.s.one(), r.s.snapshot())
 	if err := r.routes.Test(ctx, r.id); err != nil {
 		t.Fatal(err)

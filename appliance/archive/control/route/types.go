@@ -65,7 +65,7 @@ type Side struct {
 
 // newDatabase is why a side is in quarantine whose daemon came with a new database. Such a database need not know the side:
 // then it is created there anew.
-const newDatabase = "the daemon came with a new database"
+const newDatabase = "the daemon connected with a new database"
 
 // renewed reports whether the side waits for what a new database of its daemon knows.
 func (s *Side) renewed() bool { return s.Quarantined && s.Quarantine == newDatabase }

@@ -261,7 +261,7 @@ func (r *Routes) commandRejected(tx *store.Tx, id uuid.UUID, detail *pb.ErrorDet
 		s.Accepted, s.Error = false, detail
 	}
 	if detail.GetCode() == pb.ErrorCode_ERROR_CODE_STALE_SEQUENCE {
-		return r.quarantine(tx, &s, "the daemon is at another sequence than control")
+		return r.quarantine(tx, &s, "the daemon and the server are at different sequence numbers")
 	}
 	if err := putSide(tx, &s); err != nil {
 		return err

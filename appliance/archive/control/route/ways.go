@@ -73,7 +73,7 @@ func peerEndpoints(n New, sourceRoot, targetRoot string) (*pb.RouteEndpoint, *pb
 // waysCross is sharedCross for the probe file as it came over the best way.
 func waysCross(s, t *Side) string {
 	if t.Nonce == s.Nonce && archive.WayInUse(t.Probe) == pb.RouteWay_ROUTE_WAY_UNSPECIFIED {
-		return "the target has found no way to the source"
+		return "the target has found no working transport to the source"
 	}
 	return sharedCross(s, t)
 }

@@ -19,7 +19,7 @@ import (
 const saveEvery = 15 * time.Second
 
 // errReplaced ends a scrub of a record that a commit has replaced.
-var errReplaced = errors.New("the copy was committed anew")
+var errReplaced = errors.New("the copy was committed again")
 
 // pass is one run of a scrub, from the stored place to the end or an interruption.
 type pass struct {

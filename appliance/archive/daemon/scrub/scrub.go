@@ -162,7 +162,7 @@ func (s *Scrubber) configure(ack *pb.CopyReportsAck) {
 	s.limit.SetRate(rate)
 	h, err := hours.Parse(ack.GetScrubHours())
 	if err != nil {
-		s.o.Trouble(errors.New("control's archive.scrub_hours " + err.Error() + "; copies are read back only when asked"))
+		s.o.Trouble(errors.New("the server's archive.scrub_hours " + err.Error() + "; copies are scrubbed only on request"))
 	}
 	s.reconsider(func() { s.settings = &settings{age: ack.GetScrubAge().AsDuration(), hours: h, never: err != nil} })
 }

@@ -81,10 +81,11 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 		return err
 	}
 	if evidence == nil {
-		return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the verification that the commit rests on")
+		return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the verification that the commit depends on")
 	}
 	if got := archive.EvidenceDigest(evidence); got != want {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the commit rests on another verification than this daemon made", "expected", want, "found", got)
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the commit refers to a verification that this daemon did not make",
+			"expected", want, "found", got)
 	}
 	if err := w.notStarted(ctx, t.Job); err != nil {
 		return err
@@ -121,7 +122,7 @@ func (w *Worker) mayStart(job *daemon.Job, tree *backend.Tree) error {
 	if err != nil {
 		return err
 	}
-	const remedy = "; make the job again with the activation LEAVE_STOPPED"
+	const remedy = "; create the job again with the activation LEAVE_STOPPED"
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
 		switch {

@@ -101,7 +101,7 @@ func (m *build) finishDirs(ctx context.Context) error {
 		switch {
 		case err != nil:
 		case !st.Mode.IsDir():
-			err = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is no directory", name), "path", name)
+			err = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is not a directory", name), "path", name)
 		case inForce(e) && sameInode(e, st):
 			_, err = m.w.dress(m.to, name, d.GetOwnership(), d.GetMtime())
 		case e.State == daemon.Built && inPlace:

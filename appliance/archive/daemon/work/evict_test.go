@@ -238,7 +238,7 @@ func TestReleaseRefuses(t *testing.T) {
 					ExpectedContentRevision: r.def.GetSourceContentRevision()}}}
 			}
 		}, pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "another commit"},
-		{"waited too long", func(r *rig) { r.def.Eviction.MaxVerifyAge = durationpb.New(0) }, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "waited longer"},
+		{"waited too long", func(r *rig) { r.def.Eviction.MaxVerifyAge = durationpb.New(0) }, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "expired while the release"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := evicting(t, 0)

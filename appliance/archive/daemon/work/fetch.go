@@ -64,7 +64,7 @@ func (w *Worker) fetch(ctx context.Context, t *daemon.Task, c Carrier, limit *co
 	name := t.Execute.GetTransfer().GetJobDir()
 	id, attempt, ok := layout.ParseJobDir(name)
 	if !ok || id != t.Job.ID.String() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is no directory of this job", name), "path", name)
+		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", name), "path", name)
 	}
 	to, toID, err := w.receiveRoot(t.Job)
 	if err != nil {
@@ -195,7 +195,7 @@ func (f *fetching) list() ([]arrival.File, *meter) {
 func (f *fetching) seal(detail string) (*pb.StepEvidence, error) {
 	for i, file := range f.files.Files() {
 		if !f.files.Whole(i) {
-			return nil, failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, fmt.Sprintf("%s has not come with the %d bytes that the manifest says",
+			return nil, failure(pb.ErrorCode_ERROR_CODE_MANIFEST_INVALID, fmt.Sprintf("%s did not arrive with the %d bytes that the manifest says",
 				file.Name, file.Bytes), "path", file.Name)
 		}
 	}

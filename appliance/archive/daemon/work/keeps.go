@@ -33,7 +33,7 @@ func (w *Worker) markKept(ctx context.Context, job *daemon.Job, tree *backend.Tr
 		return err
 	}
 	if err := w.writeKept(ctx, job, root, tree.Location.RootID, place); err != nil {
-		return fmt.Errorf("the copy that is to stay cannot be marked as such, so nothing is given up: %w", err)
+		return fmt.Errorf("the remaining copy cannot be marked, so nothing is evicted: %w", err)
 	}
 	return nil
 }
@@ -112,11 +112,11 @@ func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, tree *backend.Tree
 		case isNotFound(err):
 			return nil
 		case err != nil:
-			return fmt.Errorf("whether the content is the copy that is to stay cannot be seen, so nothing was given up: %w", err)
+			return fmt.Errorf("cannot check whether this content is the remaining copy, so nothing was evicted: %w", err)
 		}
 		if own := name(string(place)); names[own] || inside(own) {
-			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s is the copy that is to stay: both machines see the same files; nothing "+
-				"was given up", own), "path", own)
+			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s is the copy that is to stay: both machines see the same "+
+				"files; nothing was evicted", own), "path", own)
 		}
 		return nil
 	}
@@ -140,7 +140,7 @@ func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, tree *backend.Tree
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("whether the content is the copy that is to stay cannot be seen, so nothing was given up: %w", err)
+			return fmt.Errorf("cannot check whether this content is the remaining copy, so nothing was evicted: %w", err)
 		}
 		err = look(above, ".", func(place string) string {
 			name, in := strings.CutPrefix(place, below+"/")

@@ -47,8 +47,8 @@ func (w *Worker) transferred(ctx context.Context, r *beneath.Root, job *daemon.J
 			return "", nil, err
 		}
 	}
-	return "", nil, held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the transfer that it is to verify, and no job directory with "+
-		"the manifest that control names")
+	return "", nil, held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the transfer that it is to verify, and no job "+
+		"directory with the manifest that the server names")
 }
 
 // payloadBack completes a job directory of which nothing is built as far as this daemon remembers, and which is not complete

@@ -260,7 +260,7 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 	}
 	if f.file.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
 		if !isLink(st) {
-			return conflict("and is no symbolic link")
+			return conflict("and is not a symbolic link")
 		}
 		text, err := m.to.Readlink(f.final)
 		if err != nil {
@@ -274,7 +274,7 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 	want := digestOf(f.file.GetSha256())
 	switch {
 	case !st.Mode.IsRegular():
-		return conflict("and is no regular file")
+		return conflict("and is not a regular file")
 	case f.synthesized() && len(f.fragments) > 0:
 		return nil // never written to: VERIFY finds out whether it has the fragments
 	case f.synthesized() && uint64(st.Size) == f.file.GetLogicalBytes() && zeros(m.to, f.final):
@@ -385,8 +385,8 @@ func (m *build) sparse(f *target, st beneath.Stat) error {
 	if err != nil || !lost {
 		return err
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_SPARSE_LOST, fmt.Sprintf("%s has %d bytes of data at the source and takes %d here: this file system, "+
-		"or the way here, does not keep holes", f.file.GetPath(), f.file.GetAllocatedBytes(), st.Allocated),
+	return failure(pb.ErrorCode_ERROR_CODE_SPARSE_LOST, fmt.Sprintf("%s has %d bytes of data at the source and takes %d here: this file "+
+		"system, or the transport, does not keep holes", f.file.GetPath(), f.file.GetAllocatedBytes(), st.Allocated),
 		"path", f.file.GetPath(), "expected", fmt.Sprint(f.file.GetAllocatedBytes()), "found", fmt.Sprint(st.Allocated))
 }
 

@@ -28,8 +28,8 @@ func (m *build) provenGood() error {
 	for _, f := range refreshOf(m.job).GetMends() {
 		got, carried := read[f.GetPath()]
 		if !carried || got != f.GetSha256() && (f.GetSha256() != "" || m.manifest.GetTorrent() == nil) {
-			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the source's %s is not what this copy had either, so nothing was "+
-				"replaced; scrub the source, and mend from another copy", f.GetPath()), "path", f.GetPath(), "expected", f.GetSha256(), "found", got)
+			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the source's %s is not what this copy had either, so "+
+				"nothing was replaced; scrub the source, and repair from another copy", f.GetPath()), "path", f.GetPath(), "expected", f.GetSha256(), "found", got)
 		}
 	}
 	return nil
@@ -53,8 +53,8 @@ func (m *build) asScrubbed(ctx context.Context, path, name string, st beneath.St
 			return want, err
 		}
 	}
-	return "", failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, name+" was written to or touched after the scrub that found it damaged, so "+
-		"nothing was replaced; if it was edited, save it elsewhere; then scrub the copy again and mend it", "path", name)
+	return "", failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, name+" was written to or touched after the scrub that found it "+
+		"damaged, so nothing was replaced; if it was edited, save it elsewhere; then scrub the copy again and repair it", "path", name)
 }
 
 // stopSeeding has a torrent client let go of the rotten files. COMMIT starts it again; after a failure it stays stopped.

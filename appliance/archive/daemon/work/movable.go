@@ -17,7 +17,7 @@ func asListed(f *pb.FileEntry, name string, st beneath.Stat) error {
 	if f.GetMtime() == nil || st.Mtime().Equal(f.GetMtime().AsTime()) && (!st.Mode.IsRegular() || uint64(st.Size) == f.GetDiskBytes()) {
 		return nil
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, name+" has changed since the preview; nothing was given up", "path", name)
+	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, name+" has changed since the preview; nothing was evicted", "path", name)
 }
 
 // movable refuses files that cannot be renamed into the trash. After the commit record they would leave the content in two halves.
@@ -48,8 +48,8 @@ func (w *Worker) movable(job *daemon.Job, r *beneath.Root, saveDir string, files
 		if st, err := r.Lstat(f.Name); err != nil {
 			return err
 		} else if !w.owns(st) {
-			return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, fmt.Sprintf("%s belongs to user %d, and its directory has the sticky bit; nothing "+
-				"was given up. Remove that bit, and evict again", f.Name, st.UID), "path", f.Name)
+			return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, fmt.Sprintf("%s belongs to user %d, and its directory has the "+
+				"sticky bit; nothing was evicted. Remove that bit, and evict again", f.Name, st.UID), "path", f.Name)
 		}
 	}
 	return nil
@@ -63,8 +63,8 @@ func (w *Worker) mayLeave(r *beneath.Root, dir string, device uint64, own bool) 
 	case err != nil:
 		return st, err
 	case st.Dev != device:
-		return st, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, dir+" is on another file system than the trash of its content root; nothing was "+
-			"given up. Make that file system a content root of its own", "path", dir)
+		return st, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, dir+" is on another file system than the trash of its content root; "+
+			"nothing was evicted. Make that file system a content root of its own", "path", dir)
 	case own && st.Mode&usable != usable && w.owns(st):
 		return st, nil
 	}
@@ -74,8 +74,8 @@ func (w *Worker) mayLeave(r *beneath.Root, dir string, device uint64, own bool) 
 func writable(r *beneath.Root, dir string) error {
 	err := r.MayWrite(dir)
 	if beneath.CodeOf(err) == beneath.PermissionDenied {
-		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, fmt.Sprintf("the daemon may not write to %s; nothing was given up. Let it write there, "+
-			"and evict again", path.Join(r.Dir(), dir)), "path", dir)
+		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, fmt.Sprintf("the daemon may not write to %s; nothing was evicted. Let "+
+			"it write there, and evict again", path.Join(r.Dir(), dir)), "path", dir)
 	}
 	return err
 }

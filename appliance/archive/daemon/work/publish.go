@@ -160,8 +160,8 @@ func (m *build) publishFiles(ctx context.Context, files []*target) error {
 				// The entry says BUILT with the inode: whoever finds that inode under the final name knows whose it is.
 				if stop = m.to.RenameNoReplace(f.built, m.to, f.final); stop != nil {
 					if isTaken(stop) {
-						stop = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s appeared at the destination while the job was at work; "+
-							"nothing of it was written over", f.final), "path", f.final)
+						stop = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s appeared at the destination while the job "+
+							"was running; it was not overwritten", f.final), "path", f.final)
 					}
 					break
 				}
@@ -203,7 +203,7 @@ func (m *build) makeDirs(ctx context.Context, dirs []string) error {
 				return failure(pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, fmt.Sprintf("%s is a symbolic link; nothing is written where it leads", d), "path", d)
 			}
 			if there && !st.Mode.IsDir() {
-				return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is no directory", d), "path", d)
+				return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s is not a directory", d), "path", d)
 			}
 			if !there {
 				above = append(above, d)

@@ -238,7 +238,7 @@ func (w *Worker) notStarted(ctx context.Context, job *daemon.Job) error {
 		}
 		switch r.GetBackendState() {
 		case pb.BackendState_BACKEND_STATE_SEEDING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
-			return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "the backend has the content at work and this daemon has no record of starting it",
+			return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "the content is active in the backend, and this daemon has no record of starting it",
 				"resource_id", string(e.Detail))
 		}
 	}

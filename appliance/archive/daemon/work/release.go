@@ -112,8 +112,8 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 		age = limit.AsDuration()
 	}
 	if waited := w.o.Clock.Now().UnixNano() - begun; waited > int64(age) {
-		return nil, at, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the release waited longer than the verification at the target may be old; "+
-			"nothing was given up", "expected", age.String())
+		return nil, at, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the verification at the target expired while the release was "+
+			"waiting; nothing was evicted", "expected", age.String())
 	}
 	resource := def.GetSource().GetResourceId()
 	if err := w.quiesceToRelease(ctx, t, resource); err != nil {
@@ -162,19 +162,19 @@ func (w *Worker) releasable(ctx context.Context, t *daemon.Task) (*backend.Tree,
 		return nil, err
 	}
 	if revision := t.Execute.GetRelease().GetExpectedContentRevision(); tree.Header.GetContentRevision() != revision {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was given up",
+		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was evicted",
 			"expected", revision, "found", tree.Header.GetContentRevision())
 	}
 	if shape := def.GetTree().GetSourceShapeRevision(); shape != "" && shape != tree.Header.GetShapeRevision() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed since the "+
-			"preview; nothing was given up", "expected", shape, "found", tree.Header.GetShapeRevision())
+		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed "+
+			"since the preview; nothing was evicted", "expected", shape, "found", tree.Header.GetShapeRevision())
 	}
 	switch tree.Header.GetBackendState() {
 	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
-		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is at work on the content", "state", tree.Header.GetBackendState().String())
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is busy with the content", "state", tree.Header.GetBackendState().String())
 	}
 	if shared := tree.Header.GetSharedWith(); len(shared) > 0 {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of this content; nothing was given up", shared[0]),
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of this content; nothing was evicted", shared[0]),
 			"resource_id", shared[0])
 	}
 	return tree, nil
@@ -256,7 +256,7 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree) ([]daemon.J
 		case err != nil:
 			return nil, err
 		case !there:
-			return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s is gone since the preview; nothing was given up", name), "path", name)
+			return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s is gone since the preview; nothing was evicted", name), "path", name)
 		}
 		if err := asListed(f, name, st); err != nil {
 			return nil, err
@@ -281,8 +281,8 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree) ([]daemon.J
 			continue
 		}
 		if !job.Definition.GetEviction().GetAllowLibraryLinks() {
-			return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s has another name outside this content, in a library or as the copy "+
-				"itself on one file system, and the job does not allow library links; nothing was given up", f.entry.Name), "path", f.entry.Name)
+			return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s has another name outside this content, in a "+
+				"library or as the copy itself on one file system, and the job does not allow library links; nothing was evicted", f.entry.Name), "path", f.entry.Name)
 		}
 		files[i].Detail = strconv.AppendUint(nil, uint64(kept), 10)
 		delete(moved, f.inode) // counted once

@@ -317,8 +317,8 @@ func (w *Worker) allBack(ctx context.Context, job *daemon.Job) (e *pb.RestoreEvi
 		unchanged = unchanged && st.Ino == f.Inode && st.MtimeNS == f.MtimeNs
 	}
 	if len(missing) > 0 {
-		return nil, nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("all that was in the trash is back, but %d of %d files are "+
-			"missing or have another size, %s for one", len(missing), len(files), missing[0]), "path", missing[0])
+		return nil, nil, failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("all that was in the trash is back, but %d of "+
+			"%d files are missing or differ in size, such as %s", len(missing), len(files), missing[0]), "path", missing[0])
 	}
 	if !unchanged && len(changed) == 0 {
 		return nil, nil, nil

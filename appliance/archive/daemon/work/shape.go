@@ -75,7 +75,7 @@ func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.
 
 func misshapen(name, format string, args ...any) error {
 	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, name+" "+fmt.Sprintf(format, args...)+
-		"; find out what changes files at the destination, then make the job again", "path", name)
+		"; find out what changes files at the destination, then create the job again", "path", name)
 }
 
 func (p *shapeProof) made(name string) bool {
@@ -91,7 +91,7 @@ func (p *shapeProof) refreshed(st beneath.Stat) bool {
 func (p *shapeProof) stat(name string, kind fs.FileMode, what string) (beneath.Stat, error) {
 	st, there, err := found(p.root, name)
 	if err == nil && (!there || st.Mode.Type() != kind) {
-		err = misshapen(name, "is missing, or is no %s", what)
+		err = misshapen(name, "is missing, or is not a %s", what)
 	}
 	return st, err
 }

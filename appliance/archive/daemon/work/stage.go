@@ -206,7 +206,7 @@ func restful(state pb.BackendState) error {
 	switch state {
 	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING,
 		pb.BackendState_BACKEND_STATE_ERROR:
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is at work on the content, or reports an error", "state", state.String())
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is busy with the content, or reports an error", "state", state.String())
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ func sameDirectory(r *beneath.Root, device, inode uint64) bool {
 func (w *Worker) complete(ctx context.Context, t *daemon.Task, r *beneath.Root, dir, digest string) (*layout.Received, error) {
 	id, attempt, ok := layout.ParseJobDir(dir)
 	if !ok || id != t.Job.ID.String() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is no directory of this job", dir), "path", dir)
+		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", dir), "path", dir)
 	}
 	for {
 		got, err := layout.Receive(ctx, r, id, attempt, expectation(t.Job, digest))

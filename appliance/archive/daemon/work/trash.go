@@ -16,8 +16,8 @@ import (
 func trashName(job *daemon.Job, name string) (string, error) {
 	trashed := path.Join(layout.TrashDir(job.ID.String()), name)
 	if len(trashed) > maxPath {
-		return "", failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of %s is too long to be moved into the trash area; "+
-			"nothing was given up", name), "path", name)
+		return "", failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of %s is too long to be moved into the trash "+
+			"area; nothing was evicted", name), "path", name)
 	}
 	return trashed, nil
 }

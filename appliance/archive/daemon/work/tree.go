@@ -40,7 +40,7 @@ func requestedSet(job *daemon.Job) (archive.IndexSet, error) {
 func (w *Worker) received(ctx context.Context, r *beneath.Root, job *daemon.Job, dir, digest string, consumed bool) (*layout.Received, error) {
 	id, attempt, ok := layout.ParseJobDir(dir)
 	if !ok || id != job.ID.String() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is no directory of this job", dir), "path", dir)
+		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, fmt.Sprintf("%q is not a directory of this job", dir), "path", dir)
 	}
 	got, err := layout.Receive(ctx, r, id, attempt, expectation(job, digest))
 	if layout.IsNotReady(err) {

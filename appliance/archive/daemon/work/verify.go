@@ -180,12 +180,13 @@ func (w *Worker) confirm(ctx context.Context, t *daemon.Task, tree *backend.Tree
 			continue
 		}
 		if !indexed || i >= len(r.Files) || r.Files[i].State != verify.Unproven {
-			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the backend does not hold %s as complete", f.GetPath()), "path", f.GetPath())
+			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, fmt.Sprintf("the backend does not report %s as complete",
+				f.GetPath()), "path", f.GetPath())
 		}
 		if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT ||
 			t.Job.Definition.GetPolicies().GetPartfileMode() != pb.PartfileMode_PARTFILE_MODE_DROP {
-			return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, fmt.Sprintf("%s shares a piece with a file that is not there, so it cannot be proven "+
-				"in full", f.GetPath()), "path", f.GetPath())
+			return failure(pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, fmt.Sprintf("%s shares a piece with a file that is not there, so "+
+				"it cannot be verified in full", f.GetPath()), "path", f.GetPath())
 		}
 	}
 	e.ContentRevision = tree.Header.GetContentRevision()
@@ -206,7 +207,7 @@ func (w *Worker) second(ctx context.Context, t *daemon.Task, tree *backend.Tree,
 		return err
 	}
 	if own.Err != nil && !unproven(r) {
-		return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "the backend's own reading disagrees: "+backend.Detail(own.Err).GetMessage(),
+		return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "the backend's own check disagrees: "+backend.Detail(own.Err).GetMessage(),
 			"path", backend.Detail(own.Err).GetDetails()["path"])
 	}
 	if own.ContentRevision != e.ContentRevision {

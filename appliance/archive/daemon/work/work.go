@@ -141,7 +141,7 @@ func (w *Worker) contentRoot(job *daemon.Job) (*beneath.Root, string, error) {
 	id := job.Definition.GetDestination().GetContentRootId()
 	if id != "" && !slices.Contains(w.o.Roots.ContentRoots(), id) {
 		// Receive and outbox roots hold the directories of other jobs.
-		return nil, id, failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("%q is no content root of this machine", id), "root_id", id)
+		return nil, id, failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, fmt.Sprintf("%q is not a content root of this machine", id), "root_id", id)
 	}
 	r, err := w.root(id, "content root of the destination")
 	return r, id, err

@@ -54,7 +54,7 @@ func PutAside(root *beneath.Root, name string) (string, error) {
 		}
 		return "", failure(beneath.PathConflict, name, "%d directories of this name were put aside already", maxAside)
 	}
-	return "", failure(beneath.PathConflict, name, "is no directory of a job")
+	return "", failure(beneath.PathConflict, name, "is not a directory of a job")
 }
 
 // Leftovers calls each for every directory of a job below the root that active does not tell to be of a job at work, in no

@@ -173,8 +173,8 @@ func TestTheTorrentMustBeTheOneOfTheJob(t *testing.T) {
 			m.Source.Resource.Identity = &pb.ResourceIdentity{InfohashV1: strings.Repeat("a", 40)}
 			m.Fingerprints.InfoSha256 = sum("d4:name1:xe")
 		}, "the job is about"},
-		"no torrent": {"d1:ai1ee", func(*pb.TransferManifest) {}, "no torrent file"},
-		"garbage":    {"garbage", func(*pb.TransferManifest) {}, "no torrent file"},
+		"no torrent": {"d1:ai1ee", func(*pb.TransferManifest) {}, "not a torrent file"},
+		"garbage":    {"garbage", func(*pb.TransferManifest) {}, "not a torrent file"},
 	} {
 		r := beneathtest.Open(t, t.TempDir())
 		put(t, r)

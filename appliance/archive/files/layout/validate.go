@@ -267,7 +267,7 @@ func InfoDigests(metainfo []byte) (sha1Hex, sha256Hex string, err error) {
 func checkMetainfo(name string, content []byte, m *pb.TransferManifest) error {
 	v1, v2, err := InfoDigests(content)
 	if err != nil {
-		return invalid(name, "is no torrent file: %w", err)
+		return invalid(name, "is not a torrent file: %w", err)
 	}
 	id := m.Source.GetResource().GetIdentity()
 	switch {

@@ -113,7 +113,7 @@ func Conflicts(paths []string, profile *pb.FilesystemProfile) []*Error {
 			if paths[j] == path {
 				add(i, j, "the same path twice")
 			} else {
-				add(i, j, "differ only by letter case or normal form, which the target does not tell apart")
+				add(i, j, "differ only by letter case or normal form, which the target does not distinguish")
 			}
 			continue
 		}
