@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"net/http"
 
 	"signalbox/appliance/savedview"
 	"signalbox/transport"
@@ -29,6 +30,9 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 	}
 	b.db.OnCommit(c.Changed)
 	return plane{
+		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
+			return transport.BodyLimit{Bytes: console.MaxForm, Origin: "use the command line for more"}, console.TakesLargeForm(r)
+		},
 		routes: func(r router) {
 			r.unguarded.HandleFunc("/{$}", c.Root)
 			c.Routes(r.behind(b.doors.people, transport.WriteError))

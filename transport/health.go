@@ -65,8 +65,9 @@ func (r *Readiness) Reason(ctx context.Context) string {
 	return ""
 }
 
-// healthBody is the answer of all four health routes.
-type healthBody struct {
+// Health is the answer of all four health routes.
+// Health is the response of the health checks.
+type Health struct {
 	Status string `json:"status"`
 	Reason string `json:"reason,omitempty"`
 }
@@ -74,14 +75,14 @@ type healthBody struct {
 // Routes adds /healthz, /readyz, /api/v1/health and /api/v1/health/ready (agents H.7).
 func (r *Readiness) Routes(mux Router) {
 	health := func(w http.ResponseWriter, req *http.Request) {
-		WriteJSON(w, req, http.StatusOK, healthBody{Status: "ok"})
+		WriteJSON(w, req, http.StatusOK, Health{Status: "ok"})
 	}
 	ready := func(w http.ResponseWriter, req *http.Request) {
 		if reason := r.Reason(req.Context()); reason != "" {
-			WriteJSON(w, req, http.StatusServiceUnavailable, healthBody{Status: "unready", Reason: reason})
+			WriteJSON(w, req, http.StatusServiceUnavailable, Health{Status: "unready", Reason: reason})
 			return
 		}
-		WriteJSON(w, req, http.StatusOK, healthBody{Status: "ready"})
+		WriteJSON(w, req, http.StatusOK, Health{Status: "ready"})
 	}
 	mux.HandleFunc("GET /healthz", health)
 	mux.HandleFunc("GET /api/v1/health", health)

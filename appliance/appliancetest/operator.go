@@ -46,6 +46,7 @@ func (s *Server) Admin(method, path string, body any) (int, []byte) {
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)
 	}
+	CheckResponse(s.t, resp, answer)
 	return resp.StatusCode, answer
 }
 

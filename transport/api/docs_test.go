@@ -74,7 +74,7 @@ func renderOperation(b *strings.Builder, op *openapi.Operation) {
 	p := op.Permission
 	permission := joinNonEmpty(", ", p.Role, when(p.Scope != "", "`"+p.Scope+"`"), when(p.AllProjects, "all projects"), when(p.BulkLimit, "bulk rate limit"))
 	fmt.Fprintf(b, "%s\n\n- Permission: %s\n", joinNonEmpty(" ", op.Summary+".", op.Description),
-		cmp.Or(when(p.AdminSocket, "admin socket only"), permission, "any credential"))
+		cmp.Or(when(p.AdminSocket, "admin socket only"), when(len(op.Security) == 0, "none"), permission, "any credential"))
 	heading := "- Query:\n"
 	for _, q := range op.Parameters {
 		if q.In == inQuery {

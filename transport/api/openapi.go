@@ -50,6 +50,7 @@ var errorMeanings = map[int]string{
 	410: "What the request asks for is no longer available.",
 	413: "The body is too large.",
 	422: "A field broke a rule, and nothing changed. detail is an array of {type, loc, msg, input}.",
+	426: "The route speaks WebSocket only.",
 	429: "A rate limit is used up; see Retry-After.",
 	502: "The agent reported an error.",
 	503: "The server is busy or stopping (unavailable), or the agent is offline and its command is kept (agent_offline).",
@@ -80,7 +81,7 @@ func OpenAPI() *openapi.Document {
 		doc.Components.Responses["Error"+strconv.Itoa(status)] = openapi.Response{Description: meaning, Content: envelope}
 	}
 	doc.Components.Responses["Error"] = openapi.Response{Description: "An internal error.", Content: envelope}
-	table := slices.DeleteFunc(routes(), func(rt route) bool { return rt.handle != nil })
+	table := slices.DeleteFunc(append(routes(), probeRoutes()...), func(rt route) bool { return rt.handle != nil })
 	for _, rt := range table {
 		if tag := (openapi.Tag{Name: rt.section.title}); !slices.Contains(doc.Tags, tag) {
 			doc.Tags = append(doc.Tags, tag)
@@ -107,11 +108,14 @@ func (rt route) describe(schemas *openapi.Schemas) *openapi.Operation {
 		Responses:  map[string]openapi.Response{"default": {Ref: "#/components/responses/Error"}},
 	}
 	for _, status := range slices.Concat([]int{rt.status}, rt.also, rt.errorStatuses()) {
-		if code := strconv.Itoa(status); errorMeanings[status] != "" {
+		if code := strconv.Itoa(status); errorMeanings[status] != "" && !rt.section.healthCheck {
 			op.Responses[code] = openapi.Response{Ref: "#/components/responses/Error" + code}
 		} else {
 			op.Responses[code] = rt.describeResponse(schemas, status)
 		}
+	}
+	if rt.section.healthCheck {
+		op.Security = op.Security[:0]
 	}
 	return op
 }
@@ -139,7 +143,7 @@ func (rt route) errorStatuses() (statuses []int) {
 		401: true, 403: true, 404: hasInput || rt.section.enabled != nil, 409: rt.write,
 		413: rt.op.body != nil, 422: hasInput, 429: rt.bulk, 503: true,
 	} {
-		if possible {
+		if possible && !rt.section.healthCheck {
 			statuses = append(statuses, status)
 		}
 	}
@@ -186,7 +190,7 @@ func (rt route) describeResponse(schemas *openapi.Schemas, status int) openapi.R
 	if rt.lenient || rt.op.query != nil {
 		r.Headers[shape.IgnoredFieldsHeader] = openapi.Parameter{Ref: "#/components/headers/" + shape.IgnoredFieldsHeader}
 	}
-	if status == http.StatusNoContent || status >= http.StatusMultipleChoices {
+	if status == http.StatusNoContent || status == http.StatusNotModified {
 		return r
 	}
 	forms := map[string][]*openapi.Schema{}

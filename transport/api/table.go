@@ -62,6 +62,7 @@ type section struct {
 	where            where
 	resource         string
 	readers, writers access.Role
+	healthCheck      bool             // needs no credential, and reports trouble in its usual response
 	enabled          func(*API) error // refuses every request if the plane is turned off; may be nil
 }
 

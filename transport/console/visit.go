@@ -35,6 +35,7 @@ func (v *visit) run(rt route, serve handler) (*page, error) {
 	if err := v.c.checkOrigin(v.Request); err != nil {
 		return nil, err
 	}
+	v.dropAnonymousForm(rt)
 	if err := v.readForm(); err != nil { // before the session is proved, which may end while a slow body arrives
 		return nil, err
 	}
