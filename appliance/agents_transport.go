@@ -3,7 +3,6 @@ package appliance
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -77,35 +76,9 @@ func (p *agents) routes(r router) {
 	p.longpoll.Routes(r.watched(p.doors.agents))
 }
 
-// bulkRetryBody is the largest request for a bulk retry: 10,000 task ids of 200 characters, with room for what holds them.
-const bulkRetryBody = 4 << 20
-
-// scheduleBodyLimit is the cap of a body that brings schedules: 1000 of them with some arguments each, or one with all that
-// it may have.
-const scheduleBodyLimit = 4 << 20
-
 func (p *agents) bodyLimit(r *http.Request) (transport.BodyLimit, bool) {
-	const raisable = "set server.max_payload_size above that to allow more"
-	switch {
-	case r.URL.Path == agentconn.EventsPath:
-		return transport.BodyLimit{Bytes: p.cfg.Server.EventsBodyLimit.Bytes(), Origin: "the setting is server.events_body_limit"}, true
-	case takesSchedules(r):
-		return p.bodyOfAtLeast(scheduleBodyLimit, raisable), true
-	case strings.HasSuffix(r.URL.Path, "/bulk-retry-requests"):
-		return p.bodyOfAtLeast(bulkRetryBody, raisable), true
-	default:
-		return transport.BodyLimit{}, false
-	}
-}
-
-// takesSchedules reports whether a request may bring schedules with their arguments.
-func takesSchedules(r *http.Request) bool {
-	path, ok := strings.CutPrefix(r.URL.Path, "/api/v1/projects/")
-	if !ok {
-		return false
-	}
-	_, path, _ = strings.Cut(path, "/")
-	return path == "schedules" || strings.HasPrefix(path, "schedules/") || strings.HasPrefix(path, "schedules:")
+	limit := transport.BodyLimit{Bytes: p.cfg.Server.EventsBodyLimit.Bytes(), Origin: "the setting is server.events_body_limit"}
+	return limit, r.URL.Path == agentconn.EventsPath
 }
 
 // answerWait is the longest wait for agents to answer what they were handed, before their sessions are closed.

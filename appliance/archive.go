@@ -105,8 +105,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			conn.Routes(daemons)
 			relay.Routes(daemons)
 		},
-		metrics:   p.metrics.collectors(),
-		bodyLimit: p.bodyLimit,
+		metrics: p.metrics.collectors(),
 		runners: []runner{
 			{"daemon liveness", p.daemons.Run},
 			{"daemon commands", p.commands.Run},

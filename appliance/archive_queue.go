@@ -1,13 +1,10 @@
 package appliance
 
 import (
-	"net/http"
-
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/notify"
 	"signalbox/store"
-	"signalbox/transport"
 )
 
 // buildQueue makes the parts that start jobs by themselves.
@@ -39,14 +36,4 @@ func (p *archiveControl) buildQueue() {
 		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})
-}
-
-// batchBody is the largest request for a batch: 10,000 paths of 400 bytes.
-const batchBody = 4 << 20
-
-func (p *archiveControl) bodyLimit(r *http.Request) (transport.BodyLimit, bool) {
-	if r.URL.Path != "/api/v1/batches" {
-		return transport.BodyLimit{}, false
-	}
-	return p.bodyOfAtLeast(batchBody, "set server.max_payload_size above that to allow more"), true
 }

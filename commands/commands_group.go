@@ -3,7 +3,6 @@ package commands
 import (
 	"context"
 	"fmt"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -89,12 +88,6 @@ func (s *scope) resolveFlag(ctx context.Context, kind, value string) (shape.UUID
 	}
 	id, err := s.resolve(ctx, kind, value)
 	return shape.UUID(id), err
-}
-
-func setNonEmpty(query url.Values, key, value string) {
-	if value != "" {
-		query.Set(key, value)
-	}
 }
 
 func targetText(c shape.Command) string {

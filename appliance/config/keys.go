@@ -160,9 +160,9 @@ func bindServer(s *Server) []binding {
 			"How long a shutdown waits for requests and sessions before it ends them.",
 			"Keep it below the stop timeout of your service manager."),
 		key("server.max_payload_size", sizeValue{&s.MaxPayloadSize, 128, 0},
-			"Largest HTTP request body; larger ones get 413. Schedules, bulk retries and batches may always have 4 MiB; "+
-				"/agent/events and the texts and files of rooms have their own limits.",
-			"Raise it when operators send large command parameters.", z4j("Z4J_MAX_PAYLOAD_SIZE_BYTES")),
+			"Largest HTTP request body, unless a route needs more; larger ones get 413. API routes accept what their fields allow, "+
+				"up to 16 MiB; /agent/events, console forms and the texts and files of rooms have their own limits.",
+			"Raise it for an import that exceeds its route's limit.", z4j("Z4J_MAX_PAYLOAD_SIZE_BYTES")),
 		key("server.events_body_limit", sizeValue{&s.EventsBodyLimit, 8 * KiB, GiB},
 			"Largest body of POST /agent/events, where one upload carries up to 500 frames.",
 			"Lower it to bound memory when many long-poll agents upload at once."),

@@ -52,7 +52,7 @@ func TestRoomsTakeLargeBodies(t *testing.T) {
 	if !errors.As(err, &refused) || refused.Status != http.StatusRequestEntityTooLarge {
 		t.Errorf("a body above every cap: %.200v", err)
 	}
-	for _, path := range []string{"/api/v1/projects", "/gateway/auth/login"} {
+	for _, path := range []string{"/api/v1/projects/default/agents", "/gateway/auth/login"} {
 		err := a.Do(ctx, "POST", path, strings.Repeat("x", 9<<10), nil, nil)
 		if !errors.As(err, &refused) || refused.Status != http.StatusRequestEntityTooLarge {
 			t.Errorf("%s: %.200v", path, err)

@@ -77,7 +77,7 @@ func New(s Services, o Options) *API {
 		o.Clock = clock.System()
 	}
 	l := newLane()
-	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), epochLen)], streams: newPlaces(o.MaxStreams)}
+	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
 	a.openAPI = a.describeOnce()
 	return a
 }
@@ -144,9 +144,6 @@ func (a *API) handle(w http.ResponseWriter, c *call) error {
 		}
 	}
 	c.w = w
-	if c.route.handle != nil {
-		return c.route.handle(a, w, c)
-	}
 	return c.route.op.run(a, c)
 }
 
@@ -184,10 +181,4 @@ func (a *API) logTrouble(r *http.Request, err error, msg string) {
 func isNetwork(err error) bool {
 	var e net.Error
 	return errors.As(err, &e)
-}
-
-// reply answers with JSON.
-func reply(w http.ResponseWriter, c *call, status int, v any) error {
-	transport.WriteJSON(w, c.Request, status, v)
-	return nil
 }

@@ -122,13 +122,3 @@ func jobRoutes() []route {
 			about:        "Resolve a held job. 409 if it is not held."},
 	)
 }
-
-// The titles that docGroups lists.
-const (
-	groupDaemons  = "Daemons and their inventory"
-	groupCopies   = "Copies"
-	groupRoutes   = "Routes"
-	groupJobs     = "Archive jobs"
-	groupBatches  = "Archive batches and their queue"
-	groupPolicies = "Archive policies"
-)

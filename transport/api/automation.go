@@ -12,8 +12,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupAutomation = "Automation"
-
 func automationRoutes() []route {
 	return section{title: "Automation", resource: "rules", readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /projects/{slug}/rules", id: "listAutomationRules", op: noInput[[]shape.AutomationRule]((*API).listAutomation),

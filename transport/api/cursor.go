@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/transport/api/shape"
 )
 
 // maxCursor bounds what is decoded for a client; ours have some 110 characters.
@@ -57,9 +57,6 @@ func decodeCursor(s string) agent.Cursor {
 	return agent.Cursor{At: at, ID: id}
 }
 
-// epochLen is how much of the database's epoch a stream cursor carries.
-const epochLen = 8
-
 // position is a parsed stream cursor.
 type position struct {
 	head  bool // begin where the log ends now
@@ -70,26 +67,16 @@ type position struct {
 // streamCursor writes "<epoch>.<position>".
 func (a *API) streamCursor(seq int64) string { return a.epoch + "." + strconv.FormatInt(seq, 10) }
 
-// parseStreamCursor reads one: absent is the head, "0" the oldest row kept.
-func (a *API) parseStreamCursor(s string) (position, error) {
-	switch s {
-	case "":
-		return position{head: true}, nil
-	case "0":
-		return position{}, nil
-	}
-	epoch, digits, ok := strings.Cut(s, ".")
-	seq, err := strconv.ParseInt(digits, 10, 64)
-	if !ok || err != nil || seq < 0 || len(epoch) > epochLen || digits[0] == '+' || digits[0] == '-' {
-		return position{}, fmt.Errorf("malformed stream cursor")
-	}
-	return position{seq: seq, other: epoch != a.epoch}, nil
-}
-
 // raw is stored JSON on its way out; nil is null.
 func raw(b []byte) json.RawMessage {
 	if len(b) == 0 {
 		return nil
 	}
 	return b
+}
+
+// positionOf is where a valid cursor points: absent is the head, "0" the oldest row kept.
+func (a *API) positionOf(c shape.StreamCursor) position {
+	epoch, seq, ok := c.Parts()
+	return position{head: c == "", seq: seq, other: ok && epoch != a.epoch}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +29,11 @@ func TestDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Innermost objects and lists go on one line, which halves the file and its diffs.
+	lineBreak := regexp.MustCompile(`\n *`)
+	text = regexp.MustCompile(`\{\n[^{}]*\}|\[\n[^{}\]]*\]`).ReplaceAllFunc(text, func(leaf []byte) []byte {
+		return lineBreak.ReplaceAll(leaf, []byte(" "))
+	})
 	for name, want := range map[string]string{"docs/openapi.json": string(text) + "\n", "docs/api-reference.md": renderReference(doc)} {
 		if *update {
 			if err := os.WriteFile("../../"+name, []byte(want), 0o644); err != nil {

@@ -10,8 +10,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupFailures = "Failures"
-
 func failureRoutes() []route {
 	const base = "/projects/{slug}/failures"
 	const one = base + "/{id:uuid}"

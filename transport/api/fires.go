@@ -12,8 +12,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupFires = "Fires"
-
 func fireRoutes() []route {
 	return section{title: "Fires", resource: "schedules", readers: access.Viewer}.of(
 		route{at: "GET /projects/{slug}/fires", id: "listFires", op: withQuery[shape.FiresQuery, paged[shape.Fire]]((*API).listFires),

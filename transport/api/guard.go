@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -184,10 +183,4 @@ func validation(items []transport.ValidationItem) *fault.Error {
 	err := transport.Validation(items...)
 	loc := items[0].Loc
 	return err.With("field", loc[len(loc)-1])
-}
-
-// between reports whether the text has from low to high characters.
-func between(s string, low, high int) bool {
-	n := utf8.RuneCountInString(s)
-	return n >= low && n <= high
 }

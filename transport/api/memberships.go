@@ -8,8 +8,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupMemberships = "Memberships"
-
 func membershipRoutes() []route {
 	list, remove := noInput[[]shape.Membership]((*API).listMemberships), noInput[none]((*API).removeMembership)
 	set := withBody[shape.NewMembership, shape.Membership]((*API).setMembership)

@@ -20,8 +20,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupNotifications = "Notifications"
-
 func notificationRoutes() []route {
 	return section{title: "Notifications", resource: "notifications", readers: access.Viewer, writers: access.Admin}.of(
 		route{at: "GET /projects/{slug}/notifications", id: "listNotifications",

@@ -81,7 +81,7 @@ func OpenAPI() *openapi.Document {
 		doc.Components.Responses["Error"+strconv.Itoa(status)] = openapi.Response{Description: meaning, Content: envelope}
 	}
 	doc.Components.Responses["Error"] = openapi.Response{Description: "An internal error.", Content: envelope}
-	table := slices.DeleteFunc(append(routes(), probeRoutes()...), func(rt route) bool { return rt.handle != nil })
+	table := append(routes(), probeRoutes()...)
 	for _, rt := range table {
 		if tag := (openapi.Tag{Name: rt.section.title}); !slices.Contains(doc.Tags, tag) {
 			doc.Tags = append(doc.Tags, tag)

@@ -97,7 +97,7 @@ func (c *call) respond(out any) {
 	if _, done := out.(interface{ wasWritten() }); done {
 		return
 	}
-	status := cmp.Or(c.status, c.route.status, http.StatusOK)
+	status := cmp.Or(c.status, c.route.status)
 	if status == http.StatusNoContent || out == (none{}) {
 		c.w.WriteHeader(status)
 		return

@@ -5,15 +5,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// The groups of the rooms plane in docs/api.md.
-const (
-	groupRooms       = "Rooms"
-	groupSaid        = "Messages of rooms"
-	groupRoomAgents  = "Agents of rooms"
-	groupConnections = "Connections of room agents"
-	groupPeople      = "People"
-)
-
 // Rows with a plain /rooms/{id} report other mistakes before a malformed room id, so they leave that check to inRoom.
 
 func roomsRoutes() []route {

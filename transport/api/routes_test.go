@@ -115,9 +115,6 @@ func TestTable(t *testing.T) {
 			t.Errorf("%s is there twice", name)
 		}
 		seen[name] = true
-		if rt.handle != nil {
-			continue
-		}
 		if rt.section.title == "" || rt.about == "" || rt.role == "" || rt.id == "" || seen[rt.id] {
 			t.Errorf("%s lacks a section, a description, a role or an id of its own", name)
 		}

@@ -15,8 +15,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupSchedules = "Schedules"
-
 // schedulesBase is where the routes of schedules begin, below Prefix.
 const schedulesBase = "/projects/{slug}/schedules"
 

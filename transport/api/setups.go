@@ -19,8 +19,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupSetups = "What a key or user set up"
-
 func setupRoutes() []route {
 	list := func(find subjectFinder) operation { return noInput[shape.Setups](find.list) }
 	disable := func(find subjectFinder) operation { return withBody[shape.DisableSetups, shape.Setups](find.disable) }

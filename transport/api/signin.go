@@ -9,8 +9,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const groupSignIn = "Sessions, invitations and links"
-
 func signInRoutes() []route {
 	return section{title: "Sessions, invitations and links", where: everywhere, resource: "auth", readers: access.Admin, writers: access.Admin}.of(
 		route{at: "POST /console-links", id: "createConsoleLink", status: 201, local: true, bodyOptional: true,

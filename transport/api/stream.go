@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"signalbox/appliance/kit/wake"
-	"signalbox/transport/api/shape"
 )
 
 // streamPage is how many records are in memory at once: what a stream costs, however far behind its reader is.
@@ -123,10 +122,4 @@ func (s *logStream) write(page logPage) error {
 	}
 	s.pos = page.next
 	return s.out.Flush()
-}
-
-// positionOf is where a valid cursor points: absent is the head, "0" the oldest row kept.
-func (a *API) positionOf(c shape.StreamCursor) position {
-	epoch, seq, ok := c.Parts()
-	return position{head: c == "", seq: seq, other: ok && epoch != a.epoch}
 }

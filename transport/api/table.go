@@ -51,9 +51,6 @@ type route struct {
 	uuids        []string
 	write        bool
 	section      *section
-
-	doc    doc
-	handle handler
 }
 
 // section is a group of routes, with the permissions of the rows that name none.

@@ -12,8 +12,6 @@ import (
 )
 
 const (
-	groupTrends = "Trends"
-
 	shownSeries    = 10
 	maxTrendGroups = 500
 )

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -195,7 +195,7 @@ func (v *visit) wholeID(resolver string) (id string, redirect *page, err error) 
 
 // wholeIDInProject is wholeID for an agent, command, failure, schedule or fire.
 func (v *visit) wholeIDInProject(kind string) (id string, redirect *page, err error) {
-	return v.wholeID(withQuery(v.api("resolve"), url.Values{"kind": {kind}, "prefix": {v.PathValue("id")}}))
+	return v.wholeID(withQuery(v.api("resolve"), bind.Values(shape.ResolveQuery{Kind: kind, Prefix: v.PathValue("id")})))
 }
 
 // value is a field of the form or the query, without spaces around it and with a browser's CRLF as LF.
