@@ -23,12 +23,12 @@ func TestPurgeOnATerminal(t *testing.T) {
 		say    []string
 		sent   string // of the command's payload; "": nothing is issued
 	}{
-		"the name":       {measured, "mail\n", nil, ExitOK, []string{"120 tasks wait, measured 2m", "This deletes its 120 waiting tasks for good", asked}, "observed_depth:120"},
+		"the name":       {measured, "mail\n", nil, ExitOK, []string{"120 tasks waiting, measured 2m", "This permanently deletes its 120 waiting tasks.", asked}, "observed_depth:120"},
 		"another name":   {measured, "mails\n", nil, ExitFailed, []string{"120 tasks wait", asked, "nothing changed"}, ""},
 		"yes":            {measured, "y\n", nil, ExitFailed, []string{asked, "nothing changed"}, ""},
 		"nothing":        {measured, "", nil, ExitFailed, []string{asked, "nothing changed"}, ""},
-		"an own depth":   {measured, "mail\n", []string{"--depth", "7"}, ExitOK, []string{"120 tasks wait", "This deletes its 7 waiting tasks"}, "observed_depth:7"},
-		"force":          {measured, "mail\n", []string{"--force"}, ExitOK, []string{"120 tasks wait", "This deletes every waiting task"}, "force:true"},
+		"an own depth":   {measured, "mail\n", []string{"--depth", "7"}, ExitOK, []string{"120 tasks wait", "This permanently deletes its 7 waiting tasks"}, "observed_depth:7"},
+		"force":          {measured, "mail\n", []string{"--force"}, ExitOK, []string{"120 tasks wait", "This permanently deletes every waiting task"}, "force:true"},
 		"never measured": {unknown, "mail\n", nil, ExitUsage, []string{"its depth is unknown", "--depth"}, ""},
 		"settled before": {measured, "", []string{"--yes", "--depth", "120"}, ExitOK, []string{"120 tasks wait"}, "observed_depth:120"},
 	} {

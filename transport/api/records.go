@@ -56,12 +56,6 @@ func recordRoutes() []route {
 	)
 }
 
-// Bounds of the names that lists are filtered by (agents H.5).
-const (
-	maxEngineLen = 40
-	maxNameLen   = 500
-)
-
 func showEvent(e *task.Event) shape.Event {
 	return shape.Event{ID: e.ID.String(), ProjectID: e.ProjectID.String(), AgentID: e.AgentID.String(), Engine: e.Engine,
 		TaskID: e.TaskID, Kind: e.Kind, OccurredAt: shape.Time(e.OccurredAt), Payload: raw(e.Payload)}

@@ -32,7 +32,7 @@ func waitingPage(v *visit) (*page, error) {
 	err := errors.Join(
 		v.get(firstRows(v.api("commands"), shape.CommandFilter{Status: "dispatched"}, waitingRows), &data.Dispatched),
 		v.get(firstRows(v.api("bulk-retry-requests"), shape.BulkRetriesQuery{Open: true}, waitingRows), &data.Retries),
-		v.getIfAllowed(query(v.api("fires"), "status", "buffered", "limit", waitingRows), &data.Fires),
+		v.getIfAllowed(firstRows(v.api("fires"), shape.FiresQuery{Status: "buffered"}, waitingRows), &data.Fires),
 		v.get(withQuery("/attention", bind.Values(shape.AttentionQuery{Project: v.project.Slug})), &causes))
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ func TestExplainTaskAndUnservedQueues(t *testing.T) {
 		unserved    bool
 	}{
 		"ended":         {[]string{event("task.failed", "t", 0, `{}`)}, nil, "", "It failed at", false},
-		"running":       {[]string{received, started}, nil, "result", "no end", false},
+		"running":       {[]string{received, started}, nil, "result", "no result", false},
 		"worker left":   {[]string{started}, []string{`UPDATE workers SET state = 'offline'`}, "worker", "w went offline", false},
 		"worker silent": {[]string{started}, []string{`UPDATE workers SET state = 'unknown'`}, "worker", "may still run", false},
 		"agent gone":    {[]string{received}, []string{deep, agentGone}, "agent", "outcome is unknown", false},
