@@ -71,11 +71,11 @@ func (p *notifications) prepare(ctx context.Context) error {
 		return fmt.Errorf("notification rules: %w", err)
 	}
 	if resealed > 0 {
-		p.log.Info().Int("channels", resealed).Msg("notification channels are sealed under the present master secret now")
+		p.log.Info().Int("channels", resealed).Msg("notification channels are now encrypted with the current master secret")
 	}
 	if unreadable > 0 {
-		p.log.Error().Int("channels", unreadable).Msg("notification channels cannot be opened under the present master secret: " +
-			"name the previous one among the previous secrets, or set their settings again")
+		p.log.Error().Int("channels", unreadable).Msg("notification channels cannot be decrypted with the current master secret: " +
+			"add the old one to the previous secrets, or set their settings again")
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (p *notifications) databaseTrouble() string {
 		return ""
 	}
 	return "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged. " +
-		"The log of the server tells more."
+		"See the server log for details."
 }
 
 // diskTrouble looks at the free space of the data directory.
@@ -142,5 +142,5 @@ func (m *notifyMetrics) NotificationTried(kind notify.Kind, outcome string) {
 
 // NotifyTrouble implements notify.Observer.
 func (m *notifyMetrics) NotifyTrouble(what string, err error) {
-	m.log.Warn().Err(err).Str("what", what).Msg("notifications are in trouble; it will be tried again")
+	m.log.Warn().Err(err).Str("what", what).Msg("notification processing failed; retrying")
 }

@@ -17,12 +17,13 @@ var fireStates = [...]string{"buffered", "delivered", "failed", "acked_success",
 func newFiresCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fires",
-		Short: "List, show and explain fires of schedules",
-		Long: `List, show and explain fires of schedules.
+		Short: "List, show and explain scheduled runs",
+		Long: `List, show and explain scheduled runs.
 
-A fire goes to an online agent that lists the schedule's engine, as a schedule.fire command. Without such an agent it is
-buffered, and handed over when one comes; what the schedule's catch_up leaves out is dropped then. After the buffer time it
-ends as buffer_expired. Agents that connect over long-poll report no engines: ` + "`signalbox agents declare-engines AGENT ENGINE`" + ` tells them.`,
+A scheduled run (a "fire" in the API) goes
+to an online agent that lists the schedule's engine, as a schedule.fire command. Without such an agent it is
+buffered, and sent when one connects, unless the schedule's catch_up skips it. After the buffer time it
+ends as buffer_expired. Agents that connect over long-poll report no engines: ` + "`signalbox agents declare-engines AGENT ENGINE`" + ` declares them.`,
 		Example: `  signalbox fires list --state buffered
   signalbox fires explain 7d2a`,
 	}
@@ -37,7 +38,7 @@ func newFiresListCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List fires, newest first",
+		Short: "List scheduled runs, newest first",
 		Example: `  signalbox fires list --state buffered
   signalbox fires list --schedule nightly-report --since 7d --limit 200 --json`,
 		RunE: runList(opts, listing[shape.Fire]{
@@ -96,7 +97,7 @@ func (o *options) resolveFire(ctx context.Context, arg string) (*scope, string, 
 func newFiresShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show FIRE",
-		Short: "Show one fire",
+		Short: "Show a scheduled run",
 		Example: `  signalbox fires show 7d2a
   signalbox fires show 7d2a --json`,
 		Args: cobra.ExactArgs(1),
@@ -126,9 +127,9 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 func newFiresExplainCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FIRE",
-		Short: "Say what a fire waits for, which agents could take it, and what happens next",
-		Long: `Say in sentences where a fire stands: what it waits for, which agents of the project could take it and why each of them
-can or cannot, what happens next and when. Of a fire that was handed over, the command is explained too.`,
+		Short: "Explain what a scheduled run is waiting for and what happens next",
+		Long: `Explain the state of a scheduled run: what it is waiting for, which agents of the project could take it and why each of them
+can or cannot, what happens next and when. If it was sent to an agent, its command is explained too.`,
 		Example: `  signalbox fires explain 7d2a
   signalbox fires explain 7d2a --json`,
 		Args: cobra.ExactArgs(1),
@@ -195,9 +196,9 @@ func (o *options) sayNext(next *shape.NextStep) {
 func newSchedulesExplainCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain SCHEDULE",
-		Short: "Say whether and when a schedule fires, and what its buffered fires wait for",
-		Long: `Say in sentences whether and when a schedule fires, how its last fires ended, how far it is from its circuit breaker, and
-what its buffered fires wait for.`,
+		Short: "Explain when a schedule runs next and what its buffered runs are waiting for",
+		Long: `Explain when a schedule runs next, how its last runs ended, how close its circuit breaker is to tripping, and
+what its buffered runs are waiting for.`,
 		Example: `  signalbox schedules explain nightly-report
   signalbox schedules explain 3f1c --json`,
 		Args: cobra.ExactArgs(1),

@@ -17,12 +17,12 @@ import (
 func newNotificationsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "notifications",
-		Short: "Tell people about failures: channels, rules, and what was sent",
-		Long: `Tell people what happens. A channel is a way to people: a signed webhook, e-mail, or a chat or push service. A rule of a
-project says what is told through which channels. What was sent, waits or was given up is listed and shown.
+		Short: "Manage notification channels, rules and deliveries",
+		Long: `Send notifications. A channel is a destination: a signed webhook, e-mail, or a chat or push service. A rule of a
+project says which events go to which channels. Each notification is pending, delivered or dead (failed for good).
 
-The first occurrence of a kind is told at once; what follows within the rule's group time is counted and told in one
-message. A message is sent at least once, and has one id over all attempts.`,
+The first occurrence of a kind is sent at once; repeats within the rule's group time are counted and sent in one
+message. A message is sent at least once, and keeps its id across attempts.`,
 		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox
   signalbox notifications test ops
   signalbox notifications rules create failures --trigger task_failed --pattern 'mail.*' --channel ops
@@ -70,7 +70,7 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 	f.addState(cmd, "pending", "delivered", "dead")
 	cmd.Flags().StringVar(&channel, "channel", "", "only this channel: name, id or unique id prefix")
 	f.addLimit(cmd)
-	f.addCursor(cmd, "continue after a next_cursor of an earlier answer")
+	f.addCursor(cmd, "next_cursor of an earlier page")
 	return cmd
 }
 
@@ -78,7 +78,7 @@ func newNotificationsShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NOTIFICATION",
 		Short: "Show one notification with its text",
-		Long:  "Show one notification, named by its id or a unique beginning of it.",
+		Long:  "Show one notification, named by its id or a unique id prefix.",
 		Example: `  signalbox notifications show 4f1c
   signalbox notifications show 4f1c --json`,
 		Args: cobra.ExactArgs(1),
@@ -118,8 +118,7 @@ func newNotificationsRetryCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry NOTIFICATION",
 		Short: "Send a dead notification again",
-		Long: `Send a notification again that was given up. It keeps its id, by which a receiver can tell whether it has seen it, and gets
-all its attempts anew.`,
+		Long: `Send a dead notification again, with a fresh set of attempts. It keeps its id, so a receiver can detect duplicates.`,
 		Example: `  signalbox notifications retry 4f1c
   signalbox notifications retry 4f1c --json`,
 		Args: cobra.ExactArgs(1),
@@ -140,8 +139,8 @@ all its attempts anew.`,
 func newNotificationsTestCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "test CHANNEL",
-		Short: "Send a real message through a channel and tell what became of it",
-		Long: `Send a real message through a channel, at once and one time, and tell what became of it. The channel may be turned off.
+		Short: "Send a test message through a channel",
+		Long: `Send a test message through a channel, without retries, and print the result. The channel may be disabled.
 It exits with 1 when the message was not accepted.`,
 		Example: `  signalbox notifications test ops
   signalbox notifications test ops --json`,

@@ -37,7 +37,7 @@ func (o *options) theChannel(ctx context.Context, arg string) (*scope, record[sh
 func newChannelsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "channels",
-		Short:   "Create, list, change and delete ways to people",
+		Short:   "Manage notification channels",
 		Example: "  signalbox notifications channels list",
 	}
 	cmd.AddCommand(newChannelsCreateCommand(opts), newChannelsListCommand(opts), newChannelsUpdateCommand(opts),
@@ -93,7 +93,7 @@ func newChannelsCreateCommand(opts *options) *cobra.Command {
 		Use:   "create NAME",
 		Short: "Create a channel",
 		Long: `Create a channel. Its settings are stored encrypted and never shown again. A webhook gets a signing secret, which is printed
-this once; docs/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
+only once; docs/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
 slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover://…, teams+https://… and others.`,
 		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox > ops.secret
   signalbox notifications channels create mail --kind email --host mail.example.com --username bot --password-file bot.password \
@@ -122,7 +122,7 @@ slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover:/
 	}
 	cmd.Flags().Var(&oneOf{into: &kind, words: channelKinds}, "kind", strings.Join(channelKinds, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(channelKinds, cobra.ShellCompDirectiveNoFileComp))
-	cmd.Flags().BoolVar(&off, "disabled", false, "create it turned off")
+	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	f.add(cmd)
 	return cmd
 }
@@ -151,8 +151,8 @@ func newChannelsUpdateCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "update CHANNEL",
-		Short: "Rename a channel, or give it new settings",
-		Long: `Rename a channel, or give it new settings. Settings are replaced as a whole: what is stored is not shown and so cannot be
+		Short: "Rename a channel or replace its settings",
+		Long: `Rename a channel or replace its settings. Settings are replaced as a whole: what is stored is not shown and so cannot be
 changed in parts. A webhook without --secret-file gets a new signing secret.`,
 		Example: `  signalbox notifications channels update ops --name operations
   signalbox notifications channels update phone --url-file ntfy.url`,
@@ -184,9 +184,9 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 }
 
 func newChannelsSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
-	short := "Turn a channel on"
+	short := "Enable a channel"
 	if !on {
-		short = "Turn a channel off; what waits for it is given up"
+		short = "Disable a channel and drop its pending notifications"
 	}
 	return &cobra.Command{
 		Use:   verb + " CHANNEL",
@@ -204,7 +204,7 @@ func newChannelsSwitchCommand(opts *options, verb string, on bool) *cobra.Comman
 				shape.ChannelPatch{IsEnabled: &on}, &out); err != nil {
 				return err
 			}
-			return opts.showChannel(out, "turned "+onOff(on))
+			return opts.showChannel(out, enabledText(on))
 		},
 	}
 }
@@ -222,7 +222,7 @@ func newChannelsDeleteCommand(opts *options) *cobra.Command {
 				return err
 			}
 			return opts.deleteNamed(cmd.Context(), s, &confirm, "channel", "channels", c.V.ID, c.V.Name,
-				" What was sent through it, and what waits, goes with it.")
+				" Its sent and pending notifications are deleted too.")
 		},
 	}
 	confirm.add(cmd)

@@ -40,7 +40,7 @@ func (o *options) theRule(ctx context.Context, arg string) (*scope, record[shape
 func newRulesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "rules",
-		Short:   "Create, list, change and delete notification rules: what is told to which channels",
+		Short:   "Manage notification rules: which events go to which channels",
 		Example: "  signalbox notifications rules list",
 	}
 	cmd.AddCommand(newRulesCreateCommand(opts), newRulesListCommand(opts), newRulesUpdateCommand(opts),
@@ -94,9 +94,9 @@ type ruleFlags struct {
 func (f *ruleFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(&oneOf{into: &f.trigger, words: notificationTriggers}, "trigger", strings.Join(notificationTriggers, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("trigger", cobra.FixedCompletions(notificationTriggers, cobra.ShellCompDirectiveNoFileComp))
-	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only names like this, with * and ?: of tasks, agents, schedules, actions, or disk, database, damage, archive, tls, backup and drill")
-	durationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "one message at most in this time about the same, 10s to 24h")
-	cmd.Flags().StringSliceVar(&f.channels, "channel", nil, "channel to tell: name, id or unique id prefix; repeatable")
+	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only matching names, with * and ?: of tasks, agents, schedules, actions, or disk, database, damage, archive, tls, backup and drill")
+	durationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "group repeats into one message per this interval, 10s to 24h")
+	cmd.Flags().StringSliceVar(&f.channels, "channel", nil, "channel to notify: name, id or unique id prefix; repeatable")
 }
 
 // body is what was given.
@@ -145,7 +145,7 @@ func newRulesCreateCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a rule",
-		Long: `Create a rule. The first occurrence is told at once; those of the same kind that follow within --group are counted and told
+		Long: `Create a rule. The first occurrence is sent at once; those of the same kind that follow within --group are counted and sent
 in one message. Failures of tasks are of one kind when they have the same cause, as ` + "`signalbox failures`" + ` shows them.`,
 		Example: `  signalbox notifications rules create mail-failures --trigger task_failed --pattern 'mail.*' --group 15m --channel ops
   signalbox notifications rules create agents --trigger agent_offline --channel ops --channel phone
@@ -175,7 +175,7 @@ in one message. Failures of tasks are of one kind when they have the same cause,
 		},
 	}
 	f.add(cmd)
-	cmd.Flags().BoolVar(&off, "disabled", false, "create it turned off")
+	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	return cmd
 }
 
@@ -186,7 +186,7 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "update RULE",
-		Short: "Change some fields of a rule",
+		Short: "Update a rule",
 		Example: `  signalbox notifications rules update mail-failures --group 1h
   signalbox notifications rules update mail-failures --pattern '' --channel ops --channel phone`,
 		Args: cobra.ExactArgs(1),
@@ -220,9 +220,9 @@ func (o *options) patchRule(ctx context.Context, s *scope, id string, body *shap
 }
 
 func newRulesSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
-	short := "Turn a rule on"
+	short := "Enable a rule"
 	if !on {
-		short = "Turn a rule off; what it has collected and not told is forgotten"
+		short = "Disable a rule and discard its unsent events"
 	}
 	return &cobra.Command{
 		Use:     verb + " RULE",
@@ -234,7 +234,7 @@ func newRulesSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return opts.patchRule(cmd.Context(), s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, "turned "+onOff(on))
+			return opts.patchRule(cmd.Context(), s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, enabledText(on))
 		},
 	}
 }
@@ -243,7 +243,7 @@ func newRulesDeleteCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := &cobra.Command{
 		Use:     "delete RULE",
-		Short:   "Delete a rule; what it sent stays listed",
+		Short:   "Delete a rule; its notifications stay listed",
 		Example: "  signalbox notifications rules delete agents --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

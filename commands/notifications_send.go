@@ -23,11 +23,11 @@ func newNotificationsSendCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "send CHANNEL TEXT",
-		Short: "Tell people something through a channel",
-		Long: `Put a message of your own into the outbox of a channel; TEXT - is stdin. It is tried for a day, like any other.
+		Short: "Send a custom message through a channel",
+		Long: `Queue a custom message for a channel; TEXT - is stdin. It is retried for a day, like any other.
 
-Exit code 0 means that it is stored. With --wait it means that the receiver has confirmed it; 1 then means that it was
-given up, and 7 that it still waits.`,
+Exit code 0 means that it is stored. With --wait it means that the receiver has confirmed it; 1 then means that delivery
+failed, and 7 that it is still pending.`,
 		Example: `  signalbox notifications send ops "The nightly backup is done"
   df -h | signalbox notifications send ops - --subject "Disks of nas" --wait`,
 		Args: cobra.ExactArgs(2),
@@ -57,9 +57,9 @@ given up, and 7 that it still waits.`,
 			return opts.showSent(n, wait)
 		},
 	}
-	cmd.Flags().StringVar(&subject, "subject", "", "one line (default: the first of the text)")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is delivered or given up")
-	durationVar(cmd.Flags(), &timeout, "timeout", time.Minute, "longest wait of --wait, up to 2m; then exit code 7, and the message lives on")
+	cmd.Flags().StringVar(&subject, "subject", "", "one line (default: the first line of the text)")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is delivered or has failed")
+	durationVar(cmd.Flags(), &timeout, "timeout", time.Minute, "timeout for --wait, up to 2m; then exit code 7, and the message stays queued")
 	return cmd
 }
 
@@ -71,9 +71,9 @@ func (o *options) showSent(n record[shape.NotificationDetail], waited bool) erro
 	}
 	switch {
 	case n.V.State == "dead":
-		return exitf(ExitFailed, "the message was given up: %s", text(n.V.LastError))
+		return exitf(ExitFailed, "the message could not be delivered: %s", text(n.V.LastError))
 	case n.V.State == "pending" && waited:
-		return exitf(ExitTimeout, "the message still waits: %s", cmp.Or(text(n.V.LastError), "no answer yet"))
+		return exitf(ExitTimeout, "the message is still pending: %s", cmp.Or(text(n.V.LastError), "no response yet"))
 	}
 	return nil
 }

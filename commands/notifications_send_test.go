@@ -34,14 +34,14 @@ func TestNotificationsSend(t *testing.T) {
 		{"channels create ops --kind service --url-file -", "\ufeffntfy://" + ntfy.Listener.Addr().String() + "/t?scheme=http\r\n", ExitOK, "created"},
 		{"send ops - --subject Disks --wait --timeout 2m", "\ufeffvoll: é\r\n", ExitOK, "is delivered"},
 		{"send ops refused --wait --timeout 2m", "", ExitFailed, "answered 400"},
-		{"send ops unconfirmed --wait --timeout 1s", "", ExitTimeout, "still waits"},
+		{"send ops unconfirmed --wait --timeout 1s", "", ExitTimeout, "still pending"},
 		{"send ops later --json", "", ExitOK, `"state":"pending"`},
 		{"send ops -", strings.Repeat("😀", 10001), ExitUsage, "1..10000 characters"},
 		{"send ops -", "\n", ExitUsage, "blank"},
 		{"send ops -", "caf\xe9", ExitUsage, "UTF-8"},
 		{"send nobody text", "", ExitNotFound, "nobody"},
-		{"channels disable ops", "", ExitOK, "turned off"},
-		{"send ops text", "", ExitConflict, "turned off"},
+		{"channels disable ops", "", ExitOK, "disabled"},
+		{"send ops text", "", ExitConflict, "disabled"},
 		{"channels create m --kind email --host m.test --from a@m.test --to b@m.test --ehlo box", "", ExitUsage, "--ehlo: must be a full"},
 	} {
 		var out strings.Builder

@@ -16,19 +16,19 @@ import (
 func newAutomationCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rules",
-		Short: "Automation: rules that retry tasks, grow pools, restart workers and tell people",
-		Long: `Automation rules act when a task fails, a queue stays deep or an agent stays away. Each has a budget per hour and a circuit
-breaker, and acts with the rights of whoever saved it last. To be told of things without acting, see ` + "`signalbox notifications rules`.",
+		Short: "Manage automation rules that retry tasks, grow pools, restart workers and notify",
+		Long: `Automation rules act when a task fails, a queue has a backlog or an agent is offline. Each has a budget per hour and a circuit
+breaker, and acts with the permissions of whoever saved it last. For notifications only, see ` + "`signalbox notifications rules`.",
 		Example: `  signalbox rules create smtp --trigger task_failed --task 'mail.*' --exception 'SMTP*' --action retry --dry-run
   signalbox rules list
   signalbox rules runs`,
 	}
 	cmd.AddCommand(newAutomationCreateCommand(opts), newAutomationUpdateCommand(opts), newAutomationListCommand(opts),
 		newAutomationShowCommand(opts), newAutomationRunsCommand(opts), newAutomationDryRunCommand(opts),
-		newAutomationSwitchCommand(opts, "enable", "Turn an automation rule on", "turned on", shape.EnableAutomation(true)),
-		newAutomationSwitchCommand(opts, "disable", "Turn an automation rule off; runs that wait are skipped", "turned off",
+		newAutomationSwitchCommand(opts, "enable", "Enable an automation rule", "enabled", shape.EnableAutomation(true)),
+		newAutomationSwitchCommand(opts, "disable", "Disable an automation rule and skip its waiting runs", "disabled",
 			shape.EnableAutomation(false)),
-		newAutomationSwitchCommand(opts, "reset", "Let a rule act again that its circuit breaker has stopped", "reset", nil),
+		newAutomationSwitchCommand(opts, "reset", "Reset the circuit breaker of a stopped rule", "reset", nil),
 		newAutomationDeleteCommand(opts), newAutomationImportCommand(opts), newAutomationExportCommand(opts))
 	return cmd
 }
@@ -140,7 +140,7 @@ func newAutomationRunsCommand(opts *options) *cobra.Command {
 	}
 	f.addState(cmd, rule.States()...)
 	f.addLimit(cmd)
-	f.addCursor(cmd, "continue after a next_cursor of an earlier answer")
+	f.addCursor(cmd, "next_cursor of an earlier page")
 	return cmd
 }
 

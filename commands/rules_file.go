@@ -70,8 +70,8 @@ func newAutomationImportCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Make automation rules what a file says",
-		Long: `Make automation rules what a TOML or JSON file says, all or nothing; - is stdin. Rules are known by their names, and a field
+		Short: "Import automation rules from a file",
+		Long: `Import automation rules from a TOML or JSON file, all or nothing; - is stdin. Rules are matched by name, and a field
 that the file leaves out gets its default. Doing it again changes nothing. ` + "`rules export`" + ` writes such a file.`,
 		Example: "  signalbox rules import rules.toml --dry-run\n  signalbox rules import rules.toml --prune --yes",
 		Args:    cobra.ExactArgs(1),
@@ -109,8 +109,8 @@ that the file leaves out gets its default. Doing it again changes nothing. ` + "
 			return opts.showRuleChanges(done.Changes, dry)
 		},
 	}
-	cmd.Flags().BoolVar(&prune, "prune", false, "delete the project's automation rules that the file does not have")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "change nothing: tell what would change")
+	cmd.Flags().BoolVar(&prune, "prune", false, "delete the project's automation rules that are not in the file")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what would change")
 	confirm.add(cmd)
 	return cmd
 }

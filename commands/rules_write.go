@@ -29,7 +29,7 @@ func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
 	for _, f := range rule.Fields() {
 		name, help := flagOfRuleField(f.Name), f.Help
 		if f.Default != nil {
-			help += fmt.Sprintf(" (a new rule has %v)", f.Default)
+			help += fmt.Sprintf(" (default for a new rule: %v)", f.Default)
 		}
 		switch {
 		case f.Name == "is_enabled" || slices.Contains(without, f.Name):
@@ -90,17 +90,19 @@ func newAutomationCreateCommand(opts *options) *cobra.Command {
 		Short: "Create an automation rule",
 		Long: `Create an automation rule. --trigger and --action are required:
 
-  task_failed   retry, tell or restart_worker
-  queue_deep    tell or grow_pool
-  agent_away    tell`,
+  task_failed   retry, notify or restart_worker
+  queue_deep    notify or grow_pool
+  agent_away    notify
+
+The action notify is stored and exported as tell; both are accepted.`,
 		Example: `  signalbox rules create smtp --trigger task_failed --task 'mail.*' --exception 'SMTP*' --action retry --times 3 --backoff 30s
   signalbox rules create backlog --trigger queue_deep --queue mail --depth 1000 --for 5m --action grow_pool --ceiling 16 --dry-run
-  signalbox rules create away --trigger agent_away --for 15m --action tell --channel ops`,
+  signalbox rules create away --trigger agent_away --for 15m --action notify --channel ops`,
 		Args: cobra.ExactArgs(1),
 	}
 	flags := addDefinitionFlags(cmd, "name")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "create nothing: tell what it would have done in the last week")
-	cmd.Flags().BoolVar(&off, "disabled", false, "create it turned off")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what it would have done in the last week")
+	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		s, err := opts.newScope(cmd.Context())
 		if err != nil {
@@ -118,8 +120,8 @@ func newAutomationCreateCommand(opts *options) *cobra.Command {
 func newAutomationUpdateCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "update RULE",
-		Short:   "Change some fields of an automation rule",
-		Long:    "Change some fields of an automation rule; '' takes a condition away. From then on it acts with your rights.",
+		Short:   "Update an automation rule",
+		Long:    "Update an automation rule; '' removes a condition. From then on it acts with your permissions.",
 		Example: "  signalbox rules update smtp --times 5 --budget-per-hour 200\n  signalbox rules update smtp --exception ''",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -141,8 +143,8 @@ func newAutomationUpdateCommand(opts *options) *cobra.Command {
 func newAutomationDryRunCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "dry-run RULE",
-		Short:   "Tell what an automation rule would have done in the last week",
-		Long:    "Tell what an automation rule would have done in the last week. For one that is not there yet, use `rules create --dry-run`.",
+		Short:   "Show what an automation rule would have done in the last week",
+		Long:    "Show what an automation rule would have done in the last week. For a new rule, use `rules create --dry-run`.",
 		Example: "  signalbox rules dry-run smtp\n  signalbox rules dry-run smtp --json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -17,19 +17,19 @@ func unanswered(a shape.Asked) error {
 	if !a.Pending {
 		return nil
 	}
-	return fault.New(fault.Timeout, "the agent has not answered yet, and nothing changes here until it does: see `signalbox commands show %s`",
+	return fault.New(fault.Timeout, "the agent has not responded yet, and nothing changes here until it does: see `signalbox commands show %s`",
 		text(a.CommandID)).With("command_id", text(a.CommandID))
 }
 
 func newSchedulesCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "schedules",
-		Short: "Fire tasks at times: create, list, trigger, import and change schedules",
-		Long: `Fire tasks at times. Signalbox is the scheduler: it submits the task of a schedule to an online agent that runs the engine
-whenever a slot of the schedule comes due, once for each slot, also across restarts. Slots that were missed are caught up with as
-the schedule says. A SCHEDULE is a name, an id or the beginning of one.
+		Short: "Run tasks on a schedule",
+		Long: `Run tasks on a schedule. Signalbox is the scheduler: it submits the task of a schedule to an online agent that runs the engine
+whenever a slot of the schedule comes due, once for each slot, also across restarts. Missed slots follow the schedule's
+catch-up setting. SCHEDULE is a name, an id or an id prefix.
 
-To export schedules, save what "list --json" prints: import takes it.`,
+To export schedules, save the output of "list --json"; import accepts it.`,
 		Example: `  signalbox schedules create nightly --engine celery --task reports.nightly --cron "30 1 * * *" --timezone Europe/Berlin
   signalbox schedules list
   signalbox schedules show nightly`,
@@ -97,7 +97,7 @@ func (o *options) resolveSchedule(cmd *cobra.Command, arg string) (*scope, strin
 func newSchedulesShowCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show SCHEDULE",
-		Short: "Show a schedule, its fires that have not ended, and the slots that it missed",
+		Short: "Show a schedule, its unfinished runs and its missed slots",
 		Example: `  signalbox schedules show nightly
   signalbox schedules show 5d1a --json`,
 		Args: cobra.ExactArgs(1),
@@ -166,7 +166,7 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 	}
 	o.showNotes(v.Notes)
 	if len(open) > 0 {
-		o.out.text("\nFires that have not ended, newest first; no later slot waits for them:")
+		o.out.text("\nUnfinished runs, newest first; they do not block later runs:")
 		table := make([][]string, 0, len(open))
 		for _, f := range open[:min(len(open), 20)] {
 			table = append(table, []string{f.FireID, f.Status, o.out.when(&f.ScheduledFor)})
@@ -178,7 +178,7 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 	if len(v.Misfires) == 0 {
 		return nil
 	}
-	o.out.text("\nSlots that were missed, newest first:")
+	o.out.text("\nMissed slots, newest first:")
 	table := make([][]string, 0, len(v.Misfires))
 	for _, m := range v.Misfires {
 		table = append(table, []string{o.out.when(&m.At), itoa(m.Slots), o.out.when(&m.FirstSlot), o.out.when(&m.LastSlot), m.Reason})
@@ -210,7 +210,7 @@ func (o *options) showChanged(r record[shape.WrittenSchedule]) error {
 }
 
 func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
-	verb, short := "disable", "Disable a schedule: what comes due then is not missed"
+	verb, short := "disable", "Disable a schedule; its slots do not count as missed"
 	if enable {
 		verb, short = "enable", "Enable a schedule: slots count from now"
 	}
@@ -239,7 +239,7 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 				opts.warn(r.V.RunWarnings())
 			}
 			if r.V.WaitingRuns > 0 {
-				opts.out.say("To drop the runs that wait: signalbox schedules disable %s --withdraw", id)
+				opts.out.say("To drop the waiting runs: signalbox schedules disable %s --withdraw", id)
 			}
 			if opts.json {
 				return opts.out.object("schedule", r)
@@ -249,7 +249,7 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 		},
 	}
 	if !enable {
-		cmd.Flags().BoolVar(&withdraw, "withdraw", false, "also drop the runs that came due already and wait for an agent")
+		cmd.Flags().BoolVar(&withdraw, "withdraw", false, "also drop the runs that are already due and waiting for an agent")
 	}
 	return cmd
 }
@@ -258,7 +258,7 @@ func newSchedulesTriggerCommand(opts *options) *cobra.Command {
 	var fireID string
 	cmd := &cobra.Command{
 		Use:   "trigger SCHEDULE",
-		Short: "Fire a schedule once, now, beside its slots",
+		Short: "Run a schedule now, in addition to its scheduled runs",
 		Example: `  signalbox schedules trigger nightly
   signalbox schedules trigger nightly --fire-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		Args: cobra.ExactArgs(1),
@@ -278,16 +278,16 @@ func newSchedulesTriggerCommand(opts *options) *cobra.Command {
 			case opts.json:
 				return opts.out.object("schedule", r)
 			case f == nil:
-				opts.out.text("%s: the scheduler %s has fired it", oneLine(r.V.Name), oneLine(r.V.Scheduler))
+				opts.out.text("%s: the scheduler %s has triggered it", oneLine(r.V.Name), oneLine(r.V.Scheduler))
 			case f.Buffered:
-				opts.out.text("%s: fire %s waits for an online agent that lists the engine %s", oneLine(r.V.Name), f.FireID, oneLine(r.V.Engine))
+				opts.out.text("%s: run %s is waiting for an online agent that lists the engine %s", oneLine(r.V.Name), f.FireID, oneLine(r.V.Engine))
 			default:
-				opts.out.text("%s: fire %s is command %s", oneLine(r.V.Name), f.FireID, dash(text(f.CommandID)))
+				opts.out.text("%s: run %s is command %s", oneLine(r.V.Name), f.FireID, dash(text(f.CommandID)))
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&fireID, "fire-id", "", "UUID of the fire: repeating the command with it makes no second fire")
+	cmd.Flags().StringVar(&fireID, "fire-id", "", "UUID of the run; repeating the command with it creates no second run")
 	return cmd
 }
 
@@ -296,9 +296,9 @@ func newSchedulesDeleteCommand(opts *options) *cobra.Command {
 	var forget bool
 	cmd := &cobra.Command{
 		Use:   "delete SCHEDULE",
-		Short: "Delete a schedule with the history of its fires",
-		Long: `Delete a schedule with the history of its fires. A schedule of another scheduler is deleted there too, through an online agent
-that lists the scheduler; --forget removes the record here alone. A run that was sent to an agent already may still run.`,
+		Short: "Delete a schedule and its run history",
+		Long: `Delete a schedule and its run history. A schedule of another scheduler is deleted there too, through an online agent
+that lists the scheduler; --forget removes only the record here. A run that was sent to an agent already may still run.`,
 		Example: `  signalbox schedules delete nightly --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -306,7 +306,7 @@ that lists the scheduler; --forget removes the record here alone. A run that was
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Delete schedule %s with its fires?", args[0])); err != nil {
+			if err := confirm.ask(opts, fmt.Sprintf("Delete schedule %s and its runs?", args[0])); err != nil {
 				return err
 			}
 			query := bind.Values(shape.DeleteScheduleQuery{Forget: forget})
@@ -325,7 +325,7 @@ that lists the scheduler; --forget removes the record here alone. A run that was
 		},
 	}
 	confirm.add(cmd)
-	cmd.Flags().BoolVar(&forget, "forget", false, "of another scheduler's: remove the record here alone")
+	cmd.Flags().BoolVar(&forget, "forget", false, "for another scheduler's schedule: remove only the record here")
 	return cmd
 }
 
@@ -348,7 +348,7 @@ func newSchedulesResyncCommand(opts *options) *cobra.Command {
 				return opts.out.object("resync", done)
 			}
 			opts.out.text("%d agents were asked, for %d schedulers", done.V.AgentsDispatched, done.V.SchedulersObserved)
-			opts.out.say("No schedule appears here by that: `z4j-scheduler import` or `signalbox schedules import FILE` brings them in.")
+			opts.out.say("This imports no schedules; use `z4j-scheduler import` or `signalbox schedules import FILE` for that.")
 			return nil
 		},
 	}

@@ -161,7 +161,7 @@ func keepFloats(at string, value any) (_ any, err error) {
 	switch v := value.(type) {
 	case float64:
 		if math.IsNaN(v) || math.IsInf(v, 0) {
-			return nil, fmt.Errorf("%s: %v is no number that JSON can carry to an agent", strings.TrimPrefix(at, "."), v)
+			return nil, fmt.Errorf("%s: %v cannot be represented in JSON", strings.TrimPrefix(at, "."), v)
 		}
 		if v == math.Trunc(v) && math.Abs(v) < 1e21 { // from there on it is written with an exponent
 			return json.Number(strconv.FormatFloat(v, 'f', 1, 64)), nil

@@ -27,22 +27,22 @@ func (f *scheduleFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.engine, "engine", "", "engine that runs the task, such as celery")
 	fl.StringVar(&f.task, "task", "", "name of the task")
 	f.addTiming(cmd)
-	fl.StringVar(&f.queue, "queue", "", "queue of the task; its own when absent")
+	fl.StringVar(&f.queue, "queue", "", "queue to submit to (default: the task's own)")
 	fl.Var(&oneOf{into: &f.priority, words: []string{"critical", "high", "normal", "low"}}, "priority",
 		"a label that agents do not read: critical, high, normal (default) or low")
 	fl.Var(&f.args, "args", `positional arguments, a JSON list such as [1,"a"]`)
 	fl.Var(&f.kwargs, "kwargs", `keyword arguments, a JSON object such as {"full":true}`)
 	fl.Var(&oneOf{into: &f.catchUp, words: []string{"skip", "fire_one_missed", "fire_all_missed"}}, "catch-up",
-		"what becomes of missed slots: skip, fire_one_missed (default) or fire_all_missed")
+		"how to handle missed slots: skip, fire_one_missed (default) or fire_all_missed")
 	fl.StringVar(&f.source, "source", "", "where the schedule comes from (default dashboard)")
-	fl.StringVar(&f.externalID, "external-id", "", "what its own scheduler calls it, such as dcb:17 for celery-beat")
+	fl.StringVar(&f.externalID, "external-id", "", "its id in another scheduler, such as dcb:17 for celery-beat")
 }
 
 func (f *scheduleFlags) addTiming(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringVar(&f.cron, "cron", "", `when, as crontab has it: "30 1 * * *", six fields with seconds first, or @daily`)
-	fl.StringVar(&f.every, "every", "", `when, as an interval: 30s, 5m, 1h30m, 2d, or "every 15 minutes"`)
-	fl.StringVar(&f.at, "at", "", "when, once: an ISO 8601 time such as 2027-06-01T08:00:00+02:00")
+	fl.StringVar(&f.cron, "cron", "", `cron expression: "30 1 * * *", six fields with seconds first, or @daily`)
+	fl.StringVar(&f.every, "every", "", `interval: 30s, 5m, 1h30m, 2d, or "every 15 minutes"`)
+	fl.StringVar(&f.at, "at", "", "run once, at an ISO 8601 time such as 2027-06-01T08:00:00+02:00")
 	fl.StringVar(&f.timezone, "timezone", "", "IANA time zone of --cron and of --at without an offset (default UTC)")
 	fl.Var(&oneOf{into: &f.dayRule, words: []string{"either", "both"}}, "day-rule",
 		"where --cron restricts day of month and day of week: either matches, as in crontab (default), or both, as in Celery")
@@ -107,7 +107,7 @@ func newSchedulesCreateCommand(opts *options) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().StringVar(&scheduler, "scheduler", "", "who fires it (default signalbox, which is this server)")
+	cmd.Flags().StringVar(&scheduler, "scheduler", "", "scheduler that runs it (default signalbox, which is this server)")
 	cmd.Flags().BoolVar(&disabled, "disabled", false, "create it disabled")
 	return cmd
 }
@@ -152,13 +152,13 @@ type importFlags struct {
 
 func (f *importFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.source, "source", "", "source of the schedules; the file's own `source` when absent, else the name of the file")
-	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete the source's schedules that the file does not hold")
+	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete the source's schedules that are not in the file")
 	cmd.Flags().BoolVar(&f.adopt, "adopt", false, "take over schedules of the same name from other sources")
 }
 
 const importHelp = `FILE is TOML or JSON, - is the standard input. It holds a list named schedules of objects with name, engine, task_name, kind,
-expression and what else a schedule has; a field that is left out has its default, but is_enabled keeps what is there. It may name
-its source. What "schedules list --json" and "schedules show --json" print is taken too, and so is a bare JSON list.`
+expression and any optional fields. Omitted fields get their defaults, but is_enabled keeps its current value. It may name
+its source. The output of "schedules list --json" or "schedules show --json" is accepted too, and so is a bare JSON list.`
 
 func newSchedulesDiffCommand(opts *options) *cobra.Command {
 	var flags importFlags
@@ -181,8 +181,8 @@ func newSchedulesImportCommand(opts *options) *cobra.Command {
 	var flags importFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Make the schedules of a source what a file says",
-		Long: "Make the schedules of one source what a file says, all or nothing. Doing it again changes nothing; `schedules diff` shows what\n" +
+		Short: "Import schedules from a file",
+		Long: "Import the schedules of one source from a file, all or nothing. Doing it again changes nothing; `schedules diff` shows what\n" +
 			"it would do. --prune asks before it deletes more than half of the source's schedules.\n\n" + importHelp,
 		Example: `  signalbox schedules import schedules.toml --source git
   signalbox schedules import schedules.json --prune

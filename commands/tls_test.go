@@ -105,7 +105,7 @@ func TestAnOverdueCertificateNeedsAPerson(t *testing.T) {
 	pair := filepath.Join(made, "tls", "server.key")
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().Add((75*24-1)*time.Hour)),
 		appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSCertFile, c.Server.TLSKeyFile = pair, pair }))
-	tlsSays(t, s.Config.DataDir, ExitOK, "status", "a TLS certificate is missing or runs out", "nas.lan expires in 15 days")
+	tlsSays(t, s.Config.DataDir, ExitOK, "status", "a TLS certificate is missing or about to expire", "nas.lan expires in 15 days")
 	var status shape.Status
 	s.Do("GET", "/status", nil, http.StatusOK, &status)
 	got := s.Metric(`signalbox_tls_certificate_expiry_timestamp_seconds{name="nas.lan",source="files"}`)

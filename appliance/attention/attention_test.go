@@ -93,7 +93,7 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 	web, idle := s.Mint("web"), s.Mint("idle")
 	fail(t, s, web, "mail.send", "mail.send").Close()
 	// Concerns of one level are ordered by their beginning, and the server hears of a close in its own time.
-	awaitTitles(t, s, "disk space runs out", "1 notification has not reached ops", "mail.send fails with KeyError", "agent web is offline")
+	awaitTitles(t, s, "disk space is low", "1 notification has not reached ops", "mail.send fails with KeyError", "agent web is offline")
 	for _, name := range []string{"nightly", "weekly"} {
 		s.Issue(idle, "cancel-task", map[string]any{"engine": "celery", "task_id": name})
 		s.Do("POST", project+"/schedules", map[string]any{"name": name, "engine": "rq", "kind": "cron", "expression": "0 0 29 2 *", "task_name": "t"}, 201, &made)
@@ -104,7 +104,7 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	titles := []string{"disk space runs out", "1 notification has not reached ops", "mail.send fails with KeyError", "bot is not listening in plaza",
+	titles := []string{"disk space is low", "1 notification has not reached ops", "mail.send fails with KeyError", "bot is not listening in plaza",
 		"2 scheduled runs wait for an online rq agent", "2 commands wait for agent idle", "agent web is offline"}
 	list := awaitTitles(t, s, titles...)
 	var status shape.Status

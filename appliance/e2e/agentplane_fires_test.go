@@ -92,7 +92,7 @@ func TestFireWithALongPollAgentAlone(t *testing.T) {
 	}
 	s.Do("GET", "/projects/default/agents/"+m.ID.String(), nil, http.StatusOK, &agent)
 	if text := strings.Join(agent.Notes, "\n"); agent.State != "online" || !strings.Contains(text, "reports no inventory") ||
-		!strings.Contains(text, "1 fire of the engine celery buffered") {
+		!strings.Contains(text, "1 run of the engine celery buffered") {
 		t.Errorf("the agent is %s: %s", agent.State, text)
 	}
 	s.Clock.Advance(24*time.Hour - time.Second)

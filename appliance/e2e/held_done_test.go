@@ -141,7 +141,7 @@ func TestHeldWorkSaysWhatItIs(t *testing.T) {
 	s.Restart()
 	wantInResponse(t, s, "GET", "/held", `mail.send celery:task-0`, `queue=mail`, `"backup_at":"`)
 	wantInResponse(t, s, "GET", "/projects/default/fires", `"held":true`)
-	wantInResponse(t, s, "GET", "/projects/default/schedules/"+once.ID+"/explain", "1 fire held after a restore", `: 1 held.`)
+	wantInResponse(t, s, "GET", "/projects/default/schedules/"+once.ID+"/explain", "1 run held after a restore", `: 1 held.`)
 
 	s.Stop()
 	copyDatabase(t, s.DatabasePath(), file) // a plain copy does not say when it was made

@@ -23,7 +23,7 @@ func JobConcern(id uuid.UUID, label, operation string, held bool) Concern {
 	c := Concern{Trigger: JobFailed, Name: operation, Of: "job", ID: id, Label: label, Title: "archive job " + short(id) + " failed",
 		Next: "signalbox jobs explain " + id.String()}
 	if held {
-		c.Trigger, c.Title = JobHeld, "archive job "+short(id)+" is held for a person"
+		c.Trigger, c.Title = JobHeld, "archive job "+short(id)+" needs a decision"
 	}
 	return c
 }
@@ -56,7 +56,7 @@ func RouteConcern(id uuid.UUID, label string) Concern {
 // FallBackConcern is a route whose best way is broken, and which works over another.
 func FallBackConcern(id uuid.UUID, label string) Concern {
 	c := RouteConcern(id, label)
-	c.Title = "archive route " + short(id) + " has fallen back to a slower way"
+	c.Title = "archive route " + short(id) + " has fallen back to a slower transport"
 	return c
 }
 
@@ -82,7 +82,7 @@ func AlertConcern(job uuid.UUID, label, title string) Concern {
 // RotConcern is a copy in which a scrub has found rotten files.
 func RotConcern(daemon uuid.UUID, label string) Concern {
 	return Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: daemon, Label: label,
-		Title: "an archived copy has rotten files", Next: "signalbox copies --verdict rotten"}
+		Title: "an archived copy has corrupt files", Next: "signalbox copies --verdict rotten"}
 }
 
 // TroubleConcern is what a Probe has found, for the status.
@@ -100,7 +100,7 @@ func (s *Service) Began(tx *store.Tx, c Concern) error {
 		return err
 	}
 	return s.collectForProjects(tx, rules, Occurrence{Trigger: c.Trigger, Name: c.Name, GroupKey: c.ID.String(), Title: c.Title,
-		Detail: "`" + c.Next + "` tells more.", At: tx.Now(), Links: map[string]string{c.Of + "_id": c.ID.String()}})
+		Detail: "`" + c.Next + "` shows details.", At: tx.Now(), Links: map[string]string{c.Of + "_id": c.ID.String()}})
 }
 
 // ArchiveTrouble collects a trouble of an archive job for every project that has a rule about it, in the transaction that

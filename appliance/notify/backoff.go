@@ -20,7 +20,7 @@ const (
 	outage = 2
 )
 
-const expired = "not sent: its channel took no message for a day"
+const expired = "not sent: its channel has been failing for a day"
 
 func randomJitter() float64 { return rand.Float64() }
 

@@ -66,7 +66,7 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	}
 	state := "No agent took it."
 	if cmd.DispatchedAt != nil {
-		state = "It was handed to its agent, which gave no result in time."
+		state = "It was sent to its agent, which returned no result in time."
 	}
 	return s.Collect(tx, Occurrence{ProjectNo: cmd.ProjectNo, Trigger: CommandTimeout, Name: cmd.Action, GroupKey: key,
 		Title: "command " + cmd.Action + " timed out", Detail: state, At: tx.Now(), Links: links})
@@ -84,17 +84,17 @@ type Fire struct {
 
 // FireBuffered collects a fire that waits for an agent.
 func (s *Service) FireBuffered(tx *store.Tx, f Fire) error {
-	return s.fire(tx, FireBuffered, "a fire of schedule "+f.ScheduleName+" waits for an agent", f)
+	return s.fire(tx, FireBuffered, "a run of schedule "+f.ScheduleName+" is waiting for an agent", f)
 }
 
 // FireExpired collects a fire that waited too long.
 func (s *Service) FireExpired(tx *store.Tx, f Fire) error {
-	return s.fire(tx, FireExpired, "a fire of schedule "+f.ScheduleName+" was given up", f)
+	return s.fire(tx, FireExpired, "a run of schedule "+f.ScheduleName+" expired", f)
 }
 
 // BreakerTripped collects a schedule that was turned off because its fires failed.
 func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
-	return s.fire(tx, CircuitBreaker, "schedule "+f.ScheduleName+" was turned off by its circuit breaker", f)
+	return s.fire(tx, CircuitBreaker, "schedule "+f.ScheduleName+" was disabled by its circuit breaker", f)
 }
 
 func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {

@@ -55,7 +55,7 @@ func TestOffline(t *testing.T) {
 	g.clock.BlockUntil(1)
 	g.clock.Advance(time.Minute)
 	first := g.out.await(1)[0]
-	if first.Subject != "[one] agent worker-1 is offline" || !strings.Contains(first.Text, "It was last heard at 2026-06-01T13:02:59Z.") {
+	if first.Subject != "[one] agent worker-1 is offline" || !strings.Contains(first.Text, "It was last seen at 2026-06-01T13:02:59Z.") {
 		t.Errorf("%s\n%s", first.Subject, first.Text)
 	}
 	g.settled(notify.Delivered, 1)
@@ -156,7 +156,7 @@ func TestTrouble(t *testing.T) {
 	for range 3 {
 		look()
 	}
-	if m := g.out.await(1)[0]; m.Subject != "[one] Signalbox: disk space runs out" || !strings.Contains(m.Text, "1 MiB left") {
+	if m := g.out.await(1)[0]; m.Subject != "[one] Signalbox: disk space is low" || !strings.Contains(m.Text, "1 MiB left") {
 		t.Errorf("%s\n%s", m.Subject, m.Text)
 	}
 	g.settled(notify.Delivered, 1)
@@ -165,7 +165,7 @@ func TestTrouble(t *testing.T) {
 	g.must(g.db.Close()) // takes no write any more
 	g.s.Trouble(ctx, notify.TroubleDatabase, "Writes fail.")
 	g.s.WaitDirect(ctx)
-	if got := g.out.await(2); got[1].Subject != "[one] Signalbox: the database takes no writes" {
+	if got := g.out.await(2); got[1].Subject != "[one] Signalbox: database writes are failing" {
 		t.Errorf("%s", got[1].Subject)
 	}
 }

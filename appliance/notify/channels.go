@@ -145,7 +145,7 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 			return taken(err, "channel", c.Name)
 		}
 		if wasOn && !c.IsEnabled {
-			if err := endPending(tx, c.No, "the channel was turned off"); err != nil {
+			if err := endPending(tx, c.No, "the channel was disabled"); err != nil {
 				return err
 			}
 		}

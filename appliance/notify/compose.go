@@ -52,7 +52,7 @@ func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string
 	switch {
 	case g.Key == "":
 		title = fmt.Sprintf("%s in other groups of rule %s", human.Count(g.Collected, "occurrence"), g.RuleName)
-		intro = fmt.Sprintf("Rule %s: and %s in other groups, more than are told one by one. The newest: %s", g.RuleName,
+		intro = fmt.Sprintf("Rule %s: and %s in other groups, too many to report separately. The newest: %s", g.RuleName,
 			human.Count(g.Collected, "occurrence"), newest.Title)
 	case g.IsTold:
 		title = fmt.Sprintf("%d more of: %s", g.Collected, newest.Title)

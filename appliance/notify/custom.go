@@ -86,7 +86,7 @@ func channelWithRoom(tx *store.Tx, p *access.Project, id uuid.UUID) (Channel, er
 	case !p.IsActive:
 		return c, fault.New(fault.Conflict, "project %s is archived", p.Slug)
 	case !c.IsEnabled:
-		return c, fault.New(fault.Conflict, "channel %s is turned off", c.Name)
+		return c, fault.New(fault.Conflict, "channel %s is disabled", c.Name)
 	}
 	waiting, err := pendingOf(tx, c.No)
 	if err == nil && waiting >= maxPending {

@@ -175,7 +175,7 @@ func (s *Service) enqueue(tx *store.Tx, g *Group) error {
 			return err
 		}
 		if now := tx.Now(); waiting >= maxPending {
-			reason := fmt.Sprintf("not sent: %d messages wait for this channel already", waiting)
+			reason := fmt.Sprintf("not sent: %d messages are already queued for this channel", waiting)
 			n.State, n.EndedAt, n.LastError = Dead, &now, &reason
 		} else {
 			n.NextAttemptAt = &now
@@ -228,7 +228,7 @@ func (s *Service) attempt(ctx context.Context, out *Outgoing) {
 	s.hub.Wake(tried(out.Channel.ID))
 }
 
-const unreadable = "the settings of this channel cannot be opened under the present master secret: set them again"
+const unreadable = "the settings of this channel cannot be decrypted with the current master secret: set them again"
 
 // send makes one attempt within its time. A panic of a sender is an error like another.
 func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
@@ -257,7 +257,7 @@ func describe(err error) string {
 	case errors.As(err, &e):
 		return cut(oneLine(e.Msg), maxError)
 	case errors.Is(err, context.DeadlineExceeded):
-		return "the receiver did not answer in time"
+		return "the receiver did not respond in time"
 	}
 	return "the message could not be sent"
 }

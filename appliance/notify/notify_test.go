@@ -228,7 +228,7 @@ func TestChannelTurnedOff(t *testing.T) {
 	g.awaitAttempts(1)
 	_, err := g.s.UpdateChannel(ctx, root, g.project.No, ops.ID, notify.ChannelPatch{IsEnabled: access.SetTo(false)})
 	g.must(err)
-	if n := g.settled(notify.Dead, 1)[0]; *n.LastError != "the channel was turned off" {
+	if n := g.settled(notify.Dead, 1)[0]; *n.LastError != "the channel was disabled" {
 		t.Errorf("%+v", n)
 	}
 	g.fails("b")

@@ -24,7 +24,7 @@ func (s *Service) WatchOffline(ctx context.Context) error {
 		Pause:    storePause,
 		MaxPause: maxStorePause,
 		Turn:     func(ctx context.Context, _ bool) (time.Time, error) { return s.lookOffline(ctx) },
-		Trouble:  func(err error) { s.opts.Observer.NotifyTrouble("look for offline agents", err) },
+		Trouble:  func(err error) { s.opts.Observer.NotifyTrouble("check for offline agents", err) },
 	}.Run(ctx)
 	return nil
 }
@@ -80,9 +80,9 @@ func (s *Service) tellOffline(tx *store.Tx) error {
 		if !a.Active {
 			continue
 		}
-		heard := "It was never heard."
+		heard := "It has never connected."
 		if !a.LastSeenAt.IsZero() {
-			heard = "It was last heard at " + a.LastSeenAt.UTC().Format(time.RFC3339) + "."
+			heard = "It was last seen at " + a.LastSeenAt.UTC().Format(time.RFC3339) + "."
 		}
 		err := s.Collect(tx, Occurrence{ProjectNo: a.ProjectNo, Trigger: AgentOffline, Name: a.Name, GroupKey: a.ID.String(),
 			Title: "agent " + a.Name + " is offline", Detail: heard, At: a.Since,

@@ -111,7 +111,7 @@ func TestWaitsADay(t *testing.T) {
 	for _, n := range g.settled(notify.Dead, 4) {
 		dead[*n.LastError]++
 	}
-	if dead["the receiver answered 503"] != 3 || dead["not sent: its channel took no message for a day"] != 1 {
+	if dead["the receiver answered 503"] != 3 || dead["not sent: its channel has been failing for a day"] != 1 {
 		t.Errorf("dead for %v", dead)
 	}
 	g.out.answer(url("ops"), nil)
@@ -168,7 +168,7 @@ func TestTurnedOffWhileItArrives(t *testing.T) {
 	if n := g.settled(notify.Delivered, 1)[0]; n.LastError != nil || n.Attempts != 1 {
 		t.Errorf("%+v", n)
 	}
-	if n := g.settled(notify.Dead, 1)[0]; *n.LastError != "the channel was turned off" {
+	if n := g.settled(notify.Dead, 1)[0]; *n.LastError != "the channel was disabled" {
 		t.Errorf("%+v", n)
 	}
 }

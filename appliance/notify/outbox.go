@@ -51,7 +51,7 @@ func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int
 			return err
 		}
 		if !c.IsEnabled {
-			return fault.New(fault.Conflict, "channel %s is turned off", c.Name)
+			return fault.New(fault.Conflict, "channel %s is disabled", c.Name)
 		}
 		ok, err := reviveNotification(tx, n.No, tx.Now().Add(maxWait))
 		if err != nil {

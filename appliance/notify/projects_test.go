@@ -43,7 +43,7 @@ func TestArchivedProjectIsSilent(t *testing.T) {
 	g.must(err)
 	_, err = g.access.UpdateProject(ctx, root, "one", access.ProjectPatch{Slug: access.SetTo("uno")})
 	g.must(err)
-	if told := direct(); len(told) != 1 || told[0].Subject != "[uno] Signalbox: the database takes no writes" {
+	if told := direct(); len(told) != 1 || told[0].Subject != "[uno] Signalbox: database writes are failing" {
 		t.Errorf("told %v", told)
 	}
 	g.fails("a") // nothing is left of before

@@ -103,9 +103,9 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 	return nil
 }
 
-var troubleTitles = map[string]string{TroubleDisk: "disk space runs out", TroubleDatabase: "the database takes no writes",
+var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
-	TroubleDamage: "the database is damaged; the server stops", TroubleTLS: "a TLS certificate is missing or runs out"}
+	TroubleDamage: "the database is damaged; the server stops", TroubleTLS: "a TLS certificate is missing or about to expire"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {
 	return Occurrence{ProjectNo: projectNo, Trigger: SystemTrouble, Name: name, GroupKey: name, Title: "Signalbox: " + troubleTitles[name],

@@ -66,7 +66,7 @@ func TestInteropNotifications(t *testing.T) {
 	hook.recover("fails")
 	m.start()
 	sent = append(sent, r.awaitDelivered("plain", 1), r.awaitDelivered("fails", 1))
-	r.awaitNotification("stalls", "did not answer in time")
+	r.awaitNotification("stalls", "did not respond in time")
 	hook.recover("stalls")
 
 	// A mail server that stalls: the kernel accepts for it, and nobody speaks.
@@ -74,7 +74,7 @@ func TestInteropNotifications(t *testing.T) {
 	r.notifyRule("second", "second.*", "plain")
 	tell(t.Context(), server, cfg, taskFailure("second.task"))
 	r.awaitDelivered("stalls", 1)
-	r.awaitNotification("plain", "the mail server did not answer in time")
+	r.awaitNotification("plain", "the mail server did not respond in time")
 	m.signal(syscall.SIGCONT)
 	sent = append(sent, r.awaitDelivered("plain", 2))
 

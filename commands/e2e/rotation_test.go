@@ -113,7 +113,7 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Count(string(log), "sealed under the present master secret now") != 1 {
+	if strings.Count(string(log), "now encrypted with the current master secret") != 1 {
 		t.Error("the log does not tell once that channels were sealed again")
 	}
 }

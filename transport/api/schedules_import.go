@@ -25,7 +25,7 @@ func (a *API) importSchedules(c *call, _ deferred[shape.ScheduleImport]) (out sh
 	// The published clients show neither warnings nor notes, and at an application's start no errors either.
 	if said := slices.Concat(out.Warnings, out.Notes); set.Declared && (out.Failed > 0 || len(said) > 0 && out.Inserted+out.Updated > 0) {
 		a.opts.Log.Warn().Str("project", c.project.Slug).Strs("remarks", said).Interface("errors", out.Errors).
-			Msg("declared schedules need a look")
+			Msg("declared schedules have errors or warnings")
 	}
 	return out, nil
 }

@@ -139,7 +139,7 @@ func TestScheduleWarnings(t *testing.T) {
 		}
 		return got.Warnings
 	}
-	const never = "No agent of the project lists the engine %s, so fires wait until one does, 60 min at most (worker-1 has never connected)."
+	const never = "No agent of the project lists the engine %s, so runs wait until one does, 60 min at most (worker-1 has never connected)."
 	is := func(got []string, engines ...string) {
 		t.Helper()
 		want := []string{}

@@ -89,7 +89,7 @@ func (a *API) patchSchedule(c *call, body deferred[shape.SchedulePatch]) (out sh
 	}
 	var warnings []string
 	if !s.Ours() && slices.ContainsFunc(checks.Given, affectsRuns) {
-		warnings = []string{"Only the record here has changed: " + s.Scheduler + " goes on firing the schedule as it is defined there."}
+		warnings = []string{"Only the record here has changed: " + s.Scheduler + " keeps running the schedule as it is defined there."}
 	}
 	return a.showWrittenSchedule(c, s, warnings...)
 }

@@ -176,7 +176,7 @@ func resetAutomation(v *visit) (*page, error) {
 	if err := v.call(http.MethodPost, v.api("rules", v.PathValue("id"), "reset"), nil, &r); err != nil {
 		return nil, err
 	}
-	return done(v.projectURL("automation", r.ID), r.Definition.Name+" is reset, and acts with your rights from now on."), nil
+	return done(v.projectURL("automation", r.ID), r.Definition.Name+" is reset, and acts with your permissions from now on."), nil
 }
 
 func (v *visit) automationToChange() (r shape.AutomationRule, err error) {
@@ -192,7 +192,7 @@ func deleteAutomationForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	name := r.Definition.Name
-	return &form{Title: "Delete " + name + "?", Text: []string{"What it was about to do is skipped. Its past runs stay listed."},
+	return &form{Title: "Delete " + name + "?", Text: []string{"Its pending actions are skipped. Its past runs stay listed."},
 		Verb: "Delete rule", Danger: true, Cancel: v.projectURL("automation", r.ID), CLI: v.cli("rules", "delete", short(r.ID)),
 		Do: func() (*page, error) {
 			return done(v.projectURL("automation"), "Deleted "+name+"."), v.call(http.MethodDelete, v.api("rules", r.ID), nil, nil)

@@ -21,13 +21,13 @@ import (
 // and nothing typed is lost by trying another action. Each trigger has a choice of actions of its own, named action_TRIGGER.
 
 var (
-	automationWords = map[string]string{rule.TaskFailed: "a task fails", rule.QueueDeep: "a queue stays deep", rule.AgentAway: "an agent stays away",
-		rule.Retry: "retry it", rule.Tell: "send a message", rule.RestartWorker: "restart its worker", rule.GrowPool: "grow a worker’s pool"}
+	automationWords = map[string]string{rule.TaskFailed: "a task fails", rule.QueueDeep: "a queue has a backlog", rule.AgentAway: "an agent is offline",
+		rule.Retry: "retry it", rule.Tell: "send a notification", rule.RestartWorker: "restart its worker", rule.GrowPool: "grow a worker’s pool"}
 
 	// blankLabels name the blanks for screen readers and in errors.
 	blankLabels = map[string]string{"name": "Name", "trigger": "Trigger", "task": "Task name", "queue": "Queue", "engine": "Engine",
-		"exception": "Exception", "message": "Message", "agent": "Agent", "failures": "Number of failures", "within": "Time for counting",
-		"depth": "Depth", "for": "Duration", "hours": "Hours", "times": "Number of retries", "backoff": "First wait",
+		"exception": "Exception", "message": "Message", "agent": "Agent", "failures": "Number of failures", "within": "Time window",
+		"depth": "Depth", "for": "Duration", "hours": "Hours", "times": "Number of retries", "backoff": "Initial delay",
 		"recorded_arguments": "Use the recorded arguments if the engine has not kept the original ones", "grow_by": "Processes to add",
 		"ceiling": "Ceiling", "channels": "Channels", "budget_per_hour": "Budget per hour", "stop_after": "Circuit breaker"}
 

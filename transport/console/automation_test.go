@@ -26,7 +26,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 	v.get(all + "/preview?trigger=queue_deep&depth=many").shows("Depth: must be a whole number")
 	v.get(all + "/preview?trigger=agent_away").shows("Choose a channel")
 	v.get(all + "/preview?trigger=agent_away&times=x&channels=" + channel.ID).shows("It would not have fired in the last week")
-	lines := v.get(all + "/new?trigger=queue_deep").shows("No agent has reported how deep a queue is").copied("queue_depths")
+	lines := v.get(all + "/new?trigger=queue_deep").shows("No agent has reported a queue depth").copied("queue_depths")
 	if manual, err := os.ReadFile("../../docs/automation.md"); err != nil || !strings.Contains(string(manual), lines) {
 		t.Errorf("the manual has other lines than\n%s\n%v", lines, err)
 	}
@@ -40,7 +40,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 	editor := v.choose(v.get(all), "Retry a task that fails").shows("It would not have fired in the last week")
 	editor = v.fillIn(editor, "name", hostile, "task", hostile, "times", "99").is(http.StatusUnprocessableEntity, "Must be 1..20")
 	p := v.fillIn(editor, "times", "2", "channels", channel.ID).shows("Saved "+hostile, "Nothing has fired yet",
-		"When task "+hostile+" fails, retry it up to 2 times, after 30s and then twice as long each time; if that does not help, tell ops.")
+		"When task "+hostile+" fails, retry it up to 2 times, after 30s and then twice as long each time; if that does not help, notify ops.")
 	viewer.get(p.path).shows(hostile).lacks("Edit", "Disable", "Delete")
 	for _, verb := range []string{"/edit", "/delete", "/disable", "/reset"} {
 		viewer.post(p.path + verb).is(http.StatusForbidden)
@@ -48,7 +48,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 
 	// Another trigger drops the blanks of the old one, and keeps the rest.
 	v.fillIn(v.choose(p, "Edit"), "trigger", "queue_deep", "action_queue_deep", "grow_pool", "depth", "50", "ceiling", "4").
-		shows("When a queue is deeper than 50 for 5m, grow the smallest pool", "tell ops", "No agent has reported the depth")
+		shows("When a queue has a backlog of more than 50 for 5m, grow the smallest pool", "notify ops", "No agent has reported the depth")
 	v.choose(v.choose(p, "Disable").shows("disabled"), "Undo").shows("is enabled")
 
 	s.Stop()

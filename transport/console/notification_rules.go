@@ -60,7 +60,7 @@ func (v *visit) ruleForm(s *notifySetup, r *shape.Rule) *form {
 		{Name: "pattern", Label: "Only for names matching", Value: plain(r.Pattern),
 			Help: "The name of the task, agent or schedule, such as mail.*. Leave empty for all."},
 		{Name: "channels", Label: "Send to", Kind: "checkboxes", Values: r.Channels, Options: s.channelOptions()},
-		{Name: "group_seconds", Label: "Sum up repeats every", Kind: "select", Value: strconv.Itoa(r.GroupSeconds), Options: every,
+		{Name: "group_seconds", Label: "Group repeats every", Kind: "select", Value: strconv.Itoa(r.GroupSeconds), Options: every,
 			Help: "The first message goes out at once."},
 	}}
 }

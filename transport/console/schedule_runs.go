@@ -32,7 +32,7 @@ func (r scheduleRun) State() runState {
 }
 
 func (r scheduleRun) Cause() string {
-	return map[string]string{"slot": "On schedule", "catch_up": "Catching up", "trigger": "Run by hand"}[r.Origin]
+	return map[string]string{"slot": "On schedule", "catch_up": "Catching up", "trigger": "Run manually"}[r.Origin]
 }
 
 func runsPage(v *visit) (*page, error) {

@@ -45,7 +45,7 @@ func TestScheduleFromCreationToDeletion(t *testing.T) {
 		t.Errorf("running it leads to %s", at)
 	}
 	v.get(all).shows("1 schedule is waiting for an agent")
-	v.choose(v.get(p.path), "All runs").shows("waiting Run by hand")
+	v.choose(v.get(p.path), "All runs").shows("waiting Run manually")
 
 	s.Stop()
 	s.Clock.Advance(72 * time.Hour)

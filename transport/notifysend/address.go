@@ -122,7 +122,7 @@ func (a *address) document(name string) (v any) {
 // skipVerify reads the option that turns off the check of certificates.
 func (a *address) skipVerify(name string) {
 	if a.unverified = a.flag(name, false); a.unverified {
-		a.warnings = append(a.warnings, name+" takes any certificate: better give the server's own as the channel's ca")
+		a.warnings = append(a.warnings, name+" accepts any certificate: prefer setting the server's own as the channel's ca")
 	}
 }
 

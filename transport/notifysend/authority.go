@@ -15,7 +15,7 @@ const (
 )
 
 var caField = notify.Field{Name: "ca", Type: notify.DocumentField,
-	Help: "the certificates (PEM) to trust in place of the system's authorities"}
+	Help: "the certificates (PEM) to trust instead of the system's CAs"}
 
 // checkCA returns the certificates of a PEM text without what stands around them. "" stays "". tls tells whether they have
 // a use.

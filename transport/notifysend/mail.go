@@ -44,10 +44,10 @@ func (s *Sender) mailKind() notify.ChannelKind {
 		{Name: "host", Required: true, Help: "the mail server"},
 		{Name: "port", Type: notify.NumberField, Help: "its port (default: 587 for starttls, 465 for tls, 25 for none)"},
 		{Name: "security", Help: "starttls (default), tls or none"},
-		{Name: "username", Help: "who signs in"},
+		{Name: "username", Help: "the user name"},
 		{Name: "password", Type: notify.SecretField, Help: "the password"},
 		{Name: "from", Required: true, Help: "the sender's address"},
-		{Name: "to", Type: notify.ListField, Help: "an address to write to"},
+		{Name: "to", Type: notify.ListField, Help: "a recipient's address"},
 		{Name: "ehlo", Help: "the full host name to greet the mail server with (default: this machine's, or the sender's domain)"},
 		caField}}
 }
@@ -125,7 +125,7 @@ func (e *mailSettings) check() (warnings []string, err error) {
 		}
 	}
 	if e.Security == noTLS {
-		warnings = append(warnings, "security is none: whoever is on the way to the mail server can read the messages")
+		warnings = append(warnings, "security is none: anyone on the network path to the mail server can read the messages")
 	}
 	return warnings, nil
 }
@@ -303,7 +303,7 @@ func mailError(ctx context.Context, doing string, err error) *notify.SendError {
 		case strings.Contains(text, "STARTTLS"):
 			return &notify.SendError{Msg: who + " does not offer STARTTLS"}
 		case strings.Contains(text, "SMTP AUTH"), errors.Is(err, mail.ErrNoSupportedAuthDiscovered):
-			return &notify.SendError{Msg: who + " offers no way to sign in that is known"}
+			return &notify.SendError{Msg: who + " offers no supported authentication method"}
 		}
 		return networkError(who, err)
 	}

@@ -112,8 +112,8 @@ func TestMail(t *testing.T) {
 		{map[string]string{".": "554 5.7.1 hidden"}, "it answered 554 5.7.1", true},
 		{map[string]string{"MAIL": "451 4.7.1 greylisted"}, "the mail server: it answered 451", false},
 		{map[string]string{"EHLO": "250-mail.lan\r\n250 AUTH PLAIN LOGIN", "AUTH": "535 5.7.8 hidden"}, "it answered 535 (sign-in refused)", true},
-		{map[string]string{"EHLO": "250-mail.lan\r\n250 AUTH XOAUTH2"}, "offers no way to sign in that is known", false},
-		{map[string]string{"EHLO": "250-mail.lan\r\n250 8BITMIME"}, "offers no way to sign in that is known", false},
+		{map[string]string{"EHLO": "250-mail.lan\r\n250 AUTH XOAUTH2"}, "offers no supported authentication method", false},
+		{map[string]string{"EHLO": "250-mail.lan\r\n250 8BITMIME"}, "offers no supported authentication method", false},
 	} {
 		address, _ := mailServer(t, c.say)
 		to := letterTo(address)
@@ -158,7 +158,7 @@ func TestMailErrorAfterTheTime(t *testing.T) {
 	ctx, cancel := context.WithDeadline(context.Background(), time.Unix(0, 0))
 	defer cancel()
 	hungUp := &net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed}
-	if err := mailError(ctx, "send through", hungUp); err.Error() != "the mail server did not answer in time" {
+	if err := mailError(ctx, "send through", hungUp); err.Error() != "the mail server did not respond in time" {
 		t.Errorf("hung up: %v", err)
 	}
 	if err := mailError(ctx, "send through", &textproto.Error{Code: 550}); !strings.Contains(err.Error(), "it answered 550") {

@@ -104,11 +104,11 @@ func networkError(who string, err error) *notify.SendError {
 	case errors.As(err, &record):
 		msg = "does not speak TLS there"
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		msg = "did not answer in time"
+		msg = "did not respond in time"
 	case errors.As(err, &op) && op.Op == "dial":
 		msg = "does not accept connections"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		msg = "closed the connection without an answer"
+		msg = "closed the connection without a response"
 	}
 	return &notify.SendError{Msg: who + " " + msg}
 }

@@ -30,7 +30,7 @@ const (
 func (s *Sender) webhookKind() notify.ChannelKind {
 	return notify.ChannelKind{Name: "webhook", Check: checkWebhook, Target: webhookTarget, Send: s.sendWebhook,
 		Fields: []notify.Field{urlField, caField,
-			{Name: "secret", Type: notify.SecretField, Help: "the signing secret (default: one is made and printed once)"}}}
+			{Name: "secret", Type: notify.SecretField, Help: "the signing secret (default: generated and printed once)"}}}
 }
 
 func checkWebhook(w notify.Settings) (c notify.Checked, err error) {

@@ -72,7 +72,7 @@ func TestWebhook(t *testing.T) {
 		{404, "the receiver answered 404 Not Found", false, 2 * time.Minute},
 		{410, "the receiver answered 410 Gone", true, 2 * time.Minute},
 		{302, "the receiver answered 302 Found; redirects are not followed", true, 0},
-		{1, "the receiver closed the connection without an answer", false, 0},
+		{1, "the receiver closed the connection without a response", false, 0},
 	} {
 		status.Store(int64(c.status))
 		err := s.sendWebhook(context.Background(), set, message)
@@ -95,7 +95,7 @@ func TestWebhook(t *testing.T) {
 	status.Store(0)
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	if err := s.sendWebhook(ctx, set, message); err == nil || err.Error() != "the receiver did not answer in time" {
+	if err := s.sendWebhook(ctx, set, message); err == nil || err.Error() != "the receiver did not respond in time" {
 		t.Errorf("a receiver that stalls: %v", err)
 	}
 }

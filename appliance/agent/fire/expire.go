@@ -65,7 +65,7 @@ func (f *Fires) expire(tx *store.Tx, p *Pending) error {
 	if err != nil {
 		return err
 	}
-	why := Trouble{Code: CodeExpired, Message: "no online agent listed the engine " + p.Engine + " before the buffer time ran out"}
+	why := Trouble{Code: CodeExpired, Message: "no online agent listed the engine " + p.Engine + " before the run expired"}
 	if err := f.leave(tx, p, BufferExpired, &why, nil); err != nil {
 		return err
 	}

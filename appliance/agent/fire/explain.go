@@ -166,9 +166,9 @@ func (e *explanation) begin() {
 	case schedule.OriginCatchUp:
 		how = "for the missed slot " + rawjson.FormatTime(e.fire.ScheduledFor)
 	case schedule.OriginTrigger:
-		how = "by hand"
+		how = "manually"
 	}
-	e.say("Schedule %s was fired %s at %s.", e.fire.ScheduleName, how, when(e.now, e.fire.FiredAt))
+	e.say("Schedule %s was triggered %s at %s.", e.fire.ScheduleName, how, when(e.now, e.fire.FiredAt))
 }
 
 // buffered explains a fire that waits for an agent.
@@ -184,23 +184,23 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	e.out.WaitingFor = WaitsForAgent
 	e.out.ExpiresAt = &p.ExpiresAt
 	w := waitFor(p.Engine, agents)
-	e.out.Summary = "It waits for an online agent of the project that lists the engine " + p.Engine + ": " + w.why + "."
+	e.out.Summary = "It is waiting for an online agent that lists the engine " + p.Engine + ": " + w.why + "."
 	if w.ready != "" {
-		e.out.Summary = "Agent " + w.ready + " is online and can take it: it is handed over as soon as that agent has room."
-		e.out.Next = command.NextStep{What: "it is handed to agent " + w.ready}
+		e.out.Summary = "Agent " + w.ready + " is online and can take it: it will be sent as soon as that agent has capacity."
+		e.out.Next = command.NextStep{What: "it is sent to agent " + w.ready}
 	} else {
 		e.out.Next = command.NextStep{Code: term.CodeExpiry, What: "it ends as buffer_expired", At: &p.ExpiresAt}
 	}
 	e.say("%s", e.out.Summary)
 	e.out.Sentences.Add(w.hints...)
 	if p.Approved {
-		e.say("A user chose to run it after a restore: it is handed over whatever catch_up says.")
+		e.say("A user chose to run it after a restore: it will be sent regardless of catch_up.")
 	} else if p.Held {
-		e.say("The server has just started: if an agent comes back in time, it is handed over whatever catch_up says.")
+		e.say("The server has just started: if an agent reconnects in time, it will be sent regardless of catch_up.")
 	} else {
-		e.say("What its schedule's catch_up leaves out is dropped when an agent comes.")
+		e.say("When an agent connects, the schedule's catch_up decides whether it is sent or dropped.")
 	}
-	e.out.Sentences.AddAs(term.CodeExpiry, fmt.Sprintf("Without one it ends as buffer_expired at %s.", when(e.now, p.ExpiresAt)))
+	e.out.Sentences.AddAs(term.CodeExpiry, fmt.Sprintf("Without an agent it ends as buffer_expired at %s.", when(e.now, p.ExpiresAt)))
 	e.out.Candidates = w.candidates
 	return e.out
 }
@@ -219,38 +219,38 @@ func (e *explanation) settled() Explanation {
 	switch e.fire.Status {
 	case Delivered:
 		e.out.WaitingFor = WaitsForResult
-		e.out.Summary = "It was handed over as " + id + " and has no result yet."
+		e.out.Summary = "It was sent as " + id + " and has no result yet."
 		e.out.Next = command.NextStep{What: "it ends with the agent's result"}
 		if e.untaken() {
 			e.out.Summary = "No agent took " + id + " in time: no task was submitted."
 			e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it stays delivered"}
 		}
 	case AckedSuccess:
-		e.out.Summary = fmt.Sprintf("The agent submitted the task at %s, %s after it was fired.", when(e.now, end), latency(e.fire))
+		e.out.Summary = fmt.Sprintf("The agent submitted the task at %s, %s after the run was created.", when(e.now, end), latency(e.fire))
 	case AckedFailed:
-		e.out.Summary = fmt.Sprintf("The agent answered with a failure at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
+		e.out.Summary = fmt.Sprintf("The agent reported a failure at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	case Failed:
 		e.out.Summary = fmt.Sprintf("It failed at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 		if e.fire.Sent {
 			e.out.Summary += " A result from the agent would still correct that."
 		}
 	case BufferExpired:
-		e.out.Summary = fmt.Sprintf("It left the buffer without being handed over at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
+		e.out.Summary = fmt.Sprintf("It was dropped without being sent at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	default:
-		e.out.Summary = "It was decided and nothing has become of it yet."
+		e.out.Summary = "It was created and has not been sent yet."
 	}
 	e.say("%s", e.out.Summary)
 	switch {
 	case e.command != nil:
-		e.say("Of %s: %s", id, e.command.Summary)
+		e.say("Status of %s: %s", id, e.command.Summary)
 		switch {
 		case e.fire.Status != Delivered || e.command.Command.Status != command.TimedOut:
 		case e.untaken():
-			e.say("The fire stays delivered. By hand: `signalbox schedules trigger %s`.", e.fire.ScheduleName)
+			e.say("The run stays delivered. To run it again: `signalbox schedules trigger %s`.", e.fire.ScheduleName)
 		default:
-			e.say("A late result still ends the fire; without one it stays delivered.")
+			e.say("A late result still ends the run; without one it stays delivered.")
 		}
-		e.say("All about it: `signalbox commands explain %s`.", e.fire.CommandID)
+		e.say("Details: `signalbox commands explain %s`.", e.fire.CommandID)
 	case e.fire.CommandID != nil:
 		e.say("Retention has removed %s.", id)
 	}
@@ -332,14 +332,14 @@ func waitFor(engine string, agents []agentView) wait {
 	case online == 0:
 		w.why = "no agent is online"
 	case len(others) > 0 && len(silent) == 0:
-		w.why = "of the agents online none lists it (" + few(others) + ")"
+		w.why = "no online agent lists it (" + few(others) + ")"
 	case len(others) == 0:
 		w.why = "long-poll agents report no inventory, and no other agent is online"
 	default:
-		w.why = "of the agents online none lists it (" + few(others) + ") or they report no inventory"
+		w.why = "no online agent lists it (" + few(others) + ") or they report no inventory"
 	}
 	if w.ready == "" && len(silent) > 0 {
-		w.hints = append(w.hints, fmt.Sprintf("Online without an inventory: %s. Long-poll agents report no inventory, so no fire is routed to them: "+
+		w.hints = append(w.hints, fmt.Sprintf("Online without an inventory: %s. Long-poll agents report no inventory, so they get no scheduled runs: "+
 			"connect an agent over WebSocket that lists %s, or declare it with `signalbox agents declare-engines %s %s`.",
 			few(silent), engine, silent[0], engine))
 	}

@@ -65,16 +65,16 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	s := &e.Schedule
 	switch {
 	case !s.IsEnabled && s.DisabledReason != nil:
-		e.Summary = "It is disabled: " + *s.DisabledReason + ". `signalbox schedules enable " + s.Name + "` starts it afresh."
+		e.Summary = "It is disabled: " + *s.DisabledReason + ". `signalbox schedules enable " + s.Name + "` enables it again."
 	case !s.IsEnabled:
-		e.Summary = "It is disabled and does not fire."
+		e.Summary = "It is disabled and does not run."
 	case !s.Ours():
-		e.Summary = "It belongs to the scheduler " + s.Scheduler + " and is not fired here."
+		e.Summary = "It belongs to the scheduler " + s.Scheduler + ", so Signalbox does not run it."
 	case s.NextRunAt == nil:
-		e.Summary = "It has no further slot."
+		e.Summary = "It has no more runs."
 	default:
-		e.Summary = "It fires next at " + when(now, *s.NextRunAt) + "."
-		e.Next = command.NextStep{What: "it fires", At: s.NextRunAt}
+		e.Summary = "It runs next at " + when(now, *s.NextRunAt) + "."
+		e.Next = command.NextStep{What: "it runs", At: s.NextRunAt}
 	}
 	e.say("%s", e.Summary)
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
@@ -82,12 +82,12 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Sentences.Add(w)
 	}
 	if n := len(last); n > 0 {
-		e.Sentences.AddAs(term.CodePastRuns, fmt.Sprintf("Of its last %s: %s.", human.Count(n, "fire"), tally(last)))
+		e.Sentences.AddAs(term.CodePastRuns, fmt.Sprintf("Of its last %s: %s.", human.Count(n, "run"), tally(last)))
 	} else {
-		e.Sentences.AddAs(term.CodePastRuns, "It has not fired yet.")
+		e.Sentences.AddAs(term.CodePastRuns, "It has not run yet.")
 	}
 	if e.Held > 0 {
-		e.say("%s held after a restore, until a user runs or skips it: `signalbox held list`.", human.Count(e.Held, "fire"))
+		e.say("%s held after a restore, until a user runs or skips it: `signalbox held list`.", human.Count(e.Held, "run"))
 	}
 	if n := s.ConsecutiveFailures; n > 0 && s.IsEnabled && f.opts.BreakerThreshold > 0 {
 		e.say("%s in a row; at %d the circuit breaker disables it.", human.Count(n, "failure"), f.opts.BreakerThreshold)
@@ -102,11 +102,11 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		}
 		w := waitFor(b.Engine, agents)
 		if w.ready != "" {
-			e.say("%s buffered, and agent %s is online to take what catch_up (%s) leaves.", human.Count(b.Fires, "fire"), w.ready, s.CatchUp)
+			e.say("%s buffered, and agent %s is online to take those that catch_up (%s) keeps.", human.Count(b.Fires, "run"), w.ready, s.CatchUp)
 			continue
 		}
 		e.say("%s buffered, waiting for an online agent that lists the engine %s: %s. The first expires at %s.",
-			human.Count(b.Fires, "fire"), b.Engine, w.why, when(now, b.Expiry))
+			human.Count(b.Fires, "run"), b.Engine, w.why, when(now, b.Expiry))
 		e.Sentences.Add(w.hints...)
 	}
 	if !told {
@@ -167,16 +167,16 @@ func (f *Fires) AgentNotes(ctx context.Context, projectNo int64, agentID uuid.UU
 		}
 		return notes, d, nil
 	case d.InUse:
-		notes = append(notes, "Fires of the declared engines ("+declared+") are routed to it while no online agent reports the engine.")
+		notes = append(notes, "Scheduled runs for the declared engines ("+declared+") are routed to it while no online agent reports the engine.")
 	case a.State != agent.Unknown:
-		notes = append(notes, "It reports no inventory, as long-poll agents do not: no fire of a schedule is routed to it. Declare its engines with "+
-			"`signalbox agents declare-engines "+a.Name+" ENGINE` to have them routed.")
+		notes = append(notes, "Like all long-poll agents it reports no inventory, so it gets no scheduled runs. Declare its engines with "+
+			"`signalbox agents declare-engines "+a.Name+" ENGINE` to change that.")
 	}
 	if a.State == agent.Online {
 		for _, b := range buffers {
 			if !slices.Contains(d.Engines, b.Engine) {
-				notes = append(notes, fmt.Sprintf("%s of the engine %s buffered for want of an agent that lists it.",
-					human.Count(b.Fires, "fire"), b.Engine))
+				notes = append(notes, fmt.Sprintf("%s of the engine %s buffered because no online agent lists it.",
+					human.Count(b.Fires, "run"), b.Engine))
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func TestNews(t *testing.T) {
 	r.slot(waits, start) // the same fire, asked for again
 	want(buffered)
 	r.answer(*delivered.CommandID, `{"status":"failed","error":"no"}`)
-	tripped := "tripped report circuit breaker: the last fire failed"
+	tripped := "tripped report circuit breaker: the last run failed"
 	want(buffered, tripped)
 	r.clock.Advance(retention)
 	n.err = errors.New("no news")

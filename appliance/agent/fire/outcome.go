@@ -60,9 +60,9 @@ func (f *Fires) trip(tx *store.Tx, scheduleNo int64) error {
 	if err != nil || !s.IsEnabled || s.ConsecutiveFailures < f.opts.BreakerThreshold {
 		return err
 	}
-	reason := "circuit breaker: the last " + itoa(s.ConsecutiveFailures) + " fires failed"
+	reason := "circuit breaker: the last " + itoa(s.ConsecutiveFailures) + " runs failed"
 	if s.ConsecutiveFailures == 1 {
-		reason = "circuit breaker: the last fire failed"
+		reason = "circuit breaker: the last run failed"
 	}
 	was, err := schedule.SetDisabled(tx, s.No, reason)
 	if err != nil || !was {

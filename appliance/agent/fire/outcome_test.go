@@ -159,7 +159,7 @@ func TestCircuitBreaker(t *testing.T) {
 		t.Fatal(err)
 	}
 	if action != "schedule.circuit_breaker.tripped" || meta != `{"consecutive_failures":5,"name":"report","threshold":5}` ||
-		reason != "circuit breaker: the last 5 fires failed" {
+		reason != "circuit breaker: the last 5 runs failed" {
 		t.Errorf("%s %s %s", action, meta, reason)
 	}
 	r.answer(*open.CommandID, `{"status":"failed"}`) // it is disabled already: no second row
@@ -269,13 +269,13 @@ func TestExplainOfEveryStatus(t *testing.T) {
 		}
 	}
 	ok := r.slot(s, start)
-	explain(ok.FireID, fire.Delivered, "Schedule report was fired for the slot 2026-03-01T12:00:00Z at",
-		"It was handed over as command "+ok.CommandID.String(), "It is waiting for agent a", "signalbox commands explain "+ok.CommandID.String())
+	explain(ok.FireID, fire.Delivered, "Schedule report was triggered for the slot 2026-03-01T12:00:00Z at",
+		"It was sent as command "+ok.CommandID.String(), "It is waiting for agent a", "signalbox commands explain "+ok.CommandID.String())
 	r.clock.Advance(3 * time.Second)
 	r.answer(*ok.CommandID, `{"status":"success"}`)
-	explain(ok.FireID, fire.AckedSuccess, "submitted the task at 2026-03-01T12:00:03Z (in 0 ms), 3 s after it was fired")
+	explain(ok.FireID, fire.AckedSuccess, "submitted the task at 2026-03-01T12:00:03Z (in 0 ms), 3 s after the run was created")
 	bad := r.fail(s, start.Add(time.Minute))
-	explain(bad.FireID, fire.AckedFailed, "answered with a failure", ": boom")
+	explain(bad.FireID, fire.AckedFailed, "reported a failure", ": boom")
 	late := r.slot(s, start.Add(2*time.Minute))
 	r.clock.Advance(2 * time.Minute)
 	if _, err := r.cmds.SweepTimeouts(context.Background()); err != nil {
@@ -284,7 +284,7 @@ func TestExplainOfEveryStatus(t *testing.T) {
 	explain(late.FireID, fire.Delivered, "No agent took command "+late.CommandID.String()+" in time", "It timed out at",
 		"no task was submitted", "stays delivered")
 	r.exec(`UPDATE commands SET dispatched_at = issued_at`)
-	explain(late.FireID, fire.Delivered, "It was handed over as command", "It timed out at", "A late result still ends the fire")
+	explain(late.FireID, fire.Delivered, "It was sent as command", "It timed out at", "A late result still ends the run")
 	r.exec(`DELETE FROM command_transitions`)
 	r.exec(`DELETE FROM commands`)
 	explain(late.FireID, fire.Delivered, "Retention has removed command "+late.CommandID.String())

@@ -40,7 +40,7 @@ func (f *Fires) Warnings(ctx context.Context, projectNo int64, schedules ...sche
 		}
 		warn(unrouted(s.Engine, agents, f.opts.Retention))
 		if s.Priority != "normal" {
-			warn("The priority " + s.Priority + " is only a label: agents submit the task of a fire without one. Give it a queue of its own instead.")
+			warn("The priority " + s.Priority + " is only a label: agents submit scheduled tasks without one. Give it a queue of its own instead.")
 		}
 	}
 	return out, nil
@@ -62,7 +62,7 @@ func unowned(scheduler string, agents []agentView) string {
 	if len(known) > 0 {
 		text += " (" + few(known) + ")"
 	}
-	return text + ", and Signalbox does not fire the schedules of other schedulers. To have it fired here, make it with the scheduler " +
+	return text + ", and Signalbox does not run the schedules of other schedulers. To run it here, create it with the scheduler " +
 		schedule.Own + "."
 }
 
@@ -85,15 +85,15 @@ func unrouted(engine string, agents []agentView, retention time.Duration) string
 			silent = append(silent, v.Name)
 		}
 	}
-	text := "No agent of the project lists the engine " + engine + ", so fires wait until one does, " + human.Span(retention) + " at most"
+	text := "No agent of the project lists the engine " + engine + ", so runs wait until one does, " + human.Span(retention) + " at most"
 	switch {
 	case len(agents) == 0:
-		return text + ". The project has no agent: `signalbox agents mint NAME` makes one."
+		return text + ". The project has no agent: `signalbox agents create NAME` creates one."
 	case len(known) > 0:
 		text += " (" + few(known) + ")"
 	}
 	if len(silent) > 0 {
-		text += ". Without an inventory, as long-poll agents are: " + few(silent) + ". If such an agent runs " + engine +
+		text += ". Agents that report no inventory, as with long-poll: " + few(silent) + ". If such an agent runs " + engine +
 			", declare it: `signalbox agents declare-engines " + silent[0] + " " + engine + "`"
 	}
 	return text + "."

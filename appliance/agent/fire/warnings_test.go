@@ -12,12 +12,12 @@ import (
 
 func TestWarningsOfEnginesThatNoAgentLists(t *testing.T) {
 	t.Parallel()
-	const begin = "No agent of the project lists the engine rq, so fires wait until one does, 7 days at most"
+	const begin = "No agent of the project lists the engine rq, so runs wait until one does, 7 days at most"
 	for name, c := range map[string]struct {
 		agents func(r *rig)
 		want   string // "": no warning
 	}{
-		"no agent": {func(*rig) {}, begin + ". The project has no agent: `signalbox agents mint NAME` makes one."},
+		"no agent": {func(*rig) {}, begin + ". The project has no agent: `signalbox agents create NAME` creates one."},
 		"another engine": {func(r *rig) { r.agent("web", agent.Online, "celery", "huey") },
 			begin + " (web lists celery, huey)."},
 		"never connected": {func(r *rig) { r.agent("new", agent.Unknown) }, begin + " (new has never connected)."},
@@ -26,11 +26,11 @@ func TestWarningsOfEnginesThatNoAgentLists(t *testing.T) {
 		"revoked": {func(r *rig) {
 			a := r.agent("web", agent.Online, "rq")
 			r.exec(`UPDATE agents SET revoked_at = 1, state = 'offline', offline_since = 1 WHERE agent_no = ?`, a.No)
-		}, begin + ". The project has no agent: `signalbox agents mint NAME` makes one."},
+		}, begin + ". The project has no agent: `signalbox agents create NAME` creates one."},
 		"long-poll alone": {func(r *rig) { r.agent("lp", agent.Online) },
-			begin + ". Without an inventory, as long-poll agents are: lp. If such an agent runs rq, declare it: `signalbox agents declare-engines lp rq`."},
+			begin + ". Agents that report no inventory, as with long-poll: lp. If such an agent runs rq, declare it: `signalbox agents declare-engines lp rq`."},
 		"long-poll and another": {func(r *rig) { r.agent("lp", agent.Offline); r.agent("web", agent.Online, "celery") },
-			begin + " (web lists celery). Without an inventory, as long-poll agents are: lp. If such an agent runs rq, declare it: " +
+			begin + " (web lists celery). Agents that report no inventory, as with long-poll: lp. If such an agent runs rq, declare it: " +
 				"`signalbox agents declare-engines lp rq`."},
 		"declared": {func(r *rig) { r.declare(r.agent("lp", agent.Online), "rq") }, ""},
 		"declared another": {func(r *rig) { r.declare(r.agent("lp", agent.Online), "celery") },
@@ -70,7 +70,7 @@ func TestExplainWarnsOnceOfAnEngine(t *testing.T) {
 		return strings.Join(e.Sentences.Texts(), "\n")
 	}
 	r.slot(s, start)
-	if text := explained(); !strings.Contains(text, "1 fire buffered, waiting for") || strings.Contains(text, "No agent of the project lists") {
+	if text := explained(); !strings.Contains(text, "1 run buffered, waiting for") || strings.Contains(text, "No agent of the project lists") {
 		t.Errorf("with a fire that waits:\n%s", text)
 	}
 	r.exec(`DELETE FROM pending_fires`)

@@ -38,7 +38,7 @@ func replayAgents(tx store.Reader, r *Rule, out *DryRun) (causes []Example, err 
 		return nil, err
 	}
 	if len(absences) == maxReplayed {
-		out.Notes = append(out.Notes, fmt.Sprintf("Only %d absences were replayed, so the true number may be higher.", maxReplayed))
+		out.Notes = append(out.Notes, fmt.Sprintf("Only %d offline periods were replayed, so the true number may be higher.", maxReplayed))
 	}
 	down, err := downtimes(tx)
 	hours := r.hours()

@@ -144,7 +144,7 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 		watches[key] = w
 	}
 	if r.Action == Retry && len(causes) > 0 {
-		out.Notes = append(out.Notes, "Each failure counts once. Whether its retry would have succeeded, or needed more, history cannot tell.")
+		out.Notes = append(out.Notes, "Each failure counts once. The history does not show whether a retry would have succeeded.")
 	}
 	first, err := firstEventAt(tx, r.project.No)
 	switch {
@@ -159,10 +159,10 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 
 // replayDepths reads the trends, which keep the peak of each minute for a day and of each ten minutes for the week.
 func (s *Service) replayDepths(ctx context.Context, r *Rule, out *DryRun) (causes []Example, err error) {
-	out.Notes = append(out.Notes, "Only peaks of depth are kept: one a minute for a day, one in ten minutes before that. "+
-		"A queue counts as deep for all of such a step.")
+	out.Notes = append(out.Notes, "Only peak depths are kept: one per minute for a day, one per ten minutes before that. "+
+		"A peak counts for its whole interval.")
 	if r.Engine != "" || r.Action == GrowPool {
-		out.Notes = append(out.Notes, "Past depths are kept by the queue's name alone, so all engines are counted.")
+		out.Notes = append(out.Notes, "Past depths are kept by queue name only, so all engines are counted.")
 	}
 	if r.Action == GrowPool {
 		out.Notes = append(out.Notes, "A larger pool would have drained the queue sooner, and the ceiling would have ended the growth.")

@@ -65,7 +65,7 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 		return out, err
 	}
 	if _, err := maker(tx, &r); refused(err) && r.IsEnabled && r.StoppedAt.IsZero() {
-		out.Warnings = append(out.Warnings, "It will stop when it fires: "+fault.Message(err)+". Save it again to lend it your rights.")
+		out.Warnings = append(out.Warnings, "It will stop when it fires: "+fault.Message(err)+". Save it again so that it acts with your permissions.")
 	}
 	if out.MadeByName, err = access.NameOf(tx, r.MadeBy); err != nil {
 		return out, err
@@ -107,7 +107,7 @@ func warnings(tx store.Reader, r *Rule) ([]string, error) {
 		return nil, nil
 	}
 	if len(blind) > 0 || len(queues) == 0 && r.fitsEngine("celery") {
-		text += " Celery's agent needs a few lines in your application for that: the console's rule editor has them, and so has docs/automation.md."
+		text += " Celery's agent needs a few lines in your application for that: see the console's rule editor or docs/automation.md."
 	}
 	return []string{text}, nil
 }
@@ -281,7 +281,7 @@ func (s *Service) replace(tx *store.Tx, r *Rule) error {
 	if !reflect.DeepEqual(same, old.Definition) {
 		why := "the rule was changed"
 		if !r.IsEnabled {
-			why = "the rule was turned off"
+			why = "the rule was disabled"
 		}
 		// Following a refused retry would issue another, with recorded arguments, for a task that the rule may no longer match.
 		stopFollowing := old.Action != r.Action || r.IsEnabled && r.RecordedArguments

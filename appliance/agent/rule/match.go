@@ -76,11 +76,11 @@ func (d *Definition) fitsQueue(engine, queue string) bool {
 }
 
 func (d *Definition) whyDeep(queue string, depth int64) string {
-	return fmt.Sprintf("queue %s has been deeper than %d for %s, and holds %d", queue, d.Depth, d.For, depth)
+	return fmt.Sprintf("queue %s has had a backlog of more than %d for %s, now %d", queue, d.Depth, d.For, depth)
 }
 
 func (d *Definition) whyAway(name string, since time.Time) string {
-	return fmt.Sprintf("agent %s has been away for %s, since %s", name, d.For, since.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("agent %s has been offline for %s, since %s", name, d.For, since.UTC().Format(time.RFC3339))
 }
 
 // watch is what a rule has seen so far of one subject. The zero watch has seen nothing.

@@ -28,7 +28,7 @@ func (t turn) retry() error {
 	if open, err := retryUnanswered(t.tx, run); err != nil {
 		return err
 	} else if open {
-		return t.wait(now.Add(min(max(now.Sub(run.CreatedAt), time.Second), lookAgain)), "waits for the answer to an earlier retry")
+		return t.wait(now.Add(min(max(now.Sub(run.CreatedAt), time.Second), lookAgain)), "waiting for the result of an earlier retry")
 	}
 	if why, err := t.settled(); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (t turn) retry() error {
 	run.step = before + 1
 	what, due := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times), run.CreatedAt.Add(t.rule.wait(run.step))
 	if now.Before(due) {
-		return t.wait(due, "waits "+human.CompactDuration(t.rule.wait(run.step))+" before "+what)
+		return t.wait(due, "waiting "+human.CompactDuration(t.rule.wait(run.step))+" before "+what)
 	}
 	payload, err := json.Marshal(map[string]string{"engine": run.Engine, "task_id": run.Target})
 	if err != nil {
@@ -57,7 +57,7 @@ func (t turn) retry() error {
 		if payload, err = command.WithRecordedArguments(t.tx, run.ProjectNo, payload); err != nil {
 			return err
 		} else if payload == nil {
-			return t.fail("the task's arguments were not recorded whole")
+			return t.fail("the task's arguments were not fully recorded")
 		}
 	}
 	return t.issue("retry_task", payload, recorded, due, "issued "+what)
@@ -126,7 +126,7 @@ func (t turn) retryRefused(cmd command.Command) error {
 	if why, err := t.settled(); err != nil {
 		return err
 	} else if why != "" || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
-		return t.end(Skipped, cmp.Or(why, "the rule is no longer on"))
+		return t.end(Skipped, cmp.Or(why, "the rule is no longer enabled"))
 	}
 	payload, err := command.WithRecordedArguments(t.tx, t.run.ProjectNo, cmd.Payload)
 	if err != nil {
@@ -135,7 +135,7 @@ func (t turn) retryRefused(cmd command.Command) error {
 	if n, err := commandsOf(t.tx, t.run.No); err != nil {
 		return err
 	} else if n > 1 || payload == nil {
-		return t.fail(lacks + ", and they were not recorded whole")
+		return t.fail(lacks + ", and they were not fully recorded")
 	}
 	who, err := maker(t.tx, t.rule)
 	if err != nil {
@@ -178,7 +178,7 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	case made.state == task.Revoked:
 		return t.end(Done, what+" was cancelled")
 	case age >= followFor:
-		return t.end(Done, what+" was queued, and no end of it was reported")
+		return t.end(Done, what+" was queued, and no result was reported")
 	default:
 		return t.wait(t.tx.Now().Add(min(max(age/2, time.Second), 5*time.Minute)), what+" is queued")
 	}

@@ -45,7 +45,7 @@ func TestChainOfRetriesBacksOffAndEnds(t *testing.T) {
 		r.claim(0)
 		r.expect("no_help: retry 1 of 3, task t1, failed", "no_help: retry 2 of 3, task t2, failed", "no_help: retry 3 of 3, task t3, failed",
 			"skipped: rules have retried it 3 times already")
-		r.expectTold("automation rule r gives up on mail.send")
+		r.expectTold("automation rule r has stopped trying for mail.send")
 
 		// A person's retry of the last does not start the count anew.
 		if err := r.retryByHand("t3"); err != nil {
@@ -153,7 +153,7 @@ func TestRetryWithoutAnAnswerStillCounts(t *testing.T) {
 	r.claim(0)
 	testkit.Must(r.o.Commands.SweepTimeouts(t.Context()))
 	r.pass(time.Minute)
-	r.expect("failed: the agent did not answer its command in time", "skipped: rules have retried it 1 time already")
+	r.expect("failed: the agent did not respond to its command in time", "skipped: rules have retried it 1 time already")
 }
 
 func TestIndeterminateRetryStillCounts(t *testing.T) {
@@ -175,7 +175,7 @@ func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
 	r.away = true
 	r.fail("t0")
 	r.pass(time.Minute)
-	r.expect("waiting: waits for an agent: agent web-1 has no session")
+	r.expect("waiting: waiting for an agent: agent web-1 has no session")
 	r.away = false
 	r.pass(lookAgain)
 	r.refuse(r.claim(1)[0], "the Celery result backend did not store the original arguments")

@@ -56,7 +56,7 @@ func TestBadDefinitionsNameTheirField(t *testing.T) {
 		t.Errorf("the sentence is %q", made.Sentence())
 	}
 	changed := testkit.Must(r.Update(t.Context(), admin, r.project.No, made.ID, Change{"action": Tell, "channels": toOps}))
-	if want := "When a task like mail.* fails, tell ops, at most once in 10m."; changed.Sentence() != want || changed.Times != 0 {
+	if want := "When a task like mail.* fails, notify ops, at most once in 10m."; changed.Sentence() != want || changed.Times != 0 {
 		t.Errorf("after another action: %+v", changed.Definition)
 	}
 }
@@ -177,7 +177,7 @@ func TestRuleHasItsMakersPresentRights(t *testing.T) {
 	r.exec(`UPDATE api_keys SET role = 'viewer'`)
 	r.pass(time.Minute)
 	r.claim(0)
-	r.expect("failed: its maker deploy may no longer do this (this needs the role operator)")
+	r.expect("failed: its owner deploy may no longer do this (this needs the role operator)")
 	if got := testkit.Must(r.Reset(t.Context(), admin, r.project.No, made.ID)); got.MadeBy != admin.ID || len(r.stopped) != 1 {
 		t.Errorf("after a reset it acts as %s; stopped %v", got.MadeBy, r.stopped)
 	}
@@ -200,7 +200,7 @@ func TestDeepQueue(t *testing.T) {
 	r.pass(10 * time.Minute) // nobody knows how deep it was meanwhile
 	r.depth(900)
 	r.pass(0)
-	r.expectTold("queue mail has been deeper than 100 for 2m, and holds 201", "queue mail has been deeper than 100 for 2m, and holds 402")
+	r.expectTold("queue mail has had a backlog of more than 100 for 2m, now 201", "queue mail has had a backlog of more than 100 for 2m, now 402")
 	if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 2 {
 		t.Errorf("%+v", dry)
 	}
@@ -252,8 +252,8 @@ func TestPoolGrowsToItsCeiling(t *testing.T) {
 	}
 	r.expect("no_help: asked a to grow from 2 to 4 processes; 1m later the queue held 61",
 		"helped: asked a to grow from 4 to 5 processes; 1m later the queue was down to 40",
-		"skipped: every pool that takes from it has reached the ceiling of 5")
-	r.expectTold("automation rule r gives up on mail")
+		"skipped: every pool that consumes it has reached the ceiling of 5")
+	r.expectTold("automation rule r has stopped trying for mail")
 }
 
 func TestWorkerIsRestartedOnceInItsTime(t *testing.T) {
@@ -288,7 +288,7 @@ func TestAbsentAgentIsToldOncePerAbsence(t *testing.T) {
 	r.pass(41 * time.Minute)
 	leave()
 	r.pass(10 * time.Minute)
-	r.expectTold("agent web-1 has been away for 10m, since 2026-03-02T12:00:00Z", "agent web-1 has been away for 10m, since 2026-03-02T13:00:00Z")
+	r.expectTold("agent web-1 has been offline for 10m, since 2026-03-02T12:00:00Z", "agent web-1 has been offline for 10m, since 2026-03-02T13:00:00Z")
 }
 
 func TestDryRunReplaysAbsencesAsTheRuleSawThem(t *testing.T) {

@@ -37,7 +37,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer due.Stop()
 	loop.Loop{Clock: s.o.Clock, Hint: due.C(), Pause: time.Second, MaxPause: time.Minute,
 		Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.carryOn(ctx) },
-		Trouble: func(err error) { s.o.Trouble("carry on automation runs", err) },
+		Trouble: func(err error) { s.o.Trouble("continue automation runs", err) },
 	}.Run(ctx)
 	return nil
 }
@@ -52,7 +52,7 @@ func (s *Service) carryOn(ctx context.Context) (next time.Time, err error) {
 		if err != nil || next.IsZero() || next.After(s.o.Clock.Now()) {
 			return next, err
 		}
-		err = s.o.Store.Update(ctx, "carry on automation runs", func(tx *store.Tx) error {
+		err = s.o.Store.Update(ctx, "continue automation runs", func(tx *store.Tx) error {
 			for range runBatch { // one at a time, because a step may end other runs
 				run, found, err := dueRun(tx)
 				if !found {
@@ -124,7 +124,7 @@ func maker(tx store.Reader, r *Rule) (access.Principal, error) {
 	if unread != nil {
 		return who, unread
 	}
-	return who, fault.New(fault.Forbidden, "its maker %s may no longer do this (%s)", name, fault.Message(err))
+	return who, fault.New(fault.Forbidden, "its owner %s may no longer do this (%s)", name, fault.Message(err))
 }
 
 // turn is one step of one run. Each leaves the run ended, or due later than now.
@@ -161,7 +161,7 @@ func (t turn) take() error {
 		case len(told) == 0:
 			return t.fail(refusal)
 		}
-		if err := t.acted("told " + strings.Join(told, " and ")); err != nil {
+		if err := t.acted("notified " + strings.Join(told, " and ")); err != nil {
 			return err
 		}
 		return t.succeed(Done, t.run.Outcome+clause("; ", refusal))
@@ -185,7 +185,7 @@ func (t turn) act(do func(who access.Principal) error) error {
 		return err
 	}
 	if n >= t.rule.BudgetPerHour {
-		return t.wait(first.Add(time.Hour), fmt.Sprintf("waits for the budget of %d an hour", t.rule.BudgetPerHour))
+		return t.wait(first.Add(time.Hour), fmt.Sprintf("waiting for the budget of %d an hour", t.rule.BudgetPerHour))
 	}
 	return do(who)
 }
@@ -300,7 +300,7 @@ func (t turn) callOff(why string, acting bool) error {
 	case err != nil && !fault.Is(err, fault.NotFound):
 		return err
 	case err == nil && cmd.Status == command.Pending:
-		if err := t.o.Commands.CancelIn(t.tx, cmd.No, "never handed to an agent: "+why); err != nil {
+		if err := t.o.Commands.CancelIn(t.tx, cmd.No, "never sent to an agent: "+why); err != nil {
 			return err
 		}
 		return t.end(Skipped, why+" before an agent took its command")
@@ -342,7 +342,7 @@ func (t turn) giveUp(why string) error {
 	if _, err := maker(t.tx, t.rule); refused(err) || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
 		return nil
 	}
-	_, _, err := t.tell("automation rule "+t.rule.Name+" gives up on "+t.run.Subject, "It fired because "+t.run.Reason+", but "+why+".")
+	_, _, err := t.tell("automation rule "+t.rule.Name+" has stopped trying for "+t.run.Subject, "It fired because "+t.run.Reason+", but "+why+".")
 	return err
 }
 
@@ -364,7 +364,7 @@ func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.
 		case !agents[at].Able && t.tx.Now().Sub(since) >= patience:
 			return t.fail("no agent could take it: " + agents[at].Reason)
 		case !agents[at].Able:
-			return t.wait(t.tx.Now().Add(lookAgain), "waits for an agent: "+agents[at].Reason)
+			return t.wait(t.tx.Now().Add(lookAgain), "waiting for an agent: "+agents[at].Reason)
 		}
 		return t.issueTo(who, agents[at].ID, action, payload, what)
 	})
@@ -398,7 +398,7 @@ func (t turn) follow() error {
 	case cmd.Status == command.Cancelled:
 		return t.end(Skipped, "somebody cancelled its command")
 	case cmd.Status == command.TimedOut:
-		return t.fail("the agent did not answer its command in time")
+		return t.fail("the agent did not respond to its command in time")
 	case cmd.Status == command.Failed && t.run.Action == Retry:
 		return t.retryRefused(cmd)
 	case cmd.Status == command.Failed:

@@ -15,13 +15,13 @@ func (d *Definition) Sentence() string {
 func (d *Definition) when() string {
 	switch d.Trigger {
 	case QueueDeep:
-		return fmt.Sprintf("%s%s is deeper than %d for %s", named("a queue", "queue", d.Queue), clause(" of ", d.Engine), d.Depth, d.For)
+		return fmt.Sprintf("%s%s has a backlog of more than %d for %s", named("a queue", "queue", d.Queue), clause(" of ", d.Engine), d.Depth, d.For)
 	case AgentAway:
-		return named("an agent", "agent", d.Agent) + " stays away for " + d.For
+		return named("an agent", "agent", d.Agent) + " is offline for " + d.For
 	}
 	text := named("a task", "task", d.Task) + clause(" of ", d.Engine) + clause(" in queue ", d.Queue) + " fails" + clause(" with ", d.Exception)
 	if d.Message != "" {
-		text += " saying “" + d.Message + "”"
+		text += " containing “" + d.Message + "”"
 	}
 	if d.Failures > 1 {
 		text += fmt.Sprintf(" %d times within %s", d.Failures, d.Within)
@@ -34,9 +34,9 @@ func (d *Definition) then() string {
 	switch d.Action {
 	case Tell:
 		if channels == "" {
-			return "tell nobody: its channels were deleted"
+			return "notify nobody: its channels were deleted"
 		}
-		return "tell " + channels + clause(", at most once in ", d.Within)
+		return "notify " + channels + clause(", at most once in ", d.Within)
 	case Retry:
 		text = "retry it once after " + d.Backoff
 		if d.Times > 1 {
@@ -46,11 +46,11 @@ func (d *Definition) then() string {
 			text += " (" + human.CompactDuration(maxBackoff) + " at most)"
 		}
 	case GrowPool:
-		text = fmt.Sprintf("grow the smallest pool that takes from it by %d, up to %d processes", d.GrowBy, d.Ceiling)
+		text = fmt.Sprintf("grow the smallest pool that consumes it by %d, up to %d processes", d.GrowBy, d.Ceiling)
 	case RestartWorker:
 		text = "restart its worker, at most once in " + d.Within
 	}
-	return text + clause("; if that does not help, tell ", channels)
+	return text + clause("; if that does not help, notify ", channels)
 }
 
 func named(anyOne, noun, pattern string) string {

@@ -140,7 +140,7 @@ func (s *Service) WatchAgents(ctx context.Context) error {
 	defer changed.Stop()
 	loop.Loop{Clock: s.o.Clock, Hint: offline.C(), OtherHint: changed.C(), Pause: time.Second, MaxPause: time.Minute,
 		Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.lookForAgents(ctx) },
-		Trouble: func(err error) { s.o.Trouble("look for absent agents", err) },
+		Trouble: func(err error) { s.o.Trouble("check for offline agents", err) },
 	}.Run(ctx)
 	s.noteDowntime(context.WithoutCancel(ctx), beginDowntime)
 	return nil

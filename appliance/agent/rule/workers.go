@@ -27,18 +27,18 @@ func (t turn) grow() error {
 		return err
 	}
 	if w.since.IsZero() {
-		return t.end(Skipped, "the queue is no longer deep")
+		return t.end(Skipped, "the queue no longer has a backlog")
 	}
 	pools, err := poolsOf(t.tx, run, t.tx.Now().Add(-reportedWithin))
 	if err != nil {
 		return err
 	}
 	if len(pools) == 0 {
-		return t.fail("no online Celery worker with a prefork pool and without --autoscale is known to take from the queue")
+		return t.fail("no online Celery worker with a prefork pool and without --autoscale consumes the queue")
 	}
 	smallest := pools[0]
 	if smallest.size >= t.rule.Ceiling {
-		why := fmt.Sprintf("every pool that takes from it has reached the ceiling of %d", t.rule.Ceiling)
+		why := fmt.Sprintf("every pool that consumes it has reached the ceiling of %d", t.rule.Ceiling)
 		w.nextAt = time.Time{} // said once
 		if err := putWatch(t.tx, t.rule.No, run.Engine, run.Subject, w); err != nil {
 			return err
@@ -55,7 +55,7 @@ func (t turn) grow() error {
 
 func (t turn) restart() error {
 	if t.run.Target == "" {
-		return t.fail("the agent did not say on which worker the task ran")
+		return t.fail("the agent did not report which worker ran the task")
 	}
 	return t.toWorker("restart_worker", map[string]any{}, "asked "+t.run.Target+" to restart")
 }

@@ -170,7 +170,7 @@ func (s *Scheduler) carryOut(tx *store.Tx, row *Schedule, p plan, start func(*st
 // disable stops a schedule whose timing cannot be read any more, such as one of a time zone that the machine's database has
 // dropped.
 func (s *Scheduler) disable(tx *store.Tx, row Schedule, cause error) error {
-	reason := "its timing cannot be read: " + cause.Error()
+	reason := "its timing is invalid: " + cause.Error()
 	if _, err := SetDisabled(tx, row.No, reason); err != nil {
 		return err
 	}
