@@ -14,10 +14,10 @@ func TestOversizedArgumentIsToldTheLimit(t *testing.T) {
 	t.Parallel()
 	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
-	for _, size := range []int{9 << 10, 250 << 10, 2 << 20} {
+	for _, size := range []int{45 << 10, 250 << 10, 2 << 20} {
 		opts, _, talk := r.options("", false)
 		code := opts.execute(t.Context(), []string{"projects", "create", "shop", "--name", strings.Repeat("x", size)})
-		if code != ExitUsage || !strings.Contains(talk.String(), "8192 bytes") || !strings.Contains(talk.String(), "server.max_payload_size") {
+		if code != ExitUsage || !strings.Contains(talk.String(), "45056 bytes") || !strings.Contains(talk.String(), "server.max_payload_size") {
 			t.Errorf("%d bytes: exit code %d: %.300s", size, code, talk)
 		}
 	}

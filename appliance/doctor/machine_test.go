@@ -82,7 +82,7 @@ func TestEachSinOfAMachineHasItsSentence(t *testing.T) {
 		{bound(syscall.EADDRINUSE, 0), "problem port: Port 7700 is held by a process that this user cannot see", "server.listen"},
 		{bound(syscall.EACCES, 0), "warning port: This user may not bind", "CAP_NET_BIND_SERVICE"},
 		{bound(syscall.EADDRNOTAVAIL, 0), "problem port: 127.0.0.1:7700 cannot be bound", "address of this machine"},
-		{func(m *Machine) { m.Litestream = true }, "note other_writer: Litestream runs beside us", "signalbox restore"},
+		{func(m *Machine) { m.Litestream = true }, "note other_writer: Litestream replicates", "signalbox restore"},
 		{func(m *Machine) { m.ChainErr = fs.ErrNotExist }, "problem tls: The certificate cannot be read", "config check"},
 	} {
 		m := healthyMachine()

@@ -122,7 +122,7 @@ func TestDoorOfRooms(t *testing.T) {
 			&mcp.StreamableClientTransport{Endpoint: host.URL, HTTPClient: &http.Client{Transport: authorized{s.Client(), authorization}}}, nil)
 	}
 	key := host.Headers["Authorization"]
-	admin.get(setup).shows("No connection was refused").lacks(strings.TrimPrefix(key, "Bearer "))
+	admin.get(setup).shows("No failed connection attempts").lacks(strings.TrimPrefix(key, "Bearer "))
 	if _, err := connect(key + "x"); err == nil {
 		t.Error("a wrong key connects")
 	}
@@ -187,7 +187,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 	checkService(t, steps.copied("systemctl"), form("name", "pi").copied("systemctl"))
 
 	const progress = "/connect/daemon/progress?name=nas"
-	admin.get(progress).shows("No connection was refused").lacks(token)
+	admin.get(progress).shows("No failed connection attempts").lacks(token)
 	right := m.Config.TokenFile
 	m.Config.TokenFile = filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(m.Config.TokenFile, []byte(strings.Repeat("x", 43)), 0o600); err != nil {
@@ -203,7 +203,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 	m.Start()
 	s.Eventually("the content is listed", func() bool { return strings.Contains(admin.post(progress).text(), "Its content is listed: holiday") })
 	signedIn(t, s, "viewer").get(progress).shows("nas is online", "a second machine").lacks("refused", "Connect another")
-	admin.get("/connect/daemon/progress").shows("No connection was refused")
+	admin.get("/connect/daemon/progress").shows("No failed connection attempts")
 	form().is(http.StatusUnprocessableEntity, "has this name already")
 }
 
