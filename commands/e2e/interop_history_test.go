@@ -7,11 +7,32 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 )
+
+// releasedBinary is the binary of a release, built once into the user's cache.
+func releasedBinary(t *testing.T, commit string) string {
+	t.Helper()
+	if err := haveFirstRelease(); err != nil {
+		t.Skipf("NOT TESTED: all that needs release %s in this test: %v", commit, err)
+	}
+	dir, err := inUserCache("binary-"+commit, func(dir string) error {
+		source := t.TempDir()
+		onHost(t, "git", "-C", "../..", "archive", "--output", source+"/source.tar", commit)
+		onHost(t, "tar", "-C", source, "-xf", source+"/source.tar")
+		onHost(t, "env", "CGO_ENABLED=0", "go", "build", "-C", source, "-trimpath", "-ldflags", "-s -w -X main.version="+commit,
+			"-o", dir+"/signalbox", ".")
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(dir, "signalbox")
+}
 
 // haveFirstRelease deepens only the clone of a CI: a person's is not the tests' to change.
 var haveFirstRelease = sync.OnceValue(func() error { return haveCommit("../..", firstReleaseCommit, os.Getenv("CI") != "") })

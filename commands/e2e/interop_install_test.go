@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -104,7 +103,7 @@ func TestInteropMakeInstall(t *testing.T) {
 	t.Parallel()
 	needThrowaway(t)
 	given := t.TempDir()
-	onHost(t, "install", firstRelease(t), given+"/first-release")
+	onHost(t, "install", releasedBinary(t, firstReleaseCommit), given+"/first-release")
 	onHost(t, "git", "clone", "--quiet", "--depth=1", "file://"+onHost(t, "git", "rev-parse", "--show-toplevel"), given+"/clone")
 	onHost(t, "make", "-C", given+"/clone", "VERSION=v9.0.0")
 	r := newThrowaway(t, given)
@@ -178,31 +177,11 @@ func makeDeb(t *testing.T, dist, version string, more ...string) {
 
 const firstReleaseCommit = "544f8da"
 
-// firstRelease is the binary of that commit, built once into the user's cache.
-func firstRelease(t *testing.T) string {
-	t.Helper()
-	if err := haveFirstRelease(); err != nil {
-		t.Skipf("NOT TESTED: the upgrade from the first release, and all that follows it in this test: %v", err)
-	}
-	dir, err := inUserCache("binary-"+firstReleaseCommit, func(dir string) error {
-		source := t.TempDir()
-		onHost(t, "git", "-C", "../..", "archive", "--output", source+"/source.tar", firstReleaseCommit)
-		onHost(t, "tar", "-C", source, "-xf", source+"/source.tar")
-		onHost(t, "env", "CGO_ENABLED=0", "go", "build", "-C", source, "-trimpath", "-ldflags", "-s -w -X main.version="+firstReleaseCommit,
-			"-o", dir+"/signalbox", ".")
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Join(dir, "signalbox")
-}
-
 // firstReleasePacked is a directory with the deb of that binary, which had no package of its own. It is packed again only when
 // deploy/ or the Makefile has changed; like any older package, it may have an older manual.
 func firstReleasePacked(t *testing.T, manual string) string {
 	t.Helper()
-	binary := firstRelease(t)
+	binary := releasedBinary(t, firstReleaseCommit)
 	packing := onHost(t, "sh", "-ec", "cd ../..; find deploy Makefile -type f -exec sha256sum {} + | sort | sha256sum")
 	dir, err := inUserCache("deb-"+firstReleaseCommit+"-"+packing[:16], func(dir string) error {
 		dist := t.TempDir()

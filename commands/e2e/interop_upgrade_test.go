@@ -23,7 +23,7 @@ import (
 func TestInteropUpgrade(t *testing.T) {
 	t.Parallel()
 	tools := findTools(t)
-	present, first := tools.binary, firstRelease(t)
+	present, first := tools.binary, releasedBinary(t, firstReleaseCommit)
 	python, err := virtualEnvironment(filepath.Join(tools.source, "requirements-former.txt"))
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,89 @@
+//go:build interop
+
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands"
+)
+
+// rigWithFailedTask has a Celery task that failed and will succeed when it is retried.
+func rigWithFailedTask(t *testing.T) (*rig, celeryTask) {
+	r := newRigOf(t, &rig{transport: overWS, tools: findTools(t), engine: "celery", workerEnv: []string{"INTEROP_EXTENDED=1"}}, true)
+	tasks := []celeryTask{newTask("app.once", "key")}
+	r.send(tasks...)
+	r.awaitSameStates(tasks, r.awaitCelery(tasks))
+	return r, tasks[0]
+}
+
+func TestInteropGeneratedClient(t *testing.T) {
+	t.Parallel()
+	r, _ := rigWithFailedTask(t)
+	python, err := virtualEnvironment(filepath.Join(r.tools.source, "requirements-openapi.txt"))
+	testkit.NoError(t, err)
+	keyFile, err := os.ReadFile(filepath.Join(r.server.dir, "admin.key"))
+	testkit.NoError(t, err)
+	dir, api, key := t.TempDir(), r.server.baseURL()+"/api/v1", strings.TrimSpace(string(keyFile))
+
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, api+"/openapi.json", nil)
+	testkit.NoError(t, err)
+	req.Header.Set("Authorization", "Bearer "+key)
+	resp, err := http.DefaultClient.Do(req)
+	testkit.NoError(t, err)
+	defer resp.Body.Close()
+	document, err := io.ReadAll(resp.Body)
+	testkit.NoError(t, err)
+	testkit.NoError(t, os.WriteFile(dir+"/openapi.json", document, 0o600))
+	testkit.NoError(t, os.WriteFile(dir+"/config.yml", []byte("post_hooks: []\n"), 0o600))
+
+	for _, args := range [][]string{
+		{"-m", "openapi_python_client", "generate", "--path", dir + "/openapi.json", "--config", dir + "/config.yml", "--meta", "none",
+			"--output-path", dir + "/signalbox_client"},
+		{filepath.Join(r.tools.source, "generated_client.py")},
+	} {
+		if out, err := runProgram(t.Context(), []string{"PYTHONPATH=" + dir, "API_URL=" + api, "API_KEY=" + key}, python, args...); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+	}
+	r.says(commands.ExitOK, "Generated", "projects list")
+	r.eventually("the worker ran the task again", func() (bool, any) { return r.runs()["key"] == 2, r.runs() })
+}
+
+// Operators upgrade the server first and keep the old binary on their laptops.
+func TestInteropReleasedCommandLine(t *testing.T) {
+	t.Parallel()
+	released := releasedBinary(t, "a70228d")
+	r, failed := rigWithFailedTask(t)
+	r.server.binary = released // the server keeps running as it was started
+	for _, c := range [][2]string{
+		{"projects create shop --name Shop", "Shop"},
+		{"apikeys create ci --role viewer", "z4k_"},
+		{"tasks list --state failure --since 1h", failed.ID},
+		{"failures list", "app.once"},
+		{"bulk-retries start --engine celery --dry-run", "plan"},
+		{"tasks retry " + failed.ID + " --wait --agent " + agentName, "completed"},
+		{"events tail --since 1h --follow=false", "task.failed"},
+		{"schedules create nightly --engine celery --task app.add --every 24h --args [1,2] --queue slow", "slow"},
+		{"schedules update nightly --name weekly --every 168h", "weekly"},
+		{"notifications channels create ops --kind webhook --url " + r.server.baseURL() + "/hook", "ops"},
+		{"notifications rules create failures --trigger task_failed --group 15m --channel ops", "900"},
+		{"rules create backlog --trigger queue_deep --depth 9 --action tell --channel ops", "backlog"},
+		{"roomagents register listener", "SWITCH_API_TOKEN"},
+		{"rooms create plaza --agent listener", "listener"},
+		{"rooms say plaza hello", "hello"},
+		{"jobs list", "items"},
+		{"copies list", "items"},
+		{"audit list --action project", "project.created"},
+	} {
+		r.says(commands.ExitOK, c[1], "%s", c[0])
+	}
+	r.says(commands.ExitUsage, "--every", "schedules update weekly --every never")
+	r.says(commands.ExitNotFound, "not_found", "tasks list --project none")
+}
