@@ -43,7 +43,7 @@ agent that reports the engine is always preferred. Without engines the command s
 				}
 			} else if len(args) == 2 {
 				engines := strings.FieldsFunc(args[1], func(r rune) bool { return r == ',' })
-				if err := s.do(cmd.Context(), http.MethodPut, path, nil, map[string][]string{"engines": engines}, nil); err != nil {
+				if err := s.do(cmd.Context(), http.MethodPut, path, nil, shape.EngineDeclaration{Engines: engines}, nil); err != nil {
 					return err
 				}
 			}

@@ -173,3 +173,11 @@ func (o *options) askOn(terminal io.Reader, question string) error {
 	}
 	return exitf(ExitFailed, "not confirmed, nothing changed")
 }
+
+// ifChanged is the value of a flag for an optional field: nil unless the user gave the flag.
+func ifChanged[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !cmd.Flags().Changed(flag) {
+		return nil
+	}
+	return &value
+}

@@ -385,11 +385,3 @@ func roomState(r shape.Room) string {
 	}
 	return "active"
 }
-
-// ifChanged is the value of a flag for an optional field: nil unless the user gave the flag.
-func ifChanged[T any](cmd *cobra.Command, flag string, value T) *T {
-	if !cmd.Flags().Changed(flag) {
-		return nil
-	}
-	return &value
-}

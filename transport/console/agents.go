@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -40,7 +39,7 @@ func agentBadge(a *shape.Agent) string {
 
 func agentsPage(v *visit) (*page, error) {
 	var agents []shape.Agent
-	if err := v.get(withQuery(v.api("agents"), bind.Values(shape.AgentsQuery{IncludeRevoked: true})), &agents); err != nil {
+	if err := v.get(apiQuery(v.api("agents"), shape.AgentsQuery{IncludeRevoked: true}), &agents); err != nil {
 		return nil, err
 	}
 	var rows []agentRow
@@ -120,7 +119,7 @@ func agentPage(v *visit) (*page, error) {
 // revokedAgent leads to the agent that last had the path's name, which the failures that it reported still link to.
 func (v *visit) revokedAgent(notFound error) (*page, error) {
 	var agents []shape.Agent
-	if err := v.get(withQuery(v.api("agents"), bind.Values(shape.AgentsQuery{IncludeRevoked: true})), &agents); err != nil {
+	if err := v.get(apiQuery(v.api("agents"), shape.AgentsQuery{IncludeRevoked: true}), &agents); err != nil {
 		return nil, err
 	}
 	agents = slices.DeleteFunc(agents, func(a shape.Agent) bool { return a.RevokedAt == nil || a.Name != v.PathValue("id") })

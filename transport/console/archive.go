@@ -10,7 +10,6 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -63,9 +62,6 @@ func archiveDialog(path string, build func(*visit) (*form, error)) route {
 		return build(v)
 	})
 }
-
-// apiQuery adds a query struct to a path of the API.
-func apiQuery(path string, q any) string { return withQuery(path, bind.Values(q)) }
 
 // pageUpTo is the list of a route that answers with more than its rows.
 func pageUpTo[T any](v *visit, rows []T, next *string) list[T] {

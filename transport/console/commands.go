@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -63,7 +62,7 @@ func (v *visit) commandTable(commands []shape.Command, agents []shape.Named) com
 }
 
 func (v *visit) commandAgents() (agents []shape.Named, err error) {
-	err = v.getIfAllowed(withQuery(v.api("agents"), bind.Values(shape.AgentsQuery{IncludeRevoked: true})), &agents)
+	err = v.getIfAllowed(apiQuery(v.api("agents"), shape.AgentsQuery{IncludeRevoked: true}), &agents)
 	return agents, err
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/kit/human"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -47,7 +46,7 @@ func failurePage(v *visit) (*page, error) {
 	latest, _ := strconv.Atoi(v.value("latest"))
 	latest = min(max(latest, failureLatestStep), pageRows)
 	view := &failureView{Slug: v.project.Slug}
-	if err := v.get(withQuery(v.api("failures", id), bind.Values(shape.FailureQuery{Latest: new(latest + 1)})), &view.FailureDetail); err != nil {
+	if err := v.get(apiQuery(v.api("failures", id), shape.FailureQuery{Latest: new(latest + 1)}), &view.FailureDetail); err != nil {
 		return nil, err
 	}
 	if len(view.Latest) > latest && latest < pageRows {

@@ -9,7 +9,6 @@ import (
 
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -90,7 +89,7 @@ func (v *visit) failuresByHour(groups ...shape.Failure) (hours shape.FailureTren
 	for _, g := range groups {
 		q.IDs = append(q.IDs, g.ID)
 	}
-	err = v.get(withQuery(v.api("trends", "failures"), bind.Values(q)), &hours)
+	err = v.get(apiQuery(v.api("trends", "failures"), q), &hours)
 	return hours, err
 }
 
@@ -136,6 +135,6 @@ func changeFailure(verb, notice string) handler {
 }
 
 func (v *visit) failureOfPath() (g shape.Failure, err error) {
-	err = v.get(withQuery(v.api("failures", v.PathValue("id")), bind.Values(shape.FailureQuery{Latest: new(0)})), &g)
+	err = v.get(apiQuery(v.api("failures", v.PathValue("id")), shape.FailureQuery{Latest: new(0)}), &g)
 	return g, err
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -28,7 +27,7 @@ func heldKind(it shape.HeldItem) string { return strings.ReplaceAll(it.Kind, "_"
 
 func heldPage(v *visit) (*page, error) {
 	var all shape.Held
-	if err := v.get(withQuery("/held", bind.Values(shape.HeldQuery{Limit: heldRows})), &all); err != nil {
+	if err := v.get(apiQuery("/held", shape.HeldQuery{Limit: heldRows}), &all); err != nil {
 		return nil, err
 	}
 	var rows []heldRow

@@ -8,7 +8,6 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -175,7 +174,7 @@ func revokeKeyForm(v *visit) (*form, error) {
 			"Webhooks, schedules, policies and whatever else it set up stay active. If there are any, you can disable them next."},
 		Do: func() (*page, error) {
 			q := shape.RevokeKeyQuery{HandOver: v.value("hand_over") == "true"}
-			if err := v.call(http.MethodDelete, withQuery(path("api-keys", id), bind.Values(q)), nil, nil); err != nil {
+			if err := v.call(http.MethodDelete, apiQuery(path("api-keys", id), q), nil, nil); err != nil {
 				return nil, err
 			}
 			return v.offerSetups(done(v.url("keys"), "Revoked "+name+"."), "keys", "api-keys", id), nil

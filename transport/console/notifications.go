@@ -9,7 +9,6 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -59,7 +58,7 @@ func (v *visit) notifySetup() (*notifySetup, error) {
 		var newest shape.Page[*deliveryRow]
 		q := shape.NotificationsQuery{ChannelID: shape.UUID(c.ID)}
 		q.Limit = 1
-		if err := v.get(withQuery(v.api("notifications"), bind.Values(q)), &newest); err != nil {
+		if err := v.get(apiQuery(v.api("notifications"), q), &newest); err != nil {
 			return nil, err
 		}
 		if len(newest.Items) > 0 {
@@ -197,7 +196,7 @@ func (d deliveryRow) lead() string {
 // deliveryByPrefix looks among the newest deliveries, which are those whose short ids a list has just printed.
 func (v *visit) deliveryByPrefix(prefix string) (*page, error) {
 	var newest shape.Page[shape.Notification]
-	if err := v.get(withQuery(v.api("notifications"), bind.Values(shape.PageQuery{Limit: 500})), &newest); err != nil {
+	if err := v.get(apiQuery(v.api("notifications"), shape.PageQuery{Limit: 500}), &newest); err != nil {
 		return nil, err
 	}
 	found := slices.DeleteFunc(newest.Items, func(n shape.Notification) bool { return !strings.HasPrefix(n.ID, strings.ToLower(prefix)) })

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -105,7 +104,7 @@ func (c concernLines) countRetries(v *visit) error {
 		}
 		var g *shape.FailureDetail
 		q := shape.FailureQuery{Latest: new(0)}
-		if err := v.getIfAllowed(withQuery(path("projects", *l.Project, "failures", l.ID), bind.Values(q)), &g); err != nil {
+		if err := v.getIfAllowed(apiQuery(path("projects", *l.Project, "failures", l.ID), q), &g); err != nil {
 			return err
 		}
 		if lines--; g == nil {

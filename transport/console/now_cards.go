@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -70,7 +69,7 @@ func (g *goingOn) queues(v *visit) error {
 func (g *goingOn) tasks(v *visit) error {
 	var t *shape.Trend
 	q := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "1h", Step: "1m"}}
-	if err := v.getIfAllowed(withQuery(v.api("trends"), bind.Values(q)), &t); err != nil || t == nil {
+	if err := v.getIfAllowed(apiQuery(v.api("trends"), q), &t); err != nil || t == nil {
 		return err
 	}
 	points, period := t.Total.Points, "in the last hour"
@@ -91,7 +90,7 @@ func (g *goingOn) tasks(v *visit) error {
 func (g *goingOn) nextRun(v *visit) error {
 	var schedules shape.Page[shape.Schedule]
 	q := shape.SchedulesQuery{Enabled: new(true), PageQuery: shape.PageQuery{Limit: pageRows}}
-	if err := v.getIfAllowed(withQuery(v.api("schedules"), bind.Values(q)), &schedules); err != nil {
+	if err := v.getIfAllowed(apiQuery(v.api("schedules"), q), &schedules); err != nil {
 		return err
 	}
 	due := slices.DeleteFunc(schedules.Items, func(s shape.Schedule) bool { return s.NextRunAt == nil })
@@ -116,7 +115,7 @@ func (g *goingOn) archive(v *visit) error {
 	g.Archives = true
 	var jobs shape.Page[shape.Job]
 	q := shape.JobsQuery{Open: true, Limit: pageRows}
-	if err := v.get(withQuery("/jobs", bind.Values(q)), &jobs); err != nil {
+	if err := v.get(apiQuery("/jobs", q), &jobs); err != nil {
 		return err
 	}
 	card := nowCard{ID: "jobs", Label: "Open archive jobs", URL: query(v.url("jobs"), "open", true), Value: number(len(jobs.Items)),

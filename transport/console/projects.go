@@ -36,7 +36,7 @@ func projectsPage(v *visit) (*page, error) {
 		p.Actions = []action{{Label: "New project…", URL: v.url("projects", "new"), Icon: "plus", Tone: "primary"}}
 	}
 	var all []shape.Project
-	if err := v.get(withQuery("/projects", bind.Values(shape.ProjectsQuery{IncludeArchived: admin})), &all); err != nil {
+	if err := v.get(apiQuery("/projects", shape.ProjectsQuery{IncludeArchived: admin}), &all); err != nil {
 		return nil, err
 	}
 	rows := make([]projectRow, len(all))

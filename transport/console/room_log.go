@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"html/template"
-	"net/url"
 	"strings"
 
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -112,17 +109,3 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 
 // browserPictures are the kinds of file that every browser draws, and that hold no script.
 var browserPictures = map[string]bool{"image/png": true, "image/jpeg": true, "image/gif": true, "image/webp": true, "image/avif": true}
-
-// readQuery copies parameters of the page into a query struct of the API. Empty ones count as absent.
-func (v *visit) readQuery(into any, names ...string) error {
-	values := url.Values{}
-	for _, name := range names {
-		if value := v.value(name); value != "" {
-			values.Set(name, value)
-		}
-	}
-	if problems := bind.Query(values, into).Problems; len(problems) > 0 {
-		return fault.Field(problems[0].Field, "%s", problems[0].Rule)
-	}
-	return nil
-}

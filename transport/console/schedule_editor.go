@@ -44,7 +44,7 @@ type nextRun struct {
 // nextRuns asks the scheduler's own rules. A timing that they refuse is an answer, not an error.
 func (v *visit) nextRuns(timing shape.SchedulePreviewQuery) (nextRuns, error) {
 	var p shape.SchedulePreview
-	switch err := v.get(withQuery(v.api("schedules:preview"), bind.Values(timing)), &p); {
+	switch err := v.get(apiQuery(v.api("schedules:preview"), timing), &p); {
 	case fault.Is(err, fault.Invalid):
 		field, rule := fault.FieldOf(err)
 		text := fault.Message(err)

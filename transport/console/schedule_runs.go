@@ -1,7 +1,6 @@
 package console
 
 import (
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -37,7 +36,7 @@ func (r scheduleRun) Cause() string {
 
 func runsPage(v *visit) (*page, error) {
 	var schedules shape.Page[shape.Named]
-	if err := v.get(withQuery(v.api("schedules"), bind.Values(shape.PageQuery{Limit: pageRows})), &schedules); err != nil {
+	if err := v.get(apiQuery(v.api("schedules"), shape.PageQuery{Limit: pageRows}), &schedules); err != nil {
 		return nil, err
 	}
 	status, of := oneOf("status", "State"), oneOf("schedule_id", "Schedule")

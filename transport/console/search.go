@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -157,10 +156,10 @@ func (s *search) names() {
 	tasksBy := func(filter string) func(searchRow) string {
 		return func(r searchRow) string { return query(v.projectURL("tasks"), filter, r.Name) }
 	}
-	s.list("Failure", "triangle-alert", withQuery(v.api("failures"), bind.Values(shape.PageQuery{Limit: 200})), below(v.projectURL("failures")))
+	s.list("Failure", "triangle-alert", apiQuery(v.api("failures"), shape.PageQuery{Limit: 200}), below(v.projectURL("failures")))
 	byTask := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "24h", Step: "6h"}, By: "task", Limit: new(100)}
-	s.list("Tasks", "list-checks", withQuery(v.api("trends"), bind.Values(byTask)), tasksBy("name"))
-	s.list("Schedule", "calendar-clock", withQuery(v.api("schedules"), bind.Values(shape.PageQuery{Limit: 500})), below(v.projectURL("schedules")))
+	s.list("Tasks", "list-checks", apiQuery(v.api("trends"), byTask), tasksBy("name"))
+	s.list("Schedule", "calendar-clock", apiQuery(v.api("schedules"), shape.PageQuery{Limit: 500}), below(v.projectURL("schedules")))
 	s.list("Worker", "cpu", v.api("workers"), below(v.projectURL("workers")))
 	s.list("Queue", "layers", v.api("queues"), tasksBy("queue"))
 	s.list("Agent", "plug", v.api("agents"), below(v.projectURL("agents")))
@@ -170,7 +169,7 @@ func (s *search) names() {
 	if v.c.Archive {
 		s.list("Daemon", "hard-drive", "/daemons", below(v.url("daemons")))
 		s.list("Route", "route", "/routes", below(v.url("routes")))
-		s.list("Job", "arrow-left-right", withQuery("/jobs", bind.Values(shape.JobsQuery{Limit: 100})), below(v.url("jobs")))
+		s.list("Job", "arrow-left-right", apiQuery("/jobs", shape.JobsQuery{Limit: 100}), below(v.url("jobs")))
 	}
 }
 
@@ -197,7 +196,7 @@ func (s *search) message() {
 		return
 	}
 	var rooms shape.Matches
-	s.get(withQuery("/resolve", bind.Values(shape.ResolveNameQuery{Kind: "room", Text: m[1]})), &rooms)
+	s.get(apiQuery("/resolve", shape.ResolveNameQuery{Kind: "room", Text: m[1]}), &rooms)
 	for _, room := range rooms.Matches {
 		s.add(matchWhole, "Message", "messages-square", room.Name+":"+m[2], s.v.url("rooms", room.ID)+"#"+m[2])
 	}
@@ -208,7 +207,7 @@ func (s *search) ids() {
 	v, isID := s.v, idStart.MatchString(s.Text)
 	if isID && v.c.Archive {
 		var jobs shape.Matches
-		s.get(withQuery("/archive/resolve", bind.Values(shape.ArchiveResolveQuery{Kind: "job", Text: s.Text})), &jobs)
+		s.get(apiQuery("/archive/resolve", shape.ArchiveResolveQuery{Kind: "job", Text: s.Text}), &jobs)
 		for _, job := range jobs.Matches {
 			s.add(matchWhole, "Job", "arrow-left-right", job.Name, v.url("jobs", job.ID))
 		}
@@ -235,7 +234,7 @@ func (s *search) ids() {
 		var tasks shape.Page[shape.TaskBrief]
 		q := shape.TasksQuery{Search: taskID, Brief: true}
 		q.Partial, q.Limit = true, hitsOfKind
-		s.get(withQuery(v.api("tasks"), bind.Values(q)), &tasks)
+		s.get(apiQuery(v.api("tasks"), q), &tasks)
 		if s.SearchedBackTo = tasks.SearchedBackTo; s.SearchedBackTo != nil {
 			s.OlderTasks = query(v.projectURL("tasks"), "search", taskID, "cursor", *tasks.NextCursor)
 		}
@@ -253,7 +252,7 @@ func (s *search) resolve(p shape.Project) {
 		{"schedule", "Schedule", "calendar-clock"}, {"agent", "Agent", "plug"},
 	} {
 		var found shape.Resolved
-		s.get(withQuery(path("projects", p.Slug, "resolve"), bind.Values(shape.ResolveQuery{Kind: k.kind, Prefix: s.Text})), &found)
+		s.get(apiQuery(path("projects", p.Slug, "resolve"), shape.ResolveQuery{Kind: k.kind, Prefix: s.Text}), &found)
 		for _, id := range found.IDs {
 			s.add(matchWhole, s.kindIn(p, k.label), k.icon, id, s.v.url("p", p.Slug, k.kind+"s", id))
 		}

@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -44,7 +43,7 @@ func sessionsPage(v *visit) (*page, error) {
 		all, err = v.ownSessions(me)
 		p.Lead = "You have " + count(len(all), "active session") + "."
 	case person != "":
-		err = v.get(withQuery("/sessions", bind.Values(shape.SessionsQuery{PersonID: shape.UUID(person)})), &all)
+		err = v.get(apiQuery("/sessions", shape.SessionsQuery{PersonID: shape.UUID(person)}), &all)
 		p.Lead, p.CLI = "This user has "+count(len(all), "active session")+".", cli("sessions", "list", "--person", person)
 	default:
 		err = v.get("/sessions", &all)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/api/userkeys"
 )
@@ -21,7 +20,7 @@ func setupRoutes() []route {
 
 func revokedKeysPage(v *visit) (*page, error) {
 	var keys []shape.APIKey
-	if err := v.get(withQuery("/api-keys", bind.Values(shape.APIKeysQuery{Revoked: true})), &keys); err != nil {
+	if err := v.get(apiQuery("/api-keys", shape.APIKeysQuery{Revoked: true}), &keys); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(keys, func(a, b shape.APIKey) int { return b.RevokedAt.Std().Compare(a.RevokedAt.Std()) })

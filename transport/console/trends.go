@@ -111,7 +111,7 @@ func (v *visit) trendRange() shape.TrendRange {
 // trendPath is the API's address of a trend with a fixed step.
 func (v *visit) trendPath(step string, q shape.TrendQuery) string {
 	q.Step = shape.TrendSpan(step)
-	return withQuery(v.api("trends"), bind.Values(q))
+	return apiQuery(v.api("trends"), q)
 }
 
 // trendDepths reads the deepest queues in the window of t. A single task or worker has none.

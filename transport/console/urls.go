@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"signalbox/transport/api/bind"
 )
 
 // path joins segments, each escaped, so that a user's text cannot name another route.
@@ -110,3 +112,6 @@ func withFlags(command string, flagsAndValues ...string) (words []any) {
 func (v *visit) cliWith(command string, flagsAndValues ...string) string {
 	return v.cli(withFlags(command, flagsAndValues...)...)
 }
+
+// apiQuery adds a query struct to a path of the API.
+func apiQuery(path string, q any) string { return withQuery(path, bind.Values(q)) }

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -195,7 +196,7 @@ func (v *visit) wholeID(resolver string) (id string, redirect *page, err error) 
 
 // wholeIDInProject is wholeID for an agent, command, failure, schedule or fire.
 func (v *visit) wholeIDInProject(kind string) (id string, redirect *page, err error) {
-	return v.wholeID(withQuery(v.api("resolve"), bind.Values(shape.ResolveQuery{Kind: kind, Prefix: v.PathValue("id")})))
+	return v.wholeID(apiQuery(v.api("resolve"), shape.ResolveQuery{Kind: kind, Prefix: v.PathValue("id")}))
 }
 
 // value is a field of the form or the query, without spaces around it and with a browser's CRLF as LF.
@@ -203,3 +204,17 @@ func (v *visit) value(name string) string { return strings.TrimSpace(v.lines(nam
 
 // lines is value with its spaces, which may be the indentation of code.
 func (v *visit) lines(name string) string { return strings.ReplaceAll(v.Form.Get(name), "\r\n", "\n") }
+
+// readQuery copies parameters of the page into a query struct of the API. Empty ones count as absent.
+func (v *visit) readQuery(into any, names ...string) error {
+	values := url.Values{}
+	for _, name := range names {
+		if value := v.value(name); value != "" {
+			values.Set(name, value)
+		}
+	}
+	if problems := bind.Query(values, into).Problems; len(problems) > 0 {
+		return fault.Field(problems[0].Field, "%s", problems[0].Rule)
+	}
+	return nil
+}

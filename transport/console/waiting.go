@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -33,7 +32,7 @@ func waitingPage(v *visit) (*page, error) {
 		v.get(firstRows(v.api("commands"), shape.CommandFilter{Status: "dispatched"}, waitingRows), &data.Dispatched),
 		v.get(firstRows(v.api("bulk-retry-requests"), shape.BulkRetriesQuery{Open: true}, waitingRows), &data.Retries),
 		v.getIfAllowed(firstRows(v.api("fires"), shape.FiresQuery{Status: "buffered"}, waitingRows), &data.Fires),
-		v.get(withQuery("/attention", bind.Values(shape.AttentionQuery{Project: v.project.Slug})), &causes))
+		v.get(apiQuery("/attention", shape.AttentionQuery{Project: v.project.Slug}), &causes))
 	if err != nil {
 		return nil, err
 	}
