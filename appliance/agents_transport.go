@@ -89,7 +89,7 @@ func (p *agents) quiesce(ctx context.Context) {
 	wait, cancel := context.WithTimeout(ctx, shareOfDrain(ctx, answerWait))
 	defer cancel()
 	if n := p.commands.Quiesce(wait); n > 0 {
-		p.log.Warn().Int("commands", n).Msg("agents have not answered commands that are handed over once only; they will time out unless done")
+		p.log.Warn().Int("commands", n).Msg("agents have not responded to commands that cannot be sent twice; they will time out unless they finish")
 	}
 }
 

@@ -57,13 +57,13 @@ An agent receives the messages posted after it joins. Its own policy decides who
 				body := shape.AddRoomAgents{AgentIDs: shape.UUIDs(agentIDs), Alias: optional.Of(alias),
 					Listening: ifChanged(cmd, "listening", listening)}
 				if err := c.post(cmd.Context(), apiPath("rooms", id, "agents"), body, nil); err != nil {
-					return blameArchive(err, args[0])
+					return c.blameArchive(cmd.Context(), err, id, args[0])
 				}
 			}
 			if len(personIDs) > 0 {
 				body := shape.AddRoomUsers{PersonIDs: shape.UUIDs(personIDs), Manager: manager}
 				if err := c.post(cmd.Context(), apiPath("rooms", id, "people"), body, nil); err != nil {
-					return blameArchive(err, args[0])
+					return c.blameArchive(cmd.Context(), err, id, args[0])
 				}
 			}
 			return opts.showRoomOf(cmd.Context(), c, id)

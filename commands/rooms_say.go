@@ -13,7 +13,6 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
-	"signalbox/appliance/term"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -41,13 +40,14 @@ func (s speaker) say(ctx context.Context, text, thread, requestID string) (recor
 	body := shape.NewMessage{Body: text, RequestID: requestID, ThreadID: thread, As: s.as}
 	var p record[shape.Posted]
 	err := s.client.post(ctx, apiPath("rooms", s.room, "messages"), body, &p)
-	return p, blameArchive(err, s.called)
+	return p, s.client.blameArchive(ctx, err, s.room, s.called)
 }
 
 // blameArchive words the refusal of an archived room: named as the user named it, with the next step.
-func blameArchive(err error, called string) error {
+func (c *client) blameArchive(ctx context.Context, err error, id, called string) error {
+	var room shape.Room
 	var refused *apiError
-	if fault.Is(err, fault.Conflict) && errors.As(err, &refused) && term.RoomArchived(refused.fault.Msg) {
+	if fault.Is(err, fault.Conflict) && errors.As(err, &refused) && c.get(ctx, apiPath("rooms", id), nil, &room) == nil && room.ArchivedAt != nil {
 		refused.fault.Msg = "room " + oneLine(called) + " is archived"
 		refused.hint = "open it again with `signalbox rooms unarchive " + shellQuote(oneLine(called)) + "`"
 	}

@@ -98,7 +98,7 @@ func Migrating() http.Handler {
 	mux := http.NewServeMux()
 	r.Routes(mux)
 	mux.HandleFunc("/", func(w http.ResponseWriter, req *http.Request) {
-		err := fault.New(fault.Unavailable, "the server is migrating its database after an upgrade; its log tells how far it is")
+		err := fault.New(fault.Unavailable, "the server is migrating its database after an upgrade; its log shows the progress")
 		err.Retry = 5 * time.Second
 		WriteError(w, req, err)
 	})

@@ -45,7 +45,7 @@ func bindSchedules(s *Schedules) []binding {
 			"Minimum time between two manual triggers of one schedule; 0 means no limit.",
 			"Raise it when scripts trigger more than they should."),
 		key("schedules.pending_fires_retention_days", intValue{&s.PendingFiresRetentionDays, 1, 365},
-			"Days for which a scheduled run waits for an online agent that lists its engine before it ends as buffer_expired.",
+			"Days for which a scheduled run waits for an online agent that lists its engine before it expires.",
 			"Lower it when an old run is worse than none.", z4j("Z4J_PENDING_FIRES_RETENTION_DAYS")),
 		key("schedules.pending_fires_replay_interval", durationValue{&s.PendingFiresReplayInterval, seconds(1), seconds(300)},
 			"Interval of the fallback poll of buffered runs; they are replayed as soon as an agent connects.",

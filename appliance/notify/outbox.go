@@ -96,7 +96,7 @@ func (s *Service) SendTest(ctx context.Context, who access.Principal, p access.P
 	}
 	err = s.send(ctx, &c, message(id, now, n.Subject, n.Body))
 	if err != nil && ctx.Err() != nil {
-		return Notification{}, fault.Wrap(fault.Canceled, ctx.Err(), "the test was given up by its caller")
+		return Notification{}, fault.Wrap(fault.Canceled, ctx.Err(), "the test was cancelled by its caller")
 	}
 	n.State = Delivered
 	name := OutcomeSent

@@ -40,17 +40,12 @@ var hints = []string{LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, Allow
 // firstWording gives all wordings of a hint the same Value.
 var firstWording = map[string]string{Repair: Mend, RepairContent: MendContent}
 
-// Phrases that are still written, and recognised below.
-const (
-	MustHaveCopy = " must have a copy" // follows a daemon's name in the reason of a policy's job
-	IsArchived   = "is archived"       // follows a room's name in a conflict
-)
-
 // Phrases of versions that did not store or send a code with them.
 const (
-	byDigests = "the content belongs to no torrent: it is verified by its digests"
-	leftOut   = " will be left out and will stay at daemon "
-	retryTime = "; it is tried again"
+	byDigests    = "the content belongs to no torrent: it is verified by its digests"
+	leftOut      = " will be left out and will stay at daemon "
+	mustHaveCopy = " must have a copy" // follows a daemon's name in the reason of a policy's job
+	retryTime    = "; it is tried again"
 )
 
 // The kinds of parts that are only recovered from text. The API does not send them.
@@ -109,9 +104,9 @@ func parse(pattern *regexp.Regexp, text string) (parts []Part) {
 	return append(parts, Part{Text: text[from:]})
 }
 
-// RequiredCopy returns the daemon in the reason of a policy's job, if that reason is MustHaveCopy.
+// RequiredCopy returns the daemon in the reason of a policy's job, if that reason is mustHaveCopy.
 func RequiredCopy(reason string) (daemon string, ok bool) {
-	daemon, ok = strings.CutSuffix(reason, MustHaveCopy)
+	daemon, ok = strings.CutSuffix(reason, mustHaveCopy)
 	return daemon, ok && !strings.Contains(daemon, " ")
 }
 
@@ -131,9 +126,6 @@ func WarningCodes(warnings, stored []string) []string {
 	}
 	return codes
 }
-
-// RoomArchived reports whether a conflict's message blames an archived room. The error body has no finer code.
-func RoomArchived(message string) bool { return strings.Contains(message, IsArchived) }
 
 // WaitReason derives a batch's wait_reason for a server that does not send it.
 func WaitReason(waits string) string {

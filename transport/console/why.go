@@ -40,13 +40,8 @@ func newWhy(tone, summary string, sentences []string, next shape.NextStep) *why 
 	if next.Code == term.CodeNothing {
 		next = shape.NextStep{}
 	}
-	next.What = cmp.Or(nextStepLabels[next.Code], next.What)
 	story := slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == summary })
 	return &why{Tone: tone, Summary: summary, Next: next, Story: story}
-}
-
-var nextStepLabels = map[string]string{
-	term.CodeExpiry: "it expires",
 }
 
 // withoutCodes drops the sentences that the page shows elsewhere. codes has one entry for each sentence.

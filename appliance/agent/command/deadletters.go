@@ -165,7 +165,7 @@ func (c *Commands) awaitEnd(ctx context.Context, cmd Command, changed <-chan str
 		case <-timer.C():
 			over = true
 		case <-ctx.Done():
-			return now, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before the agent answered")
+			return now, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was cancelled before the agent responded")
 		}
 	}
 }

@@ -189,7 +189,7 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 		e.out.Summary = "Agent " + w.ready + " is online and can take it: it will be sent as soon as that agent has capacity."
 		e.out.Next = command.NextStep{What: "it is sent to agent " + w.ready}
 	} else {
-		e.out.Next = command.NextStep{Code: term.CodeExpiry, What: "it ends as buffer_expired", At: &p.ExpiresAt}
+		e.out.Next = command.NextStep{Code: term.CodeExpiry, What: "it expires", At: &p.ExpiresAt}
 	}
 	e.say("%s", e.out.Summary)
 	e.out.Sentences.Add(w.hints...)
@@ -200,7 +200,7 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	} else {
 		e.say("When an agent connects, the schedule's catch_up decides whether it is sent or dropped.")
 	}
-	e.out.Sentences.AddAs(term.CodeExpiry, fmt.Sprintf("Without an agent it ends as buffer_expired at %s.", when(e.now, p.ExpiresAt)))
+	e.out.Sentences.AddAs(term.CodeExpiry, fmt.Sprintf("Without an agent it expires at %s.", when(e.now, p.ExpiresAt)))
 	e.out.Candidates = w.candidates
 	return e.out
 }

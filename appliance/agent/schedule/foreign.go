@@ -107,7 +107,7 @@ func (s *Schedules) Await(ctx context.Context, projectNo int64, commandID uuid.U
 		case <-timer.C():
 			return false, nil
 		case <-ctx.Done():
-			return false, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before the agent answered")
+			return false, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was cancelled before the agent responded")
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (s *Schedules) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	return s.follow(tx, cmd)
 }
 
-// CommandAnswered lets records follow a success that came after the command was given up: the scheduler has done it all the same.
+// CommandAnswered lets records follow a success that came after the command was cancelled: the scheduler has done it all the same.
 func (s *Schedules) CommandAnswered(tx *store.Tx, cmd command.Command, success bool, _ *string) error {
 	if !changesRecord(cmd) || !success || cmd.Status != command.TimedOut && cmd.Status != command.Cancelled {
 		return nil

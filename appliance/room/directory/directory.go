@@ -22,7 +22,6 @@ import (
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
-	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -206,7 +205,7 @@ func isIn(tx store.Reader, roomNo int64, by room.Actor) (bool, error) {
 // notArchived refuses what an archived room does not take.
 func notArchived(r room.Room) error {
 	if r.ArchivedAt != nil {
-		return fault.New(fault.Conflict, "room %q "+term.IsArchived+"; unarchive it first", r.Name)
+		return fault.New(fault.Conflict, "room %q is archived; unarchive it first", r.Name)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func (h *hasher) enter(ctx context.Context) (leave func(), err error) {
 	case h.slots <- struct{}{}:
 		return func() { <-h.slots }, nil
 	case <-ctx.Done():
-		return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before its password was checked")
+		return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was cancelled before its password was checked")
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
-	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -177,7 +176,7 @@ func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 		}
 	}
 	if s.cast.Room.ArchivedAt != nil {
-		return s, fault.New(fault.Conflict, "room %s "+term.IsArchived, d.RoomID)
+		return s, fault.New(fault.Conflict, "room %s is archived", d.RoomID)
 	}
 	if d.RefuseNew != nil {
 		return s, d.RefuseNew

@@ -64,7 +64,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 		o := pl.copyTo(c, p)
 		switch {
 		case o.step != nil:
-			out.step, out.why = o.step, fmt.Sprintf("%s"+term.MustHaveCopy, o.step.Target.Name)
+			out.step, out.why = o.step, "there must be a copy on "+o.step.Target.Name
 			return out
 		case o.why != "":
 			return o

@@ -155,7 +155,7 @@ func TestPlan(t *testing.T) {
 		verdict   Verdict
 		step, why string
 	}{
-		{"new content", func(*scene) {}, Due, "transfer box>attic", "attic must have a copy"},
+		{"new content", func(*scene) {}, Due, "transfer box>attic", "there must be a copy on attic"},
 		{"two copies, none where it must be", func(s *scene) { s.copied(cellar) }, Due, "transfer box>attic", "attic must"},
 		{"still seeding", func(s *scene) { s.copied(attic) }, Met, "-", "seeded 10 days of 30 days, ratio 3 of 2"},
 		{"ratio just short", func(s *scene) { s.ripe(); s.film.Copies[0].Summary.Seeding.Ratio = 1.999 }, Met, "-", "ratio 1.99 of 2"},
