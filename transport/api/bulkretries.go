@@ -25,7 +25,7 @@ func bulkRetryRoutes() []route {
 			about: "List bulk retries, newest first."},
 		route{at: "GET " + base + "/{id:uuid}", id: "getBulkRetry", op: noInput[shape.BulkRetry]((*API).getBulkRetry),
 			about: "Get a bulk retry."},
-		route{at: "GET " + base + "/{id}/tasks", id: "listBulkRetryTasks",
+		route{at: "GET " + base + "/{id:late-uuid}/tasks", id: "listBulkRetryTasks",
 			op: withQuery[shape.BulkTasksQuery, paged[shape.BulkTask]]((*API).bulkRetryTasks), about: "List a bulk retry's tasks by position."},
 		route{at: "POST " + base + "/{id:uuid}/cancel", id: "cancelBulkRetry", op: noInput[shape.BulkRetry]((*API).cancelBulkRetry),
 			about: "Cancel a bulk retry. Retries that were already delivered to an agent continue. 409 if it has finished."},

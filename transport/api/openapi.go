@@ -154,7 +154,7 @@ func (rt route) describeParameters(schemas *openapi.Schemas) (list []openapi.Par
 	for segment := range strings.SplitSeq(rt.path, "/") {
 		if name := strings.Trim(segment, "{}"); name != segment {
 			s := &openapi.Schema{Type: "string"}
-			if slices.Contains(rt.uuids, name) {
+			if slices.Contains(rt.uuids, name) || strings.Contains(rt.at, "{"+name+":late-uuid}") {
 				s.Format = "uuid"
 			}
 			list = append(list, openapi.Parameter{Name: name, In: "path", Required: true, Schema: s})
@@ -181,7 +181,8 @@ func (rt route) describeBody(schemas *openapi.Schemas) *openapi.RequestBody {
 	if rt.multipart {
 		mediaType = "multipart/form-data"
 	}
-	return &openapi.RequestBody{Required: !rt.bodyOptional, MaxBytes: rt.bodyLimit(),
+	needsField := slices.ContainsFunc(bind.Fields(rt.op.body), func(f bind.Field) bool { return f.Stated.Required })
+	return &openapi.RequestBody{Required: !rt.bodyOptional || needsField, MaxBytes: rt.bodyLimit(),
 		Content: map[string]openapi.Media{mediaType: {Schema: schemas.Of(rt.op.body, use)}}}
 }
 

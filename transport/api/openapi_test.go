@@ -60,6 +60,17 @@ func TestOpenAPIIsServedWithThePathPrefix(t *testing.T) {
 	}
 }
 
+func TestOpenAPIDescribesBodiesAndEventsAsTheyAre(t *testing.T) {
+	t.Parallel()
+	paths := OpenAPI().Paths
+	if !paths["/jobs/{id}/resolve"]["post"].RequestBody.Required || paths["/jobs/{id}/cancel"]["post"].RequestBody.Required {
+		t.Error("a body that may be empty must be required exactly if one of its fields is")
+	}
+	if paths["/doctor/stream"]["get"].Responses["200"].Content["text/event-stream"].Schema.Properties["data"] == nil {
+		t.Error("the schema of server-sent events must describe one event")
+	}
+}
+
 func TestIgnoredFieldsAreNamed(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)

@@ -10,14 +10,19 @@ const (
 	notifyRuleBody = `{"name":"{n}","trigger":"task_failed","channels":["{channel}"]}`
 )
 
-func fillAdmin(w *world) {
+func newChannel(w *world) {
 	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	w.t.Cleanup(receiver.Close)
-	w.values["receiver"], w.values["dir"], w.values["other"] = receiver.Listener.Addr().String(), w.t.TempDir(), "other"
+	w.values["receiver"] = receiver.Listener.Addr().String()
+	w.create("channel", "/projects/{slug}/notifications/channels", channelBody)
+}
+
+func fillAdmin(w *world) {
+	w.values["dir"], w.values["other"] = w.t.TempDir(), "other"
 	w.NewProject("other")
 	w.create("person", "/people", personBody)
 	newKey(w, "", nil)
-	w.create("channel", "/projects/{slug}/notifications/channels", channelBody)
+	newChannel(w)
 	w.create("spare", "/projects/{slug}/notifications/channels", channelBody)
 	w.create("rule", "/projects/{slug}/notifications/rules", notifyRuleBody)
 }

@@ -4,4 +4,6 @@
 // Below each route, a line reads "fields: probes => outcome". A probe is the route's valid request with one change, usually the
 // value shown. "?name" is a query parameter, and $ in an outcome is the field's name. A success shows only its status. An error
 // in the standard envelope is abbreviated (see abbreviate); any other is shown in full.
+//
+// TestStatedLimits uses the same valid requests to try the limits that the OpenAPI document states.
 package contract

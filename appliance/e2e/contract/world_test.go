@@ -104,12 +104,14 @@ func (w *world) send(method, target, body string) (int, []byte) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusOK && strings.HasSuffix(req.URL.Path, "/stream") {
+		appliancetest.CheckResponse(w.t, resp, nil)
 		return resp.StatusCode, nil
 	}
 	answer, err := io.ReadAll(resp.Body)
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	appliancetest.CheckResponse(w.t, resp, answer)
 	return resp.StatusCode, answer
 }
 

@@ -3,14 +3,14 @@
 //
 //	json     the name, in a body or a query
 //	check    rules that this package enforces: required, min=N, max=N, enum=a|b
-//	limit    rules that the handler or its service enforces: the same, and bytes=N, each=N, type=object|array (of raw
-//	         JSON), nullable (a list or map of a response that can be null)
+//	limit    rules that the handler or its service enforces: the same, and bytes=N, each=N, eachbytes=N, type=object|array
+//	         (of raw JSON), nullable (a list or map of a response that can be null)
 //	msg      replaces the message for a broken check
 //	typemsg  replaces the message for a value of the wrong type
 //	doc      a description
 //
-// min and max bound a number, the characters of a string or the items of a list. each bounds the characters of a list's strings;
-// bytes bounds a string or a whole JSON value. An int has 32 bits. Null counts as absent, except in a Nullable.
+// min and max bound a number, the characters of a string or the items of a list. each bounds the characters of a list's strings,
+// eachbytes their bytes; bytes bounds a string or a whole JSON value. An int has 32 bits. Null counts as absent, except in a Nullable.
 // Problems are reported in the order of the fields, after unknown fields.
 package bind
 
@@ -40,13 +40,16 @@ type Rules struct {
 	Required    bool
 	Min, Max    *int64
 	Bytes, Each int64
+	EachBytes   int64
 	Enum        []string
 	Type        string
 	Nullable    bool
 }
 
 // OfItems are the rules for each item of a list.
-func (r Rules) OfItems() Rules { return Rules{Max: optional.Of(r.Each), Enum: r.Enum, Type: r.Type} }
+func (r Rules) OfItems() Rules {
+	return Rules{Max: optional.Of(r.Each), Bytes: r.EachBytes, Enum: r.Enum, Type: r.Type}
+}
 
 func (r Rules) admits(n int64) bool {
 	return (r.Min == nil || n >= *r.Min) && (r.Max == nil || n <= *r.Max)
@@ -137,6 +140,8 @@ func parseRules(sf reflect.StructField, tags ...string) (r Rules) {
 				r.Bytes = n
 			case key == "each" && err == nil && tag == "limit":
 				r.Each = n
+			case key == "eachbytes" && err == nil && tag == "limit":
+				r.EachBytes = n
 			default:
 				panic(fmt.Sprintf("field %s: unknown rule %q in its %s tag", sf.Name, rule, tag))
 			}

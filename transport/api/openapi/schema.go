@@ -60,6 +60,9 @@ func (c *Schemas) OfField(f bind.Field, use Use) *Schema {
 	if f.Stated.Bytes > 0 {
 		s.Extra = map[string]any{"x-max-bytes": f.Stated.Bytes}
 	}
+	if f.Stated.EachBytes > 0 {
+		s.Items.Extra = map[string]any{"x-max-bytes": f.Stated.EachBytes}
+	}
 	return s
 }
 

@@ -113,7 +113,7 @@ type NewSSHLogin struct {
 	Host    string `json:"host" check:"required" limit:"min=1,max=253"`
 	User    string `json:"user" check:"required" limit:"min=1,max=64"`
 	HostKey string `json:"host_key" check:"required" limit:"bytes=4096" doc:"Type and base64"`
-	Key     string `json:"key,omitzero" limit:"bytes=128" doc:"Name of an [[ssh_key]] of the target; default: its only one"`
+	Key     string `json:"key,omitzero" limit:"bytes=63" doc:"Name of an [[ssh_key]] of the target; default: its only one"`
 	Port    int    `json:"port,omitzero" check:"min=1,max=65535" msg:"must be 1 to 65535" typemsg:"must be an integer" doc:"Default 22"`
 }
 
@@ -134,7 +134,7 @@ type NewPreview struct {
 	Refresh           bool `json:"refresh,omitzero" doc:"Makes a transfer update the copy at its destination"`
 	AllowUnchecked    bool `json:"allow_unchecked,omitzero" doc:"Evict even if the daemon is too old to check the source"`
 
-	Files     []string  `json:"files,omitempty" check:"max=100" limit:"each=4096" doc:"Globs over whole paths; ** matches directories"`
+	Files     []string  `json:"files,omitempty" check:"max=100" limit:"eachbytes=4096" doc:"Globs over whole paths; ** matches directories"`
 	Source    JobSource `json:"source" limit:"required"`
 	Target    JobTarget `json:"target,omitzero" doc:"Required, except to adopt"`
 	Route     UUID      `json:"route,omitzero" doc:"Required to transfer"`
@@ -175,8 +175,8 @@ type JobPolicies struct {
 	Quiesce               QuiescePolicy       `json:"quiesce,omitzero"`
 	Activation            ActivationPolicy    `json:"activation,omitzero"`
 	Cleanup               CleanupPolicy       `json:"cleanup,omitzero"`
-	StageMethods          []MaterializeMethod `json:"stage_methods,omitzero" check:"max=16"`
-	MaterializeMethods    []MaterializeMethod `json:"materialize_methods,omitzero" check:"max=16"`
+	StageMethods          []MaterializeMethod `json:"stage_methods,omitzero" check:"max=16" limit:"max=4,enum=hardlink|reflink|copy|copy_sparse"`
+	MaterializeMethods    []MaterializeMethod `json:"materialize_methods,omitzero" check:"max=16" limit:"max=5,enum=hardlink|reflink|copy|copy_sparse|rename"`
 	KeepFreeBytes         *int64              `json:"keep_free_bytes,omitzero" check:"min=1"`
 	TrashRetentionSeconds *TrashRetention     `json:"trash_retention_seconds,omitzero" check:"min=0" limit:"max=7776000"`
 }
@@ -231,9 +231,9 @@ type JobResolution struct {
 // ResourceFilter selects the resources that match an entry of every list that is not empty.
 type ResourceFilter struct {
 	All        bool     `json:"all,omitempty" doc:"Excludes the other fields"`
-	Labels     []string `json:"labels,omitempty" check:"max=32" limit:"each=4096"`
-	Categories []string `json:"categories,omitempty" check:"max=32" limit:"each=4096"`
-	Paths      []string `json:"paths,omitempty" check:"max=500" limit:"each=4096" doc:"ROOT/DIR; * matches any part of a name"`
+	Labels     []string `json:"labels,omitempty" check:"max=32" limit:"eachbytes=4096"`
+	Categories []string `json:"categories,omitempty" check:"max=32" limit:"eachbytes=4096"`
+	Paths      []string `json:"paths,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"ROOT/DIR; * matches any part of a name"`
 }
 
 // HasTerms reports whether any list has an entry.

@@ -13,7 +13,7 @@ type NewRoomAgent struct {
 	Description     string  `json:"description,omitzero" limit:"bytes=16384"`
 	Type            string  `json:"type,omitzero" limit:"enum=claude-code|codex|opencode|antigravity|cursor"`
 	ConnectionModel string  `json:"connection_model,omitzero" limit:"enum=session_addressable|session_passive|auto_session|always_on"`
-	DisplayName     *string `json:"display_name,omitzero" limit:"min=1,max=200"`
+	DisplayName     *string `json:"display_name,omitzero" limit:"max=200"`
 	IconURL         *string `json:"icon_url,omitzero" limit:"bytes=2048" doc:"An http or https URL"`
 	OwnerID         UUID    `json:"owner_id,omitzero" doc:"Default: the caller, or the operator user for a non-personal key"`
 	Open            bool    `json:"open,omitzero" doc:"Let everybody address it"`

@@ -89,7 +89,7 @@ func (v *Validator) checkBody(at string, response openapi.Response, mediaType st
 	if !ok {
 		return fmt.Errorf("media type %q is not documented", mediaType)
 	}
-	if media.Schema.Format == "binary" {
+	if media.Schema.Format == "binary" || mediaType == "text/event-stream" {
 		return nil
 	}
 	v.mu.Lock()
