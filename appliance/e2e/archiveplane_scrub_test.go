@@ -93,7 +93,7 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 		found := c.Copies[1].Scrub.EndedAt.Std()
 		r.clock.By(2 * time.Minute) // messages are collected for a while
 		r.vault.clock.By(2 * time.Minute)
-		told("rotten files", r.vault.ID.String())
+		told("corrupt files", r.vault.ID.String())
 		r.listed("system_trouble", r.vault.ID.String(), true)
 		if _, status := r.Admin("GET", "/status", nil); !strings.Contains(string(status), name+"/b/c is corrupt") {
 			t.Errorf("the status does not name the file: %s", status)

@@ -20,7 +20,7 @@ func TestRefusalNamesTheLimitAndItsSetting(t *testing.T) {
 	}))
 	bot := enlist(s, "bot")
 	room, own := seats(s, "plaza", bot), "/agents/"+bot.AgentID.String()
-	huge := strings.Repeat("x", 5<<20)
+	huge := strings.Repeat("x", 17<<20)
 	part := func(name string, size int) string {
 		return "--b\r\nContent-Disposition: form-data; name=" + name + "; filename=a\r\n\r\n" + huge[:size] + "\r\n--b--\r\n"
 	}
@@ -30,11 +30,11 @@ func TestRefusalNamesTheLimitAndItsSetting(t *testing.T) {
 		chunked        bool
 		limit, setting string
 	}{
-		{"/api/v1/projects/default/commands", huge, false, "8192", "server.max_payload_size"},
+		{"/api/v1/projects/default/agents", huge, false, "8192", "server.max_payload_size"},
 		{"/api/v1/jobs", huge[:8193], true, "8192", "server.max_payload_size"},
 		{"/gateway/auth/login", huge, false, "8192", "server.max_payload_size"},
-		{"/api/v1/projects/default/schedules:import", huge, false, "4194304", "server.max_payload_size"},
-		{"/api/v1" + bulkPath, huge, false, "4194304", "server.max_payload_size"},
+		{"/api/v1/projects/default/schedules:import", huge, false, "16777216", "server.max_payload_size"},
+		{"/api/v1" + bulkPath, huge, false, "16777216", "server.max_payload_size"},
 		{eventsPath, huge, false, "16384", "server.events_body_limit"},
 		{eventsPath + "/", huge, false, "16384", "server.events_body_limit"},
 		{"/mcp", huge, false, "1024", "room.message_size"},

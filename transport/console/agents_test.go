@@ -35,7 +35,7 @@ func TestAgentFromMintingToRevoking(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admin.get(one+"/setup").shows("Waiting for web", "No connection was refused").lacks(env["TOKEN"], env["HMAC_SECRET"], "caller was refused", "web was refused")
+	admin.get(one+"/setup").shows("Waiting for web", "No failed connection attempts").lacks(env["TOKEN"], env["HMAC_SECRET"], "caller was refused", "web was refused")
 	if _, err := agentclient.DialWS(t.Context(), agentclient.Config{URL: env["BRAIN_URL"], Token: secret.NewText("mistyped"), ProjectSecret: key}); err == nil {
 		t.Fatal("a wrong token was taken")
 	}

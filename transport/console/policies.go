@@ -118,7 +118,7 @@ func lost(d shape.PolicyDecision) bool { return d.Verdict == "unmet" && d.Copies
 
 func changePolicy(verb, said string) handler {
 	return func(v *visit) (*page, error) {
-		return done(v.url("policies", v.PathValue("id")), said), v.call(http.MethodPost, v.policyPath(verb), shape.NoFields{}, nil)
+		return done(v.url("policies", v.PathValue("id")), said), v.call(http.MethodPost, v.policyPath(verb), nil, nil)
 	}
 }
 

@@ -269,8 +269,8 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		case s.GetProblem() != "":
 			return problemf("no copy is intact: at %s, %s", x.Daemon, s.GetProblem())
 		case s.GetPartialSelection() && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
-			return problemf("only some files are selected at %s, and a partial copy does not count; `signalbox jobs transfer SOURCE "+
-				"RESOURCE TARGET` copies it", x.Daemon)
+			return problemf("only some files are selected at %s, and a partial copy does not count; "+
+				"`signalbox jobs transfer SOURCE RESOURCE TARGET` copies it", x.Daemon)
 		}
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
