@@ -29,7 +29,10 @@ func (r daemonRouteRow) Status() string {
 
 func daemonRoutesPage(v *visit) (*page, error) {
 	var rows []daemonRouteRow
-	q := shape.RoutesQuery{IncludeRemoved: v.value("include_removed") == "true"}
+	var q shape.RoutesQuery
+	if err := v.readQuery(&q, "include_removed"); err != nil {
+		return nil, err
+	}
 	if err := v.get(apiQuery("/routes", q), &rows); err != nil {
 		return nil, err
 	}

@@ -173,7 +173,10 @@ func revokeKeyForm(v *visit) (*form, error) {
 		Text: []string{"Whatever uses this key stops working at once. This cannot be undone.",
 			"Webhooks, schedules, policies and whatever else it set up stay active. If there are any, you can disable them next."},
 		Do: func() (*page, error) {
-			q := shape.RevokeKeyQuery{HandOver: v.value("hand_over") == "true"}
+			var q shape.RevokeKeyQuery
+			if err := v.readQuery(&q, "hand_over"); err != nil {
+				return nil, err
+			}
 			if err := v.call(http.MethodDelete, apiQuery(path("api-keys", id), q), nil, nil); err != nil {
 				return nil, err
 			}

@@ -161,8 +161,11 @@ func deleteScheduleForm(v *visit) (*form, error) {
 	}
 	f.Do = func() (*page, error) {
 		var asked shape.Asked
-		how := bind.Values(shape.DeleteScheduleQuery{Forget: v.value("forget") == "true"})
-		if err := v.call(http.MethodDelete, withQuery(v.api("schedules", s.ID), how), nil, &asked); err != nil {
+		var q shape.DeleteScheduleQuery
+		if err := v.readQuery(&q, "forget"); err != nil {
+			return nil, err
+		}
+		if err := v.call(http.MethodDelete, apiQuery(v.api("schedules", s.ID), q), nil, &asked); err != nil {
 			return nil, err
 		}
 		if asked.Pending {
