@@ -14,7 +14,7 @@ import (
 )
 
 func batchRoutes() []route {
-	return archiveSection("Archive batches and their queue").of(
+	return archiveSection("Archive batches").of(
 		route{at: "POST /batches", id: "previewBatch", op: withBody[deferred[shape.NewBatch], shape.Batch]((*API).previewBatch),
 			status: 202, bodyOptional: true, minBodyLimit: 4 << 20,
 			about: "Create a batch and start its preview. The options are those of a single job. 503 while a daemon is offline."},

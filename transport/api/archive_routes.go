@@ -14,7 +14,7 @@ func archiveSection(title string) section {
 }
 
 func daemonRoutes() []route {
-	return archiveSection("Daemons and their inventory").of(
+	return archiveSection("Daemons").of(
 		route{at: "GET /archive/resolve", id: "resolveArchiveName",
 			op: withQuery[deferred[shape.ArchiveResolveQuery], shape.Matches]((*API).resolveArchive),
 			about: "Look up a name or an id prefix in the archive. Returns at most 10 matches, and partial ones only if nothing matches " +

@@ -13,7 +13,7 @@ import (
 )
 
 func fireRoutes() []route {
-	return section{title: "Fires", resource: "schedules", readers: access.Viewer}.of(
+	return section{title: "Scheduled runs", resource: "schedules", readers: access.Viewer}.of(
 		route{at: "GET /projects/{slug}/fires", id: "listFires", op: withQuery[shape.FiresQuery, paged[shape.Fire]]((*API).listFires),
 			about: "List scheduled runs, newest first."},
 		route{at: "GET /projects/{slug}/fires/{id:uuid}", id: "getFire", op: noInput[shape.Fire]((*API).getFire),

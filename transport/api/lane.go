@@ -27,11 +27,11 @@ func search[R any](ctx context.Context, l lane, read func() (R, error)) (r R, er
 	select {
 	case l <- struct{}{}:
 	case <-ctx.Done():
-		return r, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before it was read")
+		return r, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was cancelled before it was read")
 	}
 	defer func() { <-l }()
 	if ctx.Err() != nil { // gone while it waited: its turn is the next one's
-		return r, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was given up before it was read")
+		return r, fault.Wrap(fault.Canceled, context.Cause(ctx), "the request was cancelled before it was read")
 	}
 	return read()
 }

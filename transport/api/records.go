@@ -18,7 +18,7 @@ import (
 func recordRoutes() []route {
 	const base = "/projects/{slug}"
 	const oneTask = base + "/tasks/{engine}/{task_id}"
-	return section{title: "Events, tasks, workers, queues", resource: "tasks", readers: access.Viewer, writers: access.Operator}.of(
+	return section{title: "Tasks", resource: "tasks", readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET " + base + "/events", id: "listEvents", resource: "events",
 			op: withQuery[deferred[shape.EventsQuery], paged[shape.Event]]((*API).listEvents), about: "List events, newest first."},
 		route{at: "GET " + base + "/events/stream", id: "streamEvents", resource: "events",

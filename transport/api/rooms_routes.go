@@ -60,7 +60,7 @@ func roomsRoutes() []route {
 }
 
 func saidRoutes() []route {
-	return section{title: "Messages of rooms", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Operator}.of(
+	return section{title: "Messages", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /rooms/{id:late-uuid}/messages", id: "listMessages",
 			op:    withQuery[deferred[shape.MessagesQuery], shape.ItemPage]((*API).listItems),
 			about: "List a room's messages, oldest first. Without `after` or `before`, returns the newest page."},
@@ -92,7 +92,7 @@ func saidRoutes() []route {
 }
 
 func roomAgentRoutes() []route {
-	return section{title: "Agents of rooms", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Admin}.of(
+	return section{title: "Room agents", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Admin}.of(
 		route{at: "GET /room-agents", id: "listRoomAgents",
 			op: withQuery[shape.RoomAgentsQuery, []shape.RoomAgent]((*API).listRoomAgents), about: "List room agents by name."},
 		route{at: "POST /room-agents", id: "registerRoomAgent",
@@ -124,7 +124,7 @@ func roomAgentRoutes() []route {
 }
 
 func connectionRoutes() []route {
-	return section{title: "Connections of room agents", where: everywhere, resource: roomsResource,
+	return section{title: "Room connections", where: everywhere, resource: roomsResource,
 		readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /connections", id: "listConnections",
 			op:    withQuery[shape.ConnectionsQuery, []shape.Connection]((*API).listConnections),
@@ -137,7 +137,7 @@ func connectionRoutes() []route {
 }
 
 func peopleRoutes() []route {
-	return section{title: "People", where: everywhere, resource: "users", readers: access.Viewer, writers: access.Admin}.of(
+	return section{title: "Users", where: everywhere, resource: "users", readers: access.Viewer, writers: access.Admin}.of(
 		route{at: "GET /people", id: "listUsers", op: withQuery[shape.UsersQuery, []shape.Person]((*API).listPeople),
 			about: "List users."},
 		route{at: "POST /people", id: "createUser", op: withBody[shape.NewUser, shape.Person]((*API).createPerson),

@@ -24,7 +24,7 @@ const (
 		"connections addressable owner_only open_command reacts_to deaf policy key_set_at created_at updated_at"
 )
 
-// TestRoomShapes holds the answers to the shapes that docs/api.md tells.
+// TestRoomShapes holds the answers to the shapes of the API reference.
 func TestRoomShapes(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)

@@ -26,7 +26,7 @@ func setupRoutes() []route {
 		listed   = " It has [what is still active](security.md#what-they-set-up), also after its creator was revoked or disabled."
 		disabled = " Each item also needs the permission of its own route. The response lists what is left and what was disabled."
 	)
-	return section{title: "What a key or user set up", where: everywhere, readers: access.Admin, writers: access.Admin}.of(
+	return section{title: "Setups", where: everywhere, readers: access.Admin, writers: access.Admin}.of(
 		route{at: "GET /api-keys/{id:uuid}/setups", id: "listAPIKeySetups", op: list((*API).keyName),
 			where: own, resource: "auth", about: "List what an API key set up." + listed},
 		route{at: "POST /api-keys/{id:late-uuid}/setups/disable", id: "disableAPIKeySetups", op: disable((*API).keyName),

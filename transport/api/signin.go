@@ -10,7 +10,7 @@ import (
 )
 
 func signInRoutes() []route {
-	return section{title: "Sessions, invitations and links", where: everywhere, resource: "auth", readers: access.Admin, writers: access.Admin}.of(
+	return section{title: "Sign-in", where: everywhere, resource: "auth", readers: access.Admin, writers: access.Admin}.of(
 		route{at: "POST /console-links", id: "createConsoleLink", status: 201, local: true, bodyOptional: true,
 			op: withBody[deferred[shape.NewConsoleLink], shape.OneTimeLink]((*API).createConsoleLink),
 			about: "Create a sign-in link. It works once within 15 minutes, and signs in as the machine's administrator " +

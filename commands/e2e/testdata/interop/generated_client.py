@@ -5,8 +5,8 @@ import os
 from signalbox_client import AuthenticatedClient, models
 from signalbox_client.api.agents import list_agents
 from signalbox_client.api.commands import retry_task
-from signalbox_client.api.events_tasks_workers_queues import list_tasks
 from signalbox_client.api.projects import create_project
+from signalbox_client.api.tasks import list_tasks
 
 
 def main() -> None:
