@@ -118,7 +118,7 @@ func newNotificationsRetryCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry NOTIFICATION",
 		Short: "Send a dead notification again",
-		Long: `Send a dead notification again, with a fresh set of attempts. It keeps its id, so a receiver can detect duplicates.`,
+		Long:  `Send a dead notification again, with a fresh set of attempts. It keeps its id, so a receiver can detect duplicates.`,
 		Example: `  signalbox notifications retry 4f1c
   signalbox notifications retry 4f1c --json`,
 		Args: cobra.ExactArgs(1),

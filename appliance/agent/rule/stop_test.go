@@ -19,8 +19,8 @@ func TestStoppedRuleRetriesNothing(t *testing.T) {
 	}
 	for why, stop := range map[string]func(*rig, Shown) error{
 		"the rule was disabled": update(Change{"is_enabled": false}),
-		"the rule was changed":    update(Change{"queue": "other"}),
-		"the rule was deleted":    func(r *rig, made Shown) error { return r.Delete(r.t.Context(), admin, r.project.No, made.ID) },
+		"the rule was changed":  update(Change{"queue": "other"}),
+		"the rule was deleted":  func(r *rig, made Shown) error { return r.Delete(r.t.Context(), admin, r.project.No, made.ID) },
 	} {
 		t.Run(why, func(t *testing.T) {
 			r := newRig(t)
