@@ -188,7 +188,7 @@ func (rt route) describeBody(schemas *openapi.Schemas) *openapi.RequestBody {
 
 func (rt route) describeResponse(schemas *openapi.Schemas, status int) openapi.Response {
 	r := openapi.Response{Description: http.StatusText(status), Headers: map[string]openapi.Parameter{}, Content: map[string]openapi.Media{}}
-	if rt.lenient || rt.op.query != nil {
+	if rt.write || rt.op.query != nil {
 		r.Headers[shape.IgnoredFieldsHeader] = openapi.Parameter{Ref: "#/components/headers/" + shape.IgnoredFieldsHeader}
 	}
 	if status == http.StatusNoContent || status == http.StatusNotModified {

@@ -85,3 +85,13 @@ func TestIgnoredFieldsAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestRouteWithoutABodyNamesTheFieldsThatItGot(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	for body, want := range map[string]string{`{"dry_run":true}`: "dry_run", "": "", "[1]": "", "no JSON \xff": ""} {
+		if got := g.ok(204, "DELETE", "/projects/two", body, nil).header.Get(shape.IgnoredFieldsHeader); got != want {
+			t.Errorf("%q: %q, want %q", body, got, want)
+		}
+	}
+}

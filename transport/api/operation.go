@@ -79,6 +79,11 @@ func (c *call) bindInputs(a *API, query, body any) error {
 			return err
 		}
 	}
+	if c.route.op.body == nil && c.ContentLength > 0 {
+		if err := c.ignoreBody(); err != nil {
+			return err
+		}
+	}
 	if c.route.find != nil {
 		if err := c.route.find(a, c); err != nil {
 			return err

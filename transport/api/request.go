@@ -77,14 +77,32 @@ func (c *call) decode(part string, into any) *checks {
 		k.Result = bind.Body(doc.Root(), into, c.route.lenient)
 		doc.Release()
 	}
-	if len(k.Ignored) > 0 {
-		names := c.w.Header().Values(shape.IgnoredFieldsHeader)
-		for _, name := range k.Ignored {
-			names = append(names, url.PathEscape(name))
-		}
-		c.w.Header().Set(shape.IgnoredFieldsHeader, strings.Join(names, ", "))
-	}
+	c.reportIgnored(k.Ignored)
 	return k
+}
+
+func (c *call) reportIgnored(fields []string) {
+	if len(fields) == 0 {
+		return
+	}
+	names := c.w.Header().Values(shape.IgnoredFieldsHeader)
+	for _, name := range fields {
+		names = append(names, url.PathEscape(name))
+	}
+	c.w.Header().Set(shape.IgnoredFieldsHeader, strings.Join(names, ", "))
+}
+
+// ignoreBody names the fields that were sent to a route that takes no body. Such a route accepts any bytes, JSON or not.
+func (c *call) ignoreBody() error {
+	text, err := readBytes(c.Request)
+	if err != nil {
+		return err
+	}
+	if doc, err := rawjson.Parse(text); err == nil {
+		defer doc.Release()
+		c.reportIgnored(bind.Body(doc.Root(), &none{}, true).Ignored)
+	}
+	return nil
 }
 
 // parseBody reads a JSON object, which the caller releases.
@@ -107,14 +125,23 @@ func (c *call) parseBody() (*rawjson.Doc, error) {
 	return doc, nil
 }
 
-// readBody reads the whole body, which the transport has capped, as UTF-8.
-func readBody(r *http.Request) ([]byte, error) {
+// readBytes reads the whole body, which the transport has capped.
+func readBytes(r *http.Request) ([]byte, error) {
 	if r.Body == nil {
 		return nil, nil
 	}
 	b, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err, "the request body broke off")
+	}
+	return b, nil
+}
+
+// readBody reads the whole body as UTF-8.
+func readBody(r *http.Request) ([]byte, error) {
+	b, err := readBytes(r)
+	if err != nil {
+		return nil, err
 	}
 	if b, err = input.Decode(b); err != nil {
 		return nil, invalidBody("json_invalid", err.Error())

@@ -25,7 +25,7 @@ var answer = regexp.MustCompile(`\bresp?\.Body\b`)
 
 // ownReaders are the packages, and the functions as "package:name", that may use a rawReader, by the reason why.
 var ownReaders = map[string][]string{
-	"hands the bytes to this package": {"appliance/kit/input", "appliance:readSecret", "transport/api:readBody", "transport/roomhttp:ReadJSON",
+	"hands the bytes to this package": {"appliance/kit/input", "appliance:readSecret", "transport/api:readBytes", "transport/roomhttp:ReadJSON",
 		"transport/roomhttp:text", "transport/roommcp:decodeBody"},
 	"keeps what older versions stored working": {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":  {"transport/rsync:environment"},

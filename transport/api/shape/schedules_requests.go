@@ -98,7 +98,7 @@ type SchedulesQuery struct {
 // SchedulePreviewQuery is a timing to preview.
 type SchedulePreviewQuery struct {
 	Kind       *string `json:"kind" check:"min=1,max=4096" limit:"enum=cron|interval|clocked"`
-	Expression *string `json:"expression" check:"min=1,max=4096" limit:"max=1024"`
+	Expression *string `json:"expression" check:"min=1,max=4096" limit:"max=1024" doc:"Required without schedule_id"`
 	Timezone   *string `json:"timezone" check:"min=1,max=4096"`
 	DayRule    *string `json:"day_rule" check:"enum=either|both"`
 	ScheduleID UUID    `json:"schedule_id" doc:"Supplies the parameters that are left out"`
