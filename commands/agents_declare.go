@@ -14,9 +14,9 @@ func newAgentsDeclareCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "declare-engines AGENT [ENGINE[,ENGINE]...]",
 		Short: "Declare the engines of an agent that reports none, so that fires are routed to it",
-		Long: `Declare the engines of an agent that reports none, so that fires of schedules are routed to it.
+		Long: `Declare the engines of an agent that reports none, so that scheduled runs are routed to it.
 
-An agent tells its engines when it connects over WebSocket. One that connects over long-poll alone never does, and no fire is
+An agent reports its engines when it connects over WebSocket. One that connects over long-poll alone never does, and no run is
 routed to it unless its engines are declared. Declared engines count only while the agent reports none, and an online
 agent that reports the engine is always preferred. Without engines the command shows what is declared.`,
 		Example: `  signalbox agents declare-engines web-1 celery,rq

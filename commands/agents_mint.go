@@ -25,7 +25,7 @@ func newAgentsMintCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "mint NAME",
 		Aliases: []string{"create"},
-		Short:   "Create an agent and print the environment it connects with",
+		Short:   "Create an agent and print the environment it connects with (alias: create)",
 		Long: `Create an agent and print its environment: as lines to paste into a shell, or with --format env as NAME=VALUE lines for
 the EnvironmentFile of a unit or the env file of a container.
 

@@ -51,7 +51,7 @@ func newManifestVerifyCommand(opts *options) *cobra.Command {
 		Use:   "verify DIR",
 		Short: "Read a whole job directory and compare it with its manifest",
 		Long: `Read a whole job directory and compare it with its manifest: the marker, the manifest, and every byte of payload and of what goes
-with it. It needs no server and changes nothing. Names that the manifest does not list are told and are no fault. The exit code
+with it. It needs no server and changes nothing. Names that the manifest does not list are reported but are not errors. The exit code
 is 0 when all is right, and 1 when anything is not.`,
 		Example: `  signalbox manifest verify /srv/incoming/jobs/0193a2b4-c5d6-7000-8000-000000000001.1
   signalbox manifest verify . --json`,

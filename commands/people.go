@@ -21,7 +21,7 @@ func newPeopleCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "people",
 		Aliases: []string{"users"},
-		Short:   "Manage users and their passwords",
+		Short:   "Manage users and their passwords (alias: users)",
 		Long: `Manage users and their passwords. Users post in rooms, own agents, and sign in with their
 email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 		Example: `  signalbox people create ben@example.com --name Ben

@@ -35,7 +35,7 @@ func newRegistrationKeysMintCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "mint [LABEL]",
 		Aliases: []string{"create"},
-		Short:   "Create a registration key and print it once",
+		Short:   "Create a registration key and print it once (alias: create)",
 		Long: `Create a registration key. The key is printed once on stdout, or with --out written to a new file that only its owner can
 read; everything else goes to stderr.`,
 		Example: `  signalbox roomagents keys mint laptop --out registration.key

@@ -54,7 +54,7 @@ func newOptions(stdio Stdio, assets Assets) *options {
 
 func (o *options) execute(ctx context.Context, args []string) int {
 	root := newRootFor(o, args)
-	root.SetArgs(args)
+	root.SetArgs(topicAlone(args))
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
 		// A flag that cannot be read ends the reading: --json may stand behind it.

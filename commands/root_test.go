@@ -35,13 +35,15 @@ func TestFamiliarWordsSuggestACommand(t *testing.T) {
 	t.Parallel()
 	root := Tree()
 	for word, want := range map[string]string{
-		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer", "move": "jobs transfer",
+		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer", "move": "jobs transfer --evict-after", "user": "users",
 		"torrents": "inventory", "cron": "schedules", "webhook": "notifications channels", "rollback": "upgrade rollback",
 	} {
-		if code, _, stderr := executeWithoutEnv(t, word); code != ExitUsage || !strings.Contains(stderr, "did you mean "+want+"?") {
-			t.Errorf("%s: exit code %d: %s", word, code, stderr)
+		for _, args := range [][]string{{word}, {word, "a", "--yes"}, {word, "--help"}, {"help", word}} {
+			if code, _, stderr := executeWithoutEnv(t, args...); code != ExitUsage || !strings.Contains(stderr, "did you mean "+want+"?") {
+				t.Errorf("%s: exit code %d: %s", args, code, stderr)
+			}
 		}
-		if _, rest, err := root.Find(strings.Fields(want)); err != nil || len(rest) > 0 {
+		if cmd, rest, err := root.Find(strings.Fields(want)); err != nil || cmd.ParseFlags(rest) != nil || cmd.Flags().NArg() > 0 {
 			t.Errorf("%q is not a command", want)
 		}
 	}

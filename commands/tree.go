@@ -3,6 +3,7 @@ package commands
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -83,11 +84,21 @@ var commandsByTopic = map[string]string{
 	"login":    "console link",
 	"archive":  "jobs transfer",
 	"copy":     "jobs transfer",
-	"move":     "jobs transfer",
+	"move":     "jobs transfer --evict-after",
+	"user":     "users",
 	"torrents": "inventory",
 	"cron":     "schedules",
 	"webhook":  "notifications channels",
 	"rollback": "upgrade rollback",
+}
+
+// topicAlone drops what surrounds such a word, so that neither an unknown flag nor a request for help hides the suggestion.
+func topicAlone(args []string) []string {
+	i := slices.IndexFunc(args, func(arg string) bool { return arg != "help" })
+	if i >= 0 && commandsByTopic[strings.ToLower(args[i])] != "" {
+		return args[i : i+1]
+	}
+	return args
 }
 
 // newRootCommand is the whole tree.

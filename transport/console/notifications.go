@@ -102,7 +102,7 @@ func (s *notifySetup) lead() string {
 	case len(failing) > 0:
 		return "Messages are not getting through to " + strings.Join(failing, ", ") + "."
 	case active == 0:
-		return "No rule is active, so nobody is notified when something goes wrong."
+		return "No notification rule is active, so only automation rules can notify anybody."
 	}
 	return count(active, "rule is", "rules are") + " active."
 }

@@ -213,7 +213,7 @@ func (d Definition) with(c Change) (Definition, error) {
 		}
 	}
 	if d.Action == Tell && len(d.Channels) == 0 {
-		return d, fault.Field("channels", "is required for the action tell")
+		return d, fault.Field("channels", "is required for the action notify (tell)")
 	}
 	if (d.Action == GrowPool || d.Action == RestartWorker) && !d.fitsEngine("celery") {
 		return d, fault.Field("engine", "must fit celery for the action %s", d.Action)

@@ -59,7 +59,7 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 		return nil, fault.New(fault.Conflict, "no file is corrupt, but some are missing or differ in size; move those that differ away, "+
 			"then copy the missing files with `signalbox jobs transfer SOURCE RESOURCE TARGET`")
 	case rotten == nil:
-		return nil, fault.New(fault.Conflict, "no rotten file is known there, so there is nothing to mend; `signalbox copies scrub CONTENT` looks for rot")
+		return nil, fault.New(fault.Conflict, "no corrupt file is known there, so there is nothing to repair; `signalbox copies scrub CONTENT` checks for bit rot")
 	case !rotten.CanScrub:
 		return nil, Unable(rotten.Daemon)
 	}
