@@ -2,7 +2,6 @@ package api
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -80,13 +79,7 @@ func (c *call) checkRetryFilter(payload []byte) error {
 
 // reportIgnoredFilters names unknown filter keys in the response, because a misspelt one selects more tasks than intended.
 func (c *call) reportIgnoredFilters(keys []string) {
-	names := c.w.Header().Values(shape.IgnoredFieldsHeader)
-	for _, key := range keys {
-		names = append(names, "filter."+url.PathEscape(key))
-	}
-	if len(keys) > 0 {
-		c.w.Header().Set(shape.IgnoredFieldsHeader, strings.Join(names, ", "))
-	}
+	c.reportIgnored(each(keys, func(key *string) string { return "filter." + *key }))
 }
 
 // respondOrBadFilter writes a handler's result, with 400 instead of 422 for an invalid filter (agents E.9). It returns other errors.

@@ -25,7 +25,7 @@ func TestNotificationsFromFirstRuleToDeletion(t *testing.T) {
 	v, operator, viewer := signedIn(t, s, "admin"), signedIn(t, s, "operator"), signedIn(t, s, "viewer")
 	const all, channels, rules = "/p/default/notifications", "/p/default/notifications/channels", "/p/default/notifications/rules"
 	for _, tab := range []string{all, channels, rules} {
-		viewer.get(tab).shows("No channels yet", "nobody is notified").lacks("Add channel")
+		viewer.get(tab).shows("No channels yet", "No notification rule is active").lacks("Add channel")
 	}
 
 	// Without a channel, the way to a rule leads through making one.
@@ -33,7 +33,7 @@ func TestNotificationsFromFirstRuleToDeletion(t *testing.T) {
 	p = v.fillIn(p, "name", hostile, "settings.url", "ftp://x").is(http.StatusUnprocessableEntity, "Must begin with https://")
 	p = v.fillIn(p, "settings.url", receiver.URL+"/hidden-token").shows("whsec_")
 	p = v.fillIn(v.choose(p, "Continue")).shows("1 rule is active", "A task fails: mail.send · to "+hostile)
-	p = v.choose(v.choose(p, "Disable").shows("nobody is notified"), "Undo").shows("1 rule is active")
+	p = v.choose(v.choose(p, "Disable").shows("No notification rule is active"), "Undo").shows("1 rule is active")
 	for _, trigger := range notify.Triggers() {
 		p = v.fillIn(v.choose(p, "Edit"), "name", hostile, "trigger", string(trigger), "pattern", "").shows().lacks("mail.send")
 		if !strings.Contains(v.choose(p, "Edit").html, `value="`+string(trigger)+`" selected`) {
