@@ -23,7 +23,7 @@ type options struct {
 	now    func() time.Time
 	out    *printer
 
-	ignoredFields sync.Map // lists of ignored fields that a warning has named
+	ignoredFields *sync.Map // lists of ignored fields that a warning has named
 
 	json           bool
 	configFile     string
@@ -47,7 +47,7 @@ func Execute(ctx context.Context, args []string, stdio Stdio, assets Assets) int
 func Tree() *cobra.Command { return newRootCommand(newOptions(Stdio{}, Assets{})) }
 
 func newOptions(stdio Stdio, assets Assets) *options {
-	opts := &options{stdio: stdio, assets: assets, now: time.Now, retryDelay: 500 * time.Millisecond}
+	opts := &options{stdio: stdio, assets: assets, now: time.Now, retryDelay: 500 * time.Millisecond, ignoredFields: &sync.Map{}}
 	opts.out = &printer{stdio: stdio, opts: opts}
 	return opts
 }
