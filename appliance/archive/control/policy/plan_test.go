@@ -156,7 +156,7 @@ func TestPlan(t *testing.T) {
 		step, why string
 	}{
 		{"new content", func(*scene) {}, Due, "transfer box>attic", "there must be a copy on attic"},
-		{"two copies, none where it must be", func(s *scene) { s.copied(cellar) }, Due, "transfer box>attic", "attic must"},
+		{"two copies, none where it must be", func(s *scene) { s.copied(cellar) }, Due, "transfer box>attic", "a copy on attic"},
 		{"still seeding", func(s *scene) { s.copied(attic) }, Met, "-", "seeded 10 days of 30 days, ratio 3 of 2"},
 		{"ratio just short", func(s *scene) { s.ripe(); s.film.Copies[0].Summary.Seeding.Ratio = 1.999 }, Met, "-", "ratio 1.99 of 2"},
 		{"seeding unknown", func(s *scene) { s.ripe(); s.film.Copies[0].Summary.Seeding = nil }, Met, "-", "no torrent client"},
@@ -198,7 +198,7 @@ func TestPlan(t *testing.T) {
 			s.ripe()
 			s.giveUp(box)
 			s.policies[0].Rule, s.policies[0].UpdatedAt = Rule{Source: idOf(attic), Copies: 2, On: at(box)}, s.now.Add(time.Second)
-		}, Due, "transfer attic>box", "box must"},
+		}, Due, "transfer attic>box", "a copy on box"},
 		{"lost after the source", func(s *scene) { s.ripe(); s.giveUp(box); s.contents = nil }, Unmet, "-", "no daemon lists it"},
 		{"taken back by a person", func(s *scene) { s.ripe(); s.tried(evict, attic, batch.Cancelled, 90*day) }, Waiting, "-", "undone"},
 		{"a job has it", func(s *scene) { s.ripe(); s.open["film0"] = openJob{} }, Waiting, "-", "working on it"},
