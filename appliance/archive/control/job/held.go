@@ -79,10 +79,15 @@ func (jt *jobTx) endedAtSource() string {
 	}
 	const how = "it has purged the trash, or a user has restored the content or resolved the job."
 	daemon := jt.peers[jt.row.SourceNo].Name
+	completed := func(p *decide.Participant) bool {
+		return p != nil && p.Reported != nil && p.Reported.State == stateCompleted
+	}
+	// A backup may be older than the commit. If the target then reports first, the job is held before the source is asked.
+	committed := jt.row.Committed || completed(jt.view.Party(pb.ParticipantRole_PARTICIPANT_ROLE_TARGET))
 	switch {
-	case p.Reported != nil && p.Reported.State == stateCompleted:
+	case completed(p):
 		return "Daemon " + daemon + " has ended the job: " + how
-	case p.Absent && jt.row.Committed:
+	case p.Absent && committed:
 		return "Daemon " + daemon + " no longer lists the job. Unless its own database was lost, " + how
 	}
 	return ""
