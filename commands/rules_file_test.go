@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // commandsOnNewServer starts a server. Its result runs a command that must succeed, and returns its stdout.
@@ -25,6 +26,7 @@ func commandsOnNewServer(t *testing.T) func(line, stdin string) string {
 }
 
 func TestRulesExportOfAFullProjectImports(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	run := commandsOnNewServer(t)
 	var file strings.Builder

@@ -138,6 +138,7 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 }
 
 func TestPolicyTakes500Paths(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
 	from, to := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "transmission 4.0.6")

@@ -13,12 +13,14 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
 func TestRequestContract(t *testing.T) {
+	needs.Time(t)
 	for _, a := range areas {
 		t.Run(a.name, func(t *testing.T) {
 			t.Parallel()

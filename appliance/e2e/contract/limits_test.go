@@ -12,6 +12,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"signalbox/appliance/appliancetest/needs"
+
 	"github.com/google/uuid"
 )
 
@@ -20,6 +22,7 @@ const bodyCap = 16 << 20
 
 // TestStatedLimits compares the limits in the OpenAPI document with those of a server that has the default max_payload_size.
 func TestStatedLimits(t *testing.T) {
+	needs.Time(t)
 	for _, a := range areas {
 		t.Run(a.name, func(t *testing.T) {
 			t.Parallel()
