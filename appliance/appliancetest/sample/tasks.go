@@ -107,6 +107,10 @@ func (s *Shop) schedule(name, engine, task, cron string) string {
 
 // mishaps are the day's failures, oldest first.
 func (s *Shop) mishaps(end time.Time) (runs []run) {
+	deadlockAge := 17 * time.Hour
+	if s.clock != nil {
+		deadlockAge = 2 * time.Hour // a clock that passes the backoff would let the rule retry them before triage does
+	}
 	for _, m := range []struct {
 		task        task
 		raised      exception
@@ -116,7 +120,7 @@ func (s *Shop) mishaps(end time.Time) (runs []run) {
 		{charge, refused, 37, 2 * time.Minute, 220 * time.Second},
 		{sendReceipt, noAddress, 6, 48 * time.Minute, 190 * time.Minute},
 		{thumbnail, badImage, 4, 3 * time.Hour, 5 * time.Hour},
-		{reserve, deadlock, 3, 17 * time.Hour, time.Minute},
+		{reserve, deadlock, 3, deadlockAge, time.Minute},
 	} {
 		for i := range m.times {
 			runs = append(runs, s.failing(m.task, m.raised, end.Add(-m.last-time.Duration(i)*m.apart)))
