@@ -182,7 +182,7 @@ func newCopiesMendCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "mend CONTENT",
 		Aliases: []string{"repair"},
-		Short:   "Repair a corrupt copy from another copy (alias: repair) (alias: repair)",
+		Short:   "Repair a corrupt copy from another copy (alias: repair)",
 		Long: `Repair a corrupt copy from another copy, with a job over a route between the two daemons. The other copy's files are verified
 against the recorded digests first. The corrupt files move to the trash and stay there until you remove them. The whole copy
 is verified afterwards.` + confirmLong,
