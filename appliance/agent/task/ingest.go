@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -226,36 +224,6 @@ func (w *ingest) noteEnd(row *taskRow, ev *ingestEvent) {
 	w.ended = append(w.ended, endedTask{name: name, kind: ev.Kind, runtime: runtime})
 }
 
-// touch notes the worker and the queue that an event names. The newest event of the transaction decides the worker's
-// state.
-func (w *ingest) touch(ev *ingestEvent, tallied bool) {
-	if ev.queue != "" {
-		if w.queues == nil {
-			w.queues = map[rowKey]struct{}{}
-		}
-		w.queues[rowKey{ev.Engine, ev.queue}] = struct{}{}
-	}
-	if ev.wrk == "" {
-		return
-	}
-	if w.workers == nil {
-		w.workers, w.tallies = map[rowKey]WorkerTouch{}, map[rowKey]WorkerTally{}
-	}
-	key := rowKey{ev.Engine, ev.wrk}
-	if !tallied {
-		w.tally(key, ev)
-	}
-	t, ok := w.workers[key]
-	if ok && ev.at.Before(t.At) {
-		return
-	}
-	t = WorkerTouch{Engine: ev.Engine, Name: ev.wrk, State: "online", At: ev.at}
-	if ev.Kind == kindWorkerOffline {
-		t.State = "offline"
-	}
-	w.workers[key] = t
-}
-
 // tally counts the end of an attempt for its worker.
 func (w *ingest) tally(worker rowKey, ev *ingestEvent) {
 	n := w.tallies[worker]
@@ -284,109 +252,10 @@ func (w *ingest) flush() error {
 		return err
 	}
 	w.countAttempts()
-	project := w.g.peer.ProjectNo
-	for key, t := range w.workers {
-		n := noted{touchKey{project, true, key.engine, key.name}, touchNote{at: t.At, state: t.State}}
-		if w.r.notes.fresh(n) {
-			continue
-		}
-		if err := touchWorker(w.tx, project, uuid.New(), t); err != nil {
-			return err
-		}
-		w.touched = append(w.touched, n)
-	}
-	for key, n := range w.tallies {
-		if err := countWorkerTasks(w.tx, project, key.engine, key.name, n); err != nil {
-			return err
-		}
-	}
-	for key := range w.queues {
-		n := noted{touchKey{project, false, key.engine, key.name}, touchNote{at: w.now}}
-		if w.r.notes.fresh(n) {
-			continue
-		}
-		if err := touchQueue(w.tx, project, uuid.New(), key.engine, key.name, "", nil); err != nil {
-			return err
-		}
-		w.touched = append(w.touched, n)
-	}
-	return w.tellFailures()
-}
-
-// heartbeat stores the gauges of a heartbeat (agents D.3).
-func (w *ingest) heartbeat(h *Heartbeat) error {
-	project := w.g.peer.ProjectNo
-	for i := range h.Depths {
-		d := &h.Depths[i]
-		w.countDepth(d.Queue, d.Depth)
-		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
-			return err
-		}
-	}
-	if len(h.Depths) > 0 && w.r.depths != nil {
-		if err := w.r.depths(w.tx, project, w.g.peer.AgentNo, h.Depths); err != nil {
-			return err
-		}
-	}
-	for q := range h.consumedQueues() {
-		if err := touchQueue(w.tx, project, uuid.New(), q.engine, q.name, h.Brokers[q.engine], nil); err != nil {
-			return err
-		}
-	}
-	for i := range h.Workers {
-		if err := SetWorkerDetails(w.tx, project, uuid.New(), &h.Workers[i]); err != nil {
-			return err
-		}
-		if d := &h.Workers[i]; d.Report != nil {
-			if err := w.r.cmds.ApplyWorkerReport(w.tx, project, d.Name, d.Report); err != nil {
-				return err
-			}
-		}
-	}
-	if h.Loss != nil {
-		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)
-	}
-	return nil
-}
-
-// status appends to the history of an agent.
-func (w *ingest) status(pf *preparedFrame) error {
-	if pf.loss != nil {
-		if err := setTelemetryLoss(w.tx, w.g.peer.AgentNo, pf.loss); err != nil {
-			return err
-		}
-	}
-	captured := pf.frame.At
-	if captured.IsZero() {
-		captured = w.now
-	}
-	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
-		Payload: pf.status})
-}
-
-// seen refreshes the peer's liveness (agents B.7): always when it was not online, else at most about once a
-// second.
-func (w *ingest) seen() error {
-	p, st := w.g.peer, w.g.standing
-	ago := w.now.Sub(st.LastSeenAt)
-	stale := ago >= seenEvery || ago < 0 // the clock was set back
-	if !st.Online || stale {
-		if err := peerSeen(w.tx, p.AgentNo); err != nil {
-			return err
-		}
-		if !st.Online {
-			w.tx.Hint(func() { w.r.hub.Wake(agent.AgentsOnline(p.ProjectNo)) })
-		}
-	}
-	n := noted{touchKey{p.AgentNo, true, "", p.Worker}, touchNote{at: w.now}}
-	if st.Online && w.r.notes.fresh(n) {
-		return nil
-	}
-	if err := peerWorkerSeen(w.tx, p.AgentNo, p.Worker); err != nil {
+	if err := w.flushWorkers(); err != nil {
 		return err
 	}
-	w.touched = append(w.touched, n)
-	return nil
+	return w.tellFailures()
 }
 
 // report tells the observer what was committed.

@@ -1,0 +1,54 @@
+package task
+
+import "github.com/google/uuid"
+
+// heartbeat stores the gauges of a heartbeat (agents D.3).
+func (w *ingest) heartbeat(h *Heartbeat) error {
+	project := w.g.peer.ProjectNo
+	for i := range h.Depths {
+		d := &h.Depths[i]
+		w.countDepth(d.Queue, d.Depth)
+		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
+			return err
+		}
+	}
+	if len(h.Depths) > 0 && w.r.depths != nil {
+		if err := w.r.depths(w.tx, project, w.g.peer.AgentNo, h.Depths); err != nil {
+			return err
+		}
+	}
+	for q := range h.consumedQueues() {
+		if err := touchQueue(w.tx, project, uuid.New(), q.engine, q.name, h.Brokers[q.engine], nil); err != nil {
+			return err
+		}
+	}
+	for i := range h.Workers {
+		if err := SetWorkerDetails(w.tx, project, uuid.New(), &h.Workers[i]); err != nil {
+			return err
+		}
+		if d := &h.Workers[i]; d.Report != nil {
+			if err := w.r.cmds.ApplyWorkerReport(w.tx, project, d.Name, d.Report); err != nil {
+				return err
+			}
+		}
+	}
+	if h.Loss != nil {
+		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)
+	}
+	return nil
+}
+
+// status appends to the history of an agent.
+func (w *ingest) status(pf *preparedFrame) error {
+	if pf.loss != nil {
+		if err := setTelemetryLoss(w.tx, w.g.peer.AgentNo, pf.loss); err != nil {
+			return err
+		}
+	}
+	captured := pf.frame.At
+	if captured.IsZero() {
+		captured = w.now
+	}
+	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
+		Payload: pf.status})
+}
