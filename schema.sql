@@ -158,6 +158,7 @@ CREATE TABLE tasks (
   reconcile_run     INTEGER,                    -- the started_at that the next two hold for
   reconcile_answers INTEGER NOT NULL DEFAULT 0, -- answers to reconcile_task that left the task started
   reconcile_next_at INTEGER,                    -- it is not asked about before this
+  history           BLOB,                       -- receipts, starts and ends (task/history_encoding.go); NULL: stored before this column
   UNIQUE (project_no, id)
 ) STRICT;
 

@@ -25,9 +25,9 @@ func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
 	return p.showToRules(tx, failed, groups)
 }
 
-// onNamedLate gives stored failures to the rules that only their task's name or queue makes fit.
+// onNamedLate regroups stored failures, and gives them to the rules that only their task's name or queue makes fit.
 func (p *agents) onNamedLate(tx *store.Tx, again []task.FailedTask) error {
-	failed, groups, err := failure.Recall(tx, again)
+	failed, groups, err := p.recorder.Recall(tx, again)
 	if err != nil || len(failed) == 0 {
 		return err
 	}
@@ -43,6 +43,9 @@ func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*f
 		key, id := g.Fingerprint, g.ID
 		if g.CatchAll() {
 			key, id = "", uuid.Nil // by task then: what has no group of its own is not one kind
+		}
+		if failed[i].TaskName == "" {
+			id = uuid.Nil // the group goes away if the name still comes
 		}
 		if err := p.notify.OnTaskFailed(tx, failed[i], key, id); err != nil {
 			return err

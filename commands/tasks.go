@@ -125,8 +125,8 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "show TASK",
-		Short: "Show one task with its events",
-		Long:  "Show one task with its events.\n\n" + taskForms,
+		Short: "Show one task with its attempts and events",
+		Long:  "Show one task with its attempts and events.\n\n" + taskForms,
 		Example: `  signalbox tasks show celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10
   signalbox tasks show 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --engine celery --json`,
 		Args: cobra.ExactArgs(1),
@@ -147,10 +147,15 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"task", t}, field{"events", rows})
+			var related shape.TaskRelated // stays empty with a server that lacks the route
+			if err := s.get(cmd.Context(), s.path("tasks", t.V.Engine, t.V.TaskID, "related"), nil, &related); err != nil && !fault.Is(err, fault.NotFound) {
+				return err
 			}
-			return opts.showTask(t.V, rows)
+			if opts.json {
+				return opts.out.document(field{"task", t}, field{"events", rows}, field{"attempts", append([]shape.TaskAttempt{}, related.Attempts...)},
+					field{"attempts_ambiguous", related.AttemptsAmbiguous})
+			}
+			return opts.showTask(t.V, &related, rows)
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
@@ -158,7 +163,7 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showTask(t shape.Task, events []record[shape.Event]) error {
+func (o *options) showTask(t shape.Task, related *shape.TaskRelated, events []record[shape.Event]) error {
 	runtime := ""
 	if t.RuntimeMS != nil {
 		runtime = itoa(*t.RuntimeMS) + " ms"
@@ -177,8 +182,8 @@ func (o *options) showTask(t shape.Task, events []record[shape.Event]) error {
 	if tb := text(t.Traceback); tb != "" {
 		o.out.text("\n%s", printable(tb))
 	}
-	if len(events) == 0 {
-		return nil
+	if err := o.showAttempts(related); err != nil || len(events) == 0 {
+		return err
 	}
 	o.out.text("\nEvents:")
 	return o.eventTable(values(events))

@@ -60,6 +60,9 @@ type Peer struct {
 	Transport Transport
 	Session   string // WS: session id; LP: session nonce ("" for the legacy session). Shown in the ledger.
 	Worker    string // worker slot; "" is the legacy slot. Always "" over long-poll.
+
+	ProcessStartedAt time.Time // WS: by the agent's clock; zero when its hello does not say
+	SessionStartedAt time.Time // LP: by our clock
 }
 
 // Hello is the inventory of a WebSocket hello (agents B.3), already checked against its limits.

@@ -15,7 +15,7 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// With Celery the process that sends a task tells its name and queue, and the worker tells its end. Either may be first.
+// With Celery the worker that takes a task reports its name and queue, and every worker its end. Either may be first.
 func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 	t.Parallel()
 	event := func(kind, task string, second int, data string) agentclient.Event {
@@ -38,22 +38,22 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 		restart        bool     // before the last batch
 		together       []upload // then these, in one commit
 		runs, collects string   // "": every rule that fits has it once
-		group          string   // "": unknown
+		group          string   // "": mail.send
 	}{
-		"in order":               {batches: []upload{{received}, {failed}}, group: "mail.send"},
-		"in one batch":           {batches: []upload{{failed, received}}, group: "mail.send"},
+		"in order":               {batches: []upload{{received}, {failed}}},
+		"in one batch":           {batches: []upload{{failed, received}}},
 		"later":                  {batches: []upload{{failed}, {received}}},
 		"over a restart":         {batches: []upload{{failed}, {received}}, restart: true},
-		"queue later":            {batches: []upload{{named}, {received}}, group: "mail.send"},
-		"name, end, queue":       {batches: []upload{{withoutQueue}, {failed}, {received}}, group: "mail.send"},
+		"queue later":            {batches: []upload{{named}, {received}}},
+		"name, end, queue":       {batches: []upload{{withoutQueue}, {failed}, {received}}},
 		"end, name, queue":       {batches: []upload{{failed}, {withoutQueue}, {received}}},
 		"told again":             {batches: []upload{{failed}, {received, failed}, {received, receivedNext}}},
 		"heard twice":            {batches: []upload{{failed}, {echo}, {received}}},
 		"later in one commit":    {batches: []upload{{started}}, together: []upload{{failed}, {received}}},
-		"in order in one commit": {batches: []upload{{started}}, together: []upload{{received}, {failed}}, group: "mail.send"},
+		"in order in one commit": {batches: []upload{{started}}, together: []upload{{received}, {failed}}},
 		"twice in one commit":    {batches: []upload{{failed}}, together: []upload{{received}, {receivedNext}}},
-		"its name is ignored":    {ignored: "mail.send", batches: []upload{{failed}, {received}}, runs: "any 1,retry 1", collects: "any 1"},
-		"unknown is ignored":     {ignored: "<unknown:t0>", batches: []upload{{failed}, {received}}, group: "none"},
+		"its name is ignored":    {ignored: "mail.send", batches: []upload{{failed}, {received}}, runs: "any 1,retry 1", collects: "any 1", group: "none"},
+		"unknown is ignored":     {ignored: "<unknown:t0>", batches: []upload{{failed}, {received}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -75,10 +75,16 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 			if c.together != nil {
 				p.reportTogether(upload{event("task.started", "bystander", 0, "{}")}, c.together)
 			}
+			var dry struct{ Fired int }
+			s.Do("POST", "/projects/default/rules:dry-run", map[string]any{"name": "dry", "trigger": "task_failed", "action": "retry",
+				"task": "mail.*"}, http.StatusOK, &dry)
+			if c.ignored == "" && dry.Fired != 1 {
+				t.Errorf("a dry run by name fires %d times", dry.Fired)
+			}
 			for query, want := range map[string]string{
 				sqlRunsByRule:      cmp.Or(c.runs, "any 1,by-name 1,by-queue 1,retry 1"),
 				sqlCollectedByRule: cmp.Or(c.collects, "any 1,by-name 1"),
-				sqlOpenGroups:      cmp.Or(c.group, "unknown"),
+				sqlOpenGroups:      cmp.Or(c.group, "mail.send"),
 			} {
 				if got := s.Text(query); got != want {
 					t.Errorf("%s: %q, want %q", query, got, want)

@@ -146,7 +146,9 @@ func (l *LongPoll) lease(id agent.Identity, r *http.Request, probe bool) (*lpSes
 	}
 	s, err := l.registry.acquire(id.Agent.ID, nonce, probe, func(before agentwire.Accepted) *lpState {
 		b := binding(l.opts.ProjectSecret, id, nonce)
-		return &lpState{peer: peerOf(id, agent.LongPoll, nonce, ""),
+		peer := peerOf(id, agent.LongPoll, nonce, "")
+		peer.SessionStartedAt = l.clock.Now()
+		return &lpState{peer: peer,
 			remote: transport.AddrKey(transport.ClientAddr(r.Context())),
 			signer: agentwire.NewSigner(b), verifier: agentwire.ResumeVerifier(b, before)}
 	})

@@ -68,6 +68,9 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 		c.role = *h.WorkerRole
 	}
 	c.peer = peerOf(id, agent.WebSocket, sessionID.String(), worker)
+	if h.WorkerStartedAt != nil {
+		c.peer.ProcessStartedAt = *h.WorkerStartedAt
+	}
 	for engine, tokens := range h.Capabilities {
 		if slices.Contains(tokens, featureRetry) {
 			c.retryEngines = append(c.retryEngines, engine)

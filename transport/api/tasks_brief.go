@@ -37,7 +37,12 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 		return out, err
 	}
 	out = shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
-		Retries: []*shape.TaskRetry{}}
+		Retries: []*shape.TaskRetry{}, Attempts: []shape.TaskAttempt{}, Receipts: rel.Attempts.Receipts,
+		AttemptsAmbiguous: rel.Attempts.Ambiguous}
+	for _, a := range rel.Attempts.List {
+		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),
+			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS})
+	}
 	for i := range rel.Retries {
 		if r := c.showRetry(&rel.Retries[i]); r != nil {
 			out.Retries = append(out.Retries, r)

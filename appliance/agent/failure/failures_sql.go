@@ -105,7 +105,8 @@ func addToFailureGroup(tx *store.Tx, c *Change) error {
 	return err
 }
 
-var sqlInsertFailures = store.NewInsert("failures", "failure_group_no, occurred_at, event_no", 0, "")
+// Two attempts that fail within one second have one event.
+var sqlInsertFailures = store.NewInsert("failures", "failure_group_no, occurred_at, event_no", 0, " ON CONFLICT DO NOTHING")
 
 // insertFailures stores failures of stored groups.
 func insertFailures(tx *store.Tx, failures []NewFailure) error {

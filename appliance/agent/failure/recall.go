@@ -2,48 +2,52 @@ package failure
 
 import (
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
 	"signalbox/store"
 )
 
-// Recall is Record for failures that are told again because their task was named late. It counts nothing, and leaves out those
-// that were never counted, such as echoes. A failure stays in its group, whose id is returned; identity and state are those of the
-// group that its name would have given it. It sets Before.Ignored.
-func Recall(tx *store.Tx, again []task.FailedTask) (failed []task.FailedTask, groups []*Group, err error) {
+// Recall moves failures whose task was named late to the groups of that name. It leaves out the events that were never counted,
+// which are copies, and returns the others with their groups. It sets Before.Ignored.
+func (r *Recorder) Recall(tx *store.Tx, again []task.FailedTask) (failed []task.FailedTask, groups []*Group, err error) {
 	for _, f := range again {
 		named := func(name string) Identity { return Identify(f.Engine, name, f.Exception, f.Traceback) }
-		before := named(f.Before.TaskName).Fingerprint
-		in, err := groupOfFailure(tx, &f, before, named("").Fingerprint)
+		in, err := groupOfFailure(tx, &f, named(f.Before.TaskName).Fingerprint, named("").Fingerprint)
 		if err != nil {
 			return nil, nil, err
 		}
 		if in.No == 0 {
 			continue
 		}
-		g := &Group{Identity: named(f.TaskName), No: in.No, ID: in.ID, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
-		if g.State, err = stateOf(tx, f.ProjectNo, g.Fingerprint, &in); err != nil {
-			return nil, nil, err
-		}
-		was, err := stateOf(tx, f.ProjectNo, before, &in)
-		if err != nil {
-			return nil, nil, err
-		}
-		f.Before.Ignored = was == Ignored
-		if in.Fingerprint == CatchAll {
-			g.Fingerprint = CatchAll
+		f.Before.Ignored = in.State == Ignored
+		g := &Group{Identity: named(f.TaskName), No: in.No, ID: in.ID, State: in.State, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
+		if g.Fingerprint != in.Fingerprint {
+			if g, err = r.move(tx, f, &in); err != nil {
+				return nil, nil, err
+			}
 		}
 		failed, groups = append(failed, f), append(groups, g)
 	}
 	return failed, groups, nil
 }
 
-// stateOf is the state of a fingerprint's group. Without such a group it would be new, or the one that has caught the failure.
-func stateOf(tx *store.Tx, projectNo int64, fingerprint string, in *Head) (State, error) {
-	heads, err := failureHeads(tx, projectNo, []string{fingerprint})
-	switch {
-	case len(heads) > 0:
-		return heads[0].State, err
-	case in.Fingerprint == CatchAll:
-		return in.State, err
+func (r *Recorder) move(tx *store.Tx, f task.FailedTask, from *Head) (*Group, error) {
+	newest, err := removeFailure(tx, from.No, &f)
+	if err != nil {
+		return nil, err
 	}
-	return Open, err
+	if newest != 0 {
+		other, err := task.StoredFailure(tx, newest)
+		if err == nil {
+			err = setSample(tx, from.No, sampleOf(&other))
+		}
+		if store.NoRowIsZero(err) != nil {
+			return nil, err
+		}
+	}
+	groups, err := r.Record(tx, []task.FailedTask{f})
+	if err != nil {
+		return nil, err
+	}
+	trend.JournalOf(tx, f.ProjectNo).Regrouped(f.OccurredAt, from.ID, groups[0].ID)
+	return groups[0], nil
 }

@@ -94,7 +94,7 @@ func kindsOf(failed []task.FailedTask) *kinds {
 }
 
 // Record counts failures of one project in their groups, inside the transaction that stores their events: it is to be called
-// once for each new event. It returns the group of each failure, as they all leave it, without counts and times; failures of
+// once for each failed attempt. It returns the group of each failure, as they all leave it, without counts and times; failures of
 // one group share it. The groups are read once and each is written once, however many the failures are. Its errors are the
 // store's.
 //

@@ -73,17 +73,16 @@ func (t turn) settled() (string, error) {
 		return "", err
 	case now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
-	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // each Celery worker reports a failure with its own time
+	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
 		return "the task has failed again since", nil
 	}
-	byOthers, byEngine, err := retriedSince(t.tx, now.no)
-	switch {
-	case byOthers:
+	if retried, err := retriedSince(t.tx, now.no); err != nil || retried {
 		return "somebody else has retried it", err
-	case byEngine:
+	}
+	if again, err := task.RunsAgain(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target); err != nil || again {
 		return "its engine is running it again", err
 	}
-	return "", err
+	return "", nil
 }
 
 // retriesBefore is how often rules have retried the task and those that it is a retry of. Retries by people are followed through,

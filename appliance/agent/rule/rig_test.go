@@ -83,7 +83,7 @@ func (r *rig) build() {
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
 	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
 		OnNamedLate: func(tx *store.Tx, again []task.FailedTask) error {
-			failed, groups, err := failure.Recall(tx, again)
+			failed, groups, err := recorder.Recall(tx, again)
 			if err != nil || len(failed) == 0 {
 				return err
 			}

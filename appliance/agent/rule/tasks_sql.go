@@ -34,18 +34,14 @@ func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
 }
 
 // A rule is more careful than task.SQLRetried: a retry that an agent has taken and not answered may have been carried out.
-// A start with a failure after it is over: it may be this attempt's, by another process's clock.
 const sqlRetriedSince = `SELECT ` + task.SQLReserved + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + task.SQLRetriesOfTask + `
-AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND ` + task.SQLOfThisFailure + `)),
-EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.occurred_at > t.finished_at AND e.time_replaced = 0
-AND e.kind IN ('task.retried', 'task.started', iif(t.engine = 'celery', '', 'task.received'))
-AND NOT EXISTS (SELECT 1 FROM events f WHERE f.task_no = t.task_no AND f.kind = 'task.failed' AND f.time_replaced = 0
-AND f.occurred_at >= e.occurred_at)) FROM tasks t WHERE t.task_no = ?1`
+AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND ` + task.SQLOfThisFailure + `))
+FROM tasks t WHERE t.task_no = ?1`
 
-// retriedSince reports whether a command, a bulk retry or the engine has taken up the task's failure.
-func retriedSince(tx store.Reader, taskNo int64) (byOthers, byEngine bool, err error) {
-	err = tx.QueryRow(sqlRetriedSince, taskNo).Scan(&byOthers, &byEngine)
-	return byOthers, byEngine, err
+// retriedSince reports whether a command or a bulk retry has taken up the task's failure.
+func retriedSince(tx store.Reader, taskNo int64) (retried bool, err error) {
+	err = tx.QueryRow(sqlRetriedSince, taskNo).Scan(&retried)
+	return retried, err
 }
 
 const sqlLastStep = `SELECT coalesce(max(run_no), 0), coalesce(step, 0) FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?

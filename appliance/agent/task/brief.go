@@ -56,6 +56,7 @@ type Related struct {
 	Failure   uuid.UUID      // group of its last failure; the nil UUID: none
 	RetryOf   *RetryCommand  // the retry that made it
 	Retries   []RetryCommand // newest first
+	Attempts  Attempts
 }
 
 // ListBriefs is ListTasks without the large columns.
@@ -79,7 +80,7 @@ func (r *Records) ListBriefs(ctx context.Context, projectNo int64, f Filter, pag
 	return list, err
 }
 
-// RelatedTo finds the failure group and the retries of a task; NotFound when there is no such task.
+// RelatedTo finds the attempts, the failure group and the retries of a task; NotFound when there is no such task.
 func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID string) (rel Related, err error) {
 	err = r.st.View(ctx, func(tx store.Reader) error {
 		t, err := storedTask(tx, projectNo, engine, taskID)
@@ -90,6 +91,9 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 			if rel.Exception, rel.Failure, err = lastFailure(tx, t.No); err != nil {
 				return err
 			}
+		}
+		if rel.Attempts, err = attemptsOf(tx, projectNo, t.Engine, t.TaskID); err != nil {
+			return err
 		}
 		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
 			return err

@@ -44,10 +44,11 @@ func Headline(exception string) string {
 	return line
 }
 
-// A project has a bounded number of groups, and each is asked for the event.
-const sqlLastFailure = `SELECT ` + sqlException + `, (SELECT (SELECT g.id FROM failure_groups g CROSS JOIN failures f
+// A project has a bounded number of groups, and each is asked for the event. Copies of a failure are in none.
+const sqlLastFailure = `SELECT ` + sqlException + `, (SELECT g.id FROM events e CROSS JOIN failure_groups g CROSS JOIN failures f
 ON f.failure_group_no = g.failure_group_no AND f.occurred_at = e.occurred_at AND f.event_no = e.event_no
-WHERE g.project_no = t.project_no)` + sqlLastFailed + `) FROM tasks t WHERE t.task_no = ?`
+WHERE e.task_no = t.task_no AND e.kind = 'task.failed' AND g.project_no = t.project_no ORDER BY e.event_no DESC LIMIT 1)
+FROM tasks t WHERE t.task_no = ?`
 
 // lastFailure returns exception and group of a task's last failure.
 func lastFailure(tx store.Reader, taskNo int64) (string, uuid.UUID, error) {

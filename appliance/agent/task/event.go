@@ -84,6 +84,9 @@ type ingestEvent struct {
 	at    time.Time // occurred_at before truncation
 	queue string    // "" when absent or unusable
 	wrk   string    // data.worker, likewise
+
+	sighting sighting
+	verdict  verdict
 }
 
 // eventDecoder turns the events of one peer into rows. It is used by one goroutine; it holds scratch memory.
@@ -94,10 +97,14 @@ type eventDecoder struct {
 	redact  *Redactor
 	scratch []byte
 	name    []byte
+
+	process     uint32
+	clockOffset time.Duration // from the peer's clock to ours: an agent dates a frame when it sends it
 }
 
 func newEventDecoder(p agent.Peer, now time.Time, r *Redactor) *eventDecoder {
-	return &eventDecoder{peer: p, project: p.ProjectID.String(), now: now.UTC().Truncate(time.Microsecond), redact: r}
+	return &eventDecoder{peer: p, project: p.ProjectID.String(), now: now.UTC().Truncate(time.Microsecond), redact: r,
+		process: processOf(p)}
 }
 
 // decode reads one event (agents D.5, steps 1 to 4). ok is false when the event is to be skipped.
@@ -140,8 +147,9 @@ func (d *eventDecoder) decode(v rawjson.Value) (ev ingestEvent, ok bool) {
 	ev.known = ev.Kind != kindUnknown
 	ev.ProjectNo, ev.AgentNo = d.peer.ProjectNo, d.peer.AgentNo
 	d.when(&ev, occurred)
-	d.identify(&ev, id)
+	agentID := d.identify(&ev, id)
 	d.content(&ev, data)
+	d.sight(&ev, agentID)
 	return ev, true
 }
 
@@ -156,9 +164,8 @@ func (d *eventDecoder) when(ev *ingestEvent, v rawjson.Value) {
 	ev.at, ev.OccurredAt = at, at
 }
 
-// identify gives the event its identity (agents D.5 step 4).
-func (d *eventDecoder) identify(ev *ingestEvent, id rawjson.Value) {
-	var agentID uuid.UUID
+// identify gives the event its identity (agents D.5 step 4), and returns the id that the agent gave it.
+func (d *eventDecoder) identify(ev *ingestEvent, id rawjson.Value) (agentID uuid.UUID) {
 	var valid bool
 	if text, ok := id.Str(); ok {
 		var err error
@@ -187,6 +194,7 @@ func (d *eventDecoder) identify(ev *ingestEvent, id rawjson.Value) {
 		ev.ID[8] = ev.ID[8]&0x3f | 0x80
 	}
 	d.name = b
+	return agentID
 }
 
 // content redacts the event's data and reads what the projection needs from the redacted form.

@@ -28,11 +28,7 @@ type ingest struct {
 	written []*taskRow
 	counts  map[countKey]int
 	ended   []endedTask
-	failed  []FailedTask
-	late    []namedLate
-	naming  map[taskKey]bool // tasks with a task.received or task.failed in the group; nil: not looked for yet
-
-	attempts []endedAttempt
+	applied []*ingestEvent // since tasks were last written
 }
 
 // waitingEvent is stored together with those that follow it.
@@ -54,7 +50,8 @@ type endedTask struct {
 }
 
 func newIngest(r *Router, tx *store.Tx, g *group) *ingest {
-	return &ingest{r: r, tx: tx, g: g, now: tx.Now(), tasks: map[taskKey]*taskRow{}, counts: map[countKey]int{}}
+	return &ingest{r: r, tx: tx, g: g, now: tx.Now(), tasks: map[taskKey]*taskRow{}, counts: map[countKey]int{},
+		tallies: map[rowKey]WorkerTally{}}
 }
 
 // apply runs the group's frames in order.
@@ -109,7 +106,7 @@ func (w *ingest) apply() error {
 // afterCommit registers what follows once the group is durable.
 func (w *ingest) afterCommit() {
 	project, added, touched, written, r := w.g.peer.ProjectNo, len(w.counts) > 0, w.touched, w.written, w.r
-	if !added && len(touched) == 0 {
+	if !added && len(touched)+len(written) == 0 {
 		return
 	}
 	w.tx.AfterCommit(func() {
@@ -161,28 +158,23 @@ func (w *ingest) insert(linked []waitingEvent) error {
 	return nil
 }
 
-// event applies what an event says, when it is new. A replay says nothing that its first copy did not.
+// event applies what an event says. One whose identity is stored already says nothing new, unless it is another process's report or
+// a second attempt within the same second, which only the task's history can tell.
 func (w *ingest) event(ev *ingestEvent, row *taskRow) {
-	added := ev.No != 0
-	var tallied bool
-	ev.task.Echo, tallied = w.r.echoes.repeats(w.g.peer, ev, added)
-	if !added {
+	if ev.No == 0 && (row == nil || row.unborn || ev.sighting.kind == 0 || !hasCopies(ev.Engine) || row.history().knows(ev.sighting.event)) {
 		return
 	}
+	w.applied, ev.verdict = append(w.applied, ev), verdict{tallied: true}
 	if row != nil {
 		w.list(row, ev)
 	}
-	w.counts[countKey{ev.Engine, ev.Kind}]++
 	if row != nil && ev.known {
-		w.noteLateName(row, ev)
-		w.project(row, &ev.task)
-		w.noteEnd(row, ev)
-		w.noteAttempt(row, ev)
-		if ev.Kind == kindFailed && !ev.task.Echo && w.r.failed != nil {
-			w.noteFailure(row, ev)
-		}
+		w.project(row, ev)
 	}
-	w.touch(ev, tallied)
+	if ev.No != 0 {
+		w.counts[countKey{ev.Engine, ev.Kind}]++
+		w.touch(ev)
+	}
 }
 
 // isTaskName tells a name from what stands in place of one: ours, or that of an agent that was not told it, which is made
@@ -212,20 +204,20 @@ func WithMessage(exception, message string) string {
 	return truncate.Runes(exception+": "+message, maxFailureChars)
 }
 
-func (w *ingest) noteEnd(row *taskRow, ev *ingestEvent) {
-	if ev.task.Echo || !Terminal(taskStateOf(ev.Kind)) {
-		return
-	}
-	name := cmp.Or(firstTaskName(ev.TaskID, ev.task.Name, row.task.Name), unknownName)
+func (w *ingest) noteEnd(ev *ingestEvent, name string) {
 	runtime := time.Duration(-1)
 	if ms := ev.task.RuntimeMS; ms != nil && *ms < int64(1<<63-1)/int64(time.Millisecond) {
 		runtime = time.Duration(*ms) * time.Millisecond
 	}
-	w.ended = append(w.ended, endedTask{name: name, kind: ev.Kind, runtime: runtime})
+	w.ended = append(w.ended, endedTask{name: cmp.Or(name, unknownName), kind: ev.Kind, runtime: runtime})
 }
 
 // tally counts the end of an attempt for its worker.
-func (w *ingest) tally(worker rowKey, ev *ingestEvent) {
+func (w *ingest) tally(ev *ingestEvent) {
+	if ev.wrk == "" {
+		return
+	}
+	worker := rowKey{ev.Engine, ev.wrk}
 	n := w.tallies[worker]
 	switch ev.Kind {
 	case kindSucceeded:
@@ -251,11 +243,7 @@ func (w *ingest) flush() error {
 	if err := w.flushTasks(); err != nil {
 		return err
 	}
-	w.countAttempts()
-	if err := w.flushWorkers(); err != nil {
-		return err
-	}
-	return w.tellFailures()
+	return w.flushWorkers()
 }
 
 // report tells the observer what was committed.

@@ -2,6 +2,7 @@ package task
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
 	"signalbox/appliance/kit/optional"
@@ -9,6 +10,9 @@ import (
 
 // maxTaskHints bounds the tasks remembered between transactions; with their names they take a few megabytes.
 const maxTaskHints = 1 << 14
+
+// maxHintHistory is enough for one attempt that a dozen workers report.
+const maxHintHistory = 384
 
 // taskHints remembers recently written tasks as they were committed, so that the next event of a task need not look for
 // it. It is a hint: a task may have changed or gone since, so a write based on it is guarded by what was remembered, and
@@ -38,6 +42,9 @@ func (h *taskHints) put(projectNo int64, rows []*taskRow) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, row := range rows {
+		if len(row.task.history) > maxHintHistory {
+			continue // an older hint fails its guard
+		}
 		if h.young == nil || len(h.young) >= maxTaskHints/2 {
 			h.young, h.old = map[taskHintKey]Head{}, h.young
 		}
@@ -48,8 +55,8 @@ func (h *taskHints) put(projectNo int64, rows []*taskRow) {
 func (row *taskRow) head() Head {
 	t := &row.task
 	return Head{No: t.No, Name: t.Name, State: t.State, Priority: t.Priority, PriorityReported: t.PriorityReported,
-		ReceivedAt: t.ReceivedAt, StartedAt: t.StartedAt, FinishedAt: t.FinishedAt, RetryCount: t.RetryCount,
-		Queue: cmp.Or(optional.Value(t.Queue), row.queue), Worker: cmp.Or(optional.Value(t.WorkerName), row.worker)}
+		ReceivedAt: t.ReceivedAt, StartedAt: t.StartedAt, FinishedAt: t.FinishedAt, RetryCount: t.RetryCount, History: t.history,
+		Queue: cmp.Or(optional.Value(t.Queue), row.stored.Queue), Worker: cmp.Or(optional.Value(t.WorkerName), row.stored.Worker)}
 }
 
 // taskRow is a task in a transaction: read at most once, written at most once at its end.
@@ -59,18 +66,30 @@ type taskRow struct {
 	unborn bool // has a number, and begins with the first of its events that is new
 	listed bool // among those to write
 	set    Fields
-	hint   *Head        // the row is believed to be like this; nil: it was read, or is new
-	events []*TaskEvent // applied to a believed row, to be applied again to the stored one if need be
+	stored Head // before this transaction. Its queue and worker are not in task, where they would be written again
+	hinted bool // stored is only believed, not read
 
-	// As stored before this transaction. They are not in task, where they would be written again.
-	queue, worker string
+	events  []*ingestEvent   // applied so far, to be applied again if the hint was wrong
+	log     *history         // nil: not decoded yet
+	labeled []labeledAttempt // counted earlier, and named by this transaction
+}
+
+func (row *taskRow) history() *history {
+	switch {
+	case row.log != nil:
+	case row.stored.No == 0:
+		row.log = &history{}
+	default:
+		row.log = historyOf(row.task.Engine, &row.stored)
+	}
+	return row.log
 }
 
 func (row *taskRow) load(h Head) {
 	t := &row.task
 	t.No, t.Name, t.State, t.Priority, t.PriorityReported = h.No, h.Name, h.State, h.Priority, h.PriorityReported
 	t.ReceivedAt, t.StartedAt, t.FinishedAt, t.RetryCount = h.ReceivedAt, h.StartedAt, h.FinishedAt, h.RetryCount
-	row.queue, row.worker = h.Queue, h.Worker
+	t.history, row.stored = h.History, h
 }
 
 // link gives an event the number of its task. An unknown kind makes no row.
@@ -118,8 +137,8 @@ func (w *ingest) loadTasks(events []waitingEvent) error {
 		}
 		e.row = &taskRow{task: Task{Engine: key.engine, TaskID: key.id}}
 		w.tasks[key] = e.row
-		if h, remembered := w.r.hints.get(project, key); remembered && w.mayTrust(key, &h) {
-			e.row.hint = &h
+		if h, remembered := w.r.hints.get(project, key); remembered {
+			e.row.hinted = true
 			e.row.load(h)
 		} else {
 			sought = append(sought, key)
@@ -146,16 +165,6 @@ func (w *ingest) takeTaskNo() (int64, error) {
 	return w.nextNo - 1, nil
 }
 
-// project applies an event to its task.
-func (w *ingest) project(row *taskRow, e *TaskEvent) {
-	var set Fields
-	row.task, set = ProjectTask(row.task, *e, w.now)
-	row.set |= set
-	if row.hint != nil {
-		row.events = append(row.events, e)
-	}
-}
-
 // flushTasks writes the task rows that changed.
 func (w *ingest) flushTasks() error {
 	var fresh []*Task
@@ -173,6 +182,9 @@ func (w *ingest) flushTasks() error {
 	if err := insertTasks(w.tx, w.g.peer.ProjectNo, fresh); err != nil {
 		return err
 	}
+	if err := w.count(); err != nil {
+		return err
+	}
 	// A command's result may change a task row: what comes after it reads again.
 	w.order = w.order[:0]
 	clear(w.tasks)
@@ -183,14 +195,15 @@ func (w *ingest) flushTasks() error {
 // updateStored writes a row that is stored already; one that was only believed to be is new afterwards.
 func (w *ingest) updateStored(row *taskRow) error {
 	row.task.UpdatedAt = w.now
-	if row.hint != nil {
+	row.settle()
+	if row.hinted {
 		if len(row.events) == 0 { // of unknown kinds only
 			return nil
 		}
 		held := false
 		var err error
 		if row.set != 0 {
-			if held, err = updateTask(w.tx, &row.task, row.set, row.hint); err != nil {
+			if held, err = updateTask(w.tx, &row.task, row.set, &row.stored); err != nil {
 				return err
 			}
 		}
@@ -219,7 +232,14 @@ func (w *ingest) startOver(row *taskRow) error {
 	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}}
 	switch {
 	case h.No == 0:
-		w.begin(row, events[0])
+		// Events that the log had already belong to the deleted task.
+		for _, ev := range events {
+			ev.verdict = verdict{}
+		}
+		if events = slices.DeleteFunc(events, func(ev *ingestEvent) bool { return ev.No == 0 }); len(events) == 0 {
+			return nil
+		}
+		w.begin(row, &events[0].task)
 	case h.No != no:
 		if err := relinkEvents(w.tx, no, h.No); err != nil {
 			return err
@@ -231,6 +251,7 @@ func (w *ingest) startOver(row *taskRow) error {
 	for _, e := range events {
 		w.project(row, e)
 	}
+	row.settle()
 	row.task.UpdatedAt = w.now
 	return nil
 }

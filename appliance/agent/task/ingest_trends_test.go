@@ -47,6 +47,7 @@ func TestTrendsTakeNamesFromEarlierEvents(t *testing.T) {
 	for name, send := range map[string]func(*ingestRig){
 		"one transaction": func(g *ingestRig) { g.one(batch(t, started, failed, received)) },
 		"remembered":      func(g *ingestRig) { g.one(batch(t, received)); g.one(batch(t, started)); g.one(batch(t, failed)) },
+		"named late":      func(g *ingestRig) { g.one(batch(t, started, failed)); g.restart(true); g.one(batch(t, received)) },
 		"after a restart": func(g *ingestRig) { g.one(batch(t, received, started)); g.restart(true); g.one(batch(t, failed)) },
 	} {
 		g := newIngestRig(t)

@@ -8,7 +8,7 @@ import (
 
 // touch notes the worker and the queue that an event names. The newest event of the transaction decides the worker's
 // state.
-func (w *ingest) touch(ev *ingestEvent, tallied bool) {
+func (w *ingest) touch(ev *ingestEvent) {
 	if ev.queue != "" {
 		if w.queues == nil {
 			w.queues = map[rowKey]struct{}{}
@@ -19,12 +19,9 @@ func (w *ingest) touch(ev *ingestEvent, tallied bool) {
 		return
 	}
 	if w.workers == nil {
-		w.workers, w.tallies = map[rowKey]WorkerTouch{}, map[rowKey]WorkerTally{}
+		w.workers = map[rowKey]WorkerTouch{}
 	}
 	key := rowKey{ev.Engine, ev.wrk}
-	if !tallied {
-		w.tally(key, ev)
-	}
 	t, ok := w.workers[key]
 	if ok && ev.at.Before(t.At) {
 		return

@@ -63,8 +63,18 @@ type TaskEvent struct {
 	Traceback  *string
 	RetryCount int // 0: not reported, as by all published agents
 	RuntimeMS  *int64
-	Echo       bool // another agent has told of the same attempt, so it is counted already
+	Order      Order
 }
+
+// Order says whether an event is the latest news of its task.
+type Order uint8
+
+// The orders. The task's history sets the last two where events come from several clocks.
+const (
+	ByTime Order = iota
+	Current
+	Outdated
+)
 
 // Fields says which groups of a task's columns an event wrote. It lets the store write no more than that.
 type Fields uint16
@@ -79,6 +89,7 @@ const (
 	FieldException                    // exception, traceback
 	FieldRetry                        // retry_count
 	FieldPriority                     // priority, priority_reported
+	FieldHistory                      // history
 )
 
 // Terminal reports whether the state is of the terminal tier.
@@ -125,7 +136,7 @@ func taskStateOf(kind string) string {
 // that the event does not carry leaves a known one in place, except where the event's kind clears it.
 func ProjectTask(t Task, e TaskEvent, now time.Time) (Task, Fields) {
 	var set Fields
-	if next := taskStateOf(e.Kind); next != "" && taskMayMove(&t, next, e.At, now) && t.State != next {
+	if next := taskStateOf(e.Kind); next != "" && taskMayMove(&t, next, &e, now) && t.State != next {
 		t.State = next
 		set |= FieldState
 	}
@@ -146,10 +157,7 @@ func ProjectTask(t Task, e TaskEvent, now time.Time) (Task, Fields) {
 		t.FinishedAt, t.Exception, t.Traceback = &at, e.Exception, e.Traceback
 		set |= FieldFinished | FieldException
 	case kindRetried:
-		if !e.Echo {
-			t.RetryCount++
-		}
-		t.RetryCount = cmp.Or(e.RetryCount, t.RetryCount)
+		t.RetryCount = cmp.Or(e.RetryCount, t.RetryCount+1)
 		set |= FieldRetry
 	case kindRevoked:
 		t.FinishedAt = &at
@@ -185,9 +193,12 @@ func keepString(p **string, s string) {
 }
 
 // taskMayMove is the precedence rule.
-func taskMayMove(t *Task, next string, at, now time.Time) bool {
+func taskMayMove(t *Task, next string, e *TaskEvent, now time.Time) bool {
 	if from, to := Terminal(t.State), Terminal(next); from != to {
 		return to
+	}
+	if e.Order != ByTime {
+		return e.Order == Current
 	}
 	var latest time.Time
 	for _, p := range [...]*time.Time{t.FinishedAt, t.StartedAt, t.ReceivedAt} {
@@ -202,7 +213,7 @@ func taskMayMove(t *Task, next string, at, now time.Time) bool {
 			latest = v
 		}
 	}
-	return !at.Before(latest)
+	return !e.At.Before(latest)
 }
 
 // readTaskEvent takes from an event's redacted data what the projection of its task needs.

@@ -51,6 +51,8 @@ type Task struct {
 
 	// PriorityReported tells a "normal" that an event carried from the one that stands for no priority.
 	PriorityReported bool
+
+	history []byte // encoded; only ingest sets it
 }
 
 // Worker is a process that executes tasks, as events and heartbeats describe it (agents D.7).

@@ -72,6 +72,7 @@ type Head struct {
 	StartedAt        *time.Time
 	FinishedAt       *time.Time
 	Queue, Worker    string
+	History          []byte // nil: the task is older than histories
 }
 
 // WorkerTally is how the attempts of a worker ended.
@@ -136,7 +137,6 @@ type Router struct {
 	status    statusLimiter
 	notes     touchNotes
 	hints     taskHints
-	echoes    echoes
 	taskID    timeOrderedIDs
 }
 

@@ -132,6 +132,9 @@ func (r *Router) prepareEvents(dec *eventDecoder, pf *preparedFrame) {
 		return
 	}
 	pf.out.Received = list.Len()
+	if dec.clockOffset = 0; !pf.frame.At.IsZero() {
+		dec.clockOffset = dec.now.Sub(pf.frame.At)
+	}
 	pf.events = make([]ingestEvent, 0, min(list.Len(), maxEventBatch))
 	for i, v := range list.Each() {
 		if i >= maxEventBatch {

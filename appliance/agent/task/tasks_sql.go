@@ -12,7 +12,7 @@ import (
 )
 
 var sqlFindTasks = store.NewMany(`SELECT column1, task_no, name, state, priority, priority_reported, received_at, started_at,
-finished_at, retry_count, coalesce(queue, ''), coalesce(worker_name, '') FROM (SELECT ? AS project) CROSS JOIN (`, 3,
+finished_at, retry_count, coalesce(queue, ''), coalesce(worker_name, ''), history FROM (SELECT ? AS project) CROSS JOIN (`, 3,
 	`) CROSS JOIN tasks ON project_no = project AND engine = column2 AND task_id = column3`)
 
 // findTasks reads what the projection needs, and calls found with the place of each key that has a task.
@@ -26,7 +26,7 @@ func findTasks(tx store.Reader, projectNo int64, keys []taskKey, found func(int,
 		var h Head
 		var received, started, finished sql.NullInt64
 		if err := row.Scan(&i, &h.No, &h.Name, &h.State, &h.Priority, &h.PriorityReported, &received, &started, &finished, &h.RetryCount,
-			&h.Queue, &h.Worker); err != nil {
+			&h.Queue, &h.Worker, &h.History); err != nil {
 			return err
 		}
 		h.ReceivedAt, h.StartedAt, h.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
@@ -73,6 +73,7 @@ queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_i
 	{FieldRetry, "retry_count = ?", func(t *Task, a []any) []any { return append(a, t.RetryCount) }},
 	{FieldPriority, "priority = ?, priority_reported = ?",
 		func(t *Task, a []any) []any { return append(a, t.Priority, t.PriorityReported) }},
+	{FieldHistory, "history = ?", func(t *Task, a []any) []any { return append(a, t.history) }},
 }
 
 // taskUpdates holds the statement of every combination of groups, without and with a guard; the texts must be few and
@@ -89,13 +90,13 @@ var taskUpdates = sync.OnceValue(func() [2][]string {
 		}
 		b.WriteString("updated_at = ? WHERE task_no = ?")
 		texts[0] = append(texts[0], b.String())
-		b.WriteString(" AND state = ? AND received_at IS ? AND started_at IS ? AND finished_at IS ? AND retry_count = ?")
+		b.WriteString(" AND state = ? AND history IS ? AND started_at IS ? AND finished_at IS ? AND retry_count = ?")
 		texts[1] = append(texts[1], b.String())
 	}
 	return texts
 })
 
-// updateTask writes the groups of columns named by set. With a guard it does so only while state, times and retry count of the row
+// updateTask writes the groups of columns named by set. With a guard it does so only while state, history, times and retry count of the row
 // are those of the guard, and reports whether they were.
 func updateTask(tx *store.Tx, t *Task, set Fields, guard *Head) (bool, error) {
 	args := make([]any, 0, 24)
@@ -108,7 +109,7 @@ func updateTask(tx *store.Tx, t *Task, set Fields, guard *Head) (bool, error) {
 	text := taskUpdates()[0][set]
 	if guard != nil {
 		text = taskUpdates()[1][set]
-		args = append(args, guard.State, store.TimeOrNull(guard.ReceivedAt), store.TimeOrNull(guard.StartedAt), store.TimeOrNull(guard.FinishedAt), guard.RetryCount)
+		args = append(args, guard.State, store.BytesOrNull(guard.History), store.TimeOrNull(guard.StartedAt), store.TimeOrNull(guard.FinishedAt), guard.RetryCount)
 	}
 	res, err := tx.Exec(text, args...)
 	return res.RowsAffected() == 1, err

@@ -51,7 +51,7 @@ func (c *counts) attempts() int64 { return c.succeeded + c.failed + c.retried }
 
 // add merges another time of the same name: the greater depth stands.
 func (c *counts) add(o *counts) {
-	if o.timed > 0 && (c.timed == 0 || o.minMS < c.minMS) {
+	if o.timed > 0 && (c.timed <= 0 || o.minMS < c.minMS) {
 		c.minMS = o.minMS
 	}
 	c.succeeded += o.succeeded
@@ -80,6 +80,32 @@ func (c *cell) merge(o *cell) {
 	c.runtimes.add(o.runtimes)
 }
 
+// count adds one entry of the journal.
+func (c *cell) count(n *counts) {
+	c.add(n)
+	if n.timed > 0 {
+		c.runtimes.observe(n.sumMS, 1)
+	}
+}
+
+// uncount takes one attempt out again. The cell is negative until it is merged with the stored one that has the attempt. Its
+// extremes stay, since they only bound the percentiles.
+func (c *cell) uncount(n *counts) {
+	c.add(&counts{succeeded: -n.succeeded, failed: -n.failed, retried: -n.retried, timed: -n.timed, sumMS: -n.sumMS})
+	if n.timed > 0 {
+		c.runtimes.observe(n.sumMS, -1)
+	}
+}
+
+// dropNegative clears what was taken out of a cell that never had it, and reports whether anything is left.
+func (c *cell) dropNegative() bool {
+	c.succeeded, c.failed, c.retried = max(c.succeeded, 0), max(c.failed, 0), max(c.retried, 0)
+	if c.timed <= 0 || c.sumMS < 0 || slices.ContainsFunc(c.runtimes, func(n int64) bool { return n < 0 }) {
+		c.timed, c.sumMS, c.minMS, c.maxMS, c.runtimes = 0, 0, 0, 0, nil
+	}
+	return c.counts != counts{}
+}
+
 // bucket is the cells of one dimension in one span of time, by name.
 type bucket map[string]*cell
 
@@ -99,6 +125,7 @@ func (b bucket) mergedWith(stored []byte, by Dimension) ([]byte, error) {
 		c.add(n)
 		return c.runtimes.addEncoded(runtimes)
 	})
+	maps.DeleteFunc(b, func(_ string, c *cell) bool { return !c.dropNegative() })
 	b.trim(by)
 	return b.encode(), err
 }

@@ -33,10 +33,10 @@ func (h *histogram) grow(bins int) {
 	}
 }
 
-func (h *histogram) observe(ms int64) {
+func (h *histogram) observe(ms, n int64) {
 	bin := binOf(ms)
 	h.grow(bin + 1)
-	(*h)[bin]++
+	(*h)[bin] += n
 }
 
 func (h *histogram) add(other histogram) {

@@ -19,6 +19,7 @@ const (
 
 	entryDepth   = 4
 	entryFailure = 5
+	entryMove    = 6 // followed by the outcome, the dimension, and the names from and to
 )
 
 // maxDepth keeps sums of depths from overflowing.
@@ -52,9 +53,27 @@ func (j *Journal) begin(kind Outcome, at time.Time, value int64) []byte {
 
 // Ended counts an attempt.
 func (j *Journal) Ended(a Attempt) {
-	b := j.begin(a.Outcome, a.At, min(max(a.RuntimeMS, -1), maxRuntimeMS)+1)
+	b := j.begin(a.Outcome, a.At, a.runtimeValue())
 	j.entries = appendBytes(appendBytes(appendBytes(b, a.Task), a.Queue), a.Worker)
 }
+
+// Named moves an attempt that was counted without a name in one dimension to the name that it has now.
+func (j *Journal) Named(a Attempt, by Dimension) {
+	name := map[Dimension]string{ByTask: a.Task, ByQueue: a.Queue, ByWorker: a.Worker}[by]
+	j.move(a, by, otherName, name)
+}
+
+// Regrouped moves a failure to another group.
+func (j *Journal) Regrouped(at time.Time, from, to uuid.UUID) {
+	j.move(Attempt{At: at, Outcome: Failed, RuntimeMS: Unknown}, byFailure, string(from[:]), string(to[:]))
+}
+
+func (j *Journal) move(a Attempt, by Dimension, from, to string) {
+	b := appendNumber(j.begin(entryMove, a.At, a.runtimeValue()), int64(a.Outcome))
+	j.entries = appendBytes(appendBytes(appendBytes(b, string(by)), from), to)
+}
+
+func (a *Attempt) runtimeValue() int64 { return min(max(a.RuntimeMS, -1), maxRuntimeMS) + 1 }
 
 // Depth notes how many tasks waited in a queue.
 func (j *Journal) Depth(at time.Time, queue string, depth int64) {
@@ -93,6 +112,10 @@ func (t *tally) read(projectNo int64, entries []byte) error {
 		kind, at, value := Outcome(d.number()), d.number(), d.number()
 		var n counts
 		dimensions := []Dimension{ByTask, ByQueue, ByWorker}
+		moved := kind == entryMove
+		if moved {
+			kind, dimensions = Outcome(d.number()), []Dimension{Dimension(d.bytes())}
+		}
 		switch kind {
 		case Succeeded:
 			n.succeeded = 1
@@ -111,25 +134,28 @@ func (t *tally) read(projectNo int64, entries []byte) error {
 			n.timed, n.sumMS, n.minMS, n.maxMS = 1, ms, ms, ms
 		}
 		for _, by := range dimensions {
+			var from []byte
+			if moved {
+				from = d.bytes()
+			}
 			if name := d.bytes(); !d.bad && (t.only == "" || t.only == by) {
-				t.count(minute{projectNo, at, by}, name, &n)
+				t.cell(minute{projectNo, at, by}, name).count(&n)
+				if moved {
+					t.cell(minute{projectNo, at, by}, from).uncount(&n)
+				}
 			}
 		}
 	}
 	return d.err()
 }
 
-func (t *tally) count(m minute, name []byte, n *counts) {
+func (t *tally) cell(m minute, name []byte) *cell {
 	b := t.minutes[m]
 	if b == nil {
 		b = bucket{}
 		t.minutes[m] = b
 	}
-	c := cellOf(b, name)
-	c.add(n)
-	if n.timed > 0 {
-		c.runtimes.observe(n.sumMS)
-	}
+	return cellOf(b, name)
 }
 
 // buckets returns the tally in new buckets of a width, those that start at oldest or later.

@@ -207,6 +207,28 @@ func TestDepthsAndOrders(t *testing.T) {
 	}
 }
 
+func TestANamedAttemptLeavesNoTraceAmongTheUnnamed(t *testing.T) {
+	t.Parallel()
+	for _, folded := range []bool{false, true} {
+		g := newRig(t)
+		a := Attempt{At: g.clock.Now(), Outcome: Failed, RuntimeMS: 40, Queue: "mail"}
+		g.count(1, func(j *Journal) { j.Ended(a) })
+		if folded {
+			g.fold()
+		}
+		a.Task = "mail.send"
+		g.count(1, func(j *Journal) { j.Named(a, ByTask) })
+		for range 2 {
+			got := g.read(Query{By: ByTask, Limit: 5})
+			if want := (Numbers{Failed: 1, P50MS: 40, P95MS: 40, Depth: Unknown}); len(got.Series) != 1 || got.Series[0].Name != a.Task ||
+				got.Series[0].Numbers != want || got.Total.Numbers != want {
+				t.Errorf("folded before: %v: %d series, total %+v", folded, len(got.Series), got.Total.Numbers)
+			}
+			g.fold()
+		}
+	}
+}
+
 func TestFailuresOfGroups(t *testing.T) {
 	t.Parallel()
 	g, mine, foreign := newRig(t), uuid.New(), uuid.New()

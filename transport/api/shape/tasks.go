@@ -1,6 +1,11 @@
 package shape
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"strings"
+
+	"signalbox/appliance/kit/human"
+)
 
 // Failure is a group of failed tasks.
 type Failure struct {
@@ -144,6 +149,33 @@ type TaskRelated struct {
 	FailureID *string      `json:"failure_id"`
 	RetryOf   *TaskRetry   `json:"retry_of"`
 	Retries   []*TaskRetry `json:"retries"`
+
+	Attempts          []TaskAttempt `json:"attempts"`           // oldest first; of a long series the last hundred
+	Receipts          int           `json:"receipts"`           // how often a worker took the task
+	AttemptsAmbiguous bool          `json:"attempts_ambiguous"` // the reports also fit another number of attempts
+}
+
+// TaskAttempt is one run of a task, however many agents reported it.
+type TaskAttempt struct {
+	Number     int     `json:"number"`
+	State      string  `json:"state"` // started while no end is reported, else retry, success, failure or revoked
+	WorkerName *string `json:"worker_name"`
+	StartedAt  *Time   `json:"started_at"`
+	FinishedAt *Time   `json:"finished_at"`
+	RuntimeMS  *int64  `json:"runtime_ms"`
+}
+
+// AttemptsNote explains what the list of attempts cannot show; it is empty for most tasks.
+func (r *TaskRelated) AttemptsNote() string {
+	var notes []string
+	if len(r.Attempts) > 0 && r.Attempts[0].Number > 1 {
+		notes = append(notes, "Earlier attempts are counted but not listed.")
+	}
+	if r.AttemptsAmbiguous {
+		notes = append(notes, "The number of attempts is uncertain. Workers received this task "+human.Plural(r.Receipts, "time", "times")+
+			", and may have returned it without running it; no single process is known to have reported every attempt.")
+	}
+	return strings.Join(notes, " ")
 }
 
 // TaskExplanation says where a task stands and why.

@@ -1,0 +1,258 @@
+package task_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/store"
+)
+
+// fleet is an ingestRig whose events come from several processes.
+type fleet struct {
+	*ingestRig
+	failures map[string]int // calls of the hook, by task
+}
+
+func newFleet(t *testing.T) *fleet {
+	f := &fleet{newIngestRig(t), map[string]int{}}
+	f.restart()
+	return f
+}
+
+func (f *fleet) restart() {
+	f.router = testkit.Must(task.NewRouter(f.db, f.cmds, f.hub, task.RouterOptions{Clock: f.clock, Trends: true,
+		OnFailure: func(_ *store.Tx, failed []task.FailedTask) error {
+			for _, e := range failed {
+				f.failures[e.TaskID]++
+			}
+			return nil
+		}}))
+}
+
+// process is the agent in one Celery worker.
+type process struct {
+	name     string
+	skew     time.Duration
+	started  time.Duration // after ingestStart; 0: long before
+	longPoll bool
+	buffer   []string
+	last     time.Duration
+}
+
+// hear buffers an event. It is dated when the process gets to it, and never before the previous one.
+func (p *process) hear(kind, taskID, worker string, at time.Duration) {
+	data := fmt.Sprintf(`{"task_name":"<unknown:%s>","worker":%q}`, taskID, worker)
+	if kind == "received" {
+		data = `{"task_name":"job","queue":"q"}`
+	}
+	p.last = max(at, p.last+time.Microsecond)
+	p.buffer = append(p.buffer, event("task."+kind, taskID, p.last+p.skew, data))
+}
+
+func (f *fleet) send(p *process, events []string) {
+	peer, began := f.peer, ingestStart.Add(p.started)
+	if p.started == 0 {
+		began = began.Add(-time.Hour)
+	}
+	if p.longPoll {
+		peer.Transport, peer.Session, peer.Worker, peer.SessionStartedAt = agent.LongPoll, p.name, "", began
+	} else {
+		peer.Worker, peer.ProcessStartedAt = p.name, began.Add(p.skew)
+	}
+	frame := batch(f.t, events...)
+	frame.At = f.clock.Now().Add(p.skew)
+	if out := f.router.Dispatch(f.t.Context(), peer, []agent.Frame{frame}); out[0].Verdict != agent.Durable {
+		f.t.Errorf("%s: %+v", p.name, out[0])
+	}
+}
+
+// attempts describes a task as "state: worker outcome, ...", with a question mark if it is ambiguous.
+func (f *fleet) attempts(taskID string) string {
+	a := testkit.Must(f.records.RelatedTo(f.t.Context(), 1, "celery", taskID)).Attempts
+	var list []string
+	for _, one := range a.List {
+		list = append(list, one.Worker+" "+one.State)
+	}
+	text := f.text(`SELECT state FROM tasks WHERE task_id = ?`, taskID) + ": " + strings.Join(list, ", ")
+	if a.Ambiguous {
+		text += "?"
+	}
+	return text
+}
+
+// Eight processes with clocks up to a minute apart report the same runs. All but the first miss some or hear them minutes late. Their
+// uploads interleave at random, share commits and are repeated, and the server restarts in between.
+func TestAttemptsAreExactWhenOneProcessHeardAll(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			t.Parallel()
+			f, random := newFleet(t), rand.New(rand.NewPCG(seed, 33))
+			var processes []*process
+			for i := range 8 {
+				processes = append(processes, &process{name: fmt.Sprint("w", i), skew: time.Duration(random.IntN(61)-30) * time.Second})
+			}
+			want, failed, ends, now := map[string]string{}, map[string]int{}, map[string]int{}, time.Duration(0)
+			for n := range 15 {
+				id, owners := fmt.Sprint("t", n), 1+random.IntN(len(processes))
+				var runs []string
+				last := [][2]string{{"succeeded", "success"}, {"failed", "failure"}, {"revoked", "revoked"}}[random.IntN(3)]
+				for left := random.IntN(5); left >= 0; left-- {
+					owner, end := processes[random.IntN(owners)], [2]string{"retried", "retry"}
+					if left == 0 {
+						end = last
+					}
+					for _, kind := range []string{"received", "started", end[0]} {
+						now += []time.Duration{time.Millisecond, 50 * time.Millisecond, 20 * time.Second}[random.IntN(3)]
+						for i, p := range processes {
+							switch {
+							case kind == "received" && p != owner, kind != "received" && i >= 5 && random.IntN(4) == 0:
+							case i > 0 && random.IntN(100) == 0:
+								p.hear(kind, id, owner.name, now+3*time.Minute)
+							default:
+								p.hear(kind, id, owner.name, now)
+							}
+						}
+					}
+					runs = append(runs, owner.name+" "+end[1])
+					ends[end[0]]++
+					ends[owner.name+" "+end[0]]++
+				}
+				if want[id] = last[1] + ": " + strings.Join(runs, ", "); last[0] == "failed" {
+					failed[id] = 1
+				}
+			}
+			f.clock.Advance(now + time.Hour)
+			for sent := map[*process]int{}; slices.ContainsFunc(processes, func(p *process) bool { return sent[p] < len(p.buffer) }); {
+				var together sync.WaitGroup
+				for _, i := range random.Perm(len(processes))[:3] {
+					p := processes[i]
+					from, to := max(sent[p]-random.IntN(3), 0), min(sent[p]+1+random.IntN(12), len(p.buffer))
+					sent[p] = to
+					together.Go(func() { f.send(p, p.buffer[from:to]) })
+				}
+				if together.Wait(); random.IntN(10) == 0 {
+					f.restart()
+				}
+			}
+
+			for id, want := range want {
+				f.want(id, f.attempts(id), want)
+			}
+			if !maps.Equal(f.failures, failed) {
+				t.Errorf("the hook saw the failures %v, want %v", f.failures, failed)
+			}
+			f.want("retry_count", f.text(`SELECT CAST(sum(retry_count) AS TEXT) FROM tasks`), fmt.Sprint(ends["retried"]))
+			for _, p := range processes {
+				f.want(p.name, f.text(`SELECT printf('%d %d %d', sum(succeeded), sum(failed), sum(retried)) FROM workers WHERE name = ?`, p.name),
+					fmt.Sprint(ends[p.name+" succeeded"], ends[p.name+" failed"], ends[p.name+" retried"]))
+			}
+			byTask := testkit.Must(trend.New(f.db).Read(t.Context(), 1, trend.Query{Range: trend.Range{Last: 24 * time.Hour}, By: trend.ByTask, Limit: 5}))
+			for _, s := range append(byTask.Series, byTask.Total) {
+				f.want("trend of "+s.Name, fmt.Sprint(s.Succeeded, s.Failed, s.Retried), fmt.Sprint(ends["succeeded"], ends["failed"], ends["retried"]))
+			}
+		})
+	}
+}
+
+func TestAttemptsWhenNoProcessHeardAll(t *testing.T) {
+	t.Parallel()
+	type upload struct {
+		from   process
+		at     time.Duration
+		events string // on the worker w
+	}
+	const minute = time.Minute
+	old, other := process{name: "old"}, process{name: "other"}
+	restarted := process{name: "new", started: minute, skew: -30 * time.Second}
+	reconnected := process{name: "new", started: minute, longPoll: true}
+	for name, c := range map[string]struct {
+		uploads  []upload
+		want     string
+		failures int
+	}{
+		"a worker restarts under its name": {[]upload{{old, 0, "received started retried"}, {restarted, 2 * minute, "received started retried"}},
+			"retry: w retry, w retry", 0},
+		"a killed run is delivered again": {[]upload{{old, 0, "received started"}, {restarted, 2 * minute, "received started failed"}},
+			"failure: w started, w failure", 1},
+		"a fixed id fails again after a restart": {[]upload{{old, 0, "received started failed"}, {restarted, 2 * minute, "received started failed"}},
+			"failure: w failure, w failure", 2},
+		"a long-poll agent reconnects": {[]upload{{old, 0, "received started retried"}, {reconnected, 2 * minute, "received started failed"}},
+			"failure: w retry, w failure?", 1},
+		"a paused worker takes the retry before it hears of the first run": {[]upload{{old, 0, "received started retried"},
+			{other, 2 * minute, "received started retried"}}, "received: w retry", 0},
+		"two workers share a name and report only their own": {[]upload{{old, 0, "received started retried"},
+			{other, 2 * minute, "received started retried received started failed"}}, "failure: w retry, w failure?", 1},
+		"one process takes over three buffers": {[]upload{{restarted, 0, "started failed"}, {restarted, 2 * time.Second, "received started failed"},
+			{restarted, 4 * time.Second, "started failed"}}, "failure: w failure", 1},
+		"a taken-over buffer has retries": {[]upload{{restarted, 0, "received started retried received started retried"}}, "retry: w retry, w retry?", 0},
+		"a client repeats an end":         {[]upload{{old, 0, "received started failed failed"}}, "failure: w failure", 1},
+		"two failures in one second":      {[]upload{{old, 0, "received started failed received started failed"}}, "failure: w failure, w failure", 2},
+		"the start's clock is behind":     {[]upload{{old, 0, "received"}, {process{name: "slow", skew: -30 * time.Second}, time.Second, "started"}}, "started: w started", 0},
+		"a late copy does not restart it": {[]upload{{old, 0, "received started retried"}, {other, 5 * minute, "started"}}, "retry: w retry", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t)
+			f.clock.Advance(10 * minute)
+			for _, u := range c.uploads {
+				for kind := range strings.FieldsSeq(u.events) {
+					u.from.hear(kind, "t", "w", u.at)
+				}
+				f.send(&u.from, u.from.buffer)
+			}
+			f.want("attempts", f.attempts("t"), c.want)
+			f.want("failures", fmt.Sprint(f.failures["t"]), fmt.Sprint(c.failures))
+		})
+	}
+}
+
+func TestATaskWithoutAHistoryStillKnowsItsCopies(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.clock.Advance(10 * time.Minute)
+	owner, late := &process{name: "owner"}, &process{name: "late"}
+	for i, kind := range []string{"received", "started", "retried", "received", "started", "failed"} {
+		owner.hear(kind, "t", "w", time.Duration(i)*time.Second)
+	}
+	f.send(owner, owner.buffer)
+	f.exec(`UPDATE tasks SET history = NULL`)
+	f.restart()
+	late.hear("started", "t", "w", time.Minute)
+	late.hear("failed", "t", "w", time.Minute)
+	f.send(owner, owner.buffer)
+	f.send(late, late.buffer)
+	f.want("attempts", f.attempts("t"), "failure: w failure")
+	f.want("counts", fmt.Sprint(f.failures["t"], " ", f.text(`SELECT CAST(retry_count AS TEXT) FROM tasks`)), "1 1")
+}
+
+func TestATaskThatRetriesForEverKeepsItsCountAndASmallRow(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.clock.Advance(time.Hour)
+	owner, paused := &process{name: "owner"}, &process{name: "paused"}
+	for i := range 3 * 250 {
+		kind := []string{"received", "started", "retried"}[i%3]
+		if owner.hear(kind, "t", "w", time.Duration(i)*time.Second); kind != "received" {
+			paused.hear(kind, "t", "w", 20*time.Minute)
+		}
+	}
+	for _, p := range []*process{owner, paused, owner} {
+		for events := range slices.Chunk(p.buffer, 50) {
+			f.send(p, events)
+		}
+	}
+	list := testkit.Must(f.records.RelatedTo(t.Context(), 1, "celery", "t")).Attempts.List
+	f.want("listed", fmt.Sprint(len(list), list[0].Number, list[len(list)-1].Number), "100 151 250")
+	f.want("row", f.text(`SELECT retry_count || ' ' || (length(history) < 10000) FROM tasks`), "250 1")
+}

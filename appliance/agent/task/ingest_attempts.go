@@ -1,0 +1,215 @@
+package task
+
+import (
+	"cmp"
+	"encoding/binary"
+	"hash/crc32"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/trend"
+)
+
+// processOf is the hash under which histories know a peer.
+func processOf(p agent.Peer) uint32 {
+	name := p.Worker
+	if p.Transport == agent.LongPoll {
+		name = p.Session
+	}
+	return max(crc32.ChecksumIEEE(binary.AppendVarint([]byte(name), p.AgentNo)), formerReporter+1)
+}
+
+// sight prepares an event for its task's history. id is the one that the agent gave it, if any.
+func (d *eventDecoder) sight(ev *ingestEvent, id uuid.UUID) {
+	s := &ev.sighting
+	if s.kind = stepKindOf(ev.Kind); s.kind == 0 || ev.TaskID == "" {
+		return
+	}
+	// The identity alone would merge two attempts within one second, and the id alone the events of a client that reuses it.
+	d.name = append(append(d.name[:0], ev.ID[:]...), id[:]...)
+	s.event, s.worker, s.sender = crc32.ChecksumIEEE(d.name), ev.wrk, d.process
+	s.at, s.heard = ev.at.UnixMicro(), ev.at.UnixMicro()
+	if !hasCopies(ev.Engine) {
+		return
+	}
+	if s.kind == stepReceived || s.worker != "" {
+		s.process = d.process
+	}
+	if !ev.TimeReplaced {
+		s.heard += d.clockOffset.Microseconds()
+	}
+	switch p := &d.peer; {
+	case !p.ProcessStartedAt.IsZero():
+		s.since, s.backlog = p.ProcessStartedAt.Add(d.clockOffset).UnixMicro(), ev.at.Before(p.ProcessStartedAt)
+	case !p.SessionStartedAt.IsZero():
+		s.since, s.sinceIsWeak = p.SessionStartedAt.UnixMicro(), true
+		s.backlog = s.heard < s.since
+	}
+}
+
+// verdict is what an event turned out to be, once its task's history had seen it.
+type verdict struct {
+	happened bool // it is no copy
+	tallied  bool // it counts for the worker that it names
+	ended    bool // it ends the attempt below
+	attempt  trend.Attempt
+}
+
+// project applies an event to its task.
+func (w *ingest) project(row *taskRow, ev *ingestEvent) {
+	row.events = append(row.events, ev)
+	ev.sighting.stored, ev.task.Order = ev.No != 0, ByTime
+	ev.verdict = verdict{happened: true, tallied: true}
+	if ev.sighting.kind != 0 {
+		e := row.history().record(&ev.sighting)
+		ev.verdict = verdict{happened: e.added, tallied: e.located}
+		if e.step != nil {
+			row.set |= FieldHistory
+			row.follow(e, ev)
+		}
+	}
+	if ev.verdict.happened {
+		var set Fields
+		row.task, set = ProjectTask(row.task, ev.task, w.now)
+		row.set |= set
+	}
+}
+
+// follow takes from the history what the projection cannot know from one event.
+func (row *taskRow) follow(e effect, ev *ingestEvent) {
+	h, s, t := row.log, e.step, &row.task
+	start := h.last(func(s *step) bool { return s.kind == stepStarted })
+	if !e.added {
+		if e.located && s == start {
+			t.WorkerName, row.set = &ev.wrk, row.set|FieldStarted
+		}
+		return
+	}
+	if hasCopies(t.Engine) {
+		if ev.task.Order = Outdated; h.isCurrent(s) {
+			ev.task.Order = Current
+		}
+		// The start as this process dated it, so that the difference to the end is the run time.
+		if s.kind.terminal() && start != nil {
+			if own := start.reportOf(ev.sighting.process); own != nil && own != &start.reports[0] {
+				t.StartedAt, row.set = new(time.UnixMicro(own.at).UTC()), row.set|FieldStarted
+			}
+		}
+	}
+	if s.kind.ends() {
+		s.pending, s.runtimeMS = ev, runtimeMS(t, ev)
+	}
+}
+
+// runtimeMS is what the event reports, else the time since the task started. Trends time finished runs only.
+func runtimeMS(t *Task, ev *ingestEvent) int64 {
+	switch {
+	case ev.Kind == kindRetried:
+	case ev.task.RuntimeMS != nil:
+		return *ev.task.RuntimeMS
+	case t.StartedAt != nil && !ev.TimeReplaced && !ev.at.Before(*t.StartedAt):
+		return ev.at.Sub(*t.StartedAt).Milliseconds()
+	}
+	return trend.Unknown
+}
+
+// labels is a set of the names that the trends count an attempt under. It is stored.
+type labels uint8
+
+const (
+	labelTask labels = 1 << iota
+	labelQueue
+	labelWorker
+)
+
+func missingLabels(a *trend.Attempt) labels {
+	return labels(flagIf(a.Task == "", byte(labelTask)) | flagIf(a.Queue == "", byte(labelQueue)) | flagIf(a.Worker == "", byte(labelWorker)))
+}
+
+var outcomes = [stepRevoked + 1]trend.Outcome{stepRetried: trend.Retried, stepSucceeded: trend.Succeeded, stepFailed: trend.Failed}
+
+// settle names the attempts that ended, after all of the transaction's events: most agents send name and queue in other events than
+// the last. Attempts that were counted without a name get it now.
+func (row *taskRow) settle() {
+	if row.set&FieldHistory == 0 && !row.isNew {
+		return
+	}
+	h, now := row.history(), row.head()
+	name := firstTaskName(row.task.TaskID, now.Name)
+	for i := range h.steps {
+		s := &h.steps[i]
+		if s.pending == nil && s.unlabeled == 0 {
+			continue
+		}
+		a := trend.Attempt{At: time.UnixMicro(s.reports[0].at), Outcome: outcomes[s.kind], RuntimeMS: s.runtimeMS, Task: name,
+			Queue: now.Queue, Worker: cmp.Or(s.worker, now.Worker)}
+		if ev := s.pending; ev != nil {
+			a.Task, a.Queue = firstTaskName(ev.TaskID, name, ev.task.Name), cmp.Or(a.Queue, ev.queue)
+			ev.verdict.ended, ev.verdict.attempt = true, a
+			s.pending, s.unlabeled = nil, missingLabels(&a)
+		} else if learned := s.unlabeled &^ missingLabels(&a); learned != 0 {
+			row.labeled = append(row.labeled, labeledAttempt{a, learned})
+			s.unlabeled &^= learned
+		}
+	}
+	h.trim()
+	row.task.history = h.encode()
+}
+
+type labeledAttempt struct {
+	trend.Attempt
+	learned labels
+}
+
+// count passes on what the events of written tasks turned out to be.
+func (w *ingest) count() error {
+	var failed []FailedTask
+	for _, ev := range w.applied {
+		if ev.verdict.tallied {
+			if ev.No == 0 { // the stored event of that second may name another worker
+				w.touch(ev)
+			}
+			w.tally(ev)
+		}
+		if !ev.verdict.ended {
+			continue
+		}
+		a := &ev.verdict.attempt
+		if w.r.trends && a.Outcome != 0 {
+			trend.JournalOf(w.tx, ev.ProjectNo).Ended(*a)
+		}
+		if ev.sighting.kind.terminal() {
+			w.noteEnd(ev, a.Task)
+		}
+		if ev.Kind == kindFailed && w.r.failed != nil {
+			f := failedTask(ev, a.Task, w.g.peer.ProjectID, w.now)
+			if f.EventNo == 0 { // an event of the same second stands for it in the log
+				var err error
+				if f.EventNo, err = eventNo(w.tx, &ev.NewEvent); err != nil {
+					return err
+				}
+			}
+			failed = append(failed, f)
+		}
+	}
+	w.applied = w.applied[:0]
+	for _, row := range w.order {
+		for _, a := range row.labeled {
+			w.countLabels(a)
+		}
+	}
+	if err := w.tellLateNames(); err != nil || len(failed) == 0 {
+		return err
+	}
+	return w.r.failed(w.tx, failed)
+}
+
+func (w *ingest) countLabels(a labeledAttempt) {
+	for i, by := range [...]trend.Dimension{trend.ByTask, trend.ByQueue, trend.ByWorker} {
+		if w.r.trends && a.Outcome != 0 && a.learned&(1<<i) != 0 {
+			trend.JournalOf(w.tx, w.g.peer.ProjectNo).Named(a.Attempt, by)
+		}
+	}
+}
