@@ -1454,6 +1454,7 @@ CREATE TABLE failure_groups (
   sample_task_id   TEXT    NOT NULL,        -- the newest failure
   sample_exception TEXT    NOT NULL,
   sample_traceback TEXT,
+  is_coarse        INTEGER NOT NULL DEFAULT 0, -- made by a version that read less of a traceback; it keeps what that version gave it
   UNIQUE (project_no, fingerprint)
 ) STRICT;
 CREATE INDEX failure_groups_recent ON failure_groups (project_no, last_seen_at, id);

@@ -97,7 +97,7 @@ func (o *options) showBulkRetry(b record[shape.BulkRetry]) error {
 	v := b.V
 	return o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", text(v.AgentID)},
 		[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)}, [2]string{"started", o.out.when(&v.CreatedAt)},
-		[2]string{"ended", o.out.when(v.EndedAt)}, [2]string{"error", text(v.Error)})
+		[2]string{"ended", o.out.when(v.EndedAt)}, [2]string{"error", text(v.Error)}, [2]string{"caveat", v.Caveat})
 }
 
 func newBulkRetriesShowCommand(opts *options) *cobra.Command {

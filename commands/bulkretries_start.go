@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
@@ -131,6 +132,11 @@ when some were not, 7 when it timed out.`,
 			if n := plan.V.Unconfirmed; n > 0 {
 				opts.out.say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed skips such tasks",
 					human.Plural(n, "task", "tasks"))
+			}
+			if n := plan.V.Steps; n > 0 {
+				opts.out.say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
+			} else if plan.V.Caveat != "" {
+				opts.out.say("note: %s", oneLine(plan.V.Caveat))
 			}
 			if dryRun {
 				if opts.json {

@@ -160,7 +160,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 			return err
 		}
 		if req.route == "retry-task" {
-			s.warnIfRetried(ctx, o, task)
+			s.warnBeforeRetry(ctx, o, task)
 		}
 	}
 	c, offline, err := s.postCommand(ctx, agentID, req, f)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -150,7 +151,7 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 			if opts.json {
 				return opts.out.document(field{"task", t}, field{"events", rows})
 			}
-			return opts.showTask(t.V, rows)
+			return opts.showTask(t.V, s.related(cmd.Context(), taskRef{t.V.Engine, t.V.TaskID}), rows)
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
@@ -158,19 +159,32 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showTask(t shape.Task, events []record[shape.Event]) error {
+func (o *options) showTask(t shape.Task, related shape.TaskRelated, events []record[shape.Event]) error {
 	runtime := ""
 	if t.RuntimeMS != nil {
 		runtime = itoa(*t.RuntimeMS) + " ms"
 	}
+	state, tags, retryOf := t.State, "", ""
+	if related.Expired != nil && *related.Expired {
+		state += " (expired)"
+	}
+	if text := jsonText(t.Tags); text != "[]" {
+		tags = text
+	}
+	if r := related.RetryOf; r != nil && r.RuleName != "" {
+		retryOf = r.TaskID + " by rule " + r.RuleName
+	} else if r != nil {
+		retryOf = r.TaskID + " by " + r.IssuedByName
+	}
 	err := o.out.facts(
-		[2]string{"task", t.Engine + ":" + t.TaskID}, [2]string{"name", t.Name}, [2]string{"state", t.State},
+		[2]string{"task", t.Engine + ":" + t.TaskID}, [2]string{"name", t.Name}, [2]string{"state", state},
+		[2]string{"tags", tags}, [2]string{"retry of", retryOf},
 		[2]string{"queue", text(t.Queue)}, [2]string{"priority", t.Priority}, [2]string{"worker", text(t.WorkerName)},
 		[2]string{"args", jsonText(t.Args)}, [2]string{"kwargs", jsonText(t.Kwargs)}, [2]string{"result", jsonText(t.Result)},
 		[2]string{"retries", itoa(t.RetryCount)}, [2]string{"parent", text(t.ParentTaskID)}, [2]string{"root", text(t.RootTaskID)},
 		[2]string{"received", o.out.when(t.ReceivedAt)}, [2]string{"started", o.out.when(t.StartedAt)},
 		[2]string{"finished", o.out.when(t.FinishedAt)}, [2]string{"runtime", runtime},
-		[2]string{"exception", text(t.Exception)})
+		[2]string{"exception", text(t.Exception)}, [2]string{"cause", task.Diagnosis(text(t.Exception), text(t.Traceback))})
 	if err != nil {
 		return err
 	}
@@ -240,7 +254,14 @@ func (o *options) showTree(t shape.TaskTree) {
 			return
 		}
 		printed[n.TaskID] = true
-		o.out.text("%s%s  %s  %s", strings.Repeat("  ", depth), oneLine(n.TaskID), oneLine(n.Name), oneLine(n.State))
+		times := ""
+		if n.WaitMS != nil {
+			times = "  waited " + itoa(*n.WaitMS) + " ms"
+		}
+		if n.RuntimeMS != nil {
+			times += "  ran " + itoa(*n.RuntimeMS) + " ms"
+		}
+		o.out.text("%s%s  %s  %s%s", strings.Repeat("  ", depth), oneLine(n.TaskID), oneLine(n.Name), oneLine(n.State), times)
 		for _, child := range children[n.TaskID] {
 			walk(child, depth+1)
 		}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/bind"
@@ -32,22 +34,24 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
 	var retry retryFlags
 	var confirm confirmation
 	b.check = func(ctx context.Context, s *scope, tasks []taskOutcome) error {
-		again := 0
-		for _, t := range tasks {
-			if s.warnIfRetried(ctx, opts, taskRef{t.Engine, t.TaskID}) {
-				again++
-			}
+		refs := make([]taskRef, len(tasks))
+		for i, t := range tasks {
+			refs[i] = taskRef{t.Engine, t.TaskID}
 		}
-		if again == 0 || !opts.stdio.InIsTerminal {
+		again, steps := s.warnBeforeRetry(ctx, opts, refs...)
+		switch {
+		case again+steps == 0 || !opts.stdio.InIsTerminal:
 			return nil
+		case again == 0:
+			return confirm.ask(opts, fmt.Sprintf("Run %s alone?", human.Plural(steps, "step", "steps")))
 		}
 		return confirm.ask(opts, fmt.Sprintf("Run %s once more?", human.Plural(again, "retried task", "retried tasks")))
 	}
 	cmd := &cobra.Command{
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
-		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A task that was retried already gets a warning, and\n" +
-			"on a terminal you are asked." + taskBatchLong,
+		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
+			"of its chain or chord. A known step, or a task that was retried already, gets a warning, and on a terminal you are asked." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -65,14 +69,36 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-// warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
-// failure that the task has now. A caller who may not read tasks gets no warning.
-func (s *scope) warnIfRetried(ctx context.Context, o *options, task taskRef) bool {
-	var related shape.TaskRelated
-	if s.get(ctx, s.path("tasks", task.engine, task.taskID, "related"), nil, &related) != nil {
-		return false
+// related reads what other records say about a task, for remarks. A caller who may not read tasks goes without.
+func (s *scope) related(ctx context.Context, task taskRef) (related shape.TaskRelated) {
+	_ = s.get(ctx, s.path("tasks", task.engine, task.taskID, "related"), nil, &related)
+	return related
+}
+
+// warnBeforeRetry says what a retry of the tasks would run twice or leave undone, and counts those that got a warning.
+func (s *scope) warnBeforeRetry(ctx context.Context, o *options, refs ...taskRef) (again, steps int) {
+	caveat := ""
+	for _, ref := range refs {
+		related := s.related(ctx, ref)
+		if o.warnIfRetried(ref, related.Retries) {
+			again++
+		}
+		if related.IsStep {
+			steps++
+			o.out.say("warning: %s is a step of a workflow, and %s", oneLine(ref.String()), task.StepRunsAlone)
+		}
+		caveat = cmp.Or(caveat, task.RetryCaveat(ref.engine))
 	}
-	for _, r := range related.Retries {
+	if steps == 0 && caveat != "" {
+		o.out.say("note: %s", caveat)
+	}
+	return again, steps
+}
+
+// warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
+// failure that the task has now.
+func (o *options) warnIfRetried(task taskRef, retries []*shape.TaskRetry) bool {
+	for _, r := range retries {
 		if made := text(r.NewTaskID); made != "" && made != task.taskID {
 			o.out.say("warning: %s was retried already, as %s; this runs it once more", oneLine(task.String()), oneLine(made))
 			return true

@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
@@ -41,7 +42,7 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
-		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt),
+		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: task.RetryCaveat(b.Engine),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt)}
 }
 
@@ -72,7 +73,7 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 func showBulkPlan(p *bulkretry.Plan) shape.BulkPlan {
 	return shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
 		Engine: optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys), LeftOut: p.LeftOut, Unconfirmed: p.Unconfirmed,
-		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason),
+		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason), Steps: p.Steps, Caveat: task.RetryCaveat(p.Engine),
 		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
 			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: optional.Of(t.Queue), State: t.State,
 				FinishedAt: maybe(t.FinishedAt)}

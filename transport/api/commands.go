@@ -30,7 +30,7 @@ func commandRoutes() []route {
 
 func showCommand(c *command.Command) shape.Command {
 	return shape.Command{ID: c.ID.String(), ProjectID: c.ProjectID.String(), AgentID: idOrNull(c.AgentID),
-		IssuedBy: c.IssuedBy, IssuedByName: c.IssuedByName,
+		IssuedBy: c.IssuedBy, IssuedByName: c.IssuedByName, RuleName: c.RuleName,
 		Action: c.Action, TargetType: c.TargetType, TargetID: c.TargetID, Payload: raw(c.Payload),
 		Status: string(c.Status), Result: raw(c.Result), Error: c.Error, IssuedAt: shape.Time(c.IssuedAt),
 		DispatchedAt: maybe(c.DispatchedAt), CompletedAt: maybe(c.CompletedAt), TimeoutAt: shape.Time(c.TimeoutAt), Caveat: c.Caveat()}

@@ -132,7 +132,8 @@ func (a *API) getTask(c *call) (shape.Task, error) {
 
 func showNode(n *task.Node) shape.TaskNode {
 	return shape.TaskNode{TaskID: n.TaskID, Name: n.Name, State: n.State, ParentTaskID: n.ParentTaskID,
-		RootTaskID: n.RootTaskID, ReceivedAt: maybe(n.ReceivedAt), FinishedAt: maybe(n.FinishedAt)}
+		RootTaskID: n.RootTaskID, ReceivedAt: maybe(n.ReceivedAt), StartedAt: maybe(n.StartedAt), FinishedAt: maybe(n.FinishedAt),
+		WaitMS: n.WaitMS, RuntimeMS: n.RuntimeMS}
 }
 
 func (a *API) taskTree(c *call) (shape.TaskTree, error) {

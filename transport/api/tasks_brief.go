@@ -14,7 +14,8 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 		return nil
 	}
 	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,
-		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState)}
+		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState),
+		RuleName: r.Rule, OfStep: r.OfStep}
 }
 
 func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief] {
@@ -37,7 +38,7 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 		return out, err
 	}
 	out = shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
-		Retries: []*shape.TaskRetry{}}
+		Retries: []*shape.TaskRetry{}, IsStep: rel.IsStep, Expired: rel.Expired}
 	for i := range rel.Retries {
 		if r := c.showRetry(&rel.Retries[i]); r != nil {
 			out.Retries = append(out.Retries, r)

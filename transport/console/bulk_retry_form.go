@@ -139,6 +139,11 @@ func bulkPlanText(plan shape.BulkPlan, about string) []string {
 	case 1:
 		text[0] = about + ": the task is queued again and runs from the start."
 	}
+	if plan.Steps > 0 {
+		text = append(text, count(plan.Steps, "task is a step", "tasks are steps")+" of a workflow, and "+task.StepRunsAlone+".")
+	} else if plan.Caveat != "" {
+		text = append(text, sentence(plan.Caveat))
+	}
 	if plan.More {
 		text = append(text, "More tasks match. These are the oldest; retry again for the rest.")
 	}

@@ -64,7 +64,6 @@ func failurePage(v *visit) (*page, error) {
 
 func (view *failureView) describe(v *visit) error {
 	view.Problem = exceptionOf(view.SampleException, plain(view.SampleTraceback))
-	view.Problem.Frames, view.Problem.Folded = view.Frames, len(view.Frames) > 0
 	view.Common = []failureTrait{{"Worker", "worker", view.InCommon.Workers}, {"Queue", "queue", view.InCommon.Queues}}
 	hours, err := v.failuresByHour(view.Failure)
 	if err != nil {

@@ -20,16 +20,16 @@ const taskEventsShown = 50
 
 type taskView struct {
 	shape.Task
-	Slug      string
-	Related   shape.TaskRelated
-	Problem   *exceptionView
-	Why       *why
-	Retries   []taskRetryView // newest first
-	Values    []taskValue
-	Events    []shape.Event // oldest first
-	OlderCLI  string        // shows the events that the page leaves out
-	Tree      []taskBranch
-	Truncated bool
+	Slug     string
+	Related  shape.TaskRelated
+	Problem  *exceptionView
+	Why      *why
+	Retries  []taskRetryView // newest first
+	Values   []taskValue
+	Events   []shape.Event // oldest first
+	OlderCLI string        // shows the events that the page leaves out
+	Workflow *workflow
+	TagNames []string
 }
 
 type taskRetryView struct {
@@ -41,11 +41,6 @@ type taskRetryView struct {
 type taskValue struct {
 	Label, Text string
 	Folded      bool
-}
-
-type taskBranch struct {
-	shape.TaskNode
-	Depth int
 }
 
 func taskPage(v *visit) (*page, error) {
@@ -114,9 +109,8 @@ func (view *taskView) read(v *visit) (err error) {
 		view.OlderCLI = v.cli("tasks", "show", view.Engine+":"+view.TaskID, "--events", 5000)
 	}
 	slices.SortStableFunc(view.Events, compareTaskEvents)
-	if len(tree.Nodes) > 1 {
-		view.Tree, view.Truncated = taskBranches(tree.Nodes), tree.Truncated
-	}
+	view.Workflow = workflowOf(tree)
+	_ = json.Unmarshal(view.Tags, &view.TagNames) // what is not text stays empty
 	view.Retries = taskRetries(view.Related.Retries)
 	if view.State == task.Failure {
 		view.Problem = exceptionOf(plain(view.Related.Exception), plain(view.Traceback))
@@ -171,7 +165,12 @@ func (view *taskView) lead() string {
 	case task.Failure:
 		return "Failed" + where + "."
 	case task.Revoked:
-		return "Cancelled or expired" + where + "."
+		if view.Related.Expired == nil {
+			return "Cancelled or expired" + where + "."
+		} else if *view.Related.Expired {
+			return "Expired before a worker could start it."
+		}
+		return "Cancelled" + where + "."
 	}
 	return "" // the explanation comes first on the page
 }
@@ -179,6 +178,38 @@ func (view *taskView) lead() string {
 // argumentsGone stands in for the agent's error, which speaks of fields of the protocol.
 const argumentsGone = "Celery did not keep this task’s arguments, so they have to be entered to retry it. " +
 	"Set result_extended = True in your Celery app to keep them from now on."
+
+// retrier names the rule, user or key behind a retry.
+func retrier(r *shape.TaskRetry) string {
+	if r.RuleName != "" {
+		return "rule " + r.RuleName
+	}
+	return actor(r.IssuedByName)
+}
+
+// RetriedBy names who made this task as a retry.
+func (view *taskView) RetriedBy() string { return retrier(view.Related.RetryOf) }
+
+// RetryCaveat says what a retry of this task, or the one that made it, has left undone; "" is nothing.
+func (view *taskView) RetryCaveat() string {
+	retried := slices.ContainsFunc(view.Retries, func(r taskRetryView) bool { return r.NewTaskID != nil })
+	switch of := view.Related.RetryOf; {
+	case of != nil && of.OfStep:
+		return "This is the retry of a step of a workflow, and " + task.StepRunsAlone + "."
+	case retried:
+		return retryCaveat(view.Engine, view.Related.IsStep)
+	case of != nil:
+		return retryCaveat(view.Engine, false)
+	}
+	return ""
+}
+
+func retryCaveat(engine string, isStep bool) string {
+	if isStep {
+		return "This task is a step of a workflow, and " + task.StepRunsAlone + "."
+	}
+	return sentence(task.RetryCaveat(engine))
+}
 
 func retryError(text *string) string {
 	if command.LacksArguments(plain(text)) {
@@ -199,28 +230,5 @@ func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
 		}
 		out = append(out, shown)
 	}
-	return out
-}
-
-// taskBranches puts each task below its parent. Agents may name parents that are unknown, or that form a circle.
-func taskBranches(nodes []shape.TaskNode) (out []taskBranch) {
-	const deepest = 5 // a long chain would run off the page
-	children, left := map[string][]shape.TaskNode{}, map[string]bool{}
-	for _, n := range nodes {
-		parent := plain(n.ParentTaskID)
-		children[parent], left[n.TaskID] = append(children[parent], n), true
-	}
-	var walk func([]shape.TaskNode, int)
-	walk = func(nodes []shape.TaskNode, depth int) {
-		for _, n := range nodes {
-			if left[n.TaskID] {
-				left[n.TaskID] = false
-				out = append(out, taskBranch{n, min(depth, deepest)})
-				walk(children[n.TaskID], depth+1)
-			}
-		}
-	}
-	walk(slices.DeleteFunc(slices.Clone(nodes), func(n shape.TaskNode) bool { return left[plain(n.ParentTaskID)] }), 0)
-	walk(nodes, 0)
 	return out
 }

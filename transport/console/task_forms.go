@@ -146,6 +146,9 @@ func retryTaskForm(v *visit) (*form, error) {
 	}
 	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last), arguments.advice}, arguments.fields()
+	if caveat := retryCaveat(t.Engine, related.IsStep); caveat != "" {
+		f.Text = slices.Insert(f.Text, 1, caveat)
+	}
 	o.offerAgents()
 	f.Do = func() (*page, error) {
 		body, err := arguments.body(v, o.command())
@@ -160,9 +163,9 @@ func retryTaskForm(v *visit) (*form, error) {
 func retryEffect(t shape.Task, last *shape.TaskRetry) string {
 	switch status := command.Status(last.Status); {
 	case status == command.Completed:
-		return "This task was already retried by " + actor(last.IssuedByName) + ". Retrying runs it once more."
+		return "This task was already retried by " + retrier(last) + ". Retrying runs it once more."
 	case status == command.Pending || status == command.Dispatched:
-		return "A retry by " + actor(last.IssuedByName) + " is already on its way. With another one the task runs twice."
+		return "A retry by " + retrier(last) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
 		return "The last retry timed out. If it did go through, the task runs twice."
 	case !task.Terminal(t.State):

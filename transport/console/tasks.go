@@ -165,7 +165,7 @@ func retryLabel(r *shape.TaskRetry) string {
 	if r == nil {
 		return ""
 	}
-	switch by := clip(40, actor(r.IssuedByName)); command.Status(r.Status) {
+	switch by := clip(40, retrier(r)); command.Status(r.Status) {
 	case command.Completed:
 		return "Retried by " + by
 	case command.Pending, command.Dispatched:

@@ -32,7 +32,7 @@ func TestTaskAndFailurePages(t *testing.T) {
 	}
 	r.get(tasksAt + "?name=mail").shows("No tasks match")
 	for _, form := range []string{"/celery/first", "/celery:first", "/celery/fir"} {
-		p := r.get(tasksAt+form).shows("on web@vm", "Refused: no mail.send", "task.started", "this task failure mail.log").lacks("Cancel task")
+		p := r.get(tasksAt+form).shows("on web@vm", "Refused: no mail.send", "task.started", "mail.send this task failure", "mail.log received").lacks("Cancel task")
 		if p.path != tasksAt+"/celery/first" || strings.Count(p.html, "<mark>  File &#34;/srv/app/") != 1 {
 			t.Errorf("%s leads to %s, or the application's frame is not marked", form, p.path)
 		}

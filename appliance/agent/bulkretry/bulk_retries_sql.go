@@ -25,7 +25,7 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 }
 
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
-	task.SQLRetriedByBulkOrRule + `, ` + task.SQLRetried + `, ` + task.SQLRetryUnconfirmed + ` FROM tasks t`
+	task.SQLRetriedByBulkOrRule + `, ` + task.SQLRetried + `, ` + task.SQLRetryUnconfirmed + `, ` + task.SQLIsStep + ` FROM tasks t`
 
 func bulkCandidatesQuery(projectNo int64, f Filter, after, end uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
@@ -77,7 +77,7 @@ func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
 		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.RetriedByBulkOrRule,
-			&t.Retried, &t.Unconfirmed); err != nil {
+			&t.Retried, &t.Unconfirmed, &t.IsStep); err != nil {
 			return t, err
 		}
 		t.FinishedAt = store.TimeOrNil(finished)

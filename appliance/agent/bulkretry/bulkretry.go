@@ -79,6 +79,7 @@ type Task struct {
 	Retried             bool // see task.SQLRetried
 	RetriedByBulkOrRule bool
 	Unconfirmed         bool // see task.SQLRetryUnconfirmed
+	IsStep              bool // see task.SQLIsStep
 }
 
 // TaskRow is one task of a bulk retry.

@@ -19,6 +19,7 @@ type resolved struct {
 	leftOut int  // others match and are retried already
 	// unconfirmed counts the tasks that may have been retried already.
 	unconfirmed int
+	steps       int // of workflows
 }
 
 // add takes a task unless it is retried already; it is false when there is no room for it.
@@ -33,6 +34,9 @@ func (f *resolved) add(t Task, r *Request) bool {
 		f.tasks = append(f.tasks, t)
 		if t.Unconfirmed {
 			f.unconfirmed++
+		}
+		if t.IsStep {
+			f.steps++
 		}
 	}
 	return true

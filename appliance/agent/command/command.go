@@ -39,6 +39,7 @@ type Command struct {
 	AgentID        uuid.UUID
 	IssuedBy       *string
 	IssuedByName   *string // of that person or API key
+	RuleName       *string // of the automation rule that issued it with their permissions
 	Action         string
 	TargetType     string
 	TargetID       *string

@@ -14,7 +14,7 @@ const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent
 	` + task.SQLIssuerName + `, c.action,
 	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
-	coalesce(c.timeout_seconds, 0), c.on_hold`
+	coalesce(c.timeout_seconds, 0), c.on_hold, ` + task.SQLRuleName
 
 const fromCommands = ` FROM commands c JOIN projects p ON p.project_no = c.project_no
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
@@ -63,7 +63,7 @@ func (r *commandRow) dest() []any {
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
 		&c.TargetType, &c.TargetID, &c.Payload, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
 		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds,
-		&c.OnHold}
+		&c.OnHold, &c.RuleName}
 }
 
 func (r *commandRow) command() Command {

@@ -3,6 +3,7 @@ package command
 import (
 	"strings"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -58,7 +59,7 @@ func (c Command) Caveat() string {
 		return "the worker was asked to stop the job, but has not confirmed it"
 	case c.Action == "restart_worker" && result.Get("restarted_via").StrEqual("self_exit"):
 		return "the agent's own process exits, whichever worker was named; its supervisor has to start it again"
-	case c.Action == "submit_task" || c.Action == "retry_task":
+	case c.Action == "submit_task" || c.Action == "retry_task" || c.Action == "bulk_retry":
 		return c.enqueueCaveat(result)
 	}
 	return ""
@@ -93,6 +94,8 @@ func (c Command) enqueueCaveat(result rawjson.Value) string {
 		return "Huey's consumer drops a task that the agent has delayed"
 	case engine == "huey" && !payload.Get("queue").IsAbsent():
 		return "Huey has one queue, so the agent ignored the one that was named"
+	case c.Action != "submit_task":
+		return task.RetryCaveat(engine)
 	}
 	return ""
 }

@@ -118,7 +118,7 @@ func TestChainsAndGroups(t *testing.T) {
 		}
 		// Cut after the first traceback: what ended the task is not there, and the outermost frames are what is sure.
 		got := Identify("celery", "billing.charge", "", cause+"\n"+link+"\n\nTraceback (most rec")
-		if want := []string{"billing/tasks.py in charge"}; !slices.Equal(got.Frames, want) {
+		if want := []string{"billing/gateway.py in connect", "billing/tasks.py in charge"}; !slices.Equal(got.Frames, want) {
 			t.Errorf("%s, cut: %q, want %q", link, got.Frames, want)
 		}
 	}
@@ -136,7 +136,7 @@ func TestChainsAndGroups(t *testing.T) {
     +------------------------------------
 `
 	got := Identify("celery", "billing.charge", "", group)
-	if got.Class != "ExceptionGroup" || !slices.Equal(got.Frames, []string{"billing/tasks.py in charge"}) {
+	if got.Class != "Declined" || !slices.Equal(got.Frames, []string{"billing/gateway.py in pay", "billing/tasks.py in charge"}) {
 		t.Errorf("group: %q %q", got.Class, got.Frames)
 	}
 }
@@ -212,6 +212,7 @@ func FuzzIdentify(f *testing.F) {
 	f.Add("dramatiq", "a", "ValueError: x", "")
 	f.Add("celery", "a", "", plain+"\n"+chainCause+"\n\n"+plain)
 	f.Add("celery", "a", "", "  + Exception Group Traceback (most recent call last):\n  |   File \"a.py\", line 1, in f\n  | E: x\n  +-+------ 1 ---")
+	f.Add("celery", "a", "ExceptionGroup", TaskGroup("f KeyError: 1", "g OSError"))
 	f.Fuzz(func(t *testing.T, engine, name, exception, traceback string) {
 		id := Identify(engine, name, exception, traceback)
 		if len(id.Fingerprint) != 64 || id.Fingerprint == CatchAll {

@@ -10,16 +10,21 @@ import (
 // group that its name would have given it. It sets Before.Ignored.
 func Recall(tx *store.Tx, again []task.FailedTask) (failed []task.FailedTask, groups []*Group, err error) {
 	for _, f := range again {
-		named := func(name string) Identity { return Identify(f.Engine, name, f.Exception, f.Traceback) }
-		before := named(f.Before.TaskName).Fingerprint
-		in, err := groupOfFailure(tx, &f, before, named("").Fingerprint)
+		named := map[string]Identity{}
+		for _, name := range []string{"", f.Before.TaskName, f.TaskName} {
+			if named[name], err = IdentifyIn(tx, f.ProjectNo, f.Engine, name, f.Exception, f.Traceback); err != nil {
+				return nil, nil, err
+			}
+		}
+		before := named[f.Before.TaskName].Fingerprint
+		in, err := groupOfFailure(tx, &f, before, named[""].Fingerprint)
 		if err != nil {
 			return nil, nil, err
 		}
 		if in.No == 0 {
 			continue
 		}
-		g := &Group{Identity: named(f.TaskName), No: in.No, ID: in.ID, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
+		g := &Group{Identity: named[f.TaskName], No: in.No, ID: in.ID, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
 		if g.State, err = stateOf(tx, f.ProjectNo, g.Fingerprint, &in); err != nil {
 			return nil, nil, err
 		}

@@ -76,11 +76,14 @@ type kinds struct {
 	of    []*counted // of each failure
 }
 
-func kindsOf(failed []task.FailedTask) *kinds {
+func kindsOf(tx store.Reader, failed []task.FailedTask) (*kinds, error) {
 	k := &kinds{by: make(map[string]*counted, len(failed)), of: make([]*counted, len(failed))}
 	for i := range failed {
 		f := &failed[i]
-		id := Identify(f.Engine, f.TaskName, f.Exception, f.Traceback)
+		id, err := IdentifyIn(tx, f.ProjectNo, f.Engine, f.TaskName, f.Exception, f.Traceback)
+		if err != nil {
+			return nil, err
+		}
 		c := k.by[id.Fingerprint]
 		if c == nil {
 			c = &counted{group: Group{Identity: id, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}}
@@ -90,7 +93,7 @@ func kindsOf(failed []task.FailedTask) *kinds {
 		c.add(f)
 		k.of[i] = c
 	}
-	return k
+	return k, nil
 }
 
 // Record counts failures of one project in their groups, inside the transaction that stores their events: it is to be called
@@ -104,7 +107,10 @@ func (r *Recorder) Record(tx *store.Tx, failed []task.FailedTask) ([]*Group, err
 	if len(failed) == 0 {
 		return nil, nil
 	}
-	k := kindsOf(failed)
+	k, err := kindsOf(tx, failed)
+	if err != nil {
+		return nil, err
+	}
 	if err := r.count(tx, k); err != nil {
 		return nil, err
 	}

@@ -32,33 +32,35 @@ type frame struct{ file, function string }
 type trace struct {
 	frames []frame
 	class  string
-	cut    bool // the end is missing: frames are the outermost ones only
+	cut    bool   // the end is missing: frames are the outermost ones only
+	group  bool   // it is that of an exception group
+	parts  string // the rest of the text, from the line that opens the first exception of a group
+	// doubted is whether earlier versions left out the last of frames. They did so in every cut text, also when its line was whole.
+	doubted bool
 }
 
 // parseTrace reads a Python traceback. Of a chain it reads the last one, which is the exception that ended the task; of an
-// exception group the one of the group itself. ok is false for a text that holds none.
+// exception group the one of the group itself, and nothing after it. ok is false for a text that holds none.
 func parseTrace(text string) (t trace, ok bool) {
 	ended := false    // the exception after the frames was read
-	nested := false   // among the exceptions of a group
+	whole := true     // the line of the last frame is
 	awaiting := false // a chain announced another traceback
-	for rest := text; rest != ""; {
+	for rest := text; rest != "" && t.parts == ""; {
+		before := rest
 		var line string
 		line, rest = cutLine(rest)
 		bare := line[margin(line):]
 		switch {
 		case bare == header || bare == groupHeader:
-			if nested {
-				continue
-			}
-			t, ok, ended, awaiting = trace{frames: t.frames[:0]}, true, false, false
+			t, ok, ended, awaiting = trace{frames: t.frames[:0], group: bare == groupHeader}, true, false, false
 			continue
 		case bare == chainContext || bare == chainCause:
-			awaiting = awaiting || !nested
+			awaiting = true
 			continue
 		case startsParts(line): // of a group
-			nested = true
+			t.parts = before
 			continue
-		case !ok || ended || nested:
+		case !ok || ended:
 			continue
 		}
 		if f, isFrame := frameOf(bare); isFrame && len(bare) != len(line) {
@@ -67,6 +69,8 @@ func parseTrace(text string) (t trace, ok bool) {
 					t.frames = make([]frame, 0, usualFrames)
 				}
 				t.frames = append(t.frames, f)
+				// Celery's agent puts its mark on a line of its own, wherever it has cut.
+				whole = len(before)-len(rest) > len(line) && !(strings.HasPrefix(rest, "[") && isMarkedCut(rest))
 			}
 			continue
 		}
@@ -80,7 +84,9 @@ func parseTrace(text string) (t trace, ok bool) {
 		return trace{}, false
 	}
 	if t.cut && len(t.frames) > 1 && (!strings.HasSuffix(text, "\n") || isMarkedCut(text)) {
-		t.frames = t.frames[:len(t.frames)-1] // its line may be cut, too
+		if t.doubted = whole; !whole {
+			t.frames = t.frames[:len(t.frames)-1]
+		}
 	}
 	return t, true
 }

@@ -74,6 +74,7 @@ type Definition struct {
 	Times             int      `json:"times,omitempty"`
 	Backoff           string   `json:"backoff,omitempty"`
 	RecordedArguments bool     `json:"recorded_arguments,omitempty"`
+	SkipSteps         bool     `json:"skip_steps,omitempty"`
 	GrowBy            int      `json:"grow_by,omitempty"`
 	Ceiling           int      `json:"ceiling,omitempty"`
 	Channels          []string `json:"channels,omitempty"` // names or ids when given, ids when stored, names when shown
@@ -143,6 +144,9 @@ var fields = []Field{
 	{Name: "recorded_arguments", Kind: Flag, actions: []string{Retry},
 		Help: "use the arguments in the task's events if the engine has not kept the original ones",
 		in:   func(d *Definition) any { return &d.RecordedArguments }},
+	{Name: "skip_steps", Kind: Flag, actions: []string{Retry},
+		Help: "skip known steps of a Celery chain or chord, which a retry would run alone",
+		in:   func(d *Definition) any { return &d.SkipSteps }},
 	{Name: "grow_by", Kind: Number, Default: 1, Min: 1, Max: 100, actions: []string{GrowPool}, Help: "processes to add each time",
 		in: func(d *Definition) any { return &d.GrowBy }},
 	{Name: "ceiling", Kind: Number, Required: true, Min: 2, Max: 1000, actions: []string{GrowPool}, Help: "maximum processes per worker",

@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/pattern"
@@ -110,16 +112,21 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 	}
 	var failures []failed
 	for _, g := range groups {
-		if !g.catchAll && !r.fitsKind(g.engine, g.name, g.class) {
+		sample, err := sampleOf(tx, g)
+		if err != nil {
+			return nil, err
+		}
+		if !g.catchAll && !r.fitsKind(&sample) {
 			continue
 		}
-		some, err := failuresOf(tx, g.no, out.Since, maxReplayed-len(failures), r.Message != "" || g.catchAll)
+		texts := r.Message != "" || g.catchAll || sample.classes != nil // the group's class alone did not decide
+		some, err := failuresOf(tx, g.no, out.Since, maxReplayed-len(failures), texts)
 		if err != nil {
 			return nil, err
 		}
 		for _, f := range some {
 			if f.class, f.ignored = g.class, g.ignored; g.catchAll {
-				f.class = failure.Identify(f.engine, f.name, f.text, "").Class
+				f.class = failure.Identify(f.engine, f.name, f.text, f.traceback).Class
 			} else {
 				f.name = g.name
 			}
@@ -131,6 +138,7 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 	}
 	slices.SortStableFunc(failures, func(a, b failed) int { return a.at.Compare(b.at) })
 	hours, watches := r.hours(), map[[2]string]watch{}
+	steps, caveat := 0, ""
 	for i := range failures {
 		f := &failures[i]
 		if !r.fits(f) || !hours.Open(f.at) {
@@ -140,11 +148,21 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 		w := watches[key]
 		if r.Action == Retry || w.failure(&r.Definition, f.at) {
 			causes = append(causes, Example{f.at, r.whyFailed(f), f.engine, f.taskID})
+			caveat = cmp.Or(caveat, task.RetryCaveat(f.engine))
+			if f.isStep {
+				steps++
+			}
 		}
 		watches[key] = w
 	}
 	if r.Action == Retry && len(causes) > 0 {
 		out.Notes = append(out.Notes, "Each failure counts once. The history does not show whether a retry would have succeeded.")
+		if steps > 0 {
+			out.Notes = append(out.Notes, "Of these failures, "+human.Plural(steps, "is a step", "are steps")+" of a workflow: "+
+				task.StepRunsAlone+". Set skip_steps to leave them out.")
+		} else if caveat != "" {
+			out.Notes = append(out.Notes, "Note that "+caveat+".")
+		}
 	}
 	first, err := firstEventAt(tx, r.project.No)
 	switch {

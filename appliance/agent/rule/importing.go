@@ -12,7 +12,10 @@ import (
 )
 
 // Imported is what an import does to one rule: create, update, unchanged or delete.
-type Imported struct{ Action, Name, Sentence string }
+type Imported struct {
+	Action, Name, Sentence string
+	Warnings               []string
+}
 
 // Import is a set of rules, each of them whole.
 type Import struct {
@@ -86,7 +89,13 @@ func (s *Service) plan(tx store.Reader, who access.Principal, p access.Project, 
 		if r, err = s.withChannelNames(tx, r); err != nil {
 			return nil, nil, err
 		}
-		steps = append(steps, Imported{actions[i], r.Name, r.Sentence()})
+		step := Imported{Action: actions[i], Name: r.Name, Sentence: r.Sentence()}
+		if step.Action != "delete" {
+			if step.Warnings, err = warnings(tx, &r); err != nil {
+				return nil, nil, err
+			}
+		}
+		steps = append(steps, step)
 	}
 	return steps, rules, nil
 }

@@ -83,7 +83,7 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 // warnings say why a rule cannot fire as things are.
 func warnings(tx store.Reader, r *Rule) ([]string, error) {
 	if r.Trigger != QueueDeep {
-		return nil, nil
+		return mismatches(tx, r)
 	}
 	queues, err := queuesOf(tx, r.project.No)
 	if err != nil {

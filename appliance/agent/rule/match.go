@@ -3,9 +3,11 @@ package rule
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/pattern"
 	"signalbox/appliance/kit/truncate"
@@ -16,8 +18,10 @@ import (
 // failed is one failure of a task.
 type failed struct {
 	engine, taskID, name, queue, worker string
-	class, text                         string // of the exception
-	ignored                             bool   // its failure group is
+	class, text, traceback              string   // of the exception
+	classes                             []string // see failure.Classes; nil until they are needed
+	isStep                              bool     // see task.SQLIsStep
+	ignored                             bool     // its failure group is
 	at                                  time.Time
 }
 
@@ -26,18 +30,34 @@ func (d *Definition) fitsEngine(engine string) bool {
 	return pattern.Matches(d.Engine, engine) && (engine == "celery" || d.Action == Retry || d.Action == Tell)
 }
 
-// fitsKind is the part of fits that all failures of a group have in common.
-func (d *Definition) fitsKind(engine, name, class string) bool {
-	return d.fitsEngine(engine) && pattern.Matches(d.Task, name) &&
-		(pattern.Matches(d.Exception, class) || pattern.Matches(d.Exception, class[strings.LastIndexByte(class, '.')+1:]))
+// fitsKind is the part of fits that needs nothing but the failure's event.
+func (d *Definition) fitsKind(f *failed) bool {
+	return d.fitsEngine(f.engine) && pattern.Matches(d.Task, f.name) && d.fitsException(f)
+}
+
+// fitsException tries the group's class first, and reads the traceback only if that does not match. A module from there counts
+// only for a pattern that has one, or *Error* would match errors.Declined.
+func (d *Definition) fitsException(f *failed) bool {
+	if pattern.Matches(d.Exception, f.class) || pattern.Matches(d.Exception, task.BareClass(f.class)) {
+		return true
+	}
+	if f.classes == nil {
+		f.classes = failure.Classes(f.text, f.traceback)
+	}
+	return slices.ContainsFunc(f.classes, func(class string) bool {
+		if !strings.Contains(d.Exception, ".") {
+			class = task.BareClass(class)
+		}
+		return pattern.Matches(d.Exception, class)
+	})
 }
 
 func (d *Definition) fits(f *failed) bool {
-	if !d.fitsKind(f.engine, f.name, f.class) || !pattern.Matches(d.Queue, f.queue) || f.ignored && d.Action == Tell {
+	if !d.fitsKind(f) || !pattern.Matches(d.Queue, f.queue) || f.ignored && d.Action == Tell || f.isStep && d.SkipSteps {
 		return false
 	}
 	text := f.text
-	if strings.HasPrefix(text, "Traceback (") { // its lines of source code are no message
+	if task.IsTraceback(text) { // its lines of source code are no message
 		text = task.Headline(text)
 	}
 	return d.Message == "" || strings.Contains(strings.ToLower(text), strings.ToLower(d.Message))

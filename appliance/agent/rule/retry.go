@@ -73,6 +73,8 @@ func (t turn) settled() (string, error) {
 		return "", err
 	case now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
+	case now.isStep && t.rule.SkipSteps: // its parent was reported after its failure
+		return "it is a step of a workflow", nil
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // each Celery worker reports a failure with its own time
 		return "the task has failed again since", nil
 	}
@@ -167,6 +169,13 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {
 	case made.state == task.Success:
+		original, err := selectTask(t.tx, run.ProjectNo, run.Engine, run.Target)
+		if store.NoRowIsZero(err) != nil {
+			return err
+		}
+		if original.isStep {
+			return t.succeed(Helped, what+" succeeded, but ran alone: the rest of its chain or chord did not run")
+		}
 		return t.succeed(Helped, what+" succeeded")
 	case made.state == task.Failure && run.step < t.rule.Times: // the chain is judged by its end
 		return t.end(NoHelp, what+" failed")
@@ -180,6 +189,6 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	case age >= followFor:
 		return t.end(Done, what+" was queued, and no result was reported")
 	default:
-		return t.wait(t.tx.Now().Add(min(max(age/2, time.Second), 5*time.Minute)), what+" is queued")
+		return t.wait(t.tx.Now().Add(min(max(age/2, time.Second), longestPoll)), what+" is queued")
 	}
 }

@@ -45,14 +45,20 @@ func (s *Service) Run(ctx context.Context) error {
 // carryOn takes a step of every run that is due, and returns when the next one is.
 func (s *Service) carryOn(ctx context.Context) (next time.Time, err error) {
 	for {
+		var setBack bool
 		err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			next, err = nextDue(tx)
+			if next, err = nextDue(tx); err == nil && !next.IsZero() {
+				setBack, _, err = clockSetBack(tx)
+			}
 			return err
 		})
-		if err != nil || next.IsZero() || next.After(s.o.Clock.Now()) {
+		if err != nil || next.IsZero() || next.After(s.o.Clock.Now()) && !setBack {
 			return next, err
 		}
 		err = s.o.Store.Update(ctx, "continue automation runs", func(tx *store.Tx) error {
+			if err := s.followClock(tx); err != nil {
+				return err
+			}
 			for range runBatch { // one at a time, because a step may end other runs
 				run, found, err := dueRun(tx)
 				if !found {

@@ -45,6 +45,9 @@ func (d *Definition) then() string {
 		if lengthOf(d.Backoff).Hours()*float64(int(1)<<(d.Times-1)) > maxBackoff.Hours() {
 			text += " (" + human.CompactDuration(maxBackoff) + " at most)"
 		}
+		if d.SkipSteps {
+			text += ", unless it is a known step of a workflow"
+		}
 	case GrowPool:
 		text = fmt.Sprintf("grow the smallest pool that consumes it by %d, up to %d processes", d.GrowBy, d.Ceiling)
 	case RestartWorker:

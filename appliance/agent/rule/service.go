@@ -54,7 +54,9 @@ type Options struct {
 // Service keeps the rules of all projects and carries out their runs. Safe for concurrent use.
 type Service struct {
 	o     Options
-	start time.Time
+	start time.Duration // by Clock.Elapsed
+	// noticed is when WatchAgents, which alone uses it, first saw each outage that goes on.
+	noticed map[outage]time.Duration
 	// armed has at least the triggers that rules in force watch for. Only the store's writer changes it.
 	armed atomic.Pointer[map[watched]bool]
 }
@@ -72,7 +74,7 @@ type (
 
 // New reads what the rules watch for, and has the commands tell it of their ends. Run and WatchAgents do the work.
 func New(ctx context.Context, o Options) (*Service, error) {
-	s := &Service{o: o, start: o.Clock.Now()}
+	s := &Service{o: o, start: o.Clock.Elapsed()}
 	o.Commands.AddHook(s)
 	s.noteDowntime(ctx, endDowntime)
 	return s, o.Store.View(ctx, func(tx store.Reader) error {

@@ -14,22 +14,25 @@ type taskNow struct {
 	no                   int64
 	state, queue, worker string
 	finishedAt           time.Time
+	isStep               bool
 }
 
 func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t taskNow, err error) {
-	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at FROM tasks
-WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt)
+	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+task.SQLIsStep+`
+FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
+		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep)
 	return t, err
 }
 
 const sqlRetryUnanswered = `SELECT EXISTS (SELECT 1 FROM commands c INDEXED BY commands_deadline WHERE ` + command.ActiveCommands + `
 AND project_no = ?1 AND action = 'retry_task' AND retry_engine = ?2
-AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no AND d.claimed_at <= ?3)
+AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no AND (d.claimed_at <= ?3 OR d.claimed_at > ?6))
 AND (payload ->> 'task_id' = ?4 OR ?5 IN ('', payload ->> 'task_name')))`
 
 // retryUnanswered reports whether a retry is still open that an agent took before the run's failure, and so may have led to it.
+// One that is dated in the future was taken before the clock was set back.
 func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
-	err = tx.QueryRow(sqlRetryUnanswered, u.ProjectNo, u.Engine, u.CreatedAt, u.Target, u.Subject).Scan(&open)
+	err = tx.QueryRow(sqlRetryUnanswered, u.ProjectNo, u.Engine, u.CreatedAt, u.Target, u.Subject, tx.Now()).Scan(&open)
 	return open, err
 }
 
@@ -117,9 +120,18 @@ func groupsSince(tx store.Reader, projectNo int64, since time.Time) ([]group, er
 WHERE project_no = ? AND last_seen_at >= ? ORDER BY last_seen_at DESC`, failure.CatchAll, projectNo, since)
 }
 
+// sampleOf is the newest failure of a group.
+func sampleOf(tx store.Reader, g group) (f failed, err error) {
+	f.engine, f.name, f.class = g.engine, g.name, g.class
+	err = tx.QueryRow(`SELECT sample_exception, coalesce(sample_traceback, '') FROM failure_groups WHERE failure_group_no = ?`, g.no).
+		Scan(&f.text, &f.traceback)
+	return f, err
+}
+
 const sqlFailuresOf = `SELECT f.occurred_at, e.engine, e.task_id, coalesce(t.name, ''), coalesce(t.queue, ''), coalesce(t.worker_name, ''),
 coalesce(iif(?4 AND json_valid(e.payload), CAST(e.payload ->> 'exception' AS TEXT), NULL), ''),
-coalesce(iif(?4 AND json_valid(e.payload), CAST(e.payload ->> 'exception_message' AS TEXT), NULL), '')
+coalesce(iif(?4 AND json_valid(e.payload), CAST(e.payload ->> 'exception_message' AS TEXT), NULL), ''),
+coalesce(iif(?4 AND json_valid(e.payload), CAST(e.payload ->> 'traceback' AS TEXT), NULL), ''), ` + task.SQLIsStep + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no LEFT JOIN tasks t ON t.task_no = e.task_no
 WHERE f.failure_group_no = ?1 AND f.occurred_at >= ?2 ORDER BY f.occurred_at DESC LIMIT ?3`
 
@@ -127,8 +139,8 @@ WHERE f.failure_group_no = ?1 AND f.occurred_at >= ?2 ORDER BY f.occurred_at DES
 func failuresOf(tx store.Reader, groupNo int64, since time.Time, limit int, texts bool) ([]failed, error) {
 	return store.All(tx, func(row *store.Row) (f failed, err error) {
 		var exception, message string
-		err = row.Scan(&f.at, &f.engine, &f.taskID, &f.name, &f.queue, &f.worker, &exception, &message)
-		f.text = task.WithMessage(exception, message)
+		err = row.Scan(&f.at, &f.engine, &f.taskID, &f.name, &f.queue, &f.worker, &exception, &message, &f.traceback, &f.isStep)
+		f.text = task.ExceptionText(exception, message, f.traceback)
 		return f, err
 	}, sqlFailuresOf, groupNo, since, limit, texts)
 }

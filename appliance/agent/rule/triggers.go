@@ -54,14 +54,14 @@ func (s *Service) OnFailures(tx *store.Tx, failures []task.FailedTask, groups []
 
 func onFailure(tx *store.Tx, rules []*firing, event *task.FailedTask, g *failure.Group) error {
 	f := failed{engine: event.Engine, taskID: event.TaskID, name: event.TaskName, class: g.Class, text: event.Exception,
-		ignored: g.State == failure.Ignored}
+		traceback: event.Traceback, ignored: g.State == failure.Ignored}
 	if g.CatchAll() {
 		f.class = failure.Identify(f.engine, f.name, f.text, event.Traceback).Class
 	}
 	read, retried := false, false
 	for _, x := range rules {
 		r := x.rule
-		if !r.fitsKind(f.engine, f.name, f.class) || retried && r.Action == Retry {
+		if !r.fitsKind(&f) || retried && r.Action == Retry {
 			continue
 		}
 		if !read { // most agents name queue and worker in other events than the last
@@ -69,7 +69,7 @@ func onFailure(tx *store.Tx, rules []*firing, event *task.FailedTask, g *failure
 			if err != nil {
 				return store.NoRowIsZero(err)
 			}
-			f.queue, f.worker, f.at, read = t.queue, t.worker, t.finishedAt, true
+			f.queue, f.worker, f.at, f.isStep, read = t.queue, t.worker, t.finishedAt, t.isStep, true
 		}
 		if !r.fits(&f) {
 			continue
@@ -193,7 +193,7 @@ func (s *Service) lookForAgents(ctx context.Context) (next time.Time, err error)
 
 // absences returns those that are long enough, and when the next will be. After a start, agents get the whole time to come back.
 func (s *Service) absences(tx store.Reader, projects []int64) (due []absence, next time.Time, err error) {
-	now := tx.Now()
+	now, noticed := tx.Now(), map[outage]time.Duration{}
 	for _, projectNo := range projects {
 		rules, err := rulesInForce(tx, projectNo, AgentAway)
 		if err != nil {
@@ -206,7 +206,7 @@ func (s *Service) absences(tx store.Reader, projects []int64) (due []absence, ne
 				return nil, next, err
 			}
 			for _, a := range agents {
-				at := r.hours().NextOpen(later(later(a.since, s.start).Add(r.period()), now))
+				at := r.hours().NextOpen(later(s.offlineSince(a, noticed).Add(r.period()), now))
 				switch {
 				case !pattern.Matches(r.Agent, a.name):
 				case !at.After(now):
@@ -217,6 +217,7 @@ func (s *Service) absences(tx store.Reader, projects []int64) (due []absence, ne
 			}
 		}
 	}
+	s.noticed = noticed
 	return due, next, nil
 }
 
@@ -251,6 +252,9 @@ func (x *firing) see(engine, subject string, note func(*watch) bool) (fires bool
 // fire stores a run, unless the budget is spent or the failure has one.
 func (x *firing) fire(run Run) (err error) {
 	if x.spent == nil {
+		if err := x.followClock(x.tx); err != nil {
+			return err
+		}
 		n, err := admittedSince(x.tx, x.rule.No, x.tx.Now().Add(-time.Hour))
 		if err != nil {
 			return err

@@ -73,6 +73,9 @@ func (t turn) toWorker(action string, fields map[string]any, what string) error 
 // judgeWorker looks, one period after the command, whether the cause is still there.
 func (t turn) judgeWorker(cmd command.Command) error {
 	run, done := t.run, *cmd.CompletedAt
+	if done.After(t.tx.Now()) { // the clock was set back, so what the rule saw before and after cannot be told apart
+		return t.end(Done, run.Outcome)
+	}
 	if due := done.Add(t.rule.period()); t.tx.Now().Before(due) {
 		return t.wait(due, run.Outcome)
 	}

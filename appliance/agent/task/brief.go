@@ -45,6 +45,8 @@ type RetryCommand struct {
 	Status       string
 	Error        string
 	By           string // name of the person or key
+	Rule         string // name of the automation rule that issued it, with the permissions of By; "": none
+	OfStep       bool   // the original is a known step of a workflow
 	IssuedAt     time.Time
 	NewTaskID    string // "" until the agent names it
 	NewTaskState string // "" until an event tells of it
@@ -56,6 +58,8 @@ type Related struct {
 	Failure   uuid.UUID      // group of its last failure; the nil UUID: none
 	RetryOf   *RetryCommand  // the retry that made it
 	Retries   []RetryCommand // newest first
+	IsStep    bool           // see SQLIsStep
+	Expired   *bool          // of a revoked task, if its agent reports that
 }
 
 // ListBriefs is ListTasks without the large columns.
@@ -90,6 +94,9 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 			if rel.Exception, rel.Failure, err = lastFailure(tx, t.No); err != nil {
 				return err
 			}
+		}
+		if rel.IsStep, rel.Expired, err = stepAndExpiry(tx, t.No); err != nil {
+			return err
 		}
 		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
 			return err

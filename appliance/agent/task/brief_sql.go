@@ -2,7 +2,6 @@ package task
 
 import (
 	"database/sql"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -31,17 +30,6 @@ func scanBrief(row *store.Row) (b Brief, err error) {
 	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &b.CreatedAt)
 	b.Exception, b.ReceivedAt = truncate.Runes(Headline(WithMessage(class, message)), briefChars), optionalTime(received)
 	return b, err
-}
-
-// Headline is the line of an exception that says what went wrong: the first, or the last of a traceback, which is all that
-// RQ's agent sends.
-func Headline(exception string) string {
-	exception = strings.TrimSpace(exception)
-	if strings.HasPrefix(exception, "Traceback (") {
-		return exception[strings.LastIndexByte(exception, '\n')+1:]
-	}
-	line, _, _ := strings.Cut(exception, "\n")
-	return line
 }
 
 // A project has a bounded number of groups, and each is asked for the event.

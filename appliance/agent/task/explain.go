@@ -57,13 +57,18 @@ type explanation struct {
 	workers []Worker
 	depth   int64
 	moving  queueSet
+	expired *bool
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
 func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, taskID string) (Explanation, error) {
 	var e explanation
 	err := r.st.View(ctx, func(tx store.Reader) (err error) {
-		if e.Task, err = storedTask(tx, projectNo, engine, taskID); err != nil || Terminal(e.Task.State) {
+		if e.Task, err = storedTask(tx, projectNo, engine, taskID); err != nil {
+			return err
+		}
+		if Terminal(e.Task.State) {
+			_, e.expired, err = stepAndExpiry(tx, e.Task.No)
 			return err
 		}
 		e.now, e.queue = tx.Now(), optional.Value(e.Task.Queue)
@@ -88,8 +93,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		e.conclude(WaitsForNothing, "It succeeded%s.", atTime(e.Task.FinishedAt))
 	case Failure:
 		e.conclude(WaitsForNothing, "It failed%s.", atTime(e.Task.FinishedAt))
+		e.Advice = Diagnosis(optional.Value(e.Task.Exception), optional.Value(e.Task.Traceback))
 	case Revoked:
-		e.conclude(WaitsForNothing, "It was cancelled or expired%s.", atTime(e.Task.FinishedAt))
+		e.revoked()
 	case Started:
 		e.started()
 	default:
@@ -105,6 +111,17 @@ func (e *explanation) say(format string, args ...any) {
 func (e *explanation) conclude(waits, format string, args ...any) {
 	e.WaitingFor, e.Summary = waits, fmt.Sprintf(format, args...)
 	e.say("%s", e.Summary)
+}
+
+func (e *explanation) revoked() {
+	switch at := atTime(e.Task.FinishedAt); {
+	case e.expired == nil:
+		e.conclude(WaitsForNothing, "It was cancelled or expired%s.", at)
+	case *e.expired:
+		e.conclude(WaitsForNothing, "It expired: its `expires` time had passed before a worker could start it, and it was discarded%s.", at)
+	default:
+		e.conclude(WaitsForNothing, "It was cancelled%s.", at)
+	}
 }
 
 func (e *explanation) history() {

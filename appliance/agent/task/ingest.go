@@ -204,7 +204,7 @@ func firstTaskName(taskID string, candidates ...string) string {
 // WithMessage joins class and message of an exception for agents that report them apart.
 func WithMessage(exception, message string) string {
 	switch {
-	case message == "" || message == exception:
+	case message == "" || message == exception || message == PoolWrapper+"()":
 		return exception
 	case strings.HasPrefix(message, exception): // the message is what repr gives
 		return message

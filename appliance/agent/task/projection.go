@@ -37,6 +37,8 @@ const (
 	maxFailureChars = 8192
 	// maxTaskNameChars is where a task name is cut: a name is a label, not a place for data.
 	maxTaskNameChars = 500
+	// maxTagsBytes bounds the list of tags in a task's row. A longer one stays in its event only.
+	maxTagsBytes = 4096
 	// unknownName is the name of a task nobody has named.
 	unknownName = "unknown"
 	// DefaultPriority is shown for a task that has none.
@@ -57,6 +59,7 @@ type TaskEvent struct {
 	RootID     string
 	Args       []byte // JSON as it arrived, redacted
 	Kwargs     []byte
+	Tags       []byte
 	Result     []byte
 	Exception  *string
 	Message    *string // of the exception, where the agent reports it beside the class; no column has it
@@ -72,7 +75,7 @@ type Fields uint16
 // The groups of columns.
 const (
 	FieldState     Fields = 1 << iota // state
-	FieldReceived                     // received_at, args, kwargs, queue, name, parent_task_id, root_task_id
+	FieldReceived                     // received_at, args, kwargs, tags, queue, name, parent_task_id, root_task_id
 	FieldStarted                      // started_at, worker_name
 	FieldFinished                     // finished_at
 	FieldOutcome                      // result, runtime_ms
@@ -175,6 +178,9 @@ func projectReceived(t *Task, e *TaskEvent) {
 	if e.Kwargs != nil {
 		t.Kwargs = e.Kwargs
 	}
+	if e.Tags != nil {
+		t.Tags = e.Tags
+	}
 }
 
 // keepString sets *p unless s is empty.
@@ -230,6 +236,8 @@ func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEv
 			e.Args = keepJSON(kind == kindReceived, v)
 		case "kwargs":
 			e.Kwargs = keepJSON(kind == kindReceived, v)
+		case "tags":
+			e.Tags = keepJSON(kind == kindReceived && v.Kind() == rawjson.Array && len(v.Raw()) <= maxTagsBytes, v)
 		case "result":
 			e.Result = keepJSON(kind == kindSucceeded, v)
 		case "exception":
@@ -245,6 +253,9 @@ func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEv
 		case "runtime_ms":
 			e.RuntimeMS = readMillis(v)
 		}
+	}
+	if kind == kindFailed {
+		e.clarifyFailure(taskID)
 	}
 	return e
 }

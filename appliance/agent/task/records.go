@@ -88,7 +88,10 @@ type Node struct {
 	ParentTaskID *string
 	RootTaskID   *string
 	ReceivedAt   *time.Time
+	StartedAt    *time.Time
 	FinishedAt   *time.Time
+	WaitMS       *int64 // from when it is known to have been queued until its start
+	RuntimeMS    *int64
 }
 
 // Tree is a task's whole family (agents H.5).
@@ -241,6 +244,7 @@ func (r *Records) TaskTree(ctx context.Context, projectNo int64, engine, taskID 
 		if len(tree.Nodes) > maxTreeNodes {
 			tree.Nodes, tree.Truncated = tree.Nodes[:maxTreeNodes], true
 		}
+		timeSteps(tree.Nodes)
 		return nil
 	})
 	return tree, err

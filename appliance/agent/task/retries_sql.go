@@ -10,6 +10,10 @@ import (
 const SQLIssuerName = `coalesce((SELECT name FROM people WHERE id = unhex(c.issued_by, '-')),
 (SELECT name FROM api_keys WHERE id = unhex(c.issued_by, '-')))`
 
+// SQLRuleName is the name of the automation rule that issued the command c; NULL for none.
+const SQLRuleName = `(SELECT u.rule_name FROM automation_commands uc CROSS JOIN automation_runs u ON u.run_no = uc.run_no
+WHERE uc.command_no = c.command_no)`
+
 // SQLRetriesOfTask selects the commands c that retry the task t. The indexed target is cut at 200 characters, so the payload decides.
 const SQLRetriesOfTask = `c.project_no = t.project_no AND c.action = 'retry_task'
 AND c.target_id = substr(t.engine || ':' || t.task_id, 1, 200) AND c.payload ->> 'task_id' = t.task_id`
@@ -53,7 +57,9 @@ const (
 	sqlNewTaskID = `iif(json_valid(c.result), c.result ->> 'new_task_id', NULL)`
 
 	sqlRetry = `SELECT c.id, c.target_id, c.status, coalesce(c.error, ''), coalesce(` + SQLIssuerName + `, c.issued_by, ''), c.issued_at,
-` + SQLNewTask + ` FROM commands c WHERE c.project_no = ?1 AND c.action = 'retry_task'`
+` + SQLNewTask + `, coalesce(` + SQLRuleName + `, ''), EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = c.project_no
+AND t.engine = c.retry_engine AND t.task_id = c.payload ->> 'task_id' AND ` + SQLIsStep + `)
+FROM commands c WHERE c.project_no = ?1 AND c.action = 'retry_task'`
 	sqlRetriesOf     = sqlRetry + ` AND c.target_id = substr(?2, 1, 200) ORDER BY c.command_no DESC LIMIT ?3`
 	sqlRetryThatMade = sqlRetry + ` AND c.status = 'completed' AND ` + sqlNewTaskID + ` = ?3 AND c.retry_engine = ?2
 AND c.payload ->> 'task_id' IS NOT ?3 LIMIT 1`
@@ -83,7 +89,7 @@ func firstRetry(list []RetryCommand, err error) (*RetryCommand, error) {
 
 func scanRetry(row *store.Row) (r RetryCommand, err error) {
 	var target string
-	err = row.Scan(&r.ID, &target, &r.Status, &r.Error, &r.By, &r.IssuedAt, &r.NewTaskID, &r.NewTaskState)
+	err = row.Scan(&r.ID, &target, &r.Status, &r.Error, &r.By, &r.IssuedAt, &r.NewTaskID, &r.NewTaskState, &r.Rule, &r.OfStep)
 	_, r.TaskID, _ = strings.Cut(target, ":")
 	return r, err
 }

@@ -57,11 +57,11 @@ type taskColumn struct {
 
 var taskColumns = []taskColumn{
 	{FieldState, "state = ?", func(t *Task, a []any) []any { return append(a, t.State) }},
-	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs),
+	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs), tags = coalesce(?, tags),
 queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id)`,
 		func(t *Task, a []any) []any {
-			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), t.Queue, t.Name, t.ParentTaskID,
-				t.RootTaskID)
+			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Tags), t.Queue, t.Name,
+				t.ParentTaskID, t.RootTaskID)
 		}},
 	{FieldStarted, "started_at = ?, worker_name = coalesce(?, worker_name)",
 		func(t *Task, a []any) []any { return append(a, store.TimeOrNull(t.StartedAt), t.WorkerName) }},
@@ -170,16 +170,14 @@ func Select(tx store.Reader, projectNo int64, engine, taskID string) (Task, erro
 
 // tasksOfRoot returns the tasks whose root is rootID, and the root itself, in order of arrival.
 func tasksOfRoot(tx store.Reader, projectNo int64, engine, rootID string, limit int) ([]Node, error) {
-	const text = `SELECT task_id, name, state, parent_task_id, root_task_id, received_at, finished_at FROM (
+	const text = `SELECT task_id, name, state, parent_task_id, root_task_id, received_at, started_at, finished_at, runtime_ms FROM (
 SELECT * FROM tasks WHERE project_no = ?1 AND root_task_id = ?3 AND root_task_id IS NOT NULL AND engine = ?2
 UNION SELECT * FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3) ORDER BY task_no LIMIT ?4`
 	return store.All(tx, func(row *store.Row) (n Node, err error) {
-		var received, finished sql.NullInt64
-		if err := row.Scan(&n.TaskID, &n.Name, &n.State, &n.ParentTaskID, &n.RootTaskID, &received, &finished); err != nil {
-			return n, err
-		}
-		n.ReceivedAt, n.FinishedAt = optionalTime(received), optionalTime(finished)
-		return n, nil
+		var received, started, finished sql.NullInt64
+		err = row.Scan(&n.TaskID, &n.Name, &n.State, &n.ParentTaskID, &n.RootTaskID, &received, &started, &finished, &n.RuntimeMS)
+		n.ReceivedAt, n.StartedAt, n.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
+		return n, err
 	}, text, projectNo, engine, rootID, limit)
 }
 

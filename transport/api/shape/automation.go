@@ -19,6 +19,7 @@ type RuleDefinition struct {
 	Times             int      `json:"times,omitempty" toml:"times,omitempty"`
 	Backoff           string   `json:"backoff,omitempty" toml:"backoff,omitempty"`
 	RecordedArguments bool     `json:"recorded_arguments,omitempty" toml:"recorded_arguments,omitempty"`
+	SkipSteps         bool     `json:"skip_steps,omitempty" toml:"skip_steps,omitempty"`
 	GrowBy            int      `json:"grow_by,omitempty" toml:"grow_by,omitempty"`
 	Ceiling           int      `json:"ceiling,omitempty" toml:"ceiling,omitempty"`
 	Channels          []string `json:"channels,omitempty" toml:"channels,omitempty"`
@@ -89,7 +90,8 @@ type RulesImported struct {
 
 // RuleChange is what it does to one rule.
 type RuleChange struct {
-	Action   string `json:"action" limit:"enum=create|update|unchanged|delete"`
-	Name     string `json:"name"`
-	Sentence string `json:"sentence"`
+	Action   string   `json:"action" limit:"enum=create|update|unchanged|delete"`
+	Name     string   `json:"name"`
+	Sentence string   `json:"sentence"`
+	Warnings []string `json:"warnings,omitempty" doc:"Why the rule may never fire"`
 }

@@ -22,6 +22,7 @@ type BulkRetry struct {
 	Error        *string         `json:"error"`
 	IssuedBy     *string         `json:"issued_by"`
 	IssuedByName *string         `json:"issued_by_name,omitempty"`
+	Caveat       string          `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
 	CreatedAt    Time            `json:"created_at"`
 	EndedAt      *Time           `json:"ended_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
@@ -40,6 +41,8 @@ type BulkPlan struct {
 	RejectedKeys []string      `json:"rejected_keys" doc:"Ignored filter keys"`
 	LeftOut      int           `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int           `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
+	Steps        int           `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
+	Caveat       string        `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
 	Until        Time          `json:"until"`
 	WaitingFor   *string       `json:"waiting_for"`
 	Tasks        []PlannedTask `json:"tasks" doc:"The first 20"`
@@ -96,6 +99,7 @@ type Command struct {
 	AgentID      *string         `json:"agent_id" doc:"Null for the parent of a bulk retry"`
 	IssuedBy     *string         `json:"issued_by"`
 	IssuedByName *string         `json:"issued_by_name,omitempty" doc:"Name of the user or API key"`
+	RuleName     *string         `json:"rule_name,omitempty" doc:"Automation rule that issued it, with the permissions of issued_by"`
 	Action       string          `json:"action"`
 	TargetType   string          `json:"target_type"`
 	TargetID     *string         `json:"target_id"`
@@ -107,7 +111,7 @@ type Command struct {
 	DispatchedAt *Time           `json:"dispatched_at"`
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
-	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect cannot be confirmed"`
+	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed"`
 }
 
 // Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.

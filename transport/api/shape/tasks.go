@@ -133,6 +133,8 @@ type TaskRetry struct {
 	Status       string  `json:"status"`
 	Error        *string `json:"error"`
 	IssuedByName string  `json:"issued_by_name"`
+	RuleName     string  `json:"rule_name,omitempty" doc:"Automation rule that issued it"`
+	OfStep       bool    `json:"of_step,omitempty" doc:"The original is a known step of a Celery workflow, which the retry does not continue"`
 	IssuedAt     Time    `json:"issued_at"`
 	NewTaskID    *string `json:"new_task_id"`
 	NewTaskState *string `json:"new_task_state"`
@@ -144,6 +146,8 @@ type TaskRelated struct {
 	FailureID *string      `json:"failure_id"`
 	RetryOf   *TaskRetry   `json:"retry_of"`
 	Retries   []*TaskRetry `json:"retries"`
+	IsStep    bool         `json:"is_step" doc:"Another Celery task sent it, or it has sent one; a retry runs it alone"`
+	Expired   *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 }
 
 // TaskExplanation says where a task stands and why.
@@ -181,7 +185,10 @@ type TaskNode struct {
 	ParentTaskID *string `json:"parent_task_id"`
 	RootTaskID   *string `json:"root_task_id"`
 	ReceivedAt   *Time   `json:"received_at"`
+	StartedAt    *Time   `json:"started_at"`
 	FinishedAt   *Time   `json:"finished_at"`
+	WaitMS       *int64  `json:"wait_ms" doc:"Until its start, from its receipt or the end of its parent, whichever came first"`
+	RuntimeMS    *int64  `json:"runtime_ms"`
 }
 
 // DeletedTasks counts what a bulk delete removed.

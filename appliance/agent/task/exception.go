@@ -1,0 +1,82 @@
+package task
+
+import (
+	"strings"
+
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
+)
+
+// PoolWrapper is the class that Celery's events report when the pool ended a task: its process was killed, or exceeded the hard
+// time limit. Only the traceback has the real exception.
+const PoolWrapper = "ExceptionWithTraceback"
+
+// NotRegistered is the class that Celery reports, without a traceback, for a task that its worker does not know.
+const NotRegistered = "NotRegistered"
+
+// ExceptionText joins class and message as an event reports them, and looks through PoolWrapper.
+func ExceptionText(class, message, traceback string) string {
+	if class == PoolWrapper && IsTraceback(traceback) {
+		if name, text, ok := strings.Cut(Headline(traceback), ": "); ok && !strings.Contains(name, " ") {
+			return WithMessage(BareClass(name), text)
+		}
+	}
+	return WithMessage(class, message)
+}
+
+// clarifyFailure fills in what Celery's events report only in passing.
+func (e *TaskEvent) clarifyFailure(taskID string) {
+	message, traceback := optional.Value(e.Message), optional.Value(e.Traceback)
+	switch class := optional.Value(e.Exception); {
+	case class == PoolWrapper:
+		e.Exception, e.Message = new(ExceptionText(class, message, traceback)), nil
+	case class == NotRegistered && traceback == "" && !isTaskName(e.Name, taskID):
+		// No task.received names such a task.
+		name, opened := strings.CutPrefix(message, NotRegistered+"('")
+		if name, closed := strings.CutSuffix(name, "')"); opened && closed {
+			e.Name = truncate.Runes(name, maxTaskNameChars)
+		}
+	}
+}
+
+// BareClass is the name of a class without its module.
+func BareClass(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
+
+// IsTraceback reports whether the text is a Python traceback, which RQ's agent sends in place of an exception.
+func IsTraceback(text string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(strings.TrimSpace(text), "+ Exception Group "), "Traceback (")
+}
+
+// Headline is the line of an exception that says what went wrong: the first, or the last of a traceback.
+func Headline(exception string) string {
+	exception = strings.TrimSpace(exception)
+	if !IsTraceback(exception) {
+		line, _, _ := strings.Cut(exception, "\n")
+		return line
+	}
+	for { // an exception group is drawn in a box
+		at := strings.LastIndexByte(exception, '\n')
+		line := strings.TrimSpace(exception[at+1:])
+		if at < 0 || !strings.HasPrefix(line, "+--") {
+			return strings.TrimPrefix(line, "| ")
+		}
+		exception = exception[:at]
+	}
+}
+
+// Diagnosis explains a failure that Celery itself caused, given its exception and traceback; "" for any other.
+func Diagnosis(exception, traceback string) string {
+	class, _, _ := strings.Cut(Headline(ExceptionText(exception, "", traceback)), ":")
+	class, _, _ = strings.Cut(class, "(")
+	switch {
+	case class == NotRegistered && traceback == "":
+		return "The worker does not know a task of this name, and discarded it without running it. " +
+			"Check that the worker imports the task's module and runs the same version of your code as the sender."
+	case class == "WorkerLostError":
+		return "The process that ran the task died, so the task may have done part of its work. " +
+			"Signal 9 (SIGKILL) often means that the machine or container ran out of memory."
+	case class == "TimeLimitExceeded":
+		return "The task exceeded its hard time limit and its process was killed, so it may have done part of its work."
+	}
+	return ""
+}
