@@ -166,9 +166,9 @@ func (o *options) showFailure(g *shape.FailureDetail) error {
 	table := make([][]string, 0, len(g.Latest))
 	for _, f := range g.Latest {
 		table = append(table, []string{o.out.when(&f.OccurredAt), f.Engine + ":" + f.TaskID, dash(text(f.TaskName)),
-			dash(text(f.TaskState))})
+			dash(text(f.TaskState)), dash(truncate.FitRunes(f.Arguments, 60))})
 	}
-	return o.out.table([]string{"FAILED", "TASK", "NAME", "STATE NOW"}, table)
+	return o.out.table([]string{"FAILED", "TASK", "NAME", "STATE NOW", "ARGUMENTS"}, table)
 }
 
 func newFailuresStateCommand(opts *options, verb, short, long string) *cobra.Command {

@@ -18,7 +18,7 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// TestFailureScripts runs testdata/failures against a real server with a connected agent: `fail TASK_ID NAME EXCEPTION`
+// TestFailureScripts runs testdata/failures against a real server with a connected agent: `fail TASK_ID NAME EXCEPTION [PARENT]`
 // reports a failure and returns when it is stored, `group VAR` sets a variable to the beginning of the id of the one group that
 // the last command listed, and `until PATTERN ARGS` repeats a command until it prints that. $HOOK takes webhooks.
 func TestFailureScripts(t *testing.T) {
@@ -30,8 +30,13 @@ func TestFailureScripts(t *testing.T) {
 		data, err := json.Marshal(map[string]string{"task_name": args[1], "exception": args[2],
 			"traceback": "Traceback (most recent call last):\n  File \"/srv/app/billing/tasks.py\", line 12, in charge\n    pay()\n" + args[2] + "\n"})
 		ts.Check(err)
-		ts.Check(a.Send(agentwire.TypeEventBatch, "batch-"+args[0], agentclient.AppendEventBatch(nil, []agentclient.Event{{
-			Kind: "task.failed", Engine: "celery", TaskID: args[0], OccurredAt: time.Now(), Data: string(data)}})))
+		var events []agentclient.Event
+		if len(args) > 3 {
+			events = append(events, agentclient.Event{Kind: "task.received", Engine: "celery", TaskID: args[0], OccurredAt: time.Now(),
+				Data: `{"args":[7],"parent_task_id":"` + args[3] + `","tags":["eu"],"task_name":"` + args[1] + `"}`})
+		}
+		events = append(events, agentclient.Event{Kind: "task.failed", Engine: "celery", TaskID: args[0], OccurredAt: time.Now(), Data: string(data)})
+		ts.Check(a.Send(agentwire.TypeEventBatch, "batch-"+args[0], agentclient.AppendEventBatch(nil, events)))
 		for {
 			f, err := a.Receive()
 			ts.Check(err)

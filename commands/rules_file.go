@@ -135,9 +135,6 @@ func (o *options) showRuleChanges(changes []shape.RuleChange, dry bool) error {
 	}
 	var rows [][]string
 	for _, c := range changes {
-		for _, w := range c.Warnings {
-			o.out.say("warning: rule %s: %s", oneLine(c.Name), oneLine(w))
-		}
 		if c.Action != "unchanged" {
 			rows = append(rows, []string{c.Action, c.Name, c.Sentence})
 		}

@@ -36,8 +36,12 @@ func showFailure(g *failure.Group) shape.Failure {
 }
 
 func (c *call) showFailedTask(f *failure.Failure) shape.FailedTask {
-	return shape.FailedTask{EventID: f.EventID.String(), Engine: f.Engine, TaskID: f.TaskID, OccurredAt: shape.Time(f.OccurredAt),
+	out := shape.FailedTask{EventID: f.EventID.String(), Engine: f.Engine, TaskID: f.TaskID, OccurredAt: shape.Time(f.OccurredAt),
 		TaskName: optional.Of(f.TaskName), TaskState: optional.Of(f.TaskState), Retry: c.showRetry(f.Retry)}
+	if c.mayHere("tasks", false, access.Viewer) == nil {
+		out.Arguments = f.Arguments
+	}
+	return out
 }
 
 func (a *API) listFailures(c *call, q shape.FailuresQuery) (paged[shape.Failure], error) {

@@ -48,6 +48,9 @@ func TestCeleryTasksSayWhatTheyAre(t *testing.T) {
 	r.get("/p/default/failures").shows("shop.killed · WorkerLostError", "shop.slow · TimeLimitExceeded", "shop.missing · NotRegistered",
 		"shop.fanout · KeyError", "shop.fanout · TimeoutError", "shop.fanout · ExceptionGroup").lacks("ExceptionWithTraceback")
 	r.get(at+"killed").shows("WorkerLostError: Worker exited prematurely", "ran out of memory")
+	if p := r.get(r.failureOf("shop.charge")).shows("chain2 [2] failure", "errors.Declined: order 2"); !strings.Contains(p.html, `id="traceback" open`) {
+		t.Error("the traceback of a failure group is folded")
+	}
 	r.get(at + "missing").shows("does not know a task of this name")
 	r.get(at + "expired").shows("Expired before a worker could start it.")
 	r.get(at + "revoked").shows("Cancelled.")

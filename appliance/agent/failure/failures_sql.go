@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -161,7 +162,7 @@ func failureGroupIDs(tx store.Reader, projectNo int64, from, to uuid.UUID, limit
 }
 
 // CROSS fixes the order of the joins: the failures lead, in the order that is asked for.
-const sqlFailuresOf = `SELECT e.id, e.engine, e.task_id, f.occurred_at, coalesce(t.name, ''), coalesce(t.state, '')
+const sqlFailuresOf = `SELECT e.id, e.engine, e.task_id, f.occurred_at, coalesce(t.name, ''), coalesce(t.state, ''), ` + task.SQLArguments + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
 LEFT JOIN tasks t ON t.project_no = e.project_no AND t.engine = e.engine AND t.task_id = e.task_id
 WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
@@ -169,7 +170,8 @@ WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT 
 // failuresOf returns the latest failures of a group, newest first.
 func failuresOf(tx store.Reader, groupNo int64, limit int) ([]Failure, error) {
 	return store.All(tx, func(row *store.Row) (f Failure, err error) {
-		err = row.Scan(&f.EventID, &f.Engine, &f.TaskID, &f.OccurredAt, &f.TaskName, &f.TaskState)
+		err = row.Scan(&f.EventID, &f.Engine, &f.TaskID, &f.OccurredAt, &f.TaskName, &f.TaskState, &f.Arguments)
+		f.Arguments = truncate.Excerpt(f.Arguments, maxArgumentChars)
 		return f, err
 	}, sqlFailuresOf, groupNo, limit)
 }

@@ -63,6 +63,7 @@ type Failure struct {
 	// TaskName and TaskState are those of the task's row now; "" when it is gone.
 	TaskName  string
 	TaskState string
+	Arguments string             // see task.SQLArguments
 	Retry     *task.RetryCommand // the task's newest; nil: none
 }
 

@@ -20,6 +20,8 @@ import (
 const (
 	// MaxShown is how many failures of a group one Show returns at most.
 	MaxShown = 500
+	// maxArgumentChars is how much of its task's arguments a failure shows.
+	maxArgumentChars = 200
 	// maxResolved is how many ids Resolve returns at most.
 	maxResolved = 10
 	// pruneSlice is how many rows retention removes in one transaction.

@@ -76,11 +76,11 @@ func TestRuleThatCannotMatchWarns(t *testing.T) {
 		{"task", "shop.later", ""},
 	} {
 		c := change(tt.field, tt.pattern)
-		got := strings.Join(testkit.Must(r.Import(t.Context(), admin, r.project, Import{Rules: []Change{c}}))[0].Warnings, " ")
-		shown := strings.Join(testkit.Must(r.List(t.Context(), r.project.No))[0].Warnings, " ")
+		testkit.Must(r.Import(t.Context(), admin, r.project, Import{Rules: []Change{c}}))
+		got := strings.Join(testkit.Must(r.List(t.Context(), r.project.No))[0].Warnings, " ")
 		notes := strings.Join(testkit.Must(r.DryRun(t.Context(), admin, r.project, c)).Notes, " ")
-		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") || shown != got || !strings.Contains(notes, got) {
-			t.Errorf("%s %s: import warns %q, the list %q, the dry run %q; want %q", tt.field, tt.pattern, got, shown, notes, tt.want)
+		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") || !strings.Contains(notes, got) {
+			t.Errorf("%s %s: the list warns %q, the dry run %q; want %q", tt.field, tt.pattern, got, notes, tt.want)
 		}
 	}
 }

@@ -12,10 +12,7 @@ import (
 )
 
 // Imported is what an import does to one rule: create, update, unchanged or delete.
-type Imported struct {
-	Action, Name, Sentence string
-	Warnings               []string
-}
+type Imported struct{ Action, Name, Sentence string }
 
 // Import is a set of rules, each of them whole.
 type Import struct {
@@ -89,13 +86,7 @@ func (s *Service) plan(tx store.Reader, who access.Principal, p access.Project, 
 		if r, err = s.withChannelNames(tx, r); err != nil {
 			return nil, nil, err
 		}
-		step := Imported{Action: actions[i], Name: r.Name, Sentence: r.Sentence()}
-		if step.Action != "delete" {
-			if step.Warnings, err = warnings(tx, &r); err != nil {
-				return nil, nil, err
-			}
-		}
-		steps = append(steps, step)
+		steps = append(steps, Imported{actions[i], r.Name, r.Sentence()})
 	}
 	return steps, rules, nil
 }

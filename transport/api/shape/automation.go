@@ -90,8 +90,7 @@ type RulesImported struct {
 
 // RuleChange is what it does to one rule.
 type RuleChange struct {
-	Action   string   `json:"action" limit:"enum=create|update|unchanged|delete"`
-	Name     string   `json:"name"`
-	Sentence string   `json:"sentence"`
-	Warnings []string `json:"warnings,omitempty" doc:"Why the rule may never fire"`
+	Action   string `json:"action" limit:"enum=create|update|unchanged|delete"`
+	Name     string `json:"name"`
+	Sentence string `json:"sentence"`
 }

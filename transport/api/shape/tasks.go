@@ -42,6 +42,7 @@ type FailedTask struct {
 	OccurredAt Time       `json:"occurred_at"`
 	TaskName   *string    `json:"task_name"`
 	TaskState  *string    `json:"task_state" doc:"Current state; null if the task is no longer stored"`
+	Arguments  string     `json:"arguments,omitempty" doc:"The beginning of args and kwargs; needs tasks:read"`
 	Retry      *TaskRetry `json:"retry"`
 }
 
