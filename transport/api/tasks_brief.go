@@ -14,7 +14,8 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 		return nil
 	}
 	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,
-		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState)}
+		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState),
+		RuleName: r.Rule, OfStep: r.OfStep}
 }
 
 func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief] {
@@ -38,7 +39,7 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 	}
 	out = shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
 		Retries: []*shape.TaskRetry{}, Attempts: []shape.TaskAttempt{}, Receipts: rel.Attempts.Receipts,
-		AttemptsAmbiguous: rel.Attempts.Ambiguous}
+		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: rel.IsStep, Expired: rel.Expired}
 	for _, a := range rel.Attempts.List {
 		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),
 			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS})

@@ -10,8 +10,13 @@ import (
 // which are copies, and returns the others with their groups. It sets Before.Ignored.
 func (r *Recorder) Recall(tx *store.Tx, again []task.FailedTask) (failed []task.FailedTask, groups []*Group, err error) {
 	for _, f := range again {
-		named := func(name string) Identity { return Identify(f.Engine, name, f.Exception, f.Traceback) }
-		in, err := groupOfFailure(tx, &f, named(f.Before.TaskName).Fingerprint, named("").Fingerprint)
+		named := map[string]Identity{}
+		for _, name := range []string{"", f.Before.TaskName, f.TaskName} {
+			if named[name], err = IdentifyIn(tx, f.ProjectNo, f.Engine, name, f.Exception, f.Traceback); err != nil {
+				return nil, nil, err
+			}
+		}
+		in, err := groupOfFailure(tx, &f, named[f.Before.TaskName].Fingerprint, named[""].Fingerprint)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -19,7 +24,7 @@ func (r *Recorder) Recall(tx *store.Tx, again []task.FailedTask) (failed []task.
 			continue
 		}
 		f.Before.Ignored = in.State == Ignored
-		g := &Group{Identity: named(f.TaskName), No: in.No, ID: in.ID, State: in.State, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
+		g := &Group{Identity: named[f.TaskName], No: in.No, ID: in.ID, State: in.State, ProjectNo: f.ProjectNo, ProjectID: f.ProjectID}
 		if g.Fingerprint != in.Fingerprint {
 			if g, err = r.move(tx, f, &in); err != nil {
 				return nil, nil, err

@@ -195,11 +195,12 @@ func TestAttemptsWhenNoProcessHeardAll(t *testing.T) {
 			{other, 2 * minute, "received started retried received started failed"}}, "failure: w retry, w failure?", 1},
 		"one process takes over three buffers": {[]upload{{restarted, 0, "started failed"}, {restarted, 2 * time.Second, "received started failed"},
 			{restarted, 4 * time.Second, "started failed"}}, "failure: w failure", 1},
-		"a taken-over buffer has retries": {[]upload{{restarted, 0, "received started retried received started retried"}}, "retry: w retry, w retry?", 0},
-		"a client repeats an end":         {[]upload{{old, 0, "received started failed failed"}}, "failure: w failure", 1},
-		"two failures in one second":      {[]upload{{old, 0, "received started failed received started failed"}}, "failure: w failure, w failure", 2},
-		"the start's clock is behind":     {[]upload{{old, 0, "received"}, {process{name: "slow", skew: -30 * time.Second}, time.Second, "started"}}, "started: w started", 0},
-		"a late copy does not restart it": {[]upload{{old, 0, "received started retried"}, {other, 5 * minute, "started"}}, "retry: w retry", 0},
+		"a taken-over buffer has retries":        {[]upload{{restarted, 0, "received started retried received started retried"}}, "retry: w retry, w retry?", 0},
+		"a client repeats an end":                {[]upload{{old, 0, "received started failed failed"}}, "failure: w failure", 1},
+		"a time limit reports its failure twice": {[]upload{{old, 0, "received started failed"}, {old, time.Second, "failed"}}, "failure: w failure", 1},
+		"two failures in one second":             {[]upload{{old, 0, "received started failed received started failed"}}, "failure: w failure, w failure", 2},
+		"the start's clock is behind":            {[]upload{{old, 0, "received"}, {process{name: "slow", skew: -30 * time.Second}, time.Second, "started"}}, "started: w started", 0},
+		"a late copy does not restart it":        {[]upload{{old, 0, "received started retried"}, {other, 5 * minute, "started"}}, "retry: w retry", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

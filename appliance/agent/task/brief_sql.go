@@ -2,7 +2,6 @@ package task
 
 import (
 	"database/sql"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -33,17 +32,6 @@ func scanBrief(row *store.Row) (b Brief, err error) {
 	return b, err
 }
 
-// Headline is the line of an exception that says what went wrong: the first, or the last of a traceback, which is all that
-// RQ's agent sends.
-func Headline(exception string) string {
-	exception = strings.TrimSpace(exception)
-	if strings.HasPrefix(exception, "Traceback (") {
-		return exception[strings.LastIndexByte(exception, '\n')+1:]
-	}
-	line, _, _ := strings.Cut(exception, "\n")
-	return line
-}
-
 // A project has a bounded number of groups, and each is asked for the event. Copies of a failure are in none.
 const sqlLastFailure = `SELECT ` + sqlException + `, (SELECT g.id FROM events e CROSS JOIN failure_groups g CROSS JOIN failures f
 ON f.failure_group_no = g.failure_group_no AND f.occurred_at = e.occurred_at AND f.event_no = e.event_no
@@ -57,6 +45,10 @@ func lastFailure(tx store.Reader, taskNo int64) (string, uuid.UUID, error) {
 	err := tx.QueryRow(sqlLastFailure, taskNo).Scan(&class, &message, &group)
 	return WithMessage(class, message), group.UUID, err
 }
+
+// SQLArguments is the beginning of the JSON of the task t's arguments: positional ones, then keywords. Huge ones are not read.
+const SQLArguments = `CASE WHEN coalesce(octet_length(t.args), 0) + coalesce(octet_length(t.kwargs), 0) > 32768 THEN '…'
+ELSE substr(concat_ws(' ', nullif(t.args, '[]'), nullif(t.kwargs, '{}')), 1, 1000) END`
 
 func taskNames(tx store.Reader, projectNo int64) ([]string, error) {
 	return store.Column[string](tx, `SELECT name FROM (SELECT name FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?2)

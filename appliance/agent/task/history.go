@@ -85,7 +85,8 @@ type sighting struct {
 	worker string
 	heard  int64
 	sender uint32 // the process, also where report has soleReporter
-	stored bool   // the log did not have an event of this identity
+	celery bool
+	stored bool // the log did not have an event of this identity
 
 	// since is when the sender began, on the server's clock; 0: unknown. Over long-poll it is only when the session began.
 	since       int64
@@ -199,7 +200,7 @@ func (h *history) match(in *sighting) (found *step, passedOver bool) {
 
 // admits decides whether a sighting that matches no step is a new one.
 func (h *history) admits(in *sighting) bool {
-	if !in.stored && (h.seeded || in.kind.terminal() && h.hasEnded(in.process)) {
+	if !in.stored && h.seeded || in.kind.terminal() && h.endsTwice(in) {
 		return false
 	}
 	// Where a process's own order proves nothing, each further attempt on a worker needs a receipt.
@@ -216,10 +217,16 @@ func (h *history) admits(in *sighting) bool {
 	return true
 }
 
-// hasEnded reports whether the last start or end that the process reported was a final end.
-func (h *history) hasEnded(process uint32) bool {
-	s := h.last(func(s *step) bool { return s.kind != stepReceived && s.reportOf(process) != nil })
-	return s != nil && s.kind.terminal()
+// endsTwice reports whether a process repeats a final end without a new attempt before it. Celery does that at a hard time limit.
+func (h *history) endsTwice(in *sighting) bool {
+	own := func(s *step) bool { return s.kind != stepReceived && s.reportOf(in.process) != nil }
+	if s := h.last(own); !in.celery || s == nil || !s.kind.terminal() {
+		return false
+	}
+	if c := h.counts(); in.process == soleReporter {
+		return !in.stored || c.receipts > 0 && c.ends >= c.receipts
+	}
+	return !in.stored || h.last(func(s *step) bool { return s.kind == stepStarted && own(s) }) != nil
 }
 
 // isCurrent reports whether the step just added is the task's present state. It goes by counts where it can, because the steps

@@ -31,7 +31,7 @@ func (d *eventDecoder) sight(ev *ingestEvent, id uuid.UUID) {
 	d.name = append(append(d.name[:0], ev.ID[:]...), id[:]...)
 	s.event, s.worker, s.sender = crc32.ChecksumIEEE(d.name), ev.wrk, d.process
 	s.at, s.heard = ev.at.UnixMicro(), ev.at.UnixMicro()
-	if !hasCopies(ev.Engine) {
+	if s.celery = hasCopies(ev.Engine); !s.celery {
 		return
 	}
 	if s.kind == stepReceived || s.worker != "" {
