@@ -79,6 +79,7 @@ CREATE TABLE agent_workers (
   last_connect_at INTEGER NOT NULL,
   created_at      INTEGER NOT NULL,
   updated_at      INTEGER NOT NULL,
+  end_reason      TEXT,                     -- why it is offline: an agent.EndReason
   UNIQUE (agent_no, worker_id)
 ) STRICT;
 
@@ -214,8 +215,29 @@ CREATE TABLE workers (
   report         TEXT,                      -- JSON: what the worker last told of its pool and its tasks
   last_finished_at      INTEGER,            -- of the latest task that succeeded or failed here
   last_finished_task_id TEXT,
+  slot_no          INTEGER REFERENCES agent_workers (agent_worker_no) ON DELETE SET NULL, -- its own connection; NULL: none is known
+  offline_since    INTEGER,                 -- set while it is not online
+  offline_reason   TEXT,                    -- an agent.EndReason
+  offline_notified INTEGER NOT NULL DEFAULT 0,
+  replaced_by      INTEGER,                 -- the slot of the worker that took its place under another name
   UNIQUE (project_no, engine, name)
 ) STRICT;
+CREATE INDEX workers_by_slot ON workers (slot_no) WHERE slot_no IS NOT NULL;
+CREATE INDEX workers_recent ON workers (project_no, offline_since);
+
+-- A worker is alive while its connection is. A connection that the server itself ended says nothing about the worker.
+CREATE TRIGGER worker_disconnected AFTER UPDATE OF state, end_reason ON agent_workers WHEN NEW.state = 'offline' BEGIN
+  UPDATE workers SET state = iif(NEW.end_reason = 'server_restart', 'unknown', 'offline'), offline_reason = NEW.end_reason,
+    offline_since = iif(NEW.end_reason = 'not_reconnected', OLD.updated_at, NEW.updated_at),
+    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at
+  WHERE slot_no = NEW.agent_worker_no;
+END;
+
+CREATE TRIGGER worker_reconnected AFTER UPDATE OF state ON agent_workers WHEN NEW.state = 'online' AND OLD.state = 'offline' BEGIN
+  UPDATE workers SET state = 'online', offline_since = NULL, offline_reason = NULL, offline_notified = 0, replaced_by = NULL,
+    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at
+  WHERE slot_no = NEW.agent_worker_no AND pid IS NEW.pid;
+END;
 
 CREATE TABLE queues (
   queue_no        INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -228,6 +250,7 @@ CREATE TABLE queues (
   pending_count   INTEGER,
   last_seen_at    INTEGER NOT NULL,
   created_at      INTEGER NOT NULL,
+  unserved_notified INTEGER NOT NULL DEFAULT 0,
   UNIQUE (project_no, engine, name)
 ) STRICT;
 

@@ -180,16 +180,13 @@ func (p *agents) failureOverflow(project uuid.UUID, most int) {
 			"raise agent.failure_groups, or resolve groups and let retention remove them")
 }
 
-// leastComeback covers the longest wait of an agent between two attempts to connect: 30 s and 30 % (agents J.1).
-const leastComeback = time.Minute
-
 // buildFires makes the service of fires and has it follow the commands.
 func (p *agents) buildFires() {
 	s := p.cfg.Schedules
 	o := fire.Options{
 		Retention:        time.Duration(s.PendingFiresRetentionDays) * 24 * time.Hour,
 		ReplayInterval:   s.PendingFiresReplayInterval.Std(),
-		Comeback:         max(s.Grace.Std(), leastComeback),
+		Comeback:         max(s.Grace.Std(), agent.ReconnectWithin),
 		BreakerThreshold: s.CircuitBreakerThreshold,
 		Clock:            p.clock,
 		Observer:         p.metrics,
@@ -231,7 +228,7 @@ func (p *agents) prepare(ctx context.Context) error {
 	if n, err := p.directory.ResetWorkers(ctx); err != nil {
 		return fmt.Errorf("reset workers: %w", err)
 	} else if n > 0 {
-		p.log.Info().Int("workers", n).Msg("workers that the last run left online are offline until they connect")
+		p.log.Info().Int("workers", n).Msg("the last run left workers connected; waiting for them to reconnect")
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
@@ -27,7 +28,9 @@ func (p *agents) workers() []worker {
 	g, s := p.cfg.Agent, p.cfg.Schedules
 	return []worker{
 		{"agent liveness", g.HealthSweep.Std(), p.directory.SweepOffline},
+		{"worker connections", g.HealthSweep.Std(), p.directory.SweepSlots},
 		{"worker liveness", time.Minute, p.records.SweepWorkers},
+		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify).Check},
 		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
 		{"agent hygiene", g.HygieneSweep.Std(), p.hygiene},
 		{"trends", trend.FoldEvery, p.trends.Fold},

@@ -18,6 +18,7 @@ type listing[T any] struct {
 	header  []string
 	row     func(T) []string
 	show    func([]T) error // in place of header and row, for a table that is shared or has remarks
+	exact   bool            // its route sends a cursor only if more rows follow
 }
 
 // page is the rows that a list command prints, and the cursor behind them.
@@ -40,6 +41,8 @@ func runList[T any](o *options, l listing[T]) func(*cobra.Command, []string) err
 		}
 		if p.SearchedBackTo != nil && !o.json {
 			o.out.say("searched back to %s; continue with --cursor %s", o.out.stamp(p.SearchedBackTo), text(p.NextCursor))
+		} else if l.exact && p.NextCursor != nil && !o.json {
+			o.out.say("there are more rows; raise --limit, or continue with --cursor %s", *p.NextCursor)
 		}
 		return nil
 	}

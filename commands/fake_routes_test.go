@@ -196,8 +196,12 @@ func (f *fakeServer) projectRoutes(locked lockedRoute, inProject projectRoute) {
 	inProject("GET /events", func(w http.ResponseWriter, r *http.Request, _ object) {
 		f.page(w, r, newestFirst(f.events, r, map[string]string{"kind": "kind", "engine": "engine", "task_id": "task_id"}))
 	})
-	inProject("GET /workers", func(w http.ResponseWriter, _ *http.Request, _ object) { answer(w, 200, []object{}) })
-	inProject("GET /queues", func(w http.ResponseWriter, _ *http.Request, _ object) {
+	inProject("GET /workers", func(w http.ResponseWriter, r *http.Request, _ object) { f.page(w, r, nil) })
+	inProject("GET /queues", func(w http.ResponseWriter, r *http.Request, _ object) {
+		if r.URL.Query().Has("paged") {
+			f.page(w, r, f.queues)
+			return
+		}
 		answer(w, 200, append([]object{}, f.queues...))
 	})
 	inProject("GET /audit", func(w http.ResponseWriter, r *http.Request, _ object) { f.page(w, r, nil) })

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -86,7 +87,7 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 // queue finds a queue by name or id; the zero value when no agent has reported it.
 func (s *scope) queue(ctx context.Context, name, engine string) (shape.Queue, error) {
 	var all []record[shape.Queue]
-	if err := s.get(ctx, s.path("queues"), nil, &all); err != nil {
+	if err := s.get(ctx, s.path("queues"), bind.Values(shape.FleetQuery{Search: name}), &all); err != nil {
 		return shape.Queue{}, err
 	}
 	found := keep(all, len(all), func(q shape.Queue) bool {

@@ -180,8 +180,8 @@ func RevokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
 	if err != nil || res.RowsAffected() == 0 {
 		return false, err
 	}
-	_, err = tx.Exec(`UPDATE agent_workers SET state = 'offline', updated_at = ? WHERE agent_no = ? AND state = 'online'`,
-		now, agentNo)
+	_, err = tx.Exec(`UPDATE agent_workers SET state = 'offline', end_reason = 'revoked', updated_at = ?
+		WHERE agent_no = ? AND (state = 'online' OR end_reason = 'server_restart')`, now, agentNo)
 	return true, err
 }
 

@@ -78,6 +78,31 @@ type Hello struct {
 	RuntimeFeatures []string
 }
 
+// EndReason is why a worker slot, and the worker behind it, is not online.
+type EndReason string
+
+// The reasons. Their values are stored and appear in the API.
+const (
+	EndShutdown       EndReason = "shutdown"          // the agent closed its connection in order
+	EndConnectionLost EndReason = "connection_lost"   // the connection ended in any other way
+	EndNoHeartbeat    EndReason = "missed_heartbeats" // the socket is open, but nothing arrives
+	EndRevoked        EndReason = "revoked"           // the agent was revoked or its project archived
+	EndServerRestart  EndReason = "server_restart"    // the agent still has time to reconnect
+	EndNotReconnected EndReason = "not_reconnected"   // that time is over
+)
+
+// Text explains the reason to a user.
+func (r EndReason) Text() string {
+	return map[EndReason]string{
+		EndShutdown:       "it was shut down",
+		EndConnectionLost: "its connection was lost",
+		EndNoHeartbeat:    "it stopped sending heartbeats",
+		EndRevoked:        "its agent was revoked or its project archived",
+		EndServerRestart:  "it has yet to reconnect after the server's restart",
+		EndNotReconnected: "it did not reconnect after the server's restart",
+	}[r]
+}
+
 // AgentWorker is one worker slot of an agent (agents B.5).
 type AgentWorker struct {
 	ID            uuid.UUID

@@ -22,6 +22,9 @@ const (
 	slotKeep = 7 * 24 * time.Hour
 )
 
+// ReconnectWithin covers the longest wait of an agent between two attempts to connect: 30 s and 30 % (agents J.1).
+const ReconnectWithin = time.Minute
+
 // Limits of the runtime features that a long-poll agent states (agents F.1).
 const (
 	maxFeatures   = 64
@@ -57,9 +60,9 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 // WorkerOffline records the end of a WebSocket session that connected at connectedAt (agents B.6): its slot goes
 // offline unless a newer connection has taken it, and the agent with it when this was its last slot and nothing
 // connected since.
-func (d *Directory) WorkerOffline(ctx context.Context, p Peer, lastSlot bool, connectedAt time.Time) error {
+func (d *Directory) WorkerOffline(ctx context.Context, p Peer, lastSlot bool, connectedAt time.Time, why EndReason) error {
 	return d.st.Update(ctx, "worker offline", func(tx *store.Tx) error {
-		if err := setSlotOffline(tx, p.AgentNo, p.Worker, connectedAt); err != nil || !lastSlot {
+		if err := setSlotOffline(tx, p.AgentNo, p.Worker, connectedAt, why); err != nil || !lastSlot {
 			return err
 		}
 		tx.Hint(func() { d.hub.Wake(AgentsOffline{}) })
@@ -144,6 +147,25 @@ func (d *Directory) SweepOffline(ctx context.Context) (n int, err error) {
 		})
 		return batch, batch >= sweepBatch, err
 	})
+}
+
+// SweepSlots ends the worker slots that were silent for the offline timeout, as that of a paused process is, and those that did not
+// reconnect after the server's start. It returns how many, and writes nothing when there are none.
+func (d *Directory) SweepSlots(ctx context.Context) (n int, err error) {
+	silence, reconnect := d.opts.OfflineTimeout, max(d.opts.OfflineTimeout, ReconnectWithin)
+	var found bool
+	err = d.st.View(ctx, func(tx store.Reader) (err error) {
+		found, err = anySlotExpired(tx, tx.Now().Add(-silence), tx.Now().Add(-reconnect))
+		return err
+	})
+	if err != nil || !found {
+		return 0, err
+	}
+	err = d.st.Update(ctx, "sweep worker slots", func(tx *store.Tx) (err error) {
+		n, err = expireSlots(tx, tx.Now().Add(-silence), tx.Now().Add(-reconnect))
+		return err
+	})
+	return n, err
 }
 
 // PruneStale revokes the agents that have been offline for longer than StalePruneDays (agents B.7), each with

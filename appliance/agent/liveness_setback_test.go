@@ -62,14 +62,14 @@ func TestSocketThatEndsAfterTheClockWasSetBack(t *testing.T) {
 	old := b.online(p, fullHello())
 	b.clk.Advance(-setBack)
 	at := b.online(p, fullHello())
-	if err := b.WorkerOffline(ctx, p, true, old); err != nil {
+	if err := b.WorkerOffline(ctx, p, true, old, agent.EndConnectionLost); err != nil {
 		t.Fatal(err)
 	}
 	slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID)
 	if err != nil || len(slots) != 1 || slots[0].State != agent.Online || b.agent(p).State != agent.Online {
 		t.Fatalf("the newer connection was ended: %+v, %v", slots, err)
 	}
-	if err := b.WorkerOffline(ctx, p, true, at); err != nil || b.agent(p).State != agent.Offline {
+	if err := b.WorkerOffline(ctx, p, true, at, agent.EndConnectionLost); err != nil || b.agent(p).State != agent.Offline {
 		t.Errorf("%s after the end of the newer, %v", b.agent(p).State, err)
 	}
 }

@@ -92,7 +92,7 @@ func TestWorkerOffline(t *testing.T) {
 				q.Worker = tc.reconnect
 				b.online(q, fullHello())
 			}
-			if err := b.WorkerOffline(t.Context(), p, tc.last, at); err != nil {
+			if err := b.WorkerOffline(t.Context(), p, tc.last, at, agent.EndConnectionLost); err != nil {
 				t.Fatal(err)
 			}
 			if got := b.agent(p).State; got != tc.agent {

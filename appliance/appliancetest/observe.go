@@ -83,9 +83,9 @@ func (s *Server) Write(statement string, args ...any) {
 // liveness lists the columns that say when somebody was last heard, which polls, sweeps and heartbeats may move.
 var liveness = map[string][]string{
 	"agents":        {"state", "last_seen_at", "last_connect_at", "offline_since", "updated_at"},
-	"agent_workers": {"state", "last_seen_at", "last_connect_at", "updated_at"},
+	"agent_workers": {"state", "last_seen_at", "last_connect_at", "updated_at", "end_reason"},
 	"workers":       {"last_heartbeat"},
-	"queues":        {"last_seen_at"},
+	"queues":        {"last_seen_at", "unserved_notified"},
 }
 
 // restless are the tables that change by themselves: with a lapse, a timer, a restart or an agent's return.

@@ -49,7 +49,6 @@ func (l Level) String() string {
 // The kinds of concern that no notification rule tells of. All others have the name of their rule's trigger.
 const (
 	CommandWaiting notify.Trigger = "command_waiting"
-	QueueUnserved  notify.Trigger = "queue_unserved"
 	RoomAgentDeaf  notify.Trigger = "room_agent_deaf"
 	ChannelFailing notify.Trigger = "channel_failing"
 	DaemonPaused   notify.Trigger = "daemon_paused"

@@ -48,7 +48,7 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 				resource string
 				find     func() error
 			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
-				{"rules", v.rules}, {"queues", v.queues}, {"notifications", v.channels}} {
+				{"rules", v.rules}, {"workers", v.workers}, {"queues", v.queues}, {"notifications", v.channels}} {
 				if !q.reads(part.resource, &p.ID) {
 					continue
 				}
@@ -174,9 +174,9 @@ func (v survey) rules() error {
 
 func (v survey) queues() error {
 	queues, err := task.UnservedQueues(v.tx, v.project.No)
-	queues = slices.DeleteFunc(queues, func(q task.UnservedQueue) bool { return v.tx.Now().Sub(q.LastSeenAt) > overFor })
+	queues = slices.DeleteFunc(queues, func(q task.UnservedQueue) bool { return q.LostWorker && !v.outlastsRestart(q.Since) })
 	for _, q := range queues {
-		c := Concern{Kind: QueueUnserved, Level: Waiting, Of: "queue", ID: q.ID, Name: q.Name,
+		c := Concern{Kind: notify.QueueUnserved, Level: Waiting, Of: "queue", ID: q.ID, Name: q.Name,
 			Title: "queue " + q.Name + " has no worker", Detail: "its last worker is gone", Next: "signalbox workers",
 			Count: 1, Since: q.Since}
 		if q.PendingCount != nil {

@@ -45,13 +45,13 @@ func bindAgentCommands(a *Agent) []binding {
 func bindAgentSessions(a *Agent) []binding {
 	return []binding{
 		key("agent.offline_timeout", durationValue{&a.OfflineTimeout, seconds(1), seconds(3600)},
-			"Time without a heartbeat after which an agent counts as offline; agents send a heartbeat every 10 s.",
+			"Time without a heartbeat after which an agent or worker counts as offline; agents send a heartbeat every 10 s.",
 			"Raise it on unreliable networks.", z4j("Z4J_AGENT_OFFLINE_TIMEOUT_SECONDS")),
 		key("agent.offline_alert_grace", durationValue{&a.OfflineAlertGrace, 0, seconds(86400)},
-			"How long an agent must be offline before a notification is sent.",
+			"How long an agent or worker must be offline, or a queue without a worker, before a notification is sent.",
 			"Raise it when agents are restarted often.", z4j("Z4J_AGENT_OFFLINE_ALERT_GRACE_SECONDS")),
 		key("agent.health_sweep", durationValue{&a.HealthSweep, seconds(1), seconds(300)},
-			"Interval at which agents without a heartbeat are marked offline.",
+			"Interval at which agents and workers without a heartbeat are marked offline.",
 			"Lower it to notice sooner.", z4j("Z4J_AGENT_HEALTH_SWEEP_SECONDS")),
 		key("agent.stale_prune_days", intValue{&a.StalePruneDays, 0, 3650},
 			"Days offline after which an agent is pruned; 0 keeps agents for ever.",

@@ -44,7 +44,7 @@ func TestOffline(t *testing.T) {
 	g.clock.Advance(2 * time.Minute) // the appliance is up for longer than the grace
 	g.must(g.dir.TouchLongPoll(ctx, p))
 	away := func() {
-		g.must(g.dir.WorkerOffline(ctx, p, true, g.online(p)))
+		g.must(g.dir.WorkerOffline(ctx, p, true, g.online(p), agent.EndConnectionLost))
 	}
 	away()
 	g.clock.BlockUntil(1)

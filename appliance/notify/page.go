@@ -27,6 +27,10 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one(in+"/failures", "failure_id")
 	case AgentOffline:
 		return one(in+"/agents", "agent_id")
+	case WorkerOffline:
+		return one(in+"/workers", "worker_id")
+	case QueueUnserved:
+		return in + "/queues"
 	case FireBuffered, FireExpired, CircuitBreaker:
 		if data["fire_id"] != "" {
 			return one(in+"/fires", "fire_id")

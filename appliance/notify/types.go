@@ -14,6 +14,8 @@ type Trigger string
 const (
 	TaskFailed        Trigger = "task_failed"        // a task failed; names are those of tasks
 	AgentOffline      Trigger = "agent_offline"      // an agent is offline for longer than the grace; names are those of agents
+	WorkerOffline     Trigger = "worker_offline"     // a worker is down for longer than the grace; names are those of workers
+	QueueUnserved     Trigger = "queue_unserved"     // a queue has no worker for longer than the grace; names are those of queues
 	FireBuffered      Trigger = "fire_buffered"      // a fire waits for an agent; names are those of schedules
 	FireExpired       Trigger = "fire_expired"       // a fire waited too long and was given up; names are those of schedules
 	CommandTimeout    Trigger = "command_timeout"    // a command had no result in time; names are those of actions
@@ -32,7 +34,7 @@ const (
 // Triggers lists what a rule can be about.
 func Triggers() []Trigger {
 	return []Trigger{TaskFailed, AgentOffline, FireBuffered, FireExpired, CommandTimeout, CircuitBreaker, SystemTrouble,
-		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped}
+		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped, WorkerOffline, QueueUnserved}
 }
 
 func (t Trigger) valid() bool { return slices.Contains(Triggers(), t) }

@@ -28,7 +28,7 @@ type Directory interface {
 	// CheckAlive returns Unauthenticated for a revoked agent and ProjectInactive for an archived project.
 	CheckAlive(ctx context.Context, agentNo int64) error
 	// WorkerOffline ends a worker slot; last says that the agent has no session left.
-	WorkerOffline(ctx context.Context, p agent.Peer, last bool, connectedAt time.Time) error
+	WorkerOffline(ctx context.Context, p agent.Peer, last bool, connectedAt time.Time, why agent.EndReason) error
 	// TouchLongPoll refreshes the agent's liveness after an authenticated upload.
 	TouchLongPoll(ctx context.Context, p agent.Peer) error
 	// StoreRuntimeFeatures keeps what a probe reported.

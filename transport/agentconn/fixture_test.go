@@ -64,7 +64,7 @@ func (o *oneAgent) CheckAlive(context.Context, int64) error {
 	return nil
 }
 
-func (o *oneAgent) WorkerOffline(_ context.Context, _ agent.Peer, _ bool, connectedAt time.Time) error {
+func (o *oneAgent) WorkerOffline(_ context.Context, _ agent.Peer, _ bool, connectedAt time.Time, _ agent.EndReason) error {
 	o.offline <- connectedAt
 	return nil
 }

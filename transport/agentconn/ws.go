@@ -221,7 +221,7 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 		replaced.session.Close(session.Replaced)
 	}
 	if err := conn.session.Send(ack); err != nil {
-		w.leave(conn)
+		w.leave(conn, agent.EndConnectionLost)
 		return err
 	}
 	if err := w.directory.CheckAlive(ctx, conn.peer.AgentNo); err != nil {
@@ -229,7 +229,7 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 		if c := fault.CodeOf(err); c != fault.Unauthenticated && c != fault.ProjectInactive {
 			reason = session.Internal
 		}
-		w.leave(conn)
+		w.leave(conn, agent.EndConnectionLost)
 		return session.Fail(reason, err)
 	}
 	go conn.awaitProof()
@@ -238,24 +238,24 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 
 // abandon takes back what MarkOnline said of a connection that never was registered, and returns err.
 func (w *WebSocket) abandon(conn *wsConn, err error) error {
-	w.offline(conn, len(w.slots.newestFirst(conn.peer.AgentID)) == 0)
+	w.offline(conn, len(w.slots.newestFirst(conn.peer.AgentID)) == 0, agent.EndConnectionLost)
 	return err
 }
 
 // leave ends a registered connection: slot, feed, worker row and agent state, in this order, so that a newer connection
 // of the slot is never touched.
-func (w *WebSocket) leave(conn *wsConn) {
+func (w *WebSocket) leave(conn *wsConn, why agent.EndReason) {
 	mine, last := w.slots.unregister(conn.peer.AgentID, conn.peer.Worker, conn)
 	w.feeds.leave(conn.peer)
 	if mine {
-		w.offline(conn, last)
+		w.offline(conn, last, why)
 	}
 }
 
-func (w *WebSocket) offline(conn *wsConn, last bool) {
+func (w *WebSocket) offline(conn *wsConn, last bool, why agent.EndReason) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
-	if err := w.directory.WorkerOffline(ctx, conn.peer, last, conn.rowAt); err != nil {
+	if err := w.directory.WorkerOffline(ctx, conn.peer, last, conn.rowAt, why); err != nil {
 		w.log.Warn().Err(err).Str(fieldAgent, conn.peer.AgentID.String()).Msg("worker disconnect not recorded")
 	}
 }

@@ -316,7 +316,7 @@ func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 		case <-ctx.Done():
 		}
 	}
-	c.ws.leave(c)
+	c.ws.leave(c, endReason(closed))
 	c.mu.Lock()
 	unacked := c.unacked
 	c.unacked = nil
@@ -329,4 +329,20 @@ func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 			c.ws.log.Warn().Err(err).Str(fieldCommand, id).Msg("unacknowledged command not requeued")
 		}
 	}
+}
+
+// endReason says what the end of a session means for its worker. Only a normal closure is a shutdown: client libraries and
+// proxies send other codes when they give up on a connection.
+func endReason(closed session.Closed) agent.EndReason {
+	switch {
+	case closed.Reason == session.PeerClosed && closed.PeerCode == closeCodes[session.Normal].Code:
+		return agent.EndShutdown
+	case closed.Reason == session.Draining:
+		return agent.EndServerRestart
+	case closed.Reason == session.Revoked:
+		return agent.EndRevoked
+	case closed.Reason == session.Idle, closed.Reason == session.Unresponsive:
+		return agent.EndNoHeartbeat
+	}
+	return agent.EndConnectionLost
 }

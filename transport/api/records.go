@@ -44,12 +44,14 @@ func recordRoutes() []route {
 		route{at: "POST " + base + "/tasks/bulk-delete", id: "deleteTasks", bulk: true,
 			op:    withBody[deferred[shape.DeleteTasks], shape.DeletedTasks]((*API).bulkDelete),
 			about: "Delete task records. Send either `task_ids` or at least one filter."},
-		route{at: "GET " + base + "/workers", id: "listWorkers", resource: "workers", op: noInput[[]shape.Worker]((*API).listWorkers),
-			about: "List workers."},
+		route{at: "GET " + base + "/workers", id: "listWorkers", resource: "workers",
+			op: withQuery[shape.WorkersQuery, written[[]shape.Worker]]((*API).listWorkers), forms: []content{asJSON[shape.WorkerPage]()},
+			about: "List workers: those online by name, then the others, the last to leave first. " + aboutFleetPages},
 		route{at: "GET " + base + "/workers/{id:uuid}", id: "getWorker", resource: "workers", op: noInput[shape.WorkerDetail]((*API).getWorker),
-			about: "Get a worker with its metadata."},
-		route{at: "GET " + base + "/queues", id: "listQueues", resource: "queues", op: noInput[[]shape.Queue]((*API).listQueues),
-			about: "List queues."},
+			about: "Get a worker with its pool, registered tasks, settings and advice on them. Its running tasks are in the list of tasks."},
+		route{at: "GET " + base + "/queues", id: "listQueues", resource: "queues",
+			op: withQuery[shape.FleetQuery, written[[]shape.Queue]]((*API).listQueues), forms: []content{asJSON[shape.Page[shape.Queue]]()},
+			about: "List queues by engine and name. " + aboutFleetPages},
 		route{at: "GET " + base + "/dead-letters", id: "listDeadLetters", also: []int{409, 502, 504},
 			op:    withQuery[shape.DeadLettersQuery, shape.DeadLetterPage]((*API).listDeadLetters),
 			about: "Fetch dead letters from an agent. 409 with `candidates` if no agent can list them; 504 after 15 seconds."},
@@ -167,37 +169,10 @@ func (a *API) bulkDelete(c *call, body deferred[shape.DeleteTasks]) (out shape.D
 	return out, err
 }
 
-func showWorker(w *task.Worker) shape.Worker {
-	return shape.Worker{ID: w.ID.String(), ProjectID: w.ProjectID.String(), Engine: w.Engine, Name: w.Name,
-		Hostname: w.Hostname, PID: w.PID, Concurrency: w.Concurrency, Queues: texts(w.Queues), State: w.State,
-		LastHeartbeat: maybe(w.LastHeartbeat), LoadAverage: raw(w.LoadAverage), ActiveTasks: w.ActiveTasks,
-		Processed: w.Processed, Failed: w.Failed, Succeeded: w.Succeeded, Retried: w.Retried,
-		CreatedAt: shape.Time(w.CreatedAt), LastFinishedAt: maybe(w.LastFinishedAt), LastFinishedTaskID: w.LastFinishedTaskID}
-}
-
-func (a *API) listWorkers(c *call) ([]shape.Worker, error) {
-	rows, err := a.Records.ListWorkers(c.Context(), c.project.No)
-	return each(rows, showWorker), err
-}
-
-func (a *API) getWorker(c *call) (shape.WorkerDetail, error) {
-	row, err := a.Records.GetWorker(c.Context(), c.project.No, c.id("id"))
-	meta := raw(row.Metadata)
-	if meta == nil {
-		meta = json.RawMessage("{}")
-	}
-	return shape.WorkerDetail{Worker: showWorker(&row), Metadata: meta}, err
-}
-
 func showQueue(q *task.Queue) shape.Queue {
 	return shape.Queue{ID: q.ID.String(), ProjectID: q.ProjectID.String(), Name: q.Name, Engine: q.Engine,
 		BrokerType: q.BrokerType, BrokerURLHint: q.BrokerURLHint, PendingCount: q.PendingCount,
 		LastSeenAt: shape.Time(q.LastSeenAt), CreatedAt: shape.Time(q.CreatedAt)}
-}
-
-func (a *API) listQueues(c *call) ([]shape.Queue, error) {
-	rows, err := a.Records.ListQueues(c.Context(), c.project.No)
-	return each(rows, showQueue), err
 }
 
 func (a *API) listDeadLetters(c *call, q shape.DeadLettersQuery) (shape.DeadLetterPage, error) {

@@ -67,9 +67,10 @@ type Records interface {
 	ExplainTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Explanation, error)
 	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error)
 	BulkDeleteTasks(ctx context.Context, projectNo int64, d task.BulkDelete) (int, error)
-	ListWorkers(ctx context.Context, projectNo int64) ([]task.Worker, error)
+	ListWorkers(ctx context.Context, projectNo int64, q task.FleetQuery) ([]task.Worker, error)
+	CountWorkers(ctx context.Context, projectNo int64) (task.WorkerCounts, error)
 	GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (task.Worker, error)
-	ListQueues(ctx context.Context, projectNo int64) ([]task.Queue, error)
+	ListQueues(ctx context.Context, projectNo int64, q task.FleetQuery) ([]task.Queue, error)
 }
 
 // Schedules keeps schedules; *schedule.Schedules does.

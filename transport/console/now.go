@@ -129,7 +129,7 @@ func concernState(c shape.Concern) string {
 	switch {
 	case c.Trigger == "room_agent_deaf":
 		return "not listening"
-	case c.Trigger == "agent_offline", c.Trigger == "daemon_offline":
+	case c.Trigger == "agent_offline", c.Trigger == "worker_offline", c.Trigger == "daemon_offline":
 		return "offline"
 	case c.Trigger == "job_failed":
 		return "failed"
@@ -178,6 +178,8 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
 	case "rule":
 		l.leadTo("See why", url("automation", l.ID))
+	case "worker":
+		l.leadTo("View worker", url("workers", l.ID))
 	case "queue":
 		l.leadTo("View workers", url("workers"))
 		l.URL = query(url("tasks"), "queue", l.Name)

@@ -160,8 +160,9 @@ func (s *search) names() {
 	byTask := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "24h", Step: "6h"}, By: "task", Limit: new(100)}
 	s.list("Tasks", "list-checks", apiQuery(v.api("trends"), byTask), tasksBy("name"))
 	s.list("Schedule", "calendar-clock", apiQuery(v.api("schedules"), shape.PageQuery{Limit: 500}), below(v.projectURL("schedules")))
-	s.list("Worker", "cpu", v.api("workers"), below(v.projectURL("workers")))
-	s.list("Queue", "layers", v.api("queues"), tasksBy("queue"))
+	byName := shape.FleetQuery{Search: s.Text}
+	s.list("Worker", "cpu", apiQuery(v.api("workers"), byName), below(v.projectURL("workers")))
+	s.list("Queue", "layers", apiQuery(v.api("queues"), byName), tasksBy("queue"))
 	s.list("Agent", "plug", v.api("agents"), below(v.projectURL("agents")))
 	s.list("Room", "messages-square", "/rooms", below(v.url("rooms")))
 	s.list("Room agent", "bot", "/room-agents", below(v.url("room-agents")))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
@@ -29,6 +30,9 @@ func workerRoutes() []route {
 
 // stalledAfter is how long a worker may finish nothing while tasks wait for it, before the page points that out.
 const stalledAfter = 10 * time.Minute
+
+// startedRows is how many running tasks a worker's page lists.
+const startedRows = 20
 
 type workerRow struct {
 	shape.Worker
@@ -66,9 +70,22 @@ func (v *visit) passes(filter string, values ...string) bool {
 	return v.value(filter) == "" || slices.Contains(values, v.value(filter))
 }
 
+type workersData struct {
+	fleet[workerRow]
+	Departed    int64  // how many are folded away
+	DepartedURL string // of the list with them
+}
+
 func workersPage(v *visit) (*page, error) {
-	var workers []shape.Worker
-	if err := v.get(v.api("workers"), &workers); err != nil {
+	d := workersData{fleet: fleetOf[workerRow](v, 0, nil, oneOf("state", "State", "online", "offline", "draining", "unknown"),
+		field{Name: "queue", Label: "Queue"}, field{Name: "all", Kind: "hidden"})}
+	q := shape.WorkersQuery{State: v.value("state"), Queue: v.value("queue"), FleetQuery: shape.FleetQuery{Engine: v.value("engine"),
+		Search: v.value("name"), Paged: true, PageQuery: shape.PageQuery{Cursor: v.value("cursor"), Limit: pageRows}}}
+	if q.State == "" && q.Search == "" && v.value("all") == "" {
+		q.Departed = new(false)
+	}
+	var found shape.WorkerPage
+	if err := v.get(apiQuery(v.api("workers"), q), &found); err != nil {
 		return nil, err
 	}
 	backlogs, err := v.backlogs()
@@ -79,25 +96,28 @@ func workersPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	var present, gone []workerRow
-	var online, running int64
-	for _, w := range workers {
-		rows := &gone
-		if w.State == "online" {
-			rows, online, running = &present, online+1, running+w.ActiveTasks
-		}
-		if v.nameMatches(w.Name) && v.passes("state", w.State) && v.passes("engine", w.Engine) && v.passes("queue", w.Queues...) {
-			row := v.workerRow(w, backlogs)
-			row.Day = days[w.Name]
-			*rows = append(*rows, row)
-		}
+	for _, w := range found.Items {
+		row := v.workerRow(w, backlogs)
+		row.Day = days[w.Name]
+		d.List.Items = append(d.List.Items, row)
 	}
-	state := oneOf("state", "State", "online", "offline", "draining", "unknown")
-	p := &page{View: "workers", Title: "Workers", Live: true, Lead: "No worker has reported yet.",
-		CLI:  v.cliWith("workers", "state", v.value("state"), "engine", v.value("engine")),
-		Data: fleetOf(v, len(workers), append(present, gone...), state, field{Name: "queue", Label: "Queue"})}
-	if len(workers) > 0 {
-		p.Lead = fmt.Sprintf("%s of %s online, running %s at the last report.", number(online), count(len(workers), "worker"), count(running, "task"))
+	if q.Cursor != "" {
+		d.List.First = v.hereWith()
+	}
+	if found.NextCursor != nil {
+		d.List.Next = v.hereWith("cursor", *found.NextCursor)
+	}
+	n := found.Counts
+	if d.Known = int(n.Total); q.Departed != nil {
+		d.Departed, d.DepartedURL = n.Departed, v.hereWith("all", "true")
+	}
+	p := &page{View: "workers", Title: "Workers", Live: true, Lead: "No worker has reported yet.", Data: d,
+		CLI: v.cliWith("workers", "state", q.State, "engine", q.Engine, "queue", q.Queue, "search", q.Search, "all?", v.value("all"))}
+	if n.Total > 0 {
+		p.Lead = fmt.Sprintf("%s online, running %s at the last report.", count(n.Online, "worker"), count(n.ActiveTasks, "task"))
+	}
+	if n.Down > 0 {
+		p.Lead += " " + count(n.Down, "worker") + " went offline without a shutdown."
 	}
 	return p, nil
 }
@@ -127,13 +147,13 @@ func (v *visit) findWorker() (w shape.WorkerDetail, err error) {
 			return w, err
 		}
 	}
-	var all []shape.Worker
-	if err := v.get(v.api("workers"), &all); err != nil {
-		return w, err
+	var found []shape.Worker
+	if err = v.get(apiQuery(v.api("workers"), shape.FleetQuery{Name: ref}), &found); err == nil && len(found) == 0 && len(ref) >= 4 {
+		err = v.get(apiQuery(v.api("workers"), shape.FleetQuery{Search: ref}), &found)
+		found = slices.DeleteFunc(found, func(w shape.Worker) bool { return !strings.HasPrefix(w.ID, ref) })
 	}
-	found := slices.DeleteFunc(slices.Clone(all), func(w shape.Worker) bool { return w.Name != ref })
-	if len(found) == 0 && len(ref) >= 4 {
-		found = slices.DeleteFunc(all, func(w shape.Worker) bool { return !strings.HasPrefix(w.ID, ref) })
+	if err != nil && !fault.Is(err, fault.Invalid) { // too long for a name
+		return w, err
 	}
 	switch len(found) {
 	case 0:
@@ -149,6 +169,10 @@ type workerData struct {
 	workerRow
 	Slug              string
 	Settings          any
+	Pool              *shape.WorkerPool
+	Registered        []string
+	Advice            []shape.WorkerAdvice
+	Started           *shape.Page[shape.Task] // nil without the permission
 	Cards             []trendCard
 	LastTask          *shape.Task
 	MayAdd, MayRemove bool // a queue
@@ -166,11 +190,12 @@ func workerPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &workerData{workerRow: v.workerRow(w.Worker, backlogs), Slug: v.project.Slug}
+	d := &workerData{workerRow: v.workerRow(w.Worker, backlogs), Slug: v.project.Slug, Pool: w.Pool, Registered: w.RegisteredTasks,
+		Advice: w.Advice}
 	if len(w.Metadata) > len("null") {
 		d.Settings = w.Metadata
 	}
-	p := &page{View: "worker", Data: d, Title: w.Name, State: d.State, Lead: d.lead(), Live: true, CLI: v.cli("workers"),
+	p := &page{View: "worker", Data: d, Title: w.Name, State: d.State, Lead: d.lead(), Live: true, CLI: v.cli("workers", "show", w.Name),
 		Crumbs: []link{{Label: "Workers", URL: v.projectURL("workers")}}}
 	if err := d.readWork(v); err != nil {
 		return nil, err
@@ -182,6 +207,11 @@ func workerPage(v *visit) (*page, error) {
 }
 
 func (d *workerData) readWork(v *visit) error {
+	started := shape.TasksQuery{State: "started", Worker: d.Name}
+	started.Limit, started.Partial = startedRows, true
+	if err := v.getIfAllowed(apiQuery(v.api("tasks"), started), &d.Started); err != nil && !fault.Is(err, fault.Invalid) {
+		return err // Invalid: the name is too long to filter by
+	}
 	var t *shape.Trend
 	if err := v.getIfAllowed(v.trendPath("1h", shape.TrendQuery{By: "worker", Name: d.Name}), &t); t == nil || err != nil {
 		return err
@@ -213,10 +243,10 @@ func (w workerRow) lead() string {
 	switch {
 	case w.Stalled:
 		return fmt.Sprintf("It sends heartbeats, but has finished nothing for over %s while tasks wait in its queues.", seconds(stalledAfter.Seconds()))
-	case w.State == "offline":
-		return "It has shut down."
-	case w.State == "unknown":
-		return "It has stopped reporting. It may have been killed, or its agent may be disconnected."
+	case w.OfflineReason != nil:
+		return sentence(agent.EndReason(*w.OfflineReason).Text())
+	case w.State != "online":
+		return "Nothing has been reported of it lately. It has no connection of its own, so it may be idle or gone."
 	case w.ActiveTasks == 0:
 		return "It is " + w.State + ", and was idle at its last report."
 	}

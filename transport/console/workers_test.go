@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -94,7 +95,7 @@ func TestWorkerPages(t *testing.T) {
 	d := deploy(t, s, m.Config)
 	d.report(d.ended("failed", "mail.send", "web@vm", time.Hour), d.ended("succeeded", hostile, hostile, 0))
 	d.consumes("web@vm", 12)
-	viewer.get(all).shows("2 of 2 workers online, running 1 task", "1 of 4", "Tasks are waiting", hostile)
+	viewer.get(all).shows("2 workers online, running 1 task", "last seen", "1 of 4", "Tasks are waiting", hostile)
 	viewer.get(all + "?queue=mail").shows("web@vm").lacks(hostile)
 	viewer.get(all + "?state=offline").shows("No worker matches")
 	viewer.get(all+"/"+url.PathEscape(hostile)).shows(hostile, "was idle")
@@ -134,7 +135,31 @@ func TestWorkerPages(t *testing.T) {
 	}
 	d.report(many...)
 	viewer.get(all).shows("pod-098", "Next page").lacks("pod-099")
-	viewer.get(all+"?cursor=100").shows("pod-099", "web@vm", "First page").lacks("pod-098", "Next page")
+	var first shape.WorkerPage
+	s.Do("GET", "/projects/default/workers?paged=true&limit=100", nil, http.StatusOK, &first)
+	viewer.get(all+"?cursor="+*first.NextCursor).shows("pod-099", "web@vm", "First page").lacks("pod-098", "Next page")
+}
+
+func TestWorkerPagesFoldTheDeparted(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.OfflineAlertGrace = 0 }))
+	viewer := signedIn(t, s, "viewer")
+	const all = "/p/default/workers"
+	s.WriteDepartedWorkers(5001)
+	d := deployment{t, s, s.CeleryWorker(s.Mint("web"), "zeta")}
+	d.report(d.ended("started", "pdf.render", "zeta", 0))
+	viewer.get(all).shows("1 worker online", "zeta", "Show 5,001 departed workers").lacks("pod-", "last seen")
+	viewer.get(all+"?all=true").shows("zeta", "pod-00001", "Next page")
+	viewer.get(all + "/pod-05001").shows("It was shut down")
+	viewer.get("/search?q=pod-05001").shows("pod-05001 Worker")
+	viewer.get("/p/default/queues").shows("1 worker").lacks("no worker")
+	viewer.get(all+"/zeta").shows("Running tasks", "pdf.render", "1 registered task", "mail.send", "prefork, reserves up to 8 tasks", "task_acks_late")
+
+	_ = d.ws.Abort()
+	s.Eventually("the worker to be offline", func() bool { return s.Count(`SELECT count(*) FROM workers WHERE state = 'online'`) == 0 })
+	viewer.get(all).shows("1 worker went offline without a shutdown", "connection lost")
+	viewer.get(all+"/zeta").shows("Its connection was lost", "Tasks without a result")
+	viewer.get("/").shows("zeta is offline", "View worker")
 }
 
 func TestQueuePages(t *testing.T) {

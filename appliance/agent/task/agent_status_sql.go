@@ -73,7 +73,7 @@ func peerSeen(tx *store.Tx, agentNo int64) error {
 	return err
 }
 
-const sqlPeerWorkerSeen = `UPDATE agent_workers SET last_seen_at = ?1, state = 'online', updated_at = ?1
+const sqlPeerWorkerSeen = `UPDATE agent_workers SET last_seen_at = ?1, state = 'online', end_reason = NULL, updated_at = ?1
 WHERE agent_no = ?2 AND worker_id = ?3`
 
 // peerWorkerSeen does the same for the row of a worker slot; an unknown slot changes nothing.

@@ -1,16 +1,18 @@
 package task
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
 // consumers are the workers of an engine, by how they stand to one queue.
 type consumers struct {
 	taking []Worker // online, and list the queue
-	maybe  []Worker // online, and list no queues: only some engines report them
+	maybe  []Worker // online and list no queues, which only some engines report; or about to reconnect
 	others []Worker // online, and list other queues
 	gone   []Worker // not online, and listed the queue or none
 }
@@ -21,6 +23,8 @@ func consumersOf(workers []Worker, engine, queue string) (c consumers) {
 		lists, open := slices.Contains(w.Queues, queue), len(w.Queues) == 0 || queue == ""
 		switch {
 		case w.Engine != engine:
+		case w.reconnecting() && (lists || open):
+			c.maybe = append(c.maybe, w)
 		case w.State != "online":
 			if lists || open {
 				c.gone = append(c.gone, w)
@@ -38,40 +42,54 @@ func consumersOf(workers []Worker, engine, queue string) (c consumers) {
 
 func (c consumers) none() bool { return len(c.taking)+len(c.maybe) == 0 }
 
+// reconnecting reports whether the worker was connected when the server stopped, and still has time to come back.
+func (w *Worker) reconnecting() bool { return w.OfflineReason == agent.EndServerRestart }
+
 // UnservedQueue is a queue that no worker is known to take from.
 type UnservedQueue struct {
 	Queue
-	Since time.Time // when its last worker was heard; without one, when the queue was first seen
+	Since      time.Time // when its last worker left; without one, when the queue was first seen
+	LostWorker bool
 }
 
 // UnservedQueues finds the queues without a consumer that hold tasks or, where no depth is reported, have lost their last worker.
-// It finds none while no agent is online, because then nobody could tell of a worker.
+// It covers the queues that were seen in the last day, and its cost is linear in workers and queues.
 func UnservedQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, err error) {
-	if online, err := anyAgentOnline(tx, projectNo); err != nil || !online {
+	if known, err := workersAreObserved(tx, projectNo); err != nil || !known {
 		return nil, err
 	}
-	queues, err := listQueues(tx, projectNo, maxListed)
+	queues, err := queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
 	if err != nil {
 		return nil, err
 	}
-	workers, err := listWorkers(tx, projectNo, maxListed)
+	workers, err := recentWorkers(tx, projectNo)
 	if err != nil {
 		return nil, err
 	}
-	for _, q := range queues {
-		if q.PendingCount != nil && *q.PendingCount == 0 {
-			continue
+	// A worker that lists no queues is entered under the empty name: it may consume any queue of its engine.
+	served, left := map[rowKey]bool{}, map[rowKey]time.Time{}
+	for _, w := range workers {
+		if len(w.Queues) == 0 {
+			w.Queues = []string{""}
 		}
-		c := consumersOf(workers, q.Engine, q.Name)
-		u, wanted := UnservedQueue{q, q.CreatedAt}, q.PendingCount != nil
-		for _, w := range c.gone {
-			wanted = wanted || len(w.Queues) > 0
-			if w.LastHeartbeat != nil && w.LastHeartbeat.After(u.Since) {
-				u.Since = *w.LastHeartbeat
+		for _, name := range w.Queues {
+			key := rowKey{w.Engine, name}
+			if w.State == "online" || w.reconnecting() {
+				served[key] = true
+			} else {
+				left[key] = later(left[key], *cmp.Or(w.OfflineSince, &w.CreatedAt))
 			}
 		}
-		if wanted && c.none() {
-			found = append(found, u)
+	}
+	for _, q := range queues {
+		key, anyQueue := rowKey{q.Engine, q.Name}, rowKey{q.Engine, ""}
+		wanted := !left[key].IsZero()
+		if q.PendingCount != nil {
+			wanted = *q.PendingCount > 0
+		}
+		if wanted && !served[key] && !served[anyQueue] {
+			lost := later(left[key], left[anyQueue])
+			found = append(found, UnservedQueue{q, later(lost, q.CreatedAt), !lost.IsZero()})
 		}
 	}
 	if len(found) == 0 {
@@ -79,6 +97,13 @@ func UnservedQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, er
 	}
 	moving, err := queuesWithNamelessWorkers(tx, projectNo)
 	return slices.DeleteFunc(found, func(q UnservedQueue) bool { return moving.has(q.Engine, q.Name) }), err
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // queueSet is a set of queues, in which a queue without a name stands for all of its engine.

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,6 +56,7 @@ type explanation struct {
 	queue   string // "" is not known
 	news    news
 	workers []Worker
+	worker  Worker // that started the task
 	depth   int64
 	moving  queueSet
 }
@@ -70,7 +72,10 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.news, err = selectNews(tx, e.Task.No); err != nil {
 			return err
 		}
-		if e.workers, err = listWorkers(tx, projectNo, maxListed); err != nil {
+		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
+			return err
+		}
+		if e.worker, err = selectWorkerNamed(tx, projectNo, e.Task.Engine, optional.Value(e.Task.WorkerName)); err != nil {
 			return err
 		}
 		if e.depth, err = selectDepth(tx, projectNo, e.Task.Engine, e.queue); err != nil {
@@ -124,12 +129,7 @@ func (e *explanation) history() {
 }
 
 func (e *explanation) started() {
-	var w Worker
-	if i := slices.IndexFunc(e.workers, func(w Worker) bool {
-		return w.Engine == e.Task.Engine && w.Name == optional.Value(e.Task.WorkerName)
-	}); i >= 0 {
-		w = e.workers[i]
-	}
+	w := e.worker
 	const lookFirst = "Check the worker. Before you retry the task, make sure that it is not running and did not finish."
 	switch {
 	case w.State == "offline":
@@ -189,6 +189,9 @@ func (e *explanation) unstarted() {
 }
 
 func (e *explanation) candidates(c consumers) {
+	if n := len(c.taking) + len(c.maybe) + len(c.others) + len(c.gone); n > maxCandidates {
+		e.say("Of its engine's %d workers, the %d most relevant are listed.", n, maxCandidates)
+	}
 	add := func(w Worker, eligible bool, reason string) {
 		if len(e.Candidates) < maxCandidates {
 			e.Candidates = append(e.Candidates, Candidate{w, eligible, reason})
@@ -202,13 +205,14 @@ func (e *explanation) candidates(c consumers) {
 		add(w, true, reason)
 	}
 	for _, w := range c.maybe {
-		add(w, true, "it is online; whether it consumes the queue is not reported")
+		add(w, true, cmp.Or(w.OfflineReason.Text(), "it is online; whether it consumes the queue is not reported"))
 	}
 	for _, w := range c.others {
 		add(w, false, "it consumes only "+truncate.Runes(strings.Join(w.Queues, ", "), 200))
 	}
+	slices.SortStableFunc(c.gone, func(a, b Worker) int { return optional.Value(b.LastHeartbeat).Compare(optional.Value(a.LastHeartbeat)) })
 	for _, w := range c.gone {
-		add(w, false, "it was last seen"+atTime(w.LastHeartbeat))
+		add(w, false, cmp.Or(w.OfflineReason.Text(), "it is not reporting")+"; last seen"+atTime(w.LastHeartbeat))
 	}
 }
 

@@ -6,10 +6,13 @@ import (
 	"signalbox/store"
 )
 
-func anyAgentOnline(tx store.Reader, projectNo int64) (online bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ? AND revoked_at IS NULL AND state = 'online')`, projectNo).
-		Scan(&online)
-	return online, err
+// workersAreObserved reports whether the lack of a worker means something: an agent is online that could report one, or a worker's
+// own connection is known to have ended.
+func workersAreObserved(tx store.Reader, projectNo int64) (observed bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND state = 'online')
+		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND state = 'offline' AND offline_reason <> 'revoked')`, projectNo).
+		Scan(&observed)
+	return observed, err
 }
 
 // queuesWithNamelessWorkers finds, in the newest events, the queues whose tasks run although no worker is named: some engines

@@ -3,6 +3,7 @@ package task
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
@@ -39,6 +40,8 @@ type Heartbeat struct {
 	Depths  []QueueDepth
 	Workers []WorkerDetails
 	Brokers map[string]string // `<engine>.broker_type`, by engine
+
+	FlushedAt time.Time // when its author last sent something, by the author's clock; zero: not reported
 }
 
 // consumedQueues are the queues that the workers take from, where their broker is told. Celery's agent reports no depths, so
@@ -75,6 +78,8 @@ type WorkerDetails struct {
 	Queues      []string      // nil: not reported
 	Metadata    string        // JSON object of the allowed conf keys; "" when conf was not reported
 	Report      *WorkerReport // nil: none came
+
+	slotNo int64 // the worker's own connection; 0: somebody else reports it
 }
 
 // TelemetryLoss is what an agent says it lost of one buffer, the figures since its runtime started (agents D.3).
@@ -87,6 +92,9 @@ type TelemetryLoss struct {
 // readHeartbeat reads the payload of a heartbeat frame.
 func readHeartbeat(p rawjson.Value) Heartbeat {
 	h := Heartbeat{Loss: readTelemetryLoss(p.Get("telemetry_loss"))}
+	if text, ok := p.Get("last_flush_at").Str(); ok {
+		h.FlushedAt, _ = ParseTime(text)
+	}
 	n := 0
 	for key, v := range p.Get("adapter_health").EachMember() {
 		if n++; n > maxHealthKeys {

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"strconv"
 	"strings"
 
 	"signalbox/appliance/kit/rawjson"
@@ -25,6 +26,11 @@ type WorkerReport struct {
 	Autoscales bool     `json:"autoscales"`
 	Churns     bool     `json:"churns"` // processes may be replaced before the next report even without a restart
 	Tasks      []string `json:"tasks"`  // nil: not known
+
+	// What is in effect, which differs from the configuration where the command line overrides it.
+	Prefetch      int64   `json:"prefetch,omitempty"`        // tasks that the worker reserves at most; 0: no limit, or not known
+	SoftTimeLimit float64 `json:"soft_time_limit,omitempty"` // seconds; 0: none
+	TimeLimit     float64 `json:"time_limit,omitempty"`
 }
 
 // readWorkerReport reads an entry of celery.worker_details. It is nil for the short form that agents outside the worker
@@ -38,6 +44,12 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 	pool := stats.Get("pool")
 	r := &WorkerReport{Uptime: uptime, Busy: details.Get("active").Len(), Autoscales: !stats.Get("autoscaler").IsAbsent()}
 	r.PID, _ = stats.Get("pid").Int64()
+	r.Prefetch, _ = stats.Get("prefetch_count").Int64()
+	for i, v := range pool.Get("timeouts").Each() {
+		if seconds, err := strconv.ParseFloat(string(v.Raw()), 64); err == nil && i < 2 {
+			*[...]*float64{&r.SoftTimeLimit, &r.TimeLimit}[i] = seconds
+		}
+	}
 	r.Churns = r.Autoscales || optionalInt(pool.Get("max-tasks-per-child")) != nil ||
 		optionalInt(details.Get("conf").Get("worker_max_memory_per_child")) != nil
 	for _, kind := range [...]string{"prefork", "solo", "thread", "gevent", "eventlet"} {

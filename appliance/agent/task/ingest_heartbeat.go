@@ -22,15 +22,8 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 			return err
 		}
 	}
-	for i := range h.Workers {
-		if err := SetWorkerDetails(w.tx, project, uuid.New(), &h.Workers[i]); err != nil {
-			return err
-		}
-		if d := &h.Workers[i]; d.Report != nil {
-			if err := w.r.cmds.ApplyWorkerReport(w.tx, project, d.Name, d.Report); err != nil {
-				return err
-			}
-		}
+	if err := w.storeWorkers(h); err != nil {
+		return err
 	}
 	if h.Loss != nil {
 		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)

@@ -106,7 +106,7 @@ func TestWorkerKeepsItsLastFinishedTask(t *testing.T) {
 	g.one(batch(t, event("task.failed", "last", -time.Minute, data), event("task.succeeded", "before", -time.Hour, data)))
 	g.one(batch(t, event("task.succeeded", "late", -2*time.Minute, data)))
 	g.one(batch(t, event("task.retried", "not finished", 0, data)))
-	workers, err := g.records.ListWorkers(t.Context(), 1)
+	workers, err := g.records.ListWorkers(t.Context(), 1, task.FleetQuery{Limit: 9})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,12 +26,14 @@ func (w *ingest) touch(ev *ingestEvent, tallied bool) {
 		w.tally(key, ev)
 	}
 	t, ok := w.workers[key]
-	if ok && ev.at.Before(t.At) {
-		return
+	if !ok || !ev.at.Before(t.At) {
+		t = WorkerTouch{Engine: ev.Engine, Name: ev.wrk, State: "online", At: ev.at, TaskNo: ev.TaskNo, start: t.start}
+		if ev.Kind == kindWorkerOffline {
+			t.State = "offline"
+		}
 	}
-	t = WorkerTouch{Engine: ev.Engine, Name: ev.wrk, State: "online", At: ev.at}
-	if ev.Kind == kindWorkerOffline {
-		t.State = "offline"
+	if ev.Engine == "rq" && ev.Kind == kindStarted {
+		t.start = ev
 	}
 	w.workers[key] = t
 }
@@ -41,13 +43,17 @@ func (w *ingest) flushWorkers() error {
 	project := w.g.peer.ProjectNo
 	for key, t := range w.workers {
 		n := noted{touchKey{project, true, key.engine, key.name}, touchNote{at: t.At, state: t.State}}
-		if w.r.notes.fresh(n) {
-			continue
+		if !w.r.notes.fresh(n) {
+			if err := touchWorker(w.tx, project, uuid.New(), t); err != nil {
+				return err
+			}
+			w.touched = append(w.touched, n)
 		}
-		if err := touchWorker(w.tx, project, uuid.New(), t); err != nil {
-			return err
+		if t.start != nil && w.g.peer.Worker != "" {
+			if err := bindByStart(w.tx, w.g.peer, t.start); err != nil {
+				return err
+			}
 		}
-		w.touched = append(w.touched, n)
 	}
 	for key, n := range w.tallies {
 		if err := countWorkerTasks(w.tx, project, key.engine, key.name, n); err != nil {

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
 )
 
 // Event is one stored event (agents D.4, D.5).
@@ -77,6 +79,14 @@ type Worker struct {
 	// The latest task that succeeded or failed here: a heartbeat alone does not show that a worker works.
 	LastFinishedAt     *time.Time
 	LastFinishedTaskID *string
+
+	Bound         bool            // its state is that of its own connection; otherwise it follows from when it was last seen
+	OfflineSince  *time.Time      // set while it is not online
+	OfflineReason agent.EndReason // "": not known
+	Replaced      bool            // a new worker took its place
+	notified      bool            // of this outage
+
+	Report *WorkerReport // read by GetWorker alone; nil: the worker sent none
 }
 
 // Queue is a task queue, as events and heartbeats describe it (agents D.7).

@@ -24,8 +24,6 @@ const (
 	maxTreeNodes = 500
 	// maxBulkDeleteIDs is how many tasks one bulk-delete may name.
 	maxBulkDeleteIDs = 1000
-	// maxListed bounds the lists that have no pages.
-	maxListed = 5000
 	// pruneSlice is how many rows retention looks at or removes in one transaction: a commit of others waits no longer
 	// than for that.
 	pruneSlice = 100
@@ -246,15 +244,6 @@ func (r *Records) TaskTree(ctx context.Context, projectNo int64, engine, taskID 
 	return tree, err
 }
 
-// ListWorkers returns the project's workers by engine and name.
-func (r *Records) ListWorkers(ctx context.Context, projectNo int64) (workers []Worker, err error) {
-	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		workers, err = listWorkers(tx, projectNo, maxListed)
-		return err
-	})
-	return workers, err
-}
-
 // CountWorkersOnline counts the online workers of all projects.
 func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
@@ -262,22 +251,4 @@ func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
 		return err
 	})
 	return n, err
-}
-
-// GetWorker finds a worker of the project; NotFound when there is none.
-func (r *Records) GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (w Worker, err error) {
-	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		w, err = SelectWorker(tx, projectNo, id)
-		return err
-	})
-	return w, err
-}
-
-// ListQueues returns the project's queues by engine and name.
-func (r *Records) ListQueues(ctx context.Context, projectNo int64) (queues []Queue, err error) {
-	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		queues, err = listQueues(tx, projectNo, maxListed)
-		return err
-	})
-	return queues, err
 }

@@ -238,8 +238,7 @@ func (r *Records) PruneAgentStatus(ctx context.Context) (removed int, more bool,
 	return removed, err == nil && more, err
 }
 
-// workerSilence is how long a worker may be quiet before its state is unknown. Engines that report workers do so every
-// few seconds; of others only tasks tell.
+// workerSilence is how long a worker without a connection may be quiet before its state is unknown.
 const workerSilence = 5 * time.Minute
 
 // SweepWorkers marks workers unknown of whom nothing was heard for a while, and returns how many: an event or a heartbeat

@@ -234,7 +234,7 @@ func TestTaskTree(t *testing.T) {
 func TestWorkersAndQueues(t *testing.T) {
 	g, ctx := newIngestRig(t), context.Background()
 	g.one(batch(t, event("task.started", "a", 0, `{"worker":"w2","queue":"q2"}`), event("task.started", "b", 0, `{"worker":"w1","queue":"q1"}`)))
-	workers := must[[]task.Worker](t)(g.records.ListWorkers(ctx, 1))
+	workers := must[[]task.Worker](t)(g.records.ListWorkers(ctx, 1, task.FleetQuery{Limit: 9}))
 	if len(workers) != 2 || workers[0].Name != "w1" || workers[0].State != "online" || !workers[0].LastHeartbeat.Equal(ingestStart) ||
 		len(workers[0].Queues) != 0 || workers[0].ProjectID != g.peer.ProjectID || string(workers[0].Metadata) != "{}" {
 		t.Errorf("%+v", workers)
@@ -245,7 +245,7 @@ func TestWorkersAndQueues(t *testing.T) {
 	if _, err := g.records.GetWorker(ctx, 2, workers[1].ID); !fault.Is(err, fault.NotFound) {
 		t.Errorf("another project: %v", err)
 	}
-	queues := must[[]task.Queue](t)(g.records.ListQueues(ctx, 1))
+	queues := must[[]task.Queue](t)(g.records.ListQueues(ctx, 1, task.FleetQuery{Limit: 9}))
 	if len(queues) != 2 || queues[0].Name != "q1" || queues[0].PendingCount != nil || !queues[0].LastSeenAt.Equal(ingestStart) {
 		t.Errorf("%+v", queues)
 	}

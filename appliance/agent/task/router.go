@@ -58,6 +58,9 @@ type WorkerTouch struct {
 	Name   string
 	State  string // online or offline
 	At     time.Time
+	TaskNo int64 // of the event; 0: none
+
+	start *ingestEvent // the latest task.started of an RQ worker
 }
 
 // Head is what the projection has to know of a stored task.

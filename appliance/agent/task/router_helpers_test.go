@@ -26,12 +26,16 @@ var ingestStart = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 
 // applier stands in for Commands.
 type applier struct {
+	report func(*store.Tx, *task.WorkerReport) error
 	result func(id string) error
 	calls  []string
 }
 
-func (*applier) ApplyWorkerReport(*store.Tx, int64, string, *task.WorkerReport) error {
-	return nil
+func (a *applier) ApplyWorkerReport(tx *store.Tx, _ int64, _ string, r *task.WorkerReport) error {
+	if a.report == nil {
+		return nil
+	}
+	return a.report(tx, r)
 }
 
 func (a *applier) ApplyAck(_ *store.Tx, _ agent.Peer, id string, _ rawjson.Value) error {

@@ -6,21 +6,27 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-// An older touch changes nothing, and neither does one that repeats what the row says to the second.
-const sqlTouchWorker = `INSERT INTO workers (id, project_no, engine, name, state, last_heartbeat, created_at, updated_at)
-VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?7)
+// An older touch changes nothing, and neither does one that repeats what the row says to the second. Events do not touch a bound
+// worker, with one exception: a task that first appears long after the connection ended (?9) shows that the worker runs without it.
+const sqlTouchWorker = `INSERT INTO workers (id, project_no, engine, name, state, last_heartbeat, offline_since, offline_reason,
+created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, iif(?5 = 'offline', ?6, NULL), iif(?5 = 'offline', 'shutdown', NULL), ?7, ?7)
 ON CONFLICT (project_no, engine, name) DO UPDATE SET state = excluded.state, last_heartbeat = excluded.last_heartbeat,
-updated_at = excluded.updated_at
-WHERE last_heartbeat IS NULL OR excluded.last_heartbeat >= last_heartbeat + 1000000
-OR (excluded.last_heartbeat >= last_heartbeat AND excluded.state <> state)`
+offline_since = excluded.offline_since, offline_reason = excluded.offline_reason, offline_notified = 0, replaced_by = NULL,
+slot_no = NULL, updated_at = excluded.updated_at
+WHERE iif(slot_no IS NULL,
+	last_heartbeat IS NULL OR excluded.last_heartbeat >= last_heartbeat + 1000000
+	OR (excluded.last_heartbeat >= last_heartbeat AND excluded.state <> state),
+	state = 'offline' AND (SELECT min(t.created_at, ?6) FROM tasks t WHERE t.task_no = ?8) > offline_since + ?9)`
 
-// touchWorker creates the row of a worker or moves its heartbeat forward; an older touch changes nothing.
+// touchWorker creates the row of a worker or moves its heartbeat forward.
 func touchWorker(tx *store.Tx, projectNo int64, id uuid.UUID, w WorkerTouch) error {
-	_, err := tx.Exec(sqlTouchWorker, id[:], projectNo, w.Engine, w.Name, w.State, w.At.UnixMicro(), tx.Now().UnixMicro())
+	_, err := tx.Exec(sqlTouchWorker, id[:], projectNo, w.Engine, w.Name, w.State, w.At.UnixMicro(), tx.Now().UnixMicro(), w.TaskNo,
+		workerSilence.Microseconds())
 	return err
 }
 
@@ -37,10 +43,10 @@ func countWorkerTasks(tx *store.Tx, projectNo int64, engine, name string, n Work
 }
 
 const sqlSetWorkerDetails = `INSERT INTO workers (id, project_no, engine, name, hostname, pid, concurrency, queues, state,
-last_heartbeat, active_tasks, metadata, created_at, updated_at)
-VALUES (?1, ?2, ?3, ?4, ?4, ?5, ?6, coalesce(?7, '[]'), 'online', ?8, coalesce(?9, 0), coalesce(?10, '{}'), ?8, ?8)
+last_heartbeat, active_tasks, metadata, created_at, updated_at, slot_no)
+VALUES (?1, ?2, ?3, ?4, ?4, ?5, ?6, coalesce(?7, '[]'), 'online', ?8, coalesce(?9, 0), coalesce(?10, '{}'), ?8, ?8, nullif(?11, 0))
 ON CONFLICT (project_no, engine, name) DO UPDATE SET hostname = excluded.hostname, pid = coalesce(?5, pid),
-concurrency = coalesce(?6, concurrency), queues = coalesce(?7, queues), state = 'online',
+concurrency = coalesce(?6, concurrency), queues = coalesce(?7, queues), slot_no = excluded.slot_no, ` + backOnline + `,
 last_heartbeat = ?8, active_tasks = coalesce(?9, active_tasks),
 metadata = coalesce(?10, metadata), updated_at = ?8`
 
@@ -58,7 +64,7 @@ func SetWorkerDetails(tx *store.Tx, projectNo int64, id uuid.UUID, d *WorkerDeta
 		metadata = d.Metadata
 	}
 	_, err := tx.Exec(sqlSetWorkerDetails, id[:], projectNo, d.Engine, d.Name, d.PID, d.Concurrency, queues,
-		tx.Now().UnixMicro(), d.Active, metadata)
+		tx.Now().UnixMicro(), d.Active, metadata, d.slotNo)
 	return err
 }
 
@@ -76,30 +82,38 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
 w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, w.metadata, w.created_at,
-w.last_finished_at, w.last_finished_task_id
-FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?`
+w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
+w.replaced_by IS NOT NULL, w.offline_notified
+FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
 
-// listWorkers returns the project's workers by engine and name, at most limit.
-func listWorkers(tx store.Reader, projectNo int64, limit int) ([]Worker, error) {
-	return store.All(tx, scanWorker, sqlWorkerSelect+` ORDER BY w.engine, w.name LIMIT ?`, projectNo, limit)
+// recentWorkers returns the workers that are online or were within the last day, by engine and name. It does not read the others.
+func recentWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
+	return store.All(tx, scanWorker, sqlWorkerSelect+` AND w.offline_since IS NULL UNION ALL `+
+		sqlWorkerSelect+` AND w.offline_since > ?2 ORDER BY 3, 4`, projectNo, tx.Now().Add(-outageShown))
 }
 
-// anyWorkerSilent reports whether an online worker was last heard before the time, or is said to be heard in the future.
+// selectWorkerNamed returns the zero value for an unknown worker.
+func selectWorkerNamed(tx store.Reader, projectNo int64, engine, name string) (Worker, error) {
+	w, err := scanWorker(tx.QueryRow(sqlWorkerSelect+` AND w.engine = ?2 AND w.name = ?3`, projectNo, engine, name))
+	return w, store.NoRowIsZero(err)
+}
+
+// anyWorkerSilent reports whether an online worker without a connection was last heard before the time, or is said to be heard in the future.
 func anyWorkerSilent(tx store.Reader, before time.Time) (any bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND last_heartbeat < ?)
-		OR EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND last_heartbeat > ?)`, before, tx.Now()).Scan(&any)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND slot_no IS NULL
+		AND last_heartbeat NOT BETWEEN ? AND ?)`, before, tx.Now()).Scan(&any)
 	return any, err
 }
 
-// SilenceWorkers marks at most limit online workers unknown that were last heard before the time. Who is said to be heard
-// in the future is heard now.
+// SilenceWorkers marks at most limit online workers without a connection unknown that were last heard before the time. Who is said
+// to be heard in the future is heard now.
 func SilenceWorkers(tx *store.Tx, before time.Time, limit int) (int, error) {
 	if _, err := tx.Exec(`UPDATE workers SET last_heartbeat = ? WHERE state = 'online' AND last_heartbeat > ?`, tx.Now(),
 		tx.Now()); err != nil {
 		return 0, err
 	}
-	res, err := tx.Exec(`UPDATE workers SET state = 'unknown', updated_at = ? WHERE worker_no IN
-		(SELECT worker_no FROM workers WHERE state = 'online' AND last_heartbeat < ? LIMIT ?)`, tx.Now(), before, limit)
+	res, err := tx.Exec(`UPDATE workers SET state = 'unknown', offline_since = last_heartbeat, updated_at = ? WHERE worker_no IN
+		(SELECT worker_no FROM workers WHERE state = 'online' AND slot_no IS NULL AND last_heartbeat < ? LIMIT ?)`, tx.Now(), before, limit)
 	return int(res.RowsAffected()), err
 }
 
@@ -111,36 +125,38 @@ func countWorkersOnline(tx store.Reader) (n int, err error) {
 
 // SelectWorker finds a worker of the project.
 func SelectWorker(tx store.Reader, projectNo int64, id uuid.UUID) (Worker, error) {
-	return scanWorker(tx.QueryRow(sqlWorkerSelect+` AND w.id = ?`, projectNo, id))
+	return scanWorker(tx.QueryRow(sqlWorkerSelect+` AND w.id = ?2`, projectNo, id))
 }
 
 func scanWorker(row *store.Row) (w Worker, err error) {
-	var heartbeat, finished time.Time
+	var heartbeat, finished, offline time.Time
 	var queues []byte
+	var reason string
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
-		&finished, &w.LastFinishedTaskID)
+		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.notified)
 	if err != nil {
 		return w, err
 	}
 	w.LastHeartbeat, w.LastFinishedAt = store.TimeOrNil(heartbeat), store.TimeOrNil(finished)
+	w.OfflineSince, w.OfflineReason = store.TimeOrNil(offline), agent.EndReason(reason)
 	if err := json.Unmarshal(queues, &w.Queues); err != nil {
 		return w, fault.Wrap(fault.Internal, err, "read the queues of a worker")
 	}
 	return w, nil
 }
 
-const sqlListQueues = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, q.last_seen_at,
-q.created_at FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?
-ORDER BY q.engine, q.name LIMIT ?`
+const sqlQueueSelect = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, q.last_seen_at,
+q.created_at FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?1`
 
-// listQueues returns the project's queues by engine and name, at most limit.
-func listQueues(tx store.Reader, projectNo int64, limit int) ([]Queue, error) {
-	return store.All(tx, func(row *store.Row) (q Queue, err error) {
-		err = row.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
-			&q.LastSeenAt, &q.CreatedAt)
-		return q, err
-	}, sqlListQueues, projectNo, limit)
+func scanQueue(row *store.Row) (q Queue, err error) {
+	err = row.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
+		&q.LastSeenAt, &q.CreatedAt)
+	return q, err
+}
+
+func queuesSeenSince(tx store.Reader, projectNo int64, since time.Time) ([]Queue, error) {
+	return store.All(tx, scanQueue, sqlQueueSelect+` AND q.last_seen_at >= ?2 ORDER BY q.engine, q.name`, projectNo, since)
 }
 
 const (

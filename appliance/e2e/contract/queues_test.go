@@ -84,6 +84,8 @@ var queueRoutes = []route{
 	{request: "GET /projects/{slug}/bulk-retry-requests/{bulk_retry}/tasks", query: "status partial cursor limit"},
 	{request: "GET /projects/{slug}/dead-letters?engine=celery", query: "engine queue cursor limit", refused: 409},
 	{request: "GET /projects/{slug}/events", query: "engine task_id kind agent_id since partial pin cursor limit"},
+	{request: "GET /projects/{slug}/workers", query: "state queue departed engine name search paged cursor limit"},
+	{request: "GET /projects/{slug}/queues", query: "engine name search paged cursor limit"},
 	{request: "GET /projects/{slug}/events/stream?follow=false", query: "cursor follow engine task_id kind agent_id since"},
 	{request: "GET /projects/{slug}/tasks",
 		query: "state priority name search queue worker since until failure engine format fields brief partial pin cursor limit",

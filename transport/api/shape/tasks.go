@@ -189,30 +189,6 @@ type DeletedTasks struct {
 	DeletedCount int `json:"deleted_count"`
 }
 
-// Worker is a worker (agents H.5).
-type Worker struct {
-	ID            string          `json:"id"`
-	ProjectID     string          `json:"project_id"`
-	Engine        string          `json:"engine"`
-	Name          string          `json:"name"`
-	Hostname      *string         `json:"hostname"`
-	PID           *int64          `json:"pid"`
-	Concurrency   *int64          `json:"concurrency"`
-	Queues        []string        `json:"queues"`
-	State         string          `json:"state"`
-	LastHeartbeat *Time           `json:"last_heartbeat"`
-	LoadAverage   json.RawMessage `json:"load_average"`
-	ActiveTasks   int64           `json:"active_tasks"`
-	Processed     int64           `json:"processed"`
-	Failed        int64           `json:"failed"`
-	Succeeded     int64           `json:"succeeded"`
-	Retried       int64           `json:"retried"`
-	CreatedAt     Time            `json:"created_at"`
-
-	LastFinishedAt     *Time   `json:"last_finished_at"`
-	LastFinishedTaskID *string `json:"last_finished_task_id"`
-}
-
 // Queue is a queue (agents H.5) with its depth as last reported.
 type Queue struct {
 	ID            string  `json:"id"`
@@ -224,10 +200,4 @@ type Queue struct {
 	PendingCount  *int64  `json:"pending_count"`
 	LastSeenAt    Time    `json:"last_seen_at"`
 	CreatedAt     Time    `json:"created_at"`
-}
-
-// WorkerDetail is a worker with what it told of itself.
-type WorkerDetail struct {
-	Worker
-	Metadata json.RawMessage `json:"metadata"`
 }

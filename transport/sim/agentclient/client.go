@@ -30,6 +30,7 @@ type Config struct {
 
 	// What a WebSocket hello reports.
 	WorkerID     string // "" is the legacy slot
+	WorkerPID    *int64
 	AgentVersion string
 	Engines      []string
 	Capabilities map[string][]string

@@ -98,7 +98,7 @@ func (w *WS) AwaitAck() error {
 func (c *Config) HelloFrame() []byte {
 	h := agentwire.Hello{ID: "hello_" + strings.ReplaceAll(uuid.NewString(), "-", "")[:16], ProtocolVersion: agentwire.ProtocolVersion,
 		AgentVersion: c.AgentVersion, Framework: "bare", Engines: c.Engines, Schedulers: c.Schedulers,
-		Capabilities: c.Capabilities, RuntimeFeatures: c.Features}
+		Capabilities: c.Capabilities, RuntimeFeatures: c.Features, WorkerPID: c.WorkerPID}
 	if h.AgentVersion == "" {
 		h.AgentVersion = "1.13.0"
 	}

@@ -1,0 +1,147 @@
+package task
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/clock"
+	"signalbox/store"
+)
+
+// outageShown is how long a worker that went down, or a queue that nobody reports any more, is still worth showing.
+const outageShown = 24 * time.Hour
+
+// Down reports whether the worker went offline without a shutdown, and no other has taken its place.
+func (w *Worker) Down() bool {
+	return w.State == "offline" && !w.Replaced &&
+		slices.Contains([]agent.EndReason{agent.EndConnectionLost, agent.EndNoHeartbeat, agent.EndNotReconnected}, w.OfflineReason)
+}
+
+// OutageNotifier is told of each outage once, in the transaction that marks it as notified.
+type OutageNotifier interface {
+	WorkerOffline(tx *store.Tx, projectNo int64, w Worker) error
+	QueueUnserved(tx *store.Tx, projectNo int64, q UnservedQueue) error
+}
+
+// OutageWatch reports the workers that stay down, and the queues that stay without a worker, for longer than a grace period.
+type OutageWatch struct {
+	st       store.Lane
+	clock    clock.Clock
+	grace    time.Duration
+	notifier OutageNotifier
+	start    time.Duration
+	// unserved has, by project and queue, the elapsed time at which the queue was first found unserved. No stored time says that,
+	// because a queue also becomes unserved when it gets its first task.
+	unserved map[int64]map[uuid.UUID]time.Duration
+}
+
+// NewOutageWatch makes an OutageWatch, at the server's start.
+func NewOutageWatch(st store.Lane, c clock.Clock, grace time.Duration, n OutageNotifier) *OutageWatch {
+	return &OutageWatch{st: st, clock: c, grace: grace, notifier: n, start: c.Elapsed(), unserved: map[int64]map[uuid.UUID]time.Duration{}}
+}
+
+// Check examines all projects once and returns how many changes it stored. One caller at a time.
+func (o *OutageWatch) Check(ctx context.Context) (n int, err error) {
+	var projects []ProjectRetention
+	err = o.st.View(ctx, func(tx store.Reader) (err error) {
+		projects, err = SelectRetention(tx)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	for _, p := range projects {
+		var changes []outageChange
+		err := o.st.View(ctx, func(tx store.Reader) (err error) {
+			changes, err = o.changes(tx, p.ProjectNo)
+			return err
+		})
+		if err == nil && len(changes) > 0 {
+			err = o.st.Update(ctx, "worker outages", func(tx *store.Tx) (err error) {
+				changes, err = o.changes(tx, p.ProjectNo) // a worker may have come back since the snapshot
+				for i := 0; err == nil && i < len(changes); i++ {
+					err = changes[i](tx)
+				}
+				return err
+			})
+		}
+		if err != nil {
+			return n, err
+		}
+		n += len(changes)
+	}
+	return n, nil
+}
+
+type outageChange func(*store.Tx) error
+
+func (o *OutageWatch) changes(tx store.Reader, projectNo int64) ([]outageChange, error) {
+	settled := o.clock.Elapsed()-o.start >= o.grace // after a start, everybody gets the whole grace to come back
+	changes, err := o.workerChanges(tx, projectNo, settled)
+	if err != nil || !settled {
+		return changes, err
+	}
+	more, err := o.queueChanges(tx, projectNo)
+	return append(changes, more...), err
+}
+
+func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bool) (changes []outageChange, err error) {
+	down, err := DownWorkers(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	taken := map[int64]bool{}
+	for _, w := range down {
+		slots, err := successorSlots(tx, w.ID)
+		if err != nil {
+			return nil, err
+		}
+		away := tx.Now().Sub(*w.OfflineSince) // below zero after the clock was set back: then better early than never
+		if i := slices.IndexFunc(slots, func(no int64) bool { return !taken[no] }); i >= 0 {
+			taken[slots[i]] = true
+			changes = append(changes, func(tx *store.Tx) error { return setWorkerReplaced(tx, w.ID, slots[i]) })
+		} else if settled && !w.notified && (away >= o.grace || away < 0) {
+			changes = append(changes, func(tx *store.Tx) error { return setWorkerNotified(tx, w.ID) },
+				func(tx *store.Tx) error { return o.notifier.WorkerOffline(tx, projectNo, w) })
+		}
+	}
+	return changes, nil
+}
+
+func (o *OutageWatch) queueChanges(tx store.Reader, projectNo int64) (changes []outageChange, err error) {
+	if observed, err := workersAreObserved(tx, projectNo); err != nil || !observed {
+		delete(o.unserved, projectNo)
+		return nil, err // an outage has not ended just because nobody sees it
+	}
+	queues, err := UnservedQueues(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	notified, err := notifiedQueues(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	now, since := o.clock.Elapsed(), map[uuid.UUID]time.Duration{}
+	for _, q := range queues {
+		first, known := o.unserved[projectNo][q.ID]
+		if !known {
+			first = now
+		}
+		since[q.ID] = first
+		// A worker may have come and gone between two checks.
+		if away := tx.Now().Sub(q.Since); !notified[q.ID] && now-first >= o.grace && (away >= o.grace || away < 0) {
+			changes = append(changes, func(tx *store.Tx) error { return setQueueNotified(tx, q.ID, true) },
+				func(tx *store.Tx) error { return o.notifier.QueueUnserved(tx, projectNo, q) })
+		}
+		delete(notified, q.ID)
+	}
+	o.unserved[projectNo] = since
+	for id := range notified {
+		changes = append(changes, func(tx *store.Tx) error { return setQueueNotified(tx, id, false) })
+	}
+	return changes, nil
+}
