@@ -1299,6 +1299,13 @@ CREATE TABLE schedules (
   updated_at      INTEGER NOT NULL,
   deleted_at      INTEGER,                  -- it is gone for everybody: its history goes in slices, and the row after it
   day_rule        TEXT    NOT NULL DEFAULT 'either' CHECK (day_rule IN ('either', 'both')), -- which of cron's two day fields must match
+  reported_by     INTEGER REFERENCES agents (agent_no), -- the agent that reported it last; NULL: a user made it
+  reported_process TEXT,                    -- the worker_id of that report's connection
+  reported_at     INTEGER,
+  seen_at         INTEGER,                  -- when a worker last reported one of its runs
+  seen_task_no    INTEGER NOT NULL DEFAULT 0, -- the task of that run, if another scheduler sent it
+  due_at          INTEGER,                  -- when the next run should have come; NULL: none is expected
+  overdue_at      INTEGER,                  -- when the alert for due_at was raised
   CHECK (is_enabled = 1 OR next_run_at IS NULL),
   CHECK (is_enabled = 0 OR deleted_at IS NULL)
 ) STRICT;
@@ -1307,6 +1314,7 @@ CREATE INDEX schedules_deleted ON schedules (deleted_at) WHERE deleted_at IS NOT
 -- What is due, and when the next one will be.
 CREATE INDEX schedules_due ON schedules (next_run_at) WHERE next_run_at IS NOT NULL;
 CREATE INDEX schedules_broken ON schedules (project_no) WHERE disabled_reason IS NOT NULL;
+CREATE INDEX schedules_overdue ON schedules (project_no) WHERE overdue_at IS NOT NULL;
 CREATE INDEX schedules_by_name ON schedules (project_no, name, id) WHERE deleted_at IS NULL;
 
 -- Slots that were not fired, and why: a misfire is never silent.
@@ -1342,6 +1350,7 @@ CREATE TABLE fires (
   finished_at   INTEGER,                    -- when it came to failed, acked_* or buffer_expired
   error_code    TEXT    CHECK (length(error_code) <= 64),
   error_message TEXT    CHECK (length(error_message) <= 2000),
+  task_id       TEXT,                       -- of the task that it submitted; NULL: not known
   CHECK ((origin = 'trigger') = (slot_at IS NULL))
 ) STRICT;
 -- One fire for each slot, whatever restarts or does the clock.

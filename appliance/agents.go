@@ -42,6 +42,7 @@ type agents struct {
 	fires       *fire.Fires
 	schedules   *schedule.Schedules
 	scheduler   *schedule.Scheduler
+	overdue     *fire.Watch
 	rules       *rule.Service
 
 	// upkeep are the parts that retention works through: the same rows, by the store's lane of maintenance.
@@ -119,6 +120,7 @@ func (p *agents) buildServices() (err error) {
 		OnFailure:     p.onFailure,
 		OnNamedLate:   p.onNamedLate,
 		OnDepths:      p.onDepths,
+		OnSnapshot:    p.onSnapshot,
 		Trends:        true,
 	})
 	if err != nil {
@@ -207,7 +209,12 @@ func (p *agents) buildFires() {
 // buildSchedules makes the scheduler and the service that people use.
 func (p *agents) buildSchedules() {
 	g := p.cfg.Schedules
-	o := schedule.Options{Clock: p.clock, TriggerEvery: g.TriggerInterval.Std(), Trouble: p.trouble}
+	o := schedule.Options{Clock: p.clock, TriggerEvery: g.TriggerInterval.Std(), Trouble: p.trouble,
+		Refresh: func(agentID uuid.UUID) { p.websocket.RefreshSchedules(agentID) },
+		LeftOut: func(scheduler string, why error) {
+			p.log.Warn().Err(why).Str("part", "schedules").Str("scheduler", scheduler).Msg("an agent's report of its schedules was not applied in full")
+		}}
+	p.overdue = p.fires.NewWatch(fire.WatchOptions{Grace: g.OverdueAfter.Std(), Refresh: o.Refresh, Overdue: fireNews{p.notify}.overdue})
 	p.schedules = schedule.NewSchedules(p.db, p.fires, p.commands, p.auditLog, p.hub, o)
 	p.commands.AddHook(p.schedules)
 	p.upkeep.schedules = schedule.NewSchedules(p.db.Upkeep(), p.fires, p.commands, p.auditLog, p.hub, o)

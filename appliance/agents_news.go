@@ -1,8 +1,11 @@
 package appliance
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/fire"
@@ -91,4 +94,14 @@ func (x fireNews) BreakerTripped(tx *store.Tx, s schedule.Schedule, reason strin
 		ScheduleName: s.Name,
 		Reason:       reason,
 	})
+}
+
+func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
+	return x.n.ScheduleOverdue(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name, ScheduledFor: *s.DueAt,
+		Reason: s.WhyOverdue()})
+}
+
+// onSnapshot is a method because the router is built before the schedules.
+func (p *agents) onSnapshot(tx *store.Tx, from agent.Peer, occurredAt time.Time, data string) error {
+	return p.schedules.OnSnapshot(tx, from, occurredAt, data)
 }

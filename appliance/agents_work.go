@@ -37,6 +37,8 @@ func (p *agents) workers() []worker {
 		}},
 		{"started tasks", g.ReconcileSweep.Std(), p.sweepStarted},
 		{"circuit breakers", s.CircuitBreakerInterval.Std(), p.fires.TripBreakers},
+		{"overdue schedules", p.overdue.Interval(), p.overdue.Check},
+		{"schedules of revoked agents", retentionEvery, p.upkeep.schedules.PruneReported},
 		{"fire retention", retentionEvery, func(ctx context.Context) (int, error) {
 			return p.upkeep.fires.Prune(ctx, p.daysAgo(s.FiresRetentionDays))
 		}},

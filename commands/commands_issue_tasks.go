@@ -169,47 +169,57 @@ func withoutEmpty(m map[string]any) map[string]any {
 	return m
 }
 
+// newTask is a task to submit, as flags give it.
+type newTask struct {
+	name, queue, eta, engine string
+	priority                 int
+	args, kwargs             jsonFlag
+}
+
+// addFlags adds all but the name.
+func (t *newTask) addFlags(cmd *cobra.Command) {
+	t.args, t.kwargs = jsonFlag{kind: '[', raw: json.RawMessage("[]")}, jsonFlag{kind: '{', raw: json.RawMessage("{}")}
+	cmd.Flags().Var(&t.args, "args", "positional arguments as a JSON list")
+	cmd.Flags().Var(&t.kwargs, "kwargs", "keyword arguments as a JSON object")
+	cmd.Flags().StringVar(&t.engine, "engine", "", "engine to submit to, when the agent has several")
+	cmd.Flags().StringVar(&t.queue, "queue", "", "queue to submit to")
+	cmd.Flags().IntVar(&t.priority, "priority", 0, "broker priority, 0 to 255")
+	cmd.Flags().StringVar(&t.eta, "eta", "", "earliest start, an ISO 8601 time (UTC without an offset)")
+}
+
+func (t *newTask) request(cmd *cobra.Command) (issueRequest, error) {
+	payload := map[string]any{"name": t.name, "args": t.args.value(), "kwargs": t.kwargs.value(),
+		"queue": orNull(t.queue), "priority": nil, "eta": nil}
+	if cmd.Flags().Changed("priority") {
+		if t.priority < 0 || t.priority > 255 {
+			return issueRequest{}, usagef("--priority: must be between 0 and 255, got %d", t.priority)
+		}
+		payload["priority"] = t.priority
+	}
+	if t.engine != "" {
+		payload["engine"] = t.engine
+	}
+	if t.eta != "" {
+		at, err := parseTime("--eta", t.eta)
+		if err != nil {
+			return issueRequest{}, err
+		}
+		payload["eta"] = float64(at.UnixMilli()) / 1000
+	}
+	return genericRequest("submit_task", "task", t.name, payload)
+}
+
 func submitTaskVerb() issueVerb {
-	var (
-		name, queue, eta, engine string
-		priority                 int
-		args                     = jsonFlag{kind: '[', raw: json.RawMessage("[]")}
-		kwargs                   = jsonFlag{kind: '{', raw: json.RawMessage("{}")}
-	)
+	var task newTask
 	return issueVerb{
 		use: "submit-task", short: "Submit a new task",
 		example: `  signalbox commands issue submit-task --agent web-1 --name app.tasks.add --args '[1,2]' --wait`,
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&name, "name", "", "task name as registered in the worker")
-			cmd.Flags().Var(&args, "args", "positional arguments as a JSON list")
-			cmd.Flags().Var(&kwargs, "kwargs", "keyword arguments as a JSON object")
-			cmd.Flags().StringVar(&engine, "engine", "", "engine to submit to, when the agent has several")
-			cmd.Flags().StringVar(&queue, "queue", "", "queue to submit to")
-			cmd.Flags().IntVar(&priority, "priority", 0, "broker priority, 0 to 255")
-			cmd.Flags().StringVar(&eta, "eta", "", "earliest start, an ISO 8601 time (UTC without an offset)")
+			cmd.Flags().StringVar(&task.name, "name", "", "task name as registered in the worker")
+			task.addFlags(cmd)
 			mustRequire(cmd, "name")
 		},
-		request: func(cmd *cobra.Command) (issueRequest, error) {
-			payload := map[string]any{"name": name, "args": args.value(), "kwargs": kwargs.value(),
-				"queue": orNull(queue), "priority": nil, "eta": nil}
-			if cmd.Flags().Changed("priority") {
-				if priority < 0 || priority > 255 {
-					return issueRequest{}, usagef("--priority: must be between 0 and 255, got %d", priority)
-				}
-				payload["priority"] = priority
-			}
-			if engine != "" {
-				payload["engine"] = engine
-			}
-			if eta != "" {
-				t, err := parseTime("--eta", eta)
-				if err != nil {
-					return issueRequest{}, err
-				}
-				payload["eta"] = float64(t.UnixMilli()) / 1000
-			}
-			return genericRequest("submit_task", "task", name, payload)
-		},
+		request: task.request,
 	}
 }
 

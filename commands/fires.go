@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -62,10 +63,10 @@ func newFiresListCommand(opts *options) *cobra.Command {
 				}
 				return fetchPages[shape.Fire](cmd.Context(), s, s.path("fires"), bind.Values(query), &f)
 			},
-			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR"},
+			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR", "OUTCOME"},
 			row: func(r shape.Fire) []string {
 				return []string{shortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.out.when(&r.ScheduledFor),
-					dash(latencyText(r.LatencyMS)), dash(truncate.FitRunes(text(r.ErrorMessage), 64))}
+					dash(latencyText(r.LatencyMS)), dash(truncate.FitRunes(text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)), dash(text(r.TaskState))}
 			},
 		}),
 	}
@@ -119,7 +120,8 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 				[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
 				[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
 				[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
-				[2]string{"command", text(v.CommandID)}, [2]string{"error", strings.TrimSpace(text(v.ErrorMessage) + " " + bracket(text(v.ErrorCode)))})
+				[2]string{"command", text(v.CommandID)}, [2]string{"task", text(v.TaskID)}, [2]string{"outcome", text(v.TaskState)},
+				[2]string{"error", strings.TrimSpace(text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(text(v.ErrorCode)))})
 		},
 	}
 }

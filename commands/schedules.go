@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -27,7 +28,8 @@ func newSchedulesCommand(opts *options) *cobra.Command {
 		Short: "Run tasks on a schedule",
 		Long: `Run tasks on a schedule. Signalbox is the scheduler: it submits the task of a schedule to an online agent that runs the engine
 whenever a slot of the schedule comes due, once for each slot, also across restarts. Missed slots follow the schedule's
-catch-up setting. SCHEDULE is a name, an id or an id prefix.
+catch-up setting. Schedules that agents report, such as those of Celery beat, are listed read-only.
+SCHEDULE is a name, an id or an id prefix.
 
 To export schedules, save the output of "list --json"; import accepts it.`,
 		Example: `  signalbox schedules create nightly --engine celery --task reports.nightly --cron "30 1 * * *" --timezone Europe/Berlin
@@ -61,10 +63,11 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 				}
 				return fetchPages[shape.Schedule](cmd.Context(), s, s.path("schedules"), bind.Values(query), &f)
 			},
-			header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID"},
+			header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID", "OUTCOME", "SCHEDULER"},
 			row: func(v shape.Schedule) []string {
-				return []string{v.Name, enabledText(v.IsEnabled), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
-					opts.out.when(v.NextRunAt), opts.out.when(v.LastRunAt), itoa(v.SkippedSlots24h), shortID(v.ID)}
+				return []string{v.Name, scheduleState(&v), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
+					opts.out.when(cmp.Or(v.NextRunAt, v.ExpectedBy)), opts.out.when(v.LastRunAt), itoa(v.SkippedSlots24h), shortID(v.ID),
+					dash(text(v.LastTaskState)), v.Scheduler}
 			},
 		}),
 	}
@@ -75,6 +78,13 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 	f.addLimit(cmd)
 	f.addCursor(cmd, "next_cursor of an earlier page")
 	return cmd
+}
+
+func scheduleState(v *shape.Schedule) string {
+	if v.OverdueSince != nil {
+		return "overdue"
+	}
+	return enabledText(v.IsEnabled)
 }
 
 func enabledText(enabled bool) string {
@@ -143,11 +153,14 @@ func (s *scope) openFires(ctx context.Context, id string) ([]record[shape.Fire],
 }
 
 func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error {
-	state := enabledText(v.IsEnabled)
+	state := scheduleState(&v.Schedule)
 	if reason := text(v.DisabledReason); reason != "" {
 		state += ": " + reason
 	}
-	failures, missed := "", ""
+	failures, missed, expected := "", "", ""
+	if v.ExpectedBy != nil {
+		expected = o.out.when(v.ExpectedBy)
+	}
 	if v.ConsecutiveFailures > 0 {
 		failures = itoa(int64(v.ConsecutiveFailures))
 	}
@@ -158,8 +171,10 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 		[2]string{"timing", v.Kind + " " + v.Expression}, [2]string{"timezone", v.Timezone}, [2]string{"catch up", v.CatchUp},
 		[2]string{"engine", v.Engine}, [2]string{"task", v.TaskName}, [2]string{"queue", text(v.Queue)}, [2]string{"priority", v.Priority},
 		[2]string{"args", string(v.Args)}, [2]string{"kwargs", string(v.Kwargs)}, [2]string{"scheduler", v.Scheduler},
+		[2]string{"reported by agent", text(v.ReportedBy)},
 		[2]string{"external id", text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", text(v.SourceHash)},
-		[2]string{"next run", o.out.when(v.NextRunAt)}, [2]string{"last run", o.out.when(v.LastRunAt)}, [2]string{"runs", itoa(v.TotalRuns)},
+		[2]string{"next run", o.out.when(v.NextRunAt)}, [2]string{"expected by", expected}, [2]string{"last run", o.out.when(v.LastRunAt)},
+		[2]string{"outcome", text(v.LastTaskState)}, [2]string{"runs", itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
 		[2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"updated", o.out.when(&v.UpdatedAt)}); err != nil {
 		return err
@@ -348,7 +363,7 @@ func newSchedulesResyncCommand(opts *options) *cobra.Command {
 				return opts.out.object("resync", done)
 			}
 			opts.out.text("%d agents were asked, for %d schedulers", done.V.AgentsDispatched, done.V.SchedulersObserved)
-			opts.out.say("This imports no schedules; use `z4j-scheduler import` or `signalbox schedules import FILE` for that.")
+			opts.out.say("What they report appears in `signalbox schedules list`, read-only.")
 			return nil
 		},
 	}

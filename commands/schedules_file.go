@@ -33,7 +33,8 @@ type scheduleFile struct {
 
 // printedOnly are the fields of a printed schedule that tell its state and cannot be set.
 var printedOnly = []string{"id", "project_id", "last_run_at", "next_run_at", "total_runs", "consecutive_failures", "skipped_slots_24h",
-	"disabled_reason", "created_at", "updated_at", "misfires", "fire", "warnings", "notes", "command_id", "pending"}
+	"disabled_reason", "created_at", "updated_at", "misfires", "fire", "warnings", "notes", "command_id", "pending", "reported_by",
+	"last_task_state", "expected_by", "overdue_since"}
 
 // readSchedules reads a file of schedules, or stdin for "-".
 func (o *options) readSchedules(path string) (*scheduleFile, error) {
@@ -77,6 +78,8 @@ func (f *scheduleFile) unpack(data []byte) error {
 	if json.Unmarshal(list, &f.schedules) != nil || f.schedules == nil {
 		return errors.New("must be an object with the list schedules, each of them an object")
 	}
+	// A copy of a reported schedule would no longer follow its agent's reports.
+	f.schedules = slices.DeleteFunc(f.schedules, func(s map[string]json.RawMessage) bool { return stringIn(s["reported_by"]) != "" })
 	for _, s := range f.schedules {
 		maps.DeleteFunc(s, func(key string, _ json.RawMessage) bool { return slices.Contains(printedOnly, key) })
 	}

@@ -15,11 +15,11 @@ import (
 func newTasksCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tasks",
-		Short:   "List, show, retry and cancel tasks reported by agents",
+		Short:   "List, show, run, retry and cancel tasks",
 		Example: "  signalbox tasks list --state failure",
 	}
 	cmd.AddCommand(newTasksListCommand(opts), newTasksShowCommand(opts), newTasksTreeCommand(opts),
-		newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts))
+		newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts), newTasksRunCommand(opts))
 	return cmd
 }
 

@@ -33,3 +33,29 @@ func TestUpgradeKeepsTheDaysOnWhichSchedulesFire(t *testing.T) {
 		}
 	}
 }
+
+func TestUpgradeLinksRunsToTheirTasks(t *testing.T) {
+	t.Parallel()
+	old := storetest.Open(t, atSchema7(t))
+	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
+		_, err := tx.Exec(tasksOfSchema7 + `;
+			INSERT INTO schedules (id, project_no, engine, name, task_name, kind, expression, timezone, priority, args, kwargs, is_enabled,
+				catch_up, source, anchor_at, decided_at, created_at, updated_at, scheduler)
+			VALUES (randomblob(16), 1, 'celery', 'n', 't', 'cron', '@daily', 'UTC', 'normal', '[]', '{}', 1, 'skip', 'git', 1, 1, 1, 1, 'signalbox');
+			INSERT INTO commands (id, project_no, action, target_type, payload, status, issued_at, completed_at, timeout_at, result)
+			SELECT randomblob(16), 1, 'schedule.fire', 'schedule', '{}', 'completed', 1, 1, 1, *
+				FROM (VALUES ('{"task_id":"t-1"}'), ('{"task_id":{}}'), ('not JSON'), (NULL));
+			INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, command_no, status, scheduled_for, fired_at)
+			SELECT id, id, 1, 1, 'trigger', command_no, 'acked_success', 1, 1 FROM commands WHERE action = 'schedule.fire'`)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	err := storetest.Reopen(t, old).View(t.Context(), func(tx store.Reader) error {
+		return tx.QueryRow(`SELECT count(*) || ' ' || group_concat(task_id) FROM fires`).Scan(&got)
+	})
+	if err != nil || got != "4 t-1" {
+		t.Errorf("runs and their tasks: %q, %v", got, err)
+	}
+}

@@ -48,6 +48,7 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 				resource string
 				find     func() error
 			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
+				{"schedules", v.overdueSchedules},
 				{"rules", v.rules}, {"queues", v.queues}, {"notifications", v.channels}} {
 				if !q.reads(part.resource, &p.ID) {
 					continue

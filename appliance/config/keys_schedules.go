@@ -6,6 +6,8 @@ import "time"
 type Schedules struct {
 	// Grace is how late a slot may be and still counts as on time.
 	Grace Duration `toml:"grace"`
+	// OverdueAfter is how late a run may reach a worker before its schedule raises an alert.
+	OverdueAfter Duration `toml:"overdue_after"`
 	// CatchUpMost is how many missed slots fire_all_missed fires for one schedule.
 	CatchUpMost int `toml:"catch_up_most"`
 	// CatchUpRate is how many missed slots are fired a second, over all schedules.
@@ -27,7 +29,7 @@ type Schedules struct {
 func defaultSchedules() Schedules {
 	return Schedules{Grace: Duration(time.Minute), CatchUpMost: 1000, CatchUpRate: 100, TriggerInterval: Duration(5 * time.Second),
 		PendingFiresRetentionDays: 7, PendingFiresReplayInterval: Duration(10 * time.Second), FiresRetentionDays: 30,
-		CircuitBreakerThreshold: 5, CircuitBreakerInterval: Duration(time.Minute)}
+		CircuitBreakerThreshold: 5, CircuitBreakerInterval: Duration(time.Minute), OverdueAfter: Duration(5 * time.Minute)}
 }
 
 func bindSchedules(s *Schedules) []binding {
@@ -35,6 +37,9 @@ func bindSchedules(s *Schedules) []binding {
 		key("schedules.grace", durationValue{&s.Grace, seconds(1), time.Hour},
 			"How late a scheduled run may start and still count as on time; later ones are missed, and catch_up applies.",
 			"Raise it when restarts take longer and nothing may be missed by schedules that skip."),
+		key("schedules.overdue_after", durationValue{&s.OverdueAfter, seconds(1), 24 * time.Hour},
+			"How late a periodic task may reach a worker before its schedule is overdue, whichever scheduler sends it.",
+			"Raise it when tasks may wait longer in a queue. Below 1m, a restart of the server can raise false alerts."),
 		key("schedules.catch_up_most", intValue{&s.CatchUpMost, 1, 100_000},
 			"Maximum number of missed runs that a schedule with fire_all_missed catches up; older ones are skipped and reported.",
 			"Raise it when every missed run of a frequent schedule matters."),

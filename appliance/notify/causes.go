@@ -77,7 +77,7 @@ type Fire struct {
 	ProjectNo    int64
 	ScheduleID   uuid.UUID
 	ScheduleName string
-	FireID       uuid.UUID // uuid.Nil: the circuit breaker, which is no fire's
+	FireID       uuid.UUID // uuid.Nil: it is about the schedule as a whole
 	ScheduledFor time.Time // zero: not told
 	Reason       string    // a sentence
 }
@@ -95,6 +95,11 @@ func (s *Service) FireExpired(tx *store.Tx, f Fire) error {
 // BreakerTripped collects a schedule that was turned off because its fires failed.
 func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
 	return s.fire(tx, CircuitBreaker, "schedule "+f.ScheduleName+" was disabled by its circuit breaker", f)
+}
+
+// ScheduleOverdue collects a schedule whose runs have stopped coming.
+func (s *Service) ScheduleOverdue(tx *store.Tx, f Fire) error {
+	return s.fire(tx, ScheduleOverdue, "schedule "+f.ScheduleName+" is overdue", f)
 }
 
 func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {

@@ -27,7 +27,7 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one(in+"/failures", "failure_id")
 	case AgentOffline:
 		return one(in+"/agents", "agent_id")
-	case FireBuffered, FireExpired, CircuitBreaker:
+	case FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue:
 		if data["fire_id"] != "" {
 			return one(in+"/fires", "fire_id")
 		}

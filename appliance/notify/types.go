@@ -18,6 +18,7 @@ const (
 	FireExpired       Trigger = "fire_expired"       // a fire waited too long and was given up; names are those of schedules
 	CommandTimeout    Trigger = "command_timeout"    // a command had no result in time; names are those of actions
 	CircuitBreaker    Trigger = "circuit_breaker"    // a schedule was turned off for its failures; names are those of schedules
+	ScheduleOverdue   Trigger = "schedule_overdue"   // a periodic task has stopped coming; names are those of schedules
 	SystemTrouble     Trigger = "system_trouble"     // of the appliance itself; its names are the constants Trouble…
 	JobFailed         Trigger = "job_failed"         // an archive job failed; names are those of operations
 	JobHeld           Trigger = "job_held"           // an archive job goes no further without a person; names are those of operations
@@ -32,7 +33,7 @@ const (
 // Triggers lists what a rule can be about.
 func Triggers() []Trigger {
 	return []Trigger{TaskFailed, AgentOffline, FireBuffered, FireExpired, CommandTimeout, CircuitBreaker, SystemTrouble,
-		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped}
+		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped, ScheduleOverdue}
 }
 
 func (t Trigger) valid() bool { return slices.Contains(Triggers(), t) }

@@ -34,17 +34,18 @@ const (
 
 // rig is a server and a worker of a task queue whose agent is to find it.
 type rig struct {
-	t         *testing.T
-	transport string
-	engine    string   // celery or rq
-	workerEnv []string // added to the worker's environment
-	server    *process
-	tools     tools
-	agent     minting
-	dir       string // of all that is not the server's
-	caFile    string // what signed the server's certificate, when it has one
-	worker    *daemon
-	driver    *driver
+	t          *testing.T
+	transport  string
+	engine     string   // celery or rq
+	workerEnv  []string // added to the worker's environment
+	serverArgs []string // added to the server's flags
+	server     *process
+	tools      tools
+	agent      minting
+	dir        string // of all that is not the server's
+	caFile     string // what signed the server's certificate, when it has one
+	worker     *daemon
+	driver     *driver
 }
 
 // minting is what `agents mint --json` answers.
@@ -80,6 +81,7 @@ func newRigOf(t *testing.T, r *rig, plain bool) *rig {
 		r.server.args = []string{"--server-tls-cert-file", cert, "--server-tls-key-file", key}
 	}
 	r.server.args = append(r.server.args, "--metrics-listen=127.0.0.1:0")
+	r.server.args = append(r.server.args, r.serverArgs...)
 	r.server.start()
 	r.agent = r.mint(agentName)
 	r.startRedis()

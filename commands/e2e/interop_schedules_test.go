@@ -208,8 +208,7 @@ func (r *rig) checkExpiry() {
 	}
 }
 
-// checkForeignSchedulers: agents with scheduler adapters tell of no schedule by themselves, at their start, when one changes
-// and when they are asked for all; nothing of that is refused.
+// checkForeignSchedulers: the schedules of APScheduler and Celery beat are listed, and follow a resync.
 func (r *rig) checkForeignSchedulers() {
 	r.t.Helper()
 	other := r.mint("schedulers")
@@ -239,17 +238,14 @@ func (r *rig) checkForeignSchedulers() {
 			r.t.Errorf("schedule.resync of %s ended as %+v", scheduler, done.Command)
 		}
 	}
-	var page struct {
-		Items []shape.Event `json:"items"`
-	}
-	r.cli(&page, "events", "list", "--agent", other.Agent.ID, "--limit", "1000")
-	kinds := map[string]int{}
-	for _, e := range page.Items {
-		kinds[e.Kind]++
-	}
-	if len(kinds) != 0 {
-		r.t.Errorf("the agent told of %v", kinds)
-	}
+	r.eventually("their schedules are listed, and the changed one as it is now", func() (bool, any) {
+		var page shape.Page[shape.Schedule]
+		r.look(&struct{}{}, "schedules", "resync")
+		r.look(&page, "schedules", "list")
+		got := page.Items
+		return len(got) == 3 && got[0].Name == "controlled" && got[0].ExpectedBy != nil && got[2].Scheduler == "celery-beat" &&
+			!got[1].UpdatedAt.Std().Equal(got[1].CreatedAt.Std()), got
+	})
 }
 
 // TestInteropBulkRetry retries the failed tasks of a real Celery worker, and restarts the server in the middle: each task that

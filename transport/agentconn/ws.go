@@ -64,6 +64,7 @@ type WebSocket struct {
 	metrics   *Metrics
 	slots     *slots[*wsConn]
 	feeds     *feeds
+	epochs    epochs
 }
 
 // Services are what both transports are wired to.

@@ -40,6 +40,7 @@ type wsConn struct {
 	verified     bool // a frame has verified; only the reader uses it
 	retryEngines []string
 	adapters     *command.Adapters
+	epoch        int64 // of its scheduler adapters' activation
 	verifier     *agentwire.Verifier
 	connectedAt  time.Time
 	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see followedBy
@@ -75,6 +76,7 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 	}
 	slices.Sort(c.retryEngines)
 	c.adapters = &command.Adapters{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
+	c.epoch = w.epochs.next(w.clock.Now().UnixMicro())
 	b := binding(w.opts.ProjectSecret, id, c.peer.Session)
 	c.verifier, c.signer = agentwire.NewVerifier(b), agentwire.NewSigner(b)
 	c.lastFrame.Store(w.clock.Now().UnixNano())
@@ -245,6 +247,7 @@ const provenAfter = time.Second
 // prove opens the session for commands.
 func (c *wsConn) prove() {
 	if c.proven.CompareAndSwap(false, true) {
+		c.askForSchedules()
 		c.ws.feeds.proven(c.peer.AgentNo)
 	}
 }

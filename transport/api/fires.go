@@ -45,11 +45,14 @@ func declaredRoutes() []route {
 	)
 }
 
-func showFire(f *fire.Fire) shape.Fire {
+func (c *call) showFire(f *fire.Fire) shape.Fire {
 	out := shape.Fire{ID: f.ID.String(), FireID: f.FireID.String(), ScheduleID: f.ScheduleID.String(), ScheduleName: f.ScheduleName,
 		Engine: f.Engine, Origin: string(f.Origin), SlotAt: maybe(f.SlotAt), Status: string(f.Status), ScheduledFor: shape.Time(f.ScheduledFor),
 		FiredAt: shape.Time(f.FiredAt), AckedAt: maybe(f.AckedAt), LatencyMS: f.LatencyMS, FinishedAt: maybe(f.FinishedAt),
-		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage, Held: f.OnHold, Sent: f.Sent}
+		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage, Held: f.OnHold, Sent: f.Sent, TaskID: f.TaskID, TaskState: f.TaskState}
+	if f.TaskError != nil && c.mayHere("tasks", false, access.Viewer) == nil {
+		out.TaskError = f.TaskError
+	}
 	if f.CommandID != nil {
 		id := f.CommandID.String()
 		out.CommandID = &id
@@ -61,7 +64,7 @@ func (a *API) listFires(c *call, q shape.FiresQuery) (paged[shape.Fire], error) 
 	f := fire.Filter{Status: fire.Status(q.Status), ScheduleID: q.ScheduleID.ID(), Since: q.Since.Time()}
 	return lister[fire.Fire, shape.Fire]{
 		read:  func(p agent.Page) ([]fire.Fire, error) { return a.Fires.List(c.Context(), c.project.No, f, p) },
-		show:  showFire,
+		show:  c.showFire,
 		place: (*fire.Fire).Place,
 		fixed: true,
 	}.serve(a, c, q)
@@ -69,7 +72,7 @@ func (a *API) listFires(c *call, q shape.FiresQuery) (paged[shape.Fire], error) 
 
 func (a *API) getFire(c *call) (shape.Fire, error) {
 	f, err := a.Fires.Get(c.Context(), c.project.No, c.id("id"))
-	return showFire(&f), err
+	return c.showFire(&f), err
 }
 
 // Defaults of lists of fires (agents H.6).
@@ -80,12 +83,12 @@ const (
 
 func (a *API) scheduleFires(c *call, q shape.ScheduleFiresQuery) ([]shape.Fire, error) {
 	fires, err := a.Fires.OfSchedule(c.Context(), c.project.No, c.id("id"), cmp.Or(q.Limit, firesShown))
-	return each(fires, showFire), err
+	return each(fires, c.showFire), err
 }
 
 func (a *API) scheduleRuns(c *call, q shape.RecentFiresQuery) ([]shape.Fire, error) {
 	fires, err := a.Fires.Runs(c.Context(), c.project.No, cmp.Or(q.Limit, runsShown))
-	return each(fires, showFire), err
+	return each(fires, c.showFire), err
 }
 
 func showFireCandidate(c *fire.Candidate) shape.FireCandidate {
@@ -95,7 +98,7 @@ func showFireCandidate(c *fire.Candidate) shape.FireCandidate {
 
 func (a *API) explainFire(c *call) (shape.FireExplanation, error) {
 	e, err := a.Fires.Explain(c.Context(), c.project.No, c.id("id"))
-	return shape.FireExplanation{Fire: showFire(&e.Fire), Summary: e.Summary,
+	return shape.FireExplanation{Fire: c.showFire(&e.Fire), Summary: e.Summary,
 		Sentences: e.Sentences.Texts(), Codes: e.Sentences.Codes(),
 		WaitingFor: optional.Of(e.WaitingFor), Candidates: each(e.Candidates, showFireCandidate),
 		Next: shape.NextStep{Code: e.Next.Code, What: e.Next.What, At: maybe(e.Next.At)}, ExpiresAt: maybe(e.ExpiresAt)}, err

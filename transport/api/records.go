@@ -29,6 +29,8 @@ func recordRoutes() []route {
 			about: "List or export tasks, newest first. An export cannot be `brief` or `partial`. Filtering by `engine` is refused."},
 		route{at: "GET " + base + "/task-names", id: "listTaskNames", op: noInput[[]string]((*API).taskNames),
 			about: "List up to 200 task names. They come from the newest 1,000 tasks and from failure groups."},
+		route{at: "GET " + base + "/registered-tasks", id: "listRegisteredTasks", op: noInput[[]shape.RegisteredTask]((*API).registeredTasks),
+			about: "List the tasks that online workers have registered. Only Celery workers report them."},
 		route{at: "GET " + base + "/tasks/{task_id}", id: "findTask", op: noInput[shape.Task]((*API).getTask),
 			about: "Get a task by any of its ids. `{task_id}` is `ENGINE:TASK_ID`, a `task_id` that only one engine has, or the task's `id`. " +
 				"Every route that takes a task accepts these three forms, and then needs no `engine`."},

@@ -23,7 +23,7 @@ const scheduleBodyLimit = 4 << 20
 
 func scheduleRoutes() []route {
 	const external = " For another scheduler's schedule, this sends a command and waits 15 s: 202 with `command_id` and `pending` " +
-		"without a response, 409 if no online agent lists the scheduler, 422 if it lacks the action, 502 if it fails."
+		"without a response, 409 if no online agent lists the scheduler, 422 if it lacks the action, 502 if it fails. 409 if an agent reports the schedule."
 	return section{title: "Schedules", resource: "schedules", readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /projects/{slug}/schedules", id: "listSchedules",
 			op: withQuery[shape.SchedulesQuery, shape.Page[shape.Schedule]]((*API).listSchedules), about: "List schedules by name."},
@@ -38,7 +38,7 @@ func scheduleRoutes() []route {
 		route{at: "PATCH /projects/{slug}/schedules/{id:uuid}", id: "updateSchedule", also: []int{202, 502}, minBodyLimit: scheduleBodyLimit,
 			op: withBody[deferred[shape.SchedulePatch], shape.WrittenSchedule]((*API).patchSchedule),
 			about: "Update a schedule. Null clears `queue`, `external_id` and `source_hash`. Slots count from now if the timing changes " +
-				"or the schedule is enabled. `is_enabled` works like enable and disable."},
+				"or the schedule is enabled. `is_enabled` works like enable and disable. 409 if an agent reports the schedule."},
 		route{at: "DELETE /projects/{slug}/schedules/{id:uuid}", id: "deleteSchedule", status: 204, also: []int{202, 502},
 			op:    withQuery[shape.DeleteScheduleQuery, shape.Asked]((*API).deleteSchedule),
 			about: "Delete a schedule and its runs." + external},
@@ -102,12 +102,17 @@ func copyNullable[T any](to **T, given bind.Nullable[T]) {
 }
 
 func showSchedule(s *schedule.Shown) shape.Schedule {
-	return shape.Schedule{ID: s.ID.String(), ProjectID: s.ProjectID.String(), Engine: s.Engine, Scheduler: s.Scheduler, Name: s.Name,
+	out := shape.Schedule{ID: s.ID.String(), ProjectID: s.ProjectID.String(), Engine: s.Engine, Scheduler: s.Scheduler, Name: s.Name,
 		TaskName: s.TaskName, Kind: string(s.Kind), Expression: s.Expression, Timezone: s.Timezone, Queue: s.Queue, Priority: s.Priority,
 		Args: raw(s.Args), Kwargs: raw(s.Kwargs), IsEnabled: s.IsEnabled, LastRunAt: maybe(s.LastRunAt), NextRunAt: maybe(s.NextRunAt),
 		TotalRuns: s.TotalRuns, ExternalID: s.ExternalID, CatchUp: string(s.CatchUp), Source: s.Source, SourceHash: s.SourceHash,
 		ConsecutiveFailures: s.ConsecutiveFailures, SkippedSlots24h: s.SkippedSlots24h, DisabledReason: s.DisabledReason,
-		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt), DayRule: string(s.DayRule)}
+		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt), DayRule: string(s.DayRule),
+		ReportedBy: maybeID(s.ReportedBy), LastTaskState: s.LastTaskState, OverdueSince: maybe(s.OverdueAt)}
+	if !s.Ours() {
+		out.ExpectedBy = maybe(s.DueAt)
+	}
+	return out
 }
 
 func showMisfire(m *schedule.Misfire) shape.Misfire {

@@ -61,6 +61,7 @@ type Records interface {
 	ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Task], error)
 	ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Brief], error)
 	RelatedTo(ctx context.Context, projectNo int64, engine, taskID string) (task.Related, error)
+	RegisteredTasks(ctx context.Context, projectNo int64) ([]task.Registered, error)
 	TaskNames(ctx context.Context, projectNo int64) ([]string, error)
 	ResolveTasks(ctx context.Context, projectNo int64, texts []string) ([]task.Ref, error)
 	GetTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Task, error)

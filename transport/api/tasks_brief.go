@@ -50,3 +50,8 @@ func (a *API) taskNames(c *call) ([]string, error) {
 	names, err := a.Records.TaskNames(c.Context(), c.project.No)
 	return texts(names), err
 }
+
+func (a *API) registeredTasks(c *call) ([]shape.RegisteredTask, error) {
+	tasks, err := a.Records.RegisteredTasks(c.Context(), c.project.No)
+	return each(tasks, func(t *task.Registered) shape.RegisteredTask { return shape.RegisteredTask(*t) }), err
+}

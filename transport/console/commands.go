@@ -116,7 +116,8 @@ func commandPage(v *visit) (*page, error) {
 		Slug, TaskURL string
 		Why           *why
 		Outcome       *commandOutcome
-	}{commandRow: c, Slug: v.project.Slug, Why: v.whyCommand(e, c)}
+		Follow        bool // go on to the task once it has a page
+	}{commandRow: c, Follow: v.value("follow") == "task", Slug: v.project.Slug, Why: v.whyCommand(e, c)}
 	if t, err := v.reportedTask(c.Engine, c.TaskID); err != nil {
 		return nil, err
 	} else if t != nil {

@@ -15,6 +15,7 @@ import (
 type commandOutcome struct {
 	Tone, Icon, Text, Detail string
 	Actions                  []action
+	TaskURL                  string // "" until a worker has reported the task
 }
 
 // reportedTask returns nil for a task that is not known, or that the visitor may not read.
@@ -51,12 +52,17 @@ func (v *visit) queuedTask(c commandRow, subject string) (*commandOutcome, error
 	if id == "" {
 		return nil, nil
 	}
+	return v.taskOutcome(c, cmp.Or(c.Engine, result.Engine), id, subject)
+}
+
+func (v *visit) taskOutcome(c commandRow, engine, id, subject string) (*commandOutcome, error) {
 	o := &commandOutcome{Tone: "runs", Icon: "hourglass", Text: subject + " was queued.", Detail: "There is no report on it from a worker."}
-	t, err := v.reportedTask(cmp.Or(c.Engine, result.Engine), id)
+	t, err := v.reportedTask(engine, id)
 	if t == nil {
 		return o, err
 	}
-	o.Actions = []action{{Label: "View task", URL: v.projectURL("tasks", t.Engine, t.TaskID), Link: true, Tone: "primary"}}
+	o.TaskURL = v.projectURL("tasks", t.Engine, t.TaskID)
+	o.Actions = []action{{Label: "View task", URL: o.TaskURL, Link: true, Tone: "primary"}}
 	switch {
 	case id == c.TaskID && t.FinishedAt != nil && t.FinishedAt.Std().Before(c.IssuedAt.Std()):
 		// Some engines retry under the same id, and the task shows its old end until it has a new one.

@@ -23,10 +23,8 @@ func firePage(v *visit) (*page, error) {
 			return nil, err
 		}
 	}
-	if data.Command != nil {
-		c := newCommandRow(*data.Command, nil)
-		c.Engine = e.Fire.Engine
-		if data.Outcome, err = v.commandOutcome(c); err != nil {
+	if e.Fire.TaskID != nil {
+		if data.Outcome, err = v.taskOutcome(commandRow{}, e.Fire.Engine, *e.Fire.TaskID, "The task"); err != nil {
 			return nil, err
 		}
 	}

@@ -17,6 +17,7 @@ var ruleTriggers = []option{
 	{Value: "agent_offline", Label: "An agent goes offline"},
 	{Value: "fire_buffered", Label: "A scheduled run waits for an agent"},
 	{Value: "fire_expired", Label: "A scheduled run expires"},
+	{Value: "schedule_overdue", Label: "A periodic task stops coming"},
 	{Value: "circuit_breaker", Label: "A schedule is disabled after repeated failures"},
 	{Value: "automation_stopped", Label: "An automation rule is stopped by its circuit breaker"},
 	{Value: "command_timeout", Label: "A command times out"},

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -49,6 +50,8 @@ func schedulePage(v *visit) (*page, error) {
 	d.trimWhy()
 	if !s.IsEnabled {
 		d.Next.Instead = "None while the schedule is disabled."
+	} else if s.ExpectedBy != nil {
+		d.Next.Instead = s.Scheduler + " runs this schedule. A run is expected by " + d.Local(s.ExpectedBy) + "."
 	} else if d.Next, err = v.nextRuns(shape.SchedulePreviewQuery{ScheduleID: shape.UUID(id)}); err != nil {
 		return nil, err
 	}
@@ -63,6 +66,11 @@ func (s *scheduleView) trimWhy() {
 		s.Why.Summary, s.Why.Next = "It has runs that are held after a restore.", shape.NextStep{}
 	case state == "waiting":
 		s.Why.Summary, s.Why.Next = "Its runs are waiting for an agent.", shape.NextStep{}
+	case state == "overdue":
+		s.Why.Summary, s.Why.Tone, s.Why.Next = "Its runs have stopped coming.", "bad", shape.NextStep{}
+		s.Why.Advice = cmp.Or(s.Why.Advice, "Check that "+s.sender()+" is running and that a worker consumes the queue.")
+	case state == "failing" && s.ConsecutiveFailures == 0:
+		s.Why.Summary, s.Why.Tone = "The task of its last finished run failed.", "bad"
 	case state == "failing":
 		s.Why.Summary, s.Why.Tone = "It has failed "+count(s.ConsecutiveFailures, "time", "times in a row")+".", "bad"
 	case state == "enabled" && s.Ours() && len(s.Why.Story) == 0:
@@ -70,8 +78,18 @@ func (s *scheduleView) trimWhy() {
 	}
 }
 
+func (s *scheduleView) sender() string {
+	if s.Ours() {
+		return "an agent"
+	}
+	return s.Scheduler
+}
+
 func (s *scheduleView) lead() string {
 	lead := "It has not run yet."
+	if !s.Ours() {
+		lead = "No run has been seen yet."
+	}
 	if s.LastRunAt != nil {
 		lead = "Last run: " + s.Local(s.LastRunAt) + "."
 	}
@@ -89,6 +107,9 @@ func (v *visit) scheduleActions(s *shape.Schedule) []action {
 		return nil
 	}
 	to := func(verb string) string { return v.projectURL("schedules", s.ID, verb) }
+	if s.ReportedBy != nil {
+		return []action{{Label: "Forget…", URL: to("delete")}}
+	}
 	first := []action{{Label: "Enable", URL: to("enable"), Icon: "play", Post: true, Tone: "primary"}}
 	if s.IsEnabled {
 		first = []action{{Label: "Run now…", URL: to("run"), Icon: "play", Tone: "primary"},
@@ -155,7 +176,11 @@ func deleteScheduleForm(v *visit) (*form, error) {
 		Text: []string{"This deletes the schedule, its run history and any runs that are waiting. To keep them, disable it instead.",
 			"A run that was sent to an agent already may still run."},
 		Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "delete", short(s.ID))}
-	if s.Scheduler != schedule.Own {
+	if s.ReportedBy != nil {
+		f.Title, f.Verb, f.Confirm, f.CLI = "Forget "+s.Name+"?", "Forget schedule", "", v.cli("schedules", "delete", short(s.ID), "--forget")
+		f.Text = []string{"This removes the schedule, its run history and its alert from Signalbox. " + s.Scheduler +
+			" is not changed, and the schedule is listed again if an agent still reports it."}
+	} else if s.Scheduler != schedule.Own {
 		f.Fields = []field{{Name: "forget", Kind: "checkbox", Label: "Only remove it from Signalbox",
 			Help: "Otherwise " + s.Scheduler + " is asked to delete it too."}}
 	}
@@ -165,6 +190,7 @@ func deleteScheduleForm(v *visit) (*form, error) {
 		if err := v.readQuery(&q, "forget"); err != nil {
 			return nil, err
 		}
+		q.Forget = q.Forget || s.ReportedBy != nil
 		if err := v.call(http.MethodDelete, apiQuery(v.api("schedules", s.ID), q), nil, &asked); err != nil {
 			return nil, err
 		}

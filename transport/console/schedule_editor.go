@@ -124,6 +124,7 @@ func withPreview(path string, build func(*visit) (*form, error)) route {
 type scheduleEditor struct {
 	PreviewURL string
 	Next       nextRuns
+	UserZone   bool // the form is new and empty, so a script fills in the visitor's time zone
 }
 
 func (scheduleEditor) IsTiming(name string) bool { return slices.Contains(timingFields, name) }
@@ -136,7 +137,8 @@ func (v *visit) scheduleForm(s *shape.Schedule, engines []string) (*form, error)
 	next, err := v.typedRuns(s.ID)
 	kind := field{Name: "kind", Label: "Repeat", Kind: "select", Value: s.Kind, Options: kindOptions}
 	kind.offer(s.Kind)
-	return &form{View: "schedule-editor", Data: scheduleEditor{query(v.projectURL("schedules", "preview"), "schedule_id", s.ID), next},
+	return &form{View: "schedule-editor", Data: scheduleEditor{query(v.projectURL("schedules", "preview"), "schedule_id", s.ID), next,
+		s.ID == "" && v.Method == http.MethodGet},
 		Fields: []field{
 			{Name: "name", Label: "Name", Value: s.Name, Placeholder: "nightly", Required: true},
 			{Name: "task_name", Label: "Task", Value: s.TaskName, Placeholder: "reports.nightly", Options: options(tasks...), Required: true},

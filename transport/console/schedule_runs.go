@@ -1,22 +1,30 @@
 package console
 
 import (
+	"cmp"
+
+	"signalbox/appliance/agent/task"
 	"signalbox/transport/api/shape"
 )
 
-// runState is what pages call the status of a fire. A fire ends when its task is submitted, so none is called a success.
+// runState is what pages call the status of a fire or, once a worker has reported it, the state of its task.
 type runState struct{ status, Word string }
 
 func (s runState) Tone() string { return tone(s.Word) }
 
 var runStates = []runState{{"acked_success", "submitted"}, {"buffered", "waiting"}, {"delivered", "sent to agent"},
-	{"acked_failed", "failed"}, {"failed", "not sent"}, {"buffer_expired", "expired"}}
+	{"acked_failed", "not submitted"}, {"failed", "not sent"}, {"buffer_expired", "expired"}}
+
+var taskOutcomes = map[string]string{task.Success: "succeeded", task.Failure: "failed", task.Started: "running", task.Received: "queued",
+	task.Pending: "queued", task.Revoked: "cancelled"}
 
 // scheduleRun is a fire in a list.
 type scheduleRun struct{ shape.Fire }
 
 func (r scheduleRun) State() runState {
 	switch {
+	case r.TaskState != nil:
+		return runState{Word: cmp.Or(taskOutcomes[*r.TaskState], *r.TaskState)}
 	case r.Held:
 		return runState{Word: "held"}
 	case r.Sent:
@@ -30,6 +38,9 @@ func (r scheduleRun) State() runState {
 	return runState{Word: words(r.Status)}
 }
 
+// Failure is why the run or its task failed.
+func (r scheduleRun) Failure() *string { return cmp.Or(r.ErrorMessage, r.TaskError) }
+
 func (r scheduleRun) Cause() string {
 	return map[string]string{"slot": "On schedule", "catch_up": "Catching up", "trigger": "Run manually"}[r.Origin]
 }
@@ -39,7 +50,7 @@ func runsPage(v *visit) (*page, error) {
 	if err := v.get(apiQuery(v.api("schedules"), shape.PageQuery{Limit: pageRows}), &schedules); err != nil {
 		return nil, err
 	}
-	status, of := oneOf("status", "State"), oneOf("schedule_id", "Schedule")
+	status, of := oneOf("status", "Delivery"), oneOf("schedule_id", "Schedule")
 	for _, state := range runStates {
 		status.Options = append(status.Options, option{Value: state.status, Label: state.Word})
 	}
@@ -56,7 +67,7 @@ func runsPage(v *visit) (*page, error) {
 		Filters filters
 		List    list[scheduleRun]
 	}{v.project.Slug, f, l}
-	return &page{View: "schedule-runs", Data: data, Title: "Schedules", Lead: "Every run, and whether its task reached the queue.",
+	return &page{View: "schedule-runs", Data: data, Title: "Schedules", Lead: "Every run, and how its task went.",
 		Tabs: v.scheduleTabs(), Live: true,
 		CLI: v.cliWith("fires list", "schedule", v.value("schedule_id"), "state", v.value("status"), "since", v.value("since"))}, nil
 }

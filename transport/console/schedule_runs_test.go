@@ -4,8 +4,8 @@ import "testing"
 
 func TestEveryStateOfARunHasAColour(t *testing.T) {
 	for _, state := range runStates {
-		if tone(state.Word) == "" {
-			t.Errorf("%q is grey", state.Word)
+		if grey := tone(state.Word) == ""; grey != (state.status == "acked_success") { // that one says nothing of the task
+			t.Errorf("%q is grey: %t", state.Word, grey)
 		}
 	}
 }

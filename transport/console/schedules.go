@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
@@ -41,7 +42,9 @@ func (s scheduleRow) State() string {
 	switch {
 	case !s.IsEnabled:
 		return "disabled"
-	case s.ConsecutiveFailures > 0:
+	case s.OverdueSince != nil:
+		return "overdue"
+	case s.ConsecutiveFailures > 0, s.lastTaskFailed():
 		return "failing"
 	case len(s.Runs) > 0 && s.Runs[0].Status == "buffered":
 		return "waiting"
@@ -49,6 +52,12 @@ func (s scheduleRow) State() string {
 		return "finished"
 	}
 	return "enabled"
+}
+
+// lastTaskFailed reports whether the newest of its tasks that has ended is a failure.
+func (s scheduleRow) lastTaskFailed() bool {
+	i := slices.IndexFunc(s.Runs, func(r scheduleRun) bool { return r.TaskState != nil && task.Terminal(*r.TaskState) })
+	return i >= 0 && *s.Runs[i].TaskState == task.Failure
 }
 
 // Timing is the expression, with a word for its kind where it needs one.
@@ -59,7 +68,7 @@ func (s scheduleRow) Timing() string {
 	case s.Kind != "interval" || strings.HasPrefix(strings.ToLower(s.Expression), "every"):
 		return s.Expression
 	case strings.Trim(s.Expression, "0123456789.") == "":
-		return "every " + s.Expression + "s"
+		return "every " + strings.TrimSuffix(s.Expression, ".0") + "s"
 	}
 	return "every " + s.Expression
 }
@@ -70,11 +79,14 @@ func (s scheduleRow) Local(t *shape.Time) string { return s.zone.text(t.Std()) }
 // Tally says in words what the strip of runs shows in colours.
 func (s scheduleRow) Tally() string {
 	var parts []string
-	for _, state := range runStates {
-		others := func(r scheduleRun) bool { return r.Status != state.status }
-		if n := len(slices.DeleteFunc(slices.Clone(s.Runs), others)); n > 0 {
-			parts = append(parts, number(n)+" "+state.Word)
+	counts := map[string]int{}
+	for _, r := range s.Runs {
+		if counts[r.State().Word]++; counts[r.State().Word] == 1 {
+			parts = append(parts, r.State().Word)
 		}
+	}
+	for i, word := range parts {
+		parts[i] = number(counts[word]) + " " + word
 	}
 	return "Recent runs: " + strings.Join(parts, ", ")
 }
@@ -148,18 +160,23 @@ func (v *visit) scheduleExample() string {
 
 func schedulesLead(l list[scheduleRow]) string {
 	var next *scheduleRow
-	var failing, waiting int
+	var failing, waiting, overdue int
 	for i, s := range l.Items {
 		if s.State() == "failing" || !s.IsEnabled && s.ConsecutiveFailures > 0 && s.DisabledReason != nil {
 			failing++
 		} else if s.State() == "waiting" {
 			waiting++
+		} else if s.State() == "overdue" {
+			overdue++
 		}
 		if s.IsEnabled && s.NextRunAt != nil && (next == nil || s.NextRunAt.Std().Before(next.NextRunAt.Std())) {
 			next = &l.Items[i]
 		}
 	}
 	var lead string
+	if overdue > 0 {
+		lead += count(overdue, "schedule is", "schedules are") + " overdue. "
+	}
 	if failing > 0 {
 		lead += count(failing, "schedule is", "schedules are") + " failing. "
 	}

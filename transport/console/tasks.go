@@ -18,6 +18,7 @@ func taskRoutes() []route {
 	return []route{
 		show("/p/{slug}/tasks", tasksPage),
 		show("/p/{slug}/tasks/{task_id}", taskPage),
+		dialog("/p/{slug}/tasks/run", runTaskForm),
 		show(one, taskPage),
 		dialog(one+"/retry", retryTaskForm),
 		dialog(one+"/cancel", cancelTaskForm),
@@ -78,6 +79,7 @@ func tasksPage(v *visit) (*page, error) {
 		}
 		p.Actions = []action{{Label: label, Icon: "rotate-cw", URL: withQuery(view.Selected, chosen)}}
 	}
+	p.Actions = append(p.Actions, v.runTaskActions()...)
 	if v.may(http.MethodPost, v.api("agents")) {
 		view.Connect = []action{{Label: "Connect a worker…", Icon: "plug", Tone: "primary", URL: v.projectURL("agents", "new")}}
 	}

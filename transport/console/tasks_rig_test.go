@@ -72,6 +72,11 @@ func (r *taskRig) raise(task, name string) {
 // answer takes the next command, which must contain a text, and makes a new task or fails.
 func (r *taskRig) answer(contains, newTask, failure string) {
 	r.t.Helper()
+	r.answerWith(contains, agentclient.ResultPayload(failure == "", `{"new_task_id":"`+newTask+`"}`, failure))
+}
+
+func (r *taskRig) answerWith(contains, result string) {
+	r.t.Helper()
 	r.ws.Deadline(time.Now().Add(appliancetest.Wait))
 	var c agentclient.Command
 	for c.ID == "" {
@@ -86,7 +91,6 @@ func (r *taskRig) answer(contains, newTask, failure string) {
 	if got := c.Action + string(c.Parameters); !strings.Contains(got, contains) {
 		r.t.Fatalf("the agent got %s, want %s", got, contains)
 	}
-	result := agentclient.ResultPayload(failure == "", `{"new_task_id":"`+newTask+`"}`, failure)
 	if err := r.ws.SendJSON(agentwire.TypeCommandResult, c.ID, result); err != nil {
 		r.t.Fatal(err)
 	}

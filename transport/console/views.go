@@ -63,10 +63,10 @@ func icon(name string) (template.HTML, error) {
 func tone(state any) string {
 	switch strings.ToLower(words(state)) {
 	case "success", "succeeded", "completed", "done", "online", "connected", "resolved", "delivered", "sent", "enabled", "active", "ready",
-		"healthy", "ok", "allow", "listening", "submitted", "helped", "safe", "met", "finished":
+		"healthy", "ok", "allow", "listening", "helped", "safe", "met", "finished":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
-		"at risk", "held", "manual", "missed", "not sent", "stopped", "corrupt", "incomplete", "unmet", "refused", "left out":
+		"at risk", "held", "manual", "missed", "not sent", "not submitted", "overdue", "stopped", "corrupt", "incomplete", "unmet", "refused", "left out":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
 		"no help", "single", "shared", "unread", "unproven", "needs consent":

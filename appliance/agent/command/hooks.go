@@ -10,7 +10,7 @@ type Hook interface {
 	// CommandEnded follows a command that became completed, failed, timeout or cancelled.
 	CommandEnded(tx *store.Tx, cmd Command) error
 	// CommandAnswered follows a result of the command's agent, also a late one of a command that had ended: cmd is the
-	// command as it was before. errText is nil when the agent gave none.
+	// command as it was before, but with this result. errText is nil when the agent gave none.
 	CommandAnswered(tx *store.Tx, cmd Command, success bool, errText *string) error
 }
 

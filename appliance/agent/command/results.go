@@ -109,7 +109,9 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 		}
 	}
 	r.err = withAdvice(r.err)
-	if err := c.answered(tx, cmd, r.success, r.err); err != nil {
+	withResult := cmd
+	withResult.Result = r.stored(cmd)
+	if err := c.answered(tx, withResult, r.success, r.err); err != nil {
 		return err
 	}
 	if cmd.Status.Terminal() {
@@ -122,7 +124,7 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	if len(seen.restarting) > 0 {
 		return c.awaitRestart(tx, cmd, r.result, seen.restarting)
 	}
-	if err := c.end(tx, cmd, r.success, r.stored(cmd), r.err); err != nil {
+	if err := c.end(tx, cmd, r.success, withResult.Result, r.err); err != nil {
 		return err
 	}
 	if !r.success {

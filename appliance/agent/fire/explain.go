@@ -12,8 +12,10 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/term"
@@ -168,7 +170,9 @@ func (e *explanation) begin() {
 	case schedule.OriginTrigger:
 		how = "manually"
 	}
-	e.say("Schedule %s was triggered %s at %s.", e.fire.ScheduleName, how, when(e.now, e.fire.FiredAt))
+	if !e.fire.Foreign() {
+		e.say("Schedule %s was triggered %s at %s.", e.fire.ScheduleName, how, when(e.now, e.fire.FiredAt))
+	}
 }
 
 // buffered explains a fire that waits for an agent.
@@ -227,6 +231,12 @@ func (e *explanation) settled() Explanation {
 		}
 	case AckedSuccess:
 		e.out.Summary = fmt.Sprintf("The agent submitted the task at %s, %s after the run was created.", when(e.now, end), latency(e.fire))
+		if e.fire.Foreign() {
+			e.out.Summary = fmt.Sprintf("A worker got a task with the name and arguments of schedule %s at %s.", e.fire.ScheduleName, when(e.now, end))
+		}
+		if e.fire.TaskID != nil {
+			e.out.Summary += " " + e.fire.outcome()
+		}
 	case AckedFailed:
 		e.out.Summary = fmt.Sprintf("The agent reported a failure at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	case Failed:
@@ -258,6 +268,20 @@ func (e *explanation) settled() Explanation {
 		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
 	}
 	return e.out
+}
+
+// outcome says what became of the run's task.
+func (f *Fire) outcome() string {
+	switch state := optional.Value(f.TaskState); state {
+	case "":
+		return "There is no report on task " + *f.TaskID + " from a worker."
+	case task.Success:
+		return "Task " + *f.TaskID + " succeeded."
+	case task.Failure:
+		return "Task " + *f.TaskID + " failed."
+	default:
+		return "Task " + *f.TaskID + " is in the state " + state + "."
+	}
 }
 
 // untaken tells that the time of the command was over before any session took it.

@@ -12,7 +12,9 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/term"
 	"signalbox/store"
 )
@@ -68,6 +70,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Summary = "It is disabled: " + *s.DisabledReason + ". `signalbox schedules enable " + s.Name + "` enables it again."
 	case !s.IsEnabled:
 		e.Summary = "It is disabled and does not run."
+	case s.OverdueAt != nil:
+		e.Summary = "It is overdue. " + s.WhyOverdue()
 	case !s.Ours():
 		e.Summary = "It belongs to the scheduler " + s.Scheduler + ", so Signalbox does not run it."
 	case s.NextRunAt == nil:
@@ -78,12 +82,19 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	}
 	e.say("%s", e.Summary)
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
+	switch {
+	case s.Ours() || !s.IsEnabled || s.DueAt != nil:
+	case s.SeenAt == nil:
+		e.say("No worker has reported its task yet. Once one has, a run that does not come raises an alert.")
+	case s.Kind != schedule.Clocked && s.ExpectedAfter(now) == nil:
+		e.say("Signalbox cannot compute its timing, so a run that does not come raises no alert.")
+	}
 	if w := unowned(s.Scheduler, agents); !s.Ours() && w != "" {
 		e.Sentences.Add(w)
 	}
 	if n := len(last); n > 0 {
 		e.Sentences.AddAs(term.CodePastRuns, fmt.Sprintf("Of its last %s: %s.", human.Count(n, "run"), tally(last)))
-	} else {
+	} else if s.Ours() {
 		e.Sentences.AddAs(term.CodePastRuns, "It has not run yet.")
 	}
 	if e.Held > 0 {
@@ -121,19 +132,24 @@ func (e *ScheduleExplanation) say(format string, args ...any) {
 	e.Sentences.Add(fmt.Sprintf(format, args...))
 }
 
-// tally counts fires by status, in the order of a fire's life.
+// tally counts fires by how their task ended or else by status, in the order of a fire's life.
 func tally(fires []Fire) string {
-	const held = "held"
+	const held, succeeded, failed = "held", "succeeded", "ran and failed"
 	counts := map[Status]int{}
 	for i := range fires {
-		if fires[i].OnHold {
+		switch state := optional.Value(fires[i].TaskState); {
+		case fires[i].OnHold:
 			counts[held]++
-		} else {
+		case state == task.Success:
+			counts[succeeded]++
+		case state == task.Failure:
+			counts[failed]++
+		default:
 			counts[fires[i].Status]++
 		}
 	}
 	var parts []string
-	for _, s := range append([]Status{held}, Statuses()...) {
+	for _, s := range slices.Concat([]Status{held}, Statuses(), []Status{succeeded, failed}) {
 		if n := counts[s]; n > 0 {
 			parts = append(parts, itoa(n)+" "+string(s))
 		}

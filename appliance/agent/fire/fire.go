@@ -1,6 +1,6 @@
 // Package fire keeps the fires of schedules (agents G.2 to G.5): each is handed to an online agent that lists the
 // schedule's engine, or buffered until one comes, and its history says what became of it. Who decides that a schedule
-// fires is package schedule's concern.
+// fires is package schedule's concern. Watch adds the runs of other schedulers, and notices when runs stop coming.
 //
 // Whatever belongs to one step of a fire (its row, its command, its place in the buffer, its audit row, the count that
 // trips the circuit breaker) is written in one transaction: a crash leaves all of the step or nothing.
@@ -36,9 +36,15 @@ type Fire struct {
 	FinishedAt   *time.Time
 	ErrorCode    *string
 	ErrorMessage *string
-	OnHold       bool // it is buffered, and held after a restore
-	Sent         bool // it has failed, and its command had been sent to an agent: it may have run all the same
+	OnHold       bool    // it is buffered, and held after a restore
+	Sent         bool    // it has failed, and its command had been sent to an agent: it may have run all the same
+	TaskID       *string // of the task that was submitted; nil: not known
+	// TaskState and TaskError are that task's; nil until a worker has reported it, and after its retention.
+	TaskState, TaskError *string
 }
+
+// Foreign reports whether another scheduler sent the task, so that the run is known only from its worker's report.
+func (f *Fire) Foreign() bool { return f.Status == AckedSuccess && f.CommandID == nil }
 
 // Error codes of fires.
 const (
@@ -55,6 +61,7 @@ const (
 const (
 	maxErrorCode    = 64
 	maxErrorMessage = 2000
+	maxTaskID       = 200
 )
 
 // Pending is a fire in the buffer (agents G.4).

@@ -15,7 +15,10 @@ const fireColumns = `f.fire_no, f.id, f.fire_id, f.schedule_no, s.id, s.name, f.
 	coalesce(f.command_no, 0), f.command_id, f.status, f.scheduled_for, f.fired_at, f.acked_at, f.latency_ms, f.finished_at,
 	f.error_code, f.error_message,
 	f.status = 'buffered' AND EXISTS (SELECT 1 FROM pending_fires h WHERE h.fire_no = f.fire_no AND h.on_hold),
-	f.status = 'failed' AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = f.command_no)`
+	f.status = 'failed' AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = f.command_no),
+	f.task_id, (SELECT t.state` + taskOfFire + `), (SELECT substr(t.exception, 1, 500)` + taskOfFire + `)`
+
+const taskOfFire = ` FROM tasks t WHERE t.project_no = f.project_no AND t.engine = s.engine AND t.task_id = f.task_id`
 
 const fromFires = ` FROM fires f JOIN schedules s ON s.schedule_no = f.schedule_no`
 
@@ -33,7 +36,7 @@ func (r *fireRow) dest() []any {
 	f := &r.f
 	return []any{&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &r.slot,
 		&f.CommandNo, &r.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &r.acked, &f.LatencyMS, &r.finished,
-		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent}
+		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.TaskID, &f.TaskState, &f.TaskError}
 }
 
 func (r *fireRow) fire() Fire {

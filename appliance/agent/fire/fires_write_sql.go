@@ -29,9 +29,9 @@ func insertFire(tx *store.Tx, f Fire) (int64, error) {
 // updateFire stores what changes of a fire, guarded by the status it had, and reports whether the guard held.
 func updateFire(tx *store.Tx, before Status, f Fire) (bool, error) {
 	res, err := tx.Exec(`UPDATE fires SET status = ?, command_id = ?, command_no = ?, acked_at = ?, latency_ms = ?, finished_at = ?,
-		error_code = ?, error_message = ? WHERE fire_no = ? AND status = ?`,
+		error_code = ?, error_message = ?, task_id = ? WHERE fire_no = ? AND status = ?`,
 		string(f.Status), commandOrNull(f.CommandID), store.OrNull(f.CommandNo), store.TimeOrNull(f.AckedAt), f.LatencyMS, store.TimeOrNull(f.FinishedAt),
-		f.ErrorCode, f.ErrorMessage, f.No, string(before))
+		f.ErrorCode, f.ErrorMessage, f.TaskID, f.No, string(before))
 	return res.RowsAffected() == 1, err
 }
 

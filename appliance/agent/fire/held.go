@@ -23,6 +23,9 @@ func (h HeldWork) Hold(tx *store.Tx) error {
 	if err != nil {
 		return err
 	}
+	if err := schedule.ResetExpectations(tx); err != nil {
+		return err
+	}
 	return holdPending(tx)
 }
 

@@ -1,12 +1,15 @@
 package fire
 
 import (
+	"encoding/json"
+
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -98,6 +101,11 @@ func (f *Fires) CommandAnswered(tx *store.Tx, cmd command.Command, success bool,
 		return err
 	}
 	if success {
+		var result struct {
+			TaskID string `json:"task_id"`
+		}
+		_ = json.Unmarshal(cmd.Result, &result) // agents may answer with anything
+		fire.TaskID = optional.Of(truncate.Runes(result.TaskID, maxTaskID))
 		return f.move(tx, fire, AckedSuccess, nil)
 	}
 	why := Trouble{Code: CodeAgent, Message: "the agent gave no reason"}

@@ -33,7 +33,7 @@ func (s *Schedules) Trigger(ctx context.Context, who access.Principal, projectNo
 	release := func() {}
 	err = s.st.Update(ctx, "trigger schedule", func(tx *store.Tx) error {
 		release()
-		row, err := find(tx, projectNo, id)
+		row, err := findToChange(tx, projectNo, id)
 		if err != nil {
 			return err
 		}
@@ -132,6 +132,7 @@ func (s *Schedules) Resync(ctx context.Context, who access.Principal, projectNo 
 		}
 		seen := map[string]bool{}
 		for _, a := range agents {
+			tx.AfterCommit(func() { s.opts.Refresh(a.AgentID) }) // a command reaches only one of its processes
 			asked := false
 			for _, scheduler := range a.Schedulers {
 				if !adapterRule.MatchString(scheduler) { // an agent reports what it likes

@@ -2,6 +2,7 @@
 //
 // It has three parts: the pure rules of slots (when a cron, interval or clocked schedule is due, through days on which the
 // clocks change), the service Schedules that people and scripts use, and Scheduler, which decides slots as they come due.
+// Schedules of other schedulers are records that users make (foreign.go) or that agents report (reported.go).
 // What a fire is and how it reaches an agent is package fire's: it implements Starter.
 //
 // A slot is a moment at which a schedule is due. Every slot is decided once: fired, or passed over with a row in

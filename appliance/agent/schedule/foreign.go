@@ -161,7 +161,9 @@ func (s *Schedules) follow(tx *store.Tx, cmd command.Command) error {
 	who := access.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
 	for _, before := range rows {
 		row := before
-		if cmd.Action == actionDelete {
+		if row.Reported() { // it follows its agent's next report
+			tx.AfterCommit(func() { s.opts.Refresh(*row.ReportedBy) })
+		} else if cmd.Action == actionDelete {
 			err = s.delete(tx, who, &row)
 		} else {
 			row.IsEnabled = cmd.Action == actionEnable

@@ -223,7 +223,7 @@ func (in *Import) plan(tx store.Reader, p access.Project) ([]step, error) {
 			return nil, err
 		}
 		for _, row := range rows {
-			if _, ok := held[setKey{row.Scheduler, row.Name}]; !ok {
+			if _, ok := held[setKey{row.Scheduler, row.Name}]; !ok && !row.Reported() {
 				out = append(out, step{ImportChange: ImportChange{Action: ImportDelete, Name: row.Name, ID: &row.ID}, before: row})
 			}
 		}
@@ -248,7 +248,7 @@ func (in *Import) compare(tx store.Reader, p access.Project, st *step) error {
 	}
 	before, err := ByName(tx, p.No, row.Scheduler, row.Name)
 	switch {
-	case fault.Is(err, fault.NotFound):
+	case fault.Is(err, fault.NotFound), before.Reported():
 		st.Action, st.Schedule = ImportCreate, row
 		return cmp.Or(allowed(p, row.Scheduler), row.settle(nil, tx.Now()))
 	case err != nil:

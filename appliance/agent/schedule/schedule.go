@@ -51,7 +51,12 @@ type Schedule struct {
 	DisabledReason      *string // why it was disabled by itself; nil: by a person, or not at all
 	CreatedAt           time.Time
 	UpdatedAt           time.Time
+	ReportedBy          *uuid.UUID // the agent that reports it; nil: a user made it
+	Expectation
 }
+
+// Reported reports whether the schedule mirrors what an agent reports, and so is read-only.
+func (s *Schedule) Reported() bool { return s.ReportedBy != nil }
 
 // Ours reports whether the schedule is fired here.
 func (s *Schedule) Ours() bool { return s.Scheduler == Own }

@@ -29,6 +29,10 @@ type Options struct {
 	TriggerEvery time.Duration
 	// Trouble is told of failures of RunPurge, which tries again. nil tells nobody. It must not block.
 	Trouble func(op string, err error)
+	// Refresh asks an agent to report its schedules again, and LeftOut says why reported ones are not listed. Either may be nil;
+	// neither may block.
+	Refresh func(agentID uuid.UUID)
+	LeftOut func(scheduler string, why error)
 }
 
 // Schedules keeps schedules for people and scripts (agents G.1, G.6, H.6). Its methods are safe for concurrent use;
@@ -54,6 +58,12 @@ func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log command.Aud
 	if opts.Trouble == nil {
 		opts.Trouble = func(string, error) {}
 	}
+	if opts.Refresh == nil {
+		opts.Refresh = func(uuid.UUID) {}
+	}
+	if opts.LeftOut == nil {
+		opts.LeftOut = func(string, error) {}
+	}
 	return &Schedules{st: st, starter: starter, issuer: issuer, log: log, hub: hub, opts: opts, triggered: map[int64]time.Time{}}
 }
 
@@ -61,6 +71,7 @@ func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log command.Aud
 type Shown struct {
 	Schedule
 	SkippedSlots24h int64     // slots passed over in the last 24 hours
+	LastTaskState   *string   // of its newest run; nil: no worker has reported that
 	At              time.Time // when it was read
 	// Asked is the command that a call has just sent to the schedule's own scheduler, for Await; nil: none.
 	Asked *uuid.UUID
@@ -132,7 +143,11 @@ func find(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
 
 func show(tx store.Reader, row Schedule) (Shown, error) {
 	n, err := scheduleMissed(tx, row.No, tx.Now().Add(-24*time.Hour))
-	return Shown{Schedule: row, SkippedSlots24h: n, At: tx.Now()}, err
+	if err != nil {
+		return Shown{}, err
+	}
+	state, err := lastTaskState(tx, &row)
+	return Shown{Schedule: row, SkippedSlots24h: n, LastTaskState: state, At: tx.Now()}, err
 }
 
 // record audits a change that a principal made.

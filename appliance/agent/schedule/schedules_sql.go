@@ -11,7 +11,7 @@ import (
 const scheduleColumns = `s.schedule_no, s.id, s.project_no, p.id, s.engine, s.scheduler, s.name, s.task_name, s.kind, s.expression,
 	s.timezone, s.queue, s.priority, s.args, s.kwargs, s.is_enabled, s.catch_up, s.external_id, s.source, s.source_hash, s.anchor_at,
 	s.decided_at, s.next_run_at, s.last_run_at, s.total_runs, s.consecutive_failures, s.disabled_reason, s.created_at, s.updated_at,
-	s.day_rule`
+	s.day_rule, (SELECT id FROM agents WHERE agent_no = s.reported_by), s.seen_at, s.seen_task_no, s.due_at, s.overdue_at`
 
 const fromSchedules = ` FROM schedules s JOIN projects p ON p.project_no = s.project_no`
 
@@ -20,19 +20,25 @@ const LiveSchedule = ` AND s.deleted_at IS NULL`
 
 // scheduleRow is where a schedule's columns are scanned to.
 type scheduleRow struct {
-	s          Schedule
-	next, last time.Time
+	s                              Schedule
+	next, last, seen, due, overdue time.Time
+	reporter                       uuid.NullUUID
 }
 
 func (r *scheduleRow) dest() []any {
 	s := &r.s
 	return []any{&s.No, &s.ID, &s.ProjectNo, &s.ProjectID, &s.Engine, &s.Scheduler, &s.Name, &s.TaskName, &s.Kind, &s.Expression,
 		&s.Timezone, &s.Queue, &s.Priority, &s.Args, &s.Kwargs, &s.IsEnabled, &s.CatchUp, &s.ExternalID, &s.Source, &s.SourceHash, &s.AnchorAt,
-		&s.DecidedAt, &r.next, &r.last, &s.TotalRuns, &s.ConsecutiveFailures, &s.DisabledReason, &s.CreatedAt, &s.UpdatedAt, &s.DayRule}
+		&s.DecidedAt, &r.next, &r.last, &s.TotalRuns, &s.ConsecutiveFailures, &s.DisabledReason, &s.CreatedAt, &s.UpdatedAt, &s.DayRule,
+		&r.reporter, &r.seen, &s.SeenTaskNo, &r.due, &r.overdue}
 }
 
 func (r *scheduleRow) schedule() Schedule {
 	r.s.NextRunAt, r.s.LastRunAt = store.TimeOrNil(r.next), store.TimeOrNil(r.last)
+	r.s.SeenAt, r.s.DueAt, r.s.OverdueAt = store.TimeOrNil(r.seen), store.TimeOrNil(r.due), store.TimeOrNil(r.overdue)
+	if r.reporter.Valid {
+		r.s.ReportedBy = &r.reporter.UUID
+	}
 	return r.s
 }
 
@@ -112,9 +118,11 @@ func scheduleIDsBetween(tx store.Reader, projectNo int64, from, to uuid.UUID, li
 		ORDER BY id LIMIT ?`, from, to, projectNo, limit)
 }
 
-// scheduleIDsNamed returns the ids of the project's schedules of the name, at most limit.
+// scheduleIDsNamed returns the ids of the project's schedules of the name, at most limit. Reported ones count only where no user
+// has made one of the name, as after an import of Celery's beat_schedule.
 func scheduleIDsNamed(tx store.Reader, projectNo int64, name string, limit int) ([]uuid.UUID, error) {
-	return store.Column[uuid.UUID](tx, `SELECT id FROM schedules WHERE project_no = ? AND name = ? AND deleted_at IS NULL ORDER BY id LIMIT ?`,
+	return store.Column[uuid.UUID](tx, `WITH named AS (SELECT id, reported_by FROM schedules WHERE project_no = ? AND name = ? AND deleted_at IS NULL)
+		SELECT id FROM named WHERE reported_by IS NULL OR NOT EXISTS (SELECT 1 FROM named WHERE reported_by IS NULL) ORDER BY id LIMIT ?`,
 		projectNo, name, limit)
 }
 

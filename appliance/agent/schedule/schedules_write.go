@@ -37,6 +37,9 @@ func (s *Schedules) create(tx *store.Tx, who access.Principal, p access.Project,
 	if err := row.settle(nil, tx.Now()); err != nil {
 		return row, err
 	}
+	if err := s.makeWay(tx, &row); err != nil {
+		return row, err
+	}
 	if row.No, err = insertSchedule(tx, row); err != nil {
 		return row, nameTaken(err)
 	}
@@ -74,7 +77,7 @@ func (s *Schedules) Update(ctx context.Context, who access.Principal, projectNo 
 func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, patch Patch,
 	action string) (out Shown, err error) {
 	err = s.st.Update(ctx, "update schedule", func(tx *store.Tx) error {
-		before, err := find(tx, projectNo, id)
+		before, err := findToChange(tx, projectNo, id)
 		if err != nil {
 			return err
 		}
@@ -115,6 +118,10 @@ func (s *Schedules) change(tx *store.Tx, who access.Principal, before Schedule, 
 		return err
 	}
 	row.UpdatedAt = tx.Now()
+	row.expectAnew(&before)
+	if err := s.makeWay(tx, row); err != nil {
+		return err
+	}
 	if err := updateSchedule(tx, *row); err != nil {
 		return nameTaken(err)
 	}
@@ -167,6 +174,9 @@ func (s *Schedules) Delete(ctx context.Context, who access.Principal, projectNo 
 		}
 		if row.Ours() || forget {
 			return s.delete(tx, who, &row)
+		}
+		if row.Reported() {
+			return readOnly(&row)
 		}
 		asked, err = s.ask(tx, who, &row, actionDelete)
 		return err

@@ -24,18 +24,19 @@ func updateSchedule(tx *store.Tx, s Schedule) error {
 	_, err := tx.Exec(`UPDATE schedules SET engine = ?, name = ?, task_name = ?, kind = ?, expression = ?, timezone = ?, queue = ?,
 		priority = ?, args = ?, kwargs = ?, is_enabled = ?, catch_up = ?, external_id = ?, source = ?, source_hash = ?, anchor_at = ?,
 		decided_at = ?, next_run_at = ?, last_run_at = ?, total_runs = ?, consecutive_failures = ?, disabled_reason = ?, updated_at = ?,
-		day_rule = ? WHERE schedule_no = ?`,
+		day_rule = ?, seen_at = ?, due_at = ?, overdue_at = ? WHERE schedule_no = ?`,
 		s.Engine, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue, s.Priority, string(s.Args), string(s.Kwargs),
 		s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt, s.DecidedAt, store.TimeOrNull(s.NextRunAt),
-		store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.UpdatedAt, string(s.DayRule), s.No)
+		store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.UpdatedAt, string(s.DayRule),
+		store.TimeOrNull(s.SeenAt), store.TimeOrNull(s.DueAt), store.TimeOrNull(s.OverdueAt), s.No)
 	return err
 }
 
 // deleteSchedule takes a schedule away: nothing finds it from here on, it fires no more, and its name is free. What is left
 // of it is purgeSchedule's.
 func deleteSchedule(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE schedules SET deleted_at = ?, is_enabled = 0, next_run_at = NULL, updated_at = ? WHERE schedule_no = ?`,
-		tx.Now(), tx.Now(), no)
+	_, err := tx.Exec(`UPDATE schedules SET deleted_at = ?, is_enabled = 0, next_run_at = NULL, due_at = NULL, overdue_at = NULL, updated_at = ?
+		WHERE schedule_no = ?`, tx.Now(), tx.Now(), no)
 	return err
 }
 
@@ -63,16 +64,17 @@ func purgeSchedule(tx *store.Tx, no int64, limit int) (removed int, gone bool, e
 }
 
 // setDecided stores what a decision changes: DecidedAt, NextRunAt, LastRunAt and TotalRuns. A schedule that was disabled
-// stays without a next slot.
+// stays without a next slot. A new run is awaited, unless an older one still is.
 func setDecided(tx *store.Tx, s Schedule) error {
-	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?, next_run_at = CASE WHEN is_enabled = 1 THEN ? END, last_run_at = ?, total_runs = ?
-		WHERE schedule_no = ?`, s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.No)
+	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?1, next_run_at = CASE WHEN is_enabled = 1 THEN ?2 END, last_run_at = ?3, total_runs = ?4,
+		due_at = iif(due_at IS NULL AND is_enabled = 1 AND total_runs < ?4, ?5, due_at) WHERE schedule_no = ?6`,
+		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, tx.Now(), s.No)
 	return err
 }
 
 // SetDisabled disables a schedule by itself and says why. It reports whether it was enabled.
 func SetDisabled(tx *store.Tx, no int64, reason string) (bool, error) {
-	res, err := tx.Exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = ?, updated_at = ?
+	res, err := tx.Exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, due_at = NULL, overdue_at = NULL, disabled_reason = ?, updated_at = ?
 		WHERE schedule_no = ? AND is_enabled = 1`, reason, tx.Now(), no)
 	return res.RowsAffected() == 1, err
 }

@@ -224,8 +224,7 @@ func (s *Schedule) settle(before *Schedule, now time.Time) error {
 	if err := s.checkTiming(before); err != nil {
 		return err
 	}
-	anew := before == nil || before.Kind != s.Kind || before.Expression != s.Expression || before.Timezone != s.Timezone ||
-		s.Kind == Cron && before.DayRule != s.DayRule
+	anew := before == nil || s.timingDiffers(before)
 	now = now.Truncate(time.Second)
 	if anew {
 		s.AnchorAt, s.DecidedAt = now, now
@@ -256,6 +255,11 @@ func (s *Schedule) settle(before *Schedule, now time.Time) error {
 		s.NextRunAt = next
 	}
 	return nil
+}
+
+func (s *Schedule) timingDiffers(before *Schedule) bool {
+	return before.Kind != s.Kind || before.Expression != s.Expression || before.Timezone != s.Timezone ||
+		s.Kind == Cron && before.DayRule != s.DayRule
 }
 
 // differing names the defined fields in which two schedules differ. JSON is compared by its meaning.

@@ -156,6 +156,11 @@ func (w *ingest) insert(linked []waitingEvent) error {
 		w.event(e.ev, e.row)
 		if e.ev.No != 0 {
 			e.from.out.Accepted++
+			if e.ev.Kind == "schedule.snapshot" && w.r.snapshot != nil {
+				if err := w.r.snapshot(w.tx, w.g.peer, e.ev.OccurredAt, e.ev.Payload); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil

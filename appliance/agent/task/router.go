@@ -108,16 +108,20 @@ type Observer interface {
 	StatusDropped(p agent.Peer)
 }
 
+// SnapshotHook gets the time and data of a new schedule.snapshot event, in the transaction that stores it.
+type SnapshotHook func(tx *store.Tx, from agent.Peer, occurredAt time.Time, data string) error
+
 // RouterOptions are the settings of a Router.
 type RouterOptions struct {
 	// ExtraPatterns are further keys to redact: RE2, without regard to case.
 	ExtraPatterns []string
-	Clock         clock.Clock // nil: the system's
-	Observer      Observer    // nil: none
-	OnFailure     FailureHook // nil: none
-	OnNamedLate   FailureHook // nil: none; for failures whose task gets its name or queue after them
-	OnDepths      DepthHook   // nil: none
-	Trends        bool        // writes the journal of package trend, which somebody must fold
+	Clock         clock.Clock  // nil: the system's
+	Observer      Observer     // nil: none
+	OnFailure     FailureHook  // nil: none
+	OnNamedLate   FailureHook  // nil: none; for failures whose task gets its name or queue after them
+	OnDepths      DepthHook    // nil: none
+	OnSnapshot    SnapshotHook // nil: none
+	Trends        bool         // writes the journal of package trend, which somebody must fold
 }
 
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
@@ -131,6 +135,7 @@ type Router struct {
 	failed    FailureHook
 	namedLate FailureHook
 	depths    DepthHook
+	snapshot  SnapshotHook
 	trends    bool
 	redact    *Redactor
 	status    statusLimiter
@@ -148,8 +153,9 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
 		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends,
-		status: statusLimiter{seen: map[statusKey]statusCount{}},
-		notes:  touchNotes{at: map[touchKey]touchNote{}}}
+		snapshot: opts.OnSnapshot,
+		status:   statusLimiter{seen: map[statusKey]statusCount{}},
+		notes:    touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {
 		r.clock = clock.System()
 	}

@@ -110,12 +110,13 @@ func (a *agent) obey(c agentclient.Command) {
 	a.send(agentwire.TypeCommandAck, c.ID, agentclient.AckPayload)
 	result := object{}
 	switch c.Action {
-	case "retry_task", "schedule.fire":
+	case "retry_task", "schedule.fire", "submit_task":
 		var p struct {
-			Name string `json:"task_name"`
+			Name      string `json:"task_name"`
+			Submitted string `json:"name"`
 		}
 		_ = json.Unmarshal(c.Parameters, &p)
-		r := run{id: uuid.NewString(), engine: a.config.Engines[0], name: p.Name, queue: a.shop.text("default"),
+		r := run{id: uuid.NewString(), engine: a.config.Engines[0], name: p.Name + p.Submitted, queue: a.shop.text("default"),
 			worker: a.shop.text(workers[0]), at: a.shop.now().Add(-time.Second), took: 400 * time.Millisecond}
 		a.send(agentwire.TypeEventBatch, a.nextID(), encode(object{"events": r.events()}))
 		result = object{"new_task_id": r.id, "task_id": r.id}

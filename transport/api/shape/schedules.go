@@ -27,6 +27,9 @@ type Fire struct {
 	ErrorMessage *string `json:"error_message"`
 	Held         bool    `json:"held,omitempty" doc:"Buffered, and held after a restore"`
 	Sent         bool    `json:"sent,omitempty" doc:"It failed after it was sent to an agent, so it may have run"`
+	TaskID       *string `json:"task_id" doc:"The task that it submitted"`
+	TaskState    *string `json:"task_state" doc:"How the run went: that task's state. Null without a report from a worker"`
+	TaskError    *string `json:"task_error" doc:"The beginning of that task's exception; needs tasks:read"`
 }
 
 // StatusText is the status with what qualifies it.
@@ -114,6 +117,10 @@ type Schedule struct {
 	DisabledReason      *string         `json:"disabled_reason"`
 	CreatedAt           Time            `json:"created_at"`
 	UpdatedAt           Time            `json:"updated_at"`
+	ReportedBy          *string         `json:"reported_by" doc:"The agent that reports it. Such a schedule is read-only"`
+	LastTaskState       *string         `json:"last_task_state" doc:"The task_state of its newest run"`
+	ExpectedBy          *Time           `json:"expected_by" doc:"When another scheduler should have sent the next run"`
+	OverdueSince        *Time           `json:"overdue_since" doc:"Set while its runs have stopped coming"`
 }
 
 // Misfire is a run of slots that were not fired.
@@ -223,4 +230,11 @@ type SchedulePreview struct {
 	Runs        []Time          `json:"runs"`
 	Notes       []string        `json:"notes"`
 	MarkedNotes []term.Sentence `json:"marked_notes,omitempty" doc:"The notes in parts"`
+}
+
+// RegisteredTask is a task that online workers can run.
+type RegisteredTask struct {
+	Engine  string `json:"engine"`
+	Name    string `json:"name"`
+	Workers int    `json:"workers" doc:"How many have registered it"`
 }

@@ -1,0 +1,168 @@
+package fire
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
+)
+
+// WatchOptions are the settings of a Watch.
+type WatchOptions struct {
+	// Grace is how long a run may be late before its schedule is overdue.
+	Grace time.Duration
+	// Refresh asks an agent to report its schedules again. It must not block.
+	Refresh func(agentID uuid.UUID)
+	// Overdue is called in the transaction that makes a schedule overdue. It returns the store's errors only.
+	Overdue func(tx *store.Tx, s schedule.Schedule) error
+}
+
+// Watch finds schedules whose runs have stopped coming, whichever scheduler sends them. A run has come when a worker has
+// reported its task. A schedule is watched from its first such run on: until then nothing shows that its workers report at all.
+type Watch struct {
+	fires *Fires
+	opts  WatchOptions
+
+	date    time.Time // at the last check
+	elapsed time.Duration
+	tail    taskTail
+	late    map[int64]*lateness // by schedule
+}
+
+// lateness is kept in memory and counted by Clock.Elapsed. So a restart gives agents the whole grace to deliver what they have
+// buffered, and setting the clock does not shorten it.
+type lateness struct {
+	dueAt time.Time
+	since time.Duration
+	asked bool // its agent, for a fresh report
+}
+
+// NewWatch returns a Watch. It starts nothing.
+func (f *Fires) NewWatch(opts WatchOptions) *Watch {
+	return &Watch{fires: f, opts: opts, date: f.opts.Clock.Now(), elapsed: f.opts.Clock.Elapsed()}
+}
+
+// Interval is how often Check is to be called.
+func (w *Watch) Interval() time.Duration { return min(10*time.Second, w.opts.Grace/4) }
+
+// Check records the runs that have come, raises and clears alerts, and returns how many schedules it changed. It writes
+// nothing while nothing changes. One caller at a time.
+func (w *Watch) Check(ctx context.Context) (changed int, err error) {
+	if err := w.followClock(ctx); err != nil {
+		return 0, err
+	}
+	var watched []schedule.Watched
+	read := func(tx store.Reader) (err error) {
+		watched, err = schedule.ListWatched(tx)
+		return err
+	}
+	if err := w.fires.st.View(ctx, read); err != nil || len(watched) == 0 {
+		w.late, w.tail = nil, taskTail{}
+		return 0, err
+	}
+	if err := w.recordForeignRuns(ctx, watched); err != nil {
+		return 0, err
+	}
+	w.refresh(watched)
+	// The same step runs twice: on a snapshot, to find whether anything changes, and then in the transaction that stores it.
+	step := func(tx store.Reader, keep func(before, after *schedule.Schedule) error) error {
+		if err := read(tx); err != nil {
+			return err
+		}
+		changed = 0
+		late := map[int64]*lateness{}
+		for i := range watched {
+			after := watched[i].Schedule
+			moved, err := w.expect(tx, &after, watched[i].Excused)
+			if err != nil {
+				return err
+			}
+			if raised := w.judge(tx.Now(), &after, late); moved || raised {
+				changed++
+				if err := keep(&watched[i].Schedule, &after); err != nil {
+					return err
+				}
+			}
+		}
+		w.late = late
+		return nil
+	}
+	err = w.fires.st.View(ctx, func(tx store.Reader) error { return step(tx, func(_, _ *schedule.Schedule) error { return nil }) })
+	if err != nil || changed == 0 {
+		return 0, err
+	}
+	err = w.fires.st.Update(ctx, "watch schedules", func(tx *store.Tx) error {
+		return step(tx, func(before, after *schedule.Schedule) error {
+			if err := schedule.SetExpectation(tx, after.No, after.Expectation); err != nil || before.OverdueAt != nil || after.OverdueAt == nil {
+				return err
+			}
+			return w.opts.Overdue(tx, *after)
+		})
+	})
+	return changed, err
+}
+
+// followClock starts afresh when the clock was set forward, over slots that never came. A clock that was set back only delays
+// alerts, which is put up with for a day: Celery beat also waits until the clock has caught up.
+func (w *Watch) followClock(ctx context.Context) error {
+	date, elapsed := w.fires.opts.Clock.Now(), w.fires.opts.Clock.Elapsed()
+	if step := date.Sub(w.date) - (elapsed - w.elapsed); step > w.opts.Grace/2 || step < -24*time.Hour {
+		if err := w.fires.st.Update(ctx, "follow the clock", schedule.ResetExpectations); err != nil {
+			return err
+		}
+	}
+	w.date, w.elapsed = date, elapsed
+	return nil
+}
+
+// expect updates what is expected of a schedule, and reports whether that changed.
+func (w *Watch) expect(tx store.Reader, s *schedule.Schedule, excused bool) (moved bool, err error) {
+	switch {
+	case excused:
+		moved, s.DueAt, s.OverdueAt = s.DueAt != nil, nil, nil
+	case s.Ours():
+		came, next, err := newestRunThatCame(tx, s)
+		if err != nil || came.IsZero() {
+			return false, err
+		}
+		moved, s.SeenAt, s.DueAt, s.OverdueAt = true, &came, store.TimeOrNil(next), nil
+	case s.DueAt == nil && s.SeenAt != nil:
+		s.DueAt = s.ExpectedAfter(tx.Now())
+		moved = s.DueAt != nil
+	}
+	return moved, nil
+}
+
+// judge notes in late a schedule whose run should have come, and makes it overdue when the grace is over.
+func (w *Watch) judge(now time.Time, s *schedule.Schedule, late map[int64]*lateness) (raised bool) {
+	if s.DueAt == nil || s.OverdueAt != nil || now.Before(*s.DueAt) || s.Ours() && s.SeenAt == nil {
+		return false
+	}
+	l := w.late[s.No]
+	if l == nil || !l.dueAt.Equal(*s.DueAt) {
+		l = &lateness{dueAt: *s.DueAt, since: w.elapsed}
+	}
+	late[s.No] = l
+	if w.elapsed-l.since >= w.opts.Grace {
+		s.OverdueAt = &now
+	}
+	return s.OverdueAt != nil
+}
+
+// refresh asks for fresh reports halfway through the grace. Agents report every 15 minutes by themselves, so a late schedule may
+// have been disabled or removed since.
+func (w *Watch) refresh(watched []schedule.Watched) {
+	asked := map[uuid.UUID]bool{}
+	for i := range watched {
+		s := &watched[i]
+		if l := w.late[s.No]; l != nil && !l.asked && s.Reported() && w.elapsed-l.since >= w.opts.Grace/2 {
+			l.asked, asked[*s.ReportedBy] = true, true
+		}
+	}
+	for agentID := range asked {
+		w.opts.Refresh(agentID)
+	}
+}

@@ -1,0 +1,53 @@
+package fire
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
+)
+
+// newestRunThatCame returns when the newest awaited run of one of our schedules was made that a worker has reported, and when the
+// run after it was; zero times for none. A run whose agent named no task cannot be followed, and counts as come.
+func newestRunThatCame(tx store.Reader, s *schedule.Schedule) (came, next time.Time, err error) {
+	// The limit keeps a schedule cheap that has been overdue for weeks.
+	err = tx.QueryRow(`SELECT came, (SELECT min(fired_at) FROM fires WHERE schedule_no = ?1 AND fired_at > came) FROM (SELECT (
+		SELECT f.fired_at FROM (SELECT fired_at, task_id FROM fires WHERE schedule_no = ?1 AND status = 'acked_success' AND fired_at >= ?2
+			ORDER BY fired_at DESC LIMIT 500) f
+		WHERE f.task_id IS NULL OR EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = ?3 AND t.engine = ?4 AND t.task_id = f.task_id
+			AND t.state <> 'pending')
+		ORDER BY f.fired_at DESC LIMIT 1) AS came)`, s.No, *s.DueAt, s.ProjectNo, s.Engine).Scan(&came, &next)
+	return came, next, err
+}
+
+func newestTaskNo(tx store.Reader) (no int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(max(task_no), 0) FROM tasks`).Scan(&no)
+	return no, err
+}
+
+// tasksNamed returns the tasks in (after, upTo] that have one of the names, in the order of their arrival.
+func tasksNamed(tx store.Reader, after, upTo int64, names []string) ([]sighting, error) {
+	list, err := access.JSONList(names)
+	if err != nil {
+		return nil, err
+	}
+	return store.All(tx, func(row *store.Row) (t sighting, err error) {
+		err = row.Scan(&t.no, &t.projectNo, &t.engine, &t.name, &t.taskID, &t.args, &t.kwargs, &t.at)
+		return t, err
+	}, `SELECT task_no, project_no, engine, name, task_id, args, kwargs, coalesce(received_at, started_at, created_at) FROM tasks
+		WHERE task_no > ? AND task_no <= ? AND name IN (SELECT value FROM json_each(?)) ORDER BY task_no`, after, upTo, list)
+}
+
+// insertForeignRun stores a run that another scheduler has sent, unless it is there already or its schedule is gone. Slots
+// are unique, so runs that a worker got within one second get theirs a microsecond apart.
+func insertForeignRun(tx *store.Tx, s *schedule.Schedule, id uuid.UUID, t sighting) (added bool, err error) {
+	res, err := tx.Exec(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, slot_at, status, scheduled_for, fired_at, finished_at, task_id)
+		SELECT ?1, ?1, schedule_no, project_no, 'slot',
+			(SELECT coalesce(max(slot_at) + 1, ?2) FROM fires WHERE schedule_no = ?4 AND slot_at BETWEEN ?2 AND ?2 + 999999),
+			'acked_success', ?2, ?2, ?2, ?3 FROM schedules
+		WHERE schedule_no = ?4 AND deleted_at IS NULL ON CONFLICT DO NOTHING`, id, t.at, t.taskID, s.No)
+	return res.RowsAffected() == 1, err
+}

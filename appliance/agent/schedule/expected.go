@@ -1,0 +1,90 @@
+package schedule
+
+import (
+	"strconv"
+	"time"
+)
+
+// Expectation says whether a schedule's runs keep coming. Package fire keeps it up to date.
+type Expectation struct {
+	SeenAt     *time.Time // when a worker last reported one of its runs; nil: never
+	SeenTaskNo int64      // the task of that run, for a schedule of another scheduler
+	// DueAt is when the next run should have come: for our own schedules, when the oldest run that no worker has reported was
+	// made. nil: none is expected.
+	DueAt     *time.Time
+	OverdueAt *time.Time // when the alert was raised; nil while there is none
+}
+
+const (
+	// maxSkew is how far an agent's clock may be ahead of ours (agents D.5), and so how early a run may arrive.
+	maxSkew = time.Minute
+	// gapSlots is how many slots are searched for the longest gap: more than the office hours of a week have minutes.
+	gapSlots = 3000
+)
+
+// expectAnew drops what was expected of a schedule, and its alert, when a change makes that void.
+func (s *Schedule) expectAnew(before *Schedule) {
+	otherTask := s.TaskName != before.TaskName || s.Engine != before.Engine
+	if otherTask {
+		s.SeenAt = nil
+	}
+	if otherTask || s.IsEnabled != before.IsEnabled || s.timingDiffers(before) {
+		s.DueAt, s.OverdueAt = nil, nil
+	}
+}
+
+// ExpectedAfter is when another scheduler should have sent the run that follows one seen at the time. It is nil for a schedule
+// that runs once, or whose timing cannot be read.
+func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
+	// Other schedulers count an interval from the last run, not on a grid, and report it with decimals.
+	if s.Kind == Interval {
+		every, err := parseInterval(s.Expression)
+		if seconds, notNumber := strconv.ParseFloat(s.Expression, 64); notNumber == nil && seconds > 0 && seconds <= maxInterval.Seconds() {
+			every, err = time.Duration(seconds*float64(time.Second)), nil
+		}
+		if err != nil {
+			return nil
+		}
+		return new(seen.Add(every))
+	}
+	t, err := s.Timing()
+	if err != nil || s.Kind != Cron {
+		return nil
+	}
+	next := following(t, seen.Add(maxSkew))
+	if next == nil || s.Scheduler == celeryBeat {
+		return next
+	}
+	// The other adapters may report UTC for local time, or number the days of the week from Monday. The longest gap between
+	// two slots is the same either way, apart from the hour by which the clocks change.
+	longest, end := next.Sub(seen), seen.AddDate(1, 1, 0)
+	for i, at := 0, next; i < gapSlots && at.Before(end); i++ {
+		after := following(t, *at)
+		if after == nil {
+			break
+		}
+		longest, at = max(longest, after.Sub(*at)), after
+	}
+	if longest > time.Hour+maxSkew {
+		longest += time.Hour
+	}
+	return new(seen.Add(longest))
+}
+
+// WhyOverdue says what is known of an overdue schedule, and where to look.
+func (s *Schedule) WhyOverdue() string {
+	due := s.DueAt.UTC().Format(time.RFC3339)
+	switch {
+	case s.Ours():
+		return "No worker has reported a run since the one of " + due + ". Check that an agent is online and that a worker consumes its queue."
+	case s.SeenAt == nil:
+		return s.Scheduler + " planned a run for " + due + " and has not reported a later one. Check that it is running."
+	}
+	return "A run was expected by " + due + ", and no worker has reported " + s.TaskName + " since " + s.SeenAt.UTC().Format(time.RFC3339) +
+		". Check that " + s.Scheduler + " is running and that a worker consumes the queue."
+}
+
+// SendsArguments reports whether a task has the arguments that the schedule gives it.
+func (s *Schedule) SendsArguments(args, kwargs []byte) bool {
+	return sameJSON(s.Args, args) && sameJSON(s.Kwargs, kwargs)
+}

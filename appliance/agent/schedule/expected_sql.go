@@ -1,0 +1,69 @@
+package schedule
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"signalbox/store"
+)
+
+// Watched is an enabled schedule from which a run may be expected.
+type Watched struct {
+	Schedule
+	// Excused: its project is archived, the agent that reported it is revoked, or it was imported and is now run here.
+	Excused bool
+}
+
+// ListWatched returns the enabled schedules of other schedulers, and those of ours that await a run.
+func ListWatched(tx store.Reader) ([]Watched, error) {
+	return store.All(tx, func(row *store.Row) (w Watched, err error) {
+		var r scheduleRow
+		err = row.Scan(append(r.dest(), &w.Excused)...)
+		w.Schedule = r.schedule()
+		return w, err
+	}, `SELECT `+scheduleColumns+`, NOT p.is_active OR s.reported_by IS NOT NULL AND (
+		EXISTS (SELECT 1 FROM agents a WHERE a.agent_no = s.reported_by AND a.revoked_at IS NOT NULL) OR
+		EXISTS (SELECT 1 FROM schedules o WHERE o.project_no = s.project_no AND o.scheduler = '`+Own+`' AND o.name = s.name
+			AND o.deleted_at IS NULL AND o.task_name = s.task_name))`+fromSchedules+`
+		WHERE s.is_enabled = 1 AND (s.scheduler <> '`+Own+`' OR s.due_at IS NOT NULL)`)
+}
+
+const sqlOverdue = `SELECT ` + scheduleColumns + ` FROM schedules s INDEXED BY schedules_overdue JOIN projects p ON p.project_no = s.project_no
+	WHERE s.project_no = ? AND s.overdue_at IS NOT NULL AND NOT EXISTS (SELECT 1 FROM pending_fires w WHERE w.schedule_no = s.schedule_no)`
+
+// ListOverdue returns a project's overdue schedules, the longest overdue first. It leaves out those whose runs are buffered,
+// since that is a cause of its own.
+func ListOverdue(tx store.Reader, projectNo int64) ([]Schedule, error) {
+	rows, err := querySchedules(tx, sqlOverdue, projectNo)
+	slices.SortStableFunc(rows, func(a, b Schedule) int { return cmp.Or(a.OverdueAt.Compare(*b.OverdueAt), a.DueAt.Compare(*b.DueAt)) })
+	return rows, err
+}
+
+// SetExpectation stores what is expected of a schedule.
+func SetExpectation(tx *store.Tx, no int64, e Expectation) error {
+	_, err := tx.Exec(`UPDATE schedules SET seen_at = ?, seen_task_no = ?, due_at = ?, overdue_at = ? WHERE schedule_no = ?`,
+		store.TimeOrNull(e.SeenAt), e.SeenTaskNo, store.TimeOrNull(e.DueAt), store.TimeOrNull(e.OverdueAt), no)
+	return err
+}
+
+// ResetExpectations lets every schedule without an alert count from now: after a restore, or when the clock was set, a run
+// that seems to be missing may never have been due, or may have come.
+func ResetExpectations(tx *store.Tx) error {
+	_, err := tx.Exec(`UPDATE schedules SET due_at = NULL WHERE due_at IS NOT NULL AND overdue_at IS NULL`)
+	return err
+}
+
+// CountRun counts a run that another scheduler has sent.
+func CountRun(tx *store.Tx, no int64, at time.Time) error {
+	_, err := tx.Exec(`UPDATE schedules SET total_runs = total_runs + 1, last_run_at = max(?1, coalesce(last_run_at, ?1)) WHERE schedule_no = ?2`,
+		at, no)
+	return err
+}
+
+// lastTaskState is the state of the task of a schedule's newest run; nil when no worker has reported that task.
+func lastTaskState(tx store.Reader, s *Schedule) (state *string, err error) {
+	err = tx.QueryRow(`SELECT (SELECT state FROM tasks WHERE project_no = ? AND engine = ? AND task_id =
+		(SELECT task_id FROM fires WHERE schedule_no = ? ORDER BY fired_at DESC, fire_no DESC LIMIT 1))`, s.ProjectNo, s.Engine, s.No).Scan(&state)
+	return state, err
+}

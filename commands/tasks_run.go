@@ -1,0 +1,140 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/shape"
+)
+
+func newTasksRunCommand(opts *options) *cobra.Command {
+	var (
+		f    issueFlags
+		task newTask
+	)
+	cmd := &cobra.Command{
+		Use:   "run NAME",
+		Short: "Start a new task",
+		Long: `Start a new task, wait until an agent has queued it, and print its id. A name that no online worker has registered gets a
+warning. The exit code is 0 when the task was queued, however it ends; 1 when the agent refused it; 7 without a response in time.`,
+		Example: `  signalbox tasks run reports.nightly
+  signalbox tasks run app.add --args '[1, 2]' --kwargs '{"round": true}' --queue math --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: firstArg(opts.completeRegisteredTasks),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			task.name = args[0]
+			if err := f.settle(cmd, 0); err != nil {
+				return err
+			}
+			ctx := cmd.Context()
+			s, err := opts.newScope(ctx)
+			if err != nil {
+				return err
+			}
+			if err := s.checkRegistered(ctx, opts, &task); err != nil {
+				return err
+			}
+			req, err := task.request(cmd)
+			if err != nil {
+				return err
+			}
+			agentID, err := s.submitter(ctx, f.agent, task.engine)
+			if err != nil {
+				return err
+			}
+			c, offline, err := s.postCommand(ctx, agentID, req, f)
+			if err != nil {
+				return err
+			}
+			if offline {
+				opts.out.say("the agent is offline; waiting for it to receive command %s", c.V.ID)
+			}
+			waitCtx, cancel := context.WithTimeout(ctx, f.timeout)
+			defer cancel()
+			if err := opts.awaitCommand(waitCtx, s, &c); err != nil && waitCtx.Err() == nil {
+				return err
+			}
+			return cmp.Or(outcome(c.V, f.timeout), opts.showQueued(c, task))
+		},
+	}
+	task.addFlags(cmd)
+	f.add(cmd, opts, "the only online one that can start the task")
+	_ = cmd.Flags().MarkHidden("wait") // it always waits
+	cmd.Flags().StringVar(&f.idempotencyKey, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
+	return cmd
+}
+
+// checkRegistered takes the task's engine from the workers that have registered it, and warns when none has.
+func (s *scope) checkRegistered(ctx context.Context, o *options, task *newTask) error {
+	var all []shape.RegisteredTask
+	if err := s.get(ctx, s.path("registered-tasks"), nil, &all); err != nil && !fault.Is(err, fault.Forbidden) {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(t shape.RegisteredTask) bool { return task.engine != "" && t.Engine != task.engine })
+	if at := slices.IndexFunc(all, func(t shape.RegisteredTask) bool { return t.Name == task.name }); at >= 0 {
+		task.engine = all[at].Engine
+	} else if len(all) > 0 {
+		o.out.say("warning: no online %s worker has registered %s", oneLine(all[0].Engine), oneLine(task.name))
+	}
+	return nil
+}
+
+// submitter finds the agent for a new task; engine may be "". Agents may use different brokers, so it never picks one of several.
+func (s *scope) submitter(ctx context.Context, named, engine string) (string, error) {
+	if named == "" {
+		var agents []record[shape.Agent]
+		if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
+			return "", err
+		}
+		able := keep(agents, 2, func(a shape.Agent) bool {
+			return a.State == "online" && slices.ContainsFunc(a.EngineAdapters, func(e string) bool {
+				return cmp.Or(engine, e) == e && slices.Contains(a.Capabilities[e], "submit_task")
+			})
+		})
+		if len(able) == 1 {
+			return able[0].V.ID, nil
+		}
+	}
+	return s.theAgent(ctx, named)
+}
+
+// showQueued prints the task that a completed command has queued.
+func (o *options) showQueued(c record[shape.Command], task newTask) error {
+	var result struct {
+		Engine string `json:"engine"`
+		TaskID string `json:"task_id"`
+	}
+	_ = json.Unmarshal(c.V.Result, &result) // agents may answer with anything
+	ref := taskRef{cmp.Or(result.Engine, task.engine), result.TaskID}
+	switch {
+	case o.json:
+		return o.out.document(field{"engine", orNull(ref.engine)}, field{"task_id", orNull(ref.taskID)}, field{"command", c})
+	case c.V.Status != "completed":
+	case ref.taskID == "":
+		o.out.text("%s is queued; the agent did not report its id", oneLine(task.name))
+	default:
+		o.out.text("%s", oneLine(ref.String()))
+		o.out.say("%s is queued; `signalbox tasks show %s` shows it once a worker has it", oneLine(task.name), oneLine(ref.String()))
+	}
+	return nil
+}
+
+func (o *options) completeRegisteredTasks(cmd *cobra.Command, _ []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+	defer cancel()
+	var all []shape.RegisteredTask
+	if s, err := o.newScope(ctx); err == nil && s.get(ctx, s.path("registered-tasks"), nil, &all) == nil {
+		for _, t := range all {
+			if strings.HasPrefix(t.Name, prefix) {
+				names = append(names, oneLine(t.Name))
+			}
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
