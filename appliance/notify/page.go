@@ -31,7 +31,7 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one(in+"/workers", "worker_id")
 	case QueueUnserved:
 		return in + "/queues"
-	case FireBuffered, FireExpired, CircuitBreaker:
+	case FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue:
 		if data["fire_id"] != "" {
 			return one(in+"/fires", "fire_id")
 		}
