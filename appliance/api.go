@@ -35,10 +35,9 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 		Clock:             b.clock,
 		Log:               b.logOf("api"),
 	})
-	table := s.api.Client()
 	return plane{
 		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
-			needed := table.BodyLimit(r)
+			needed := s.api.Client().BodyLimit(r)
 			return b.bodyOfAtLeast(needed, "set server.max_payload_size above that to allow more"), needed > 0
 		},
 		routes:      func(r router) { s.api.Routes(r.unguarded) },

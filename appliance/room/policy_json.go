@@ -16,16 +16,17 @@ import (
 const (
 	maxPolicyRules = 100
 	maxPolicyIDs   = 1000 // of one selector
-	maxPolicyBytes = 1 << 20
+	// maxPolicyValues bounds the parser's memory. A policy within the other limits has fewer.
+	maxPolicyValues = 1 << 20
 )
 
 // ParsePolicy reads an addressing policy as it arrives: null, or {"rules": [...]} (rooms D.8). Whatever a reader could take
 // for a restriction must be one: unknown fields, fields given twice and values of another type are Invalid, and the
 // error names the place. null gives nil.
 func ParsePolicy(b []byte) (*Policy, error) {
-	doc, err := rawjson.ParseAtMost(b, maxPolicyBytes)
+	doc, err := rawjson.ParseAtMost(b, maxPolicyValues)
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "must be JSON of at most %d bytes", maxPolicyBytes).At("policy")
+		return nil, fault.Wrap(fault.Invalid, err, "must be valid JSON with at most %d values", maxPolicyValues).At("policy")
 	}
 	defer doc.Release()
 	root := doc.Root()

@@ -209,3 +209,16 @@ func FuzzParsePolicy(f *testing.F) {
 		}
 	})
 }
+
+// A policy is bounded by its rules and ids, not by its bytes.
+func TestALargePolicyIsAccepted(t *testing.T) {
+	ids := make([]string, maxPolicyIDs)
+	for i := range ids {
+		ids[i] = `"` + uuid.NewString() + `"`
+	}
+	rule := `{"users":[` + strings.Join(ids, ",") + `]}`
+	text := `{"rules":[` + strings.Repeat(rule+",", 29) + rule + `]}`
+	if p, err := ParsePolicy([]byte(text)); err != nil || len(p.Rules) != 30 || len(text) <= 1<<20 {
+		t.Errorf("%d bytes: %v", len(text), err)
+	}
+}

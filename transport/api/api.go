@@ -55,6 +55,7 @@ type API struct {
 	Services
 	lane    lane
 	openAPI func() ([]byte, error)
+	client  Client
 	opts    Options
 	epoch   string     // as cursors carry it
 	streams *places    // of streams and exports
@@ -79,6 +80,7 @@ func New(s Services, o Options) *API {
 	l := newLane()
 	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
 	a.openAPI = a.describeOnce()
+	a.client.table = sync.OnceValue(a.clientTable)
 	return a
 }
 

@@ -28,6 +28,8 @@ func (c *Client) BodyLimit(r *http.Request) int64 {
 	if !ok {
 		return 0
 	}
-	rt, _ := c.route(r.Method, path)
-	return rt.bodyLimit()
+	if rt, ok := c.route(r.Method, path); ok {
+		return rt.maxBody()
+	}
+	return 0
 }

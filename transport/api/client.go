@@ -27,7 +27,12 @@ type Client struct {
 
 type clientTable struct {
 	mux    *http.ServeMux
-	routes map[string]route // by pattern
+	routes map[string]clientRoute // by pattern
+}
+
+type clientRoute struct {
+	route
+	maxBody func() int64 // bodyLimit, computed once
 }
 
 type (
@@ -35,14 +40,14 @@ type (
 	outcomeKey struct{} // where a handler's error goes
 )
 
-// Client returns a client of these routes.
-func (a *API) Client() *Client { return &Client{table: sync.OnceValue(a.clientTable)} }
+// Client returns the client of these routes.
+func (a *API) Client() *Client { return &a.client }
 
 func (a *API) clientTable() clientTable {
-	c := clientTable{mux: http.NewServeMux(), routes: map[string]route{}}
+	c := clientTable{mux: http.NewServeMux(), routes: map[string]clientRoute{}}
 	for _, rt := range routes() {
 		pattern := rt.method + " " + Prefix + rt.path
-		c.routes[pattern] = rt
+		c.routes[pattern] = clientRoute{rt, sync.OnceValue(rt.bodyLimit)}
 		c.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			*r.Context().Value(outcomeKey{}).(*error) = a.answer(rt, w, r)
 		})
@@ -100,10 +105,10 @@ func (c *Client) Admits(who access.Principal, method, path string, project uuid.
 	return ok && !rt.local && rt.authorize(who, project) == nil
 }
 
-func (c *Client) route(method, path string) (route, bool) {
+func (c *Client) route(method, path string) (clientRoute, bool) {
 	target, err := url.ParseRequestURI(Prefix + path)
 	if err != nil {
-		return route{}, false
+		return clientRoute{}, false
 	}
 	table := c.table()
 	_, pattern := table.mux.Handler(&http.Request{Method: method, URL: target})

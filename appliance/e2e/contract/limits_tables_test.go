@@ -100,7 +100,6 @@ var lenientLimits = fieldTable{
 	{"POST /projects/{slug}/schedules", "source=1 timezone=1", "empty means the default"},
 	{"/schedules:", "source=64", "the import's source replaces that of a schedule"},
 	{"/inventory", "resource=160", "the daemon is offline, which is reported first"},
-	{"/policy", "policy", "the service limits the number of JSON values instead"},
 }
 
 // unboundedTexts say why a text states no limit.

@@ -10,7 +10,8 @@
 //	doc      a description
 //
 // min and max bound a number, the characters of a string or the items of a list. each bounds the characters of a list's strings,
-// eachbytes their bytes; bytes bounds a string or a whole JSON value. An int has 32 bits. Null counts as absent, except in a Nullable.
+// eachbytes their bytes; bytes bounds a string or a whole JSON value. A raw value without such a bound has reserve=N, its share
+// of the body limit in bytes. An int has 32 bits. Null counts as absent, except in a Nullable.
 // Problems are reported in the order of the fields, after unknown fields.
 package bind
 
@@ -41,6 +42,7 @@ type Rules struct {
 	Min, Max    *int64
 	Bytes, Each int64
 	EachBytes   int64
+	Reserve     int64
 	Enum        []string
 	Type        string
 	Nullable    bool
@@ -142,6 +144,8 @@ func parseRules(sf reflect.StructField, tags ...string) (r Rules) {
 				r.Each = n
 			case key == "eachbytes" && err == nil && tag == "limit":
 				r.EachBytes = n
+			case key == "reserve" && err == nil && tag == "limit":
+				r.Reserve = n
 			default:
 				panic(fmt.Sprintf("field %s: unknown rule %q in its %s tag", sf.Name, rule, tag))
 			}

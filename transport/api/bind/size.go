@@ -18,6 +18,8 @@ func MaxSize(t reflect.Type) (int64, error) { return maxSize(t, Rules{}) }
 
 func maxSize(t reflect.Type, r Rules) (int64, error) {
 	switch t = Elem(t); {
+	case r.Reserve > 0:
+		return r.Reserve, nil
 	case r.Bytes > 0:
 		return r.Bytes * int64(escapedByte), nil
 	case IsRaw(t), t.Kind() == reflect.Slice && r.Max == nil:

@@ -24,7 +24,7 @@ type NewRoomAgent struct {
 
 // SetAgentPolicy replaces the rules for who may address an agent.
 type SetAgentPolicy struct {
-	Policy json.RawMessage `json:"policy" limit:"required,nullable,type=object,bytes=1048576" doc:"null allows everybody"`
+	Policy json.RawMessage `json:"policy" limit:"required,nullable,type=object,reserve=6291456" doc:"null allows everybody"`
 }
 
 // RegistrationKeysQuery filters the list of registration keys.
