@@ -5,11 +5,15 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/term"
 )
 
 // mayMatchText lists the exceptions to TestNoCodeMatchesSentences, with reasons. A key is a path prefix or a quoted text.
@@ -41,6 +45,12 @@ var (
 		`Replace(All)?|NewReplacer)$|^regexp\.(Must)?Compile$|\.(Replace|(Match|Find|Replace)(All)?String\w*)$`)
 	errorText = regexp.MustCompile(`^fault\.Message\(|\.(Error\(\)|GetMessage\(\)|Msg)$`)
 	twoWords  = regexp.MustCompile(`[A-Za-z]{2} [a-z]{2}`)
+
+	templateAction   = regexp.MustCompile(`(?s)\{\{.*?\}\}`)
+	templateMatcher  = regexp.MustCompile(`\b(eq|ne|contains|has(Prefix|Suffix))\b`)
+	stringLiteral    = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+	warningCode      = regexp.MustCompile(`^[a-z]+(_[a-z]+)+$`)
+	writesWayReasons = regexp.MustCompile(`^(transport/(rsync|archivestream)/|appliance/archive/daemon/route_)`)
 )
 
 // textScope maps constants and local variables to their values. Constants of packages are keyed as "package.name".
@@ -162,6 +172,115 @@ func TestNoCodeMatchesSentences(t *testing.T) {
 	for key := range mayMatchText {
 		if !used[key] {
 			t.Errorf("the exception for %s is no longer needed", key)
+		}
+	}
+	t.Run("templates", checkTemplates)
+	t.Run("released table", func(t *testing.T) { checkReleasedTable(t, files) })
+	t.Run("literals", func(t *testing.T) { checkLiterals(t, files) })
+}
+
+// templateMatches returns the sentences that a template compares or searches.
+func templateMatches(source string) (found []string) {
+	for _, action := range templateAction.FindAllString(source, -1) {
+		for _, literal := range stringLiteral.FindAllString(action, -1) {
+			if twoWords.MatchString(literal) && templateMatcher.MatchString(stringLiteral.ReplaceAllString(action, "")) {
+				found = append(found, literal)
+			}
+		}
+	}
+	return found
+}
+
+func checkTemplates(t *testing.T) {
+	views, _ := filepath.Glob("../transport/console/view/*.html")
+	if len(views) == 0 {
+		t.Fatal("no templates found")
+	}
+	for _, name := range views {
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range templateMatches(string(source)) {
+			t.Errorf("%s matches %s; compare a code instead", name, text)
+		}
+	}
+}
+
+// releasedReaders lists the files that may call each function of term/released.go: those that read what an earlier version wrote.
+var releasedReaders = map[string][]string{
+	"term.UpdateWording": {"transport/console/archive_words.go", "transport/console/now.go"}, // stored errors and reasons
+	"term.WarningCodes":  {"appliance/archive/control/preflight/previews_sql.go", "appliance/archive/control/batch/agreed.go"},
+	"term.HasWarning":    {"appliance/archive/control/batch/agreed.go"},
+	"term.WaitReason":    {"commands/batches_show.go"}, // an older server's response
+}
+
+func checkReleasedTable(t *testing.T, files []goFile) {
+	table := files[slices.IndexFunc(files, func(f goFile) bool { return f.name == "appliance/term/released.go" })]
+	exported := map[string]bool{}
+	for _, decl := range table.syntax.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Name.IsExported() {
+			exported["term."+f.Name.Name] = true
+		}
+	}
+	written := map[string]bool{}
+	for _, f := range files {
+		ast.Inspect(f.syntax, func(n ast.Node) bool {
+			if e, ok := n.(*ast.SelectorExpr); ok {
+				if name := types.ExprString(e); exported[name] && !slices.Contains(releasedReaders[name], f.name) {
+					t.Errorf("%s uses %s, which is only for text of earlier versions", f.name, name)
+				}
+			}
+			return true
+		})
+		if f.pkg == "./appliance/archive/control/preflight" {
+			for _, text := range literals(f) {
+				written[text] = true
+			}
+		}
+	}
+	for _, text := range literals(table) {
+		if warningCode.MatchString(text) && !written[text] {
+			t.Errorf("no preview gives the code %s any more, but queued batches have stored it", text)
+		}
+	}
+}
+
+// checkLiterals keeps today's texts from being taken for released wording, or for markup by accident.
+func checkLiterals(t *testing.T, files []goFile) {
+	for _, f := range files {
+		for _, text := range literals(f) {
+			if matchesPackage("./appliance/archive/...", f.pkg) && term.UpdateWording(text) != text {
+				t.Errorf("%s: write %q", f.name, term.UpdateWording(text))
+			}
+			if writesWayReasons.MatchString(f.name) && term.NameDaemons(text, "", "") != text {
+				t.Errorf("%s: a daemon's name would be put into %q; if that is meant, use term.TheSource, TheTarget or ThisDaemon", f.name, text)
+			}
+		}
+	}
+}
+
+func literals(f goFile) (texts []string) {
+	ast.Inspect(f.syntax, func(n ast.Node) bool {
+		if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
+			text, _ := strconv.Unquote(l.Value)
+			texts = append(texts, text)
+		}
+		return true
+	})
+	return texts
+}
+
+func TestMatchesInTemplatesAreFound(t *testing.T) {
+	t.Parallel()
+	for source, want := range map[string]bool{
+		`{{if eq .Why "it is next"}}`:                             true,
+		`{{with and .A (hasSuffix .Why "try again")}}`:            true,
+		`{{if ne .Code "by_digests"}}not by "its digests"{{end}}`: false,
+		`{{template "empty" "No eq or ne here"}}`:                 false,
+	} {
+		if got := templateMatches(source); (len(got) > 0) != want {
+			t.Errorf("%s: found %q", source, got)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/term"
 )
 
 // Word is a value of the schema as people and programs outside of the protocol read it: in lower case, without the prefix of
@@ -40,4 +41,22 @@ func TimeText(at, now time.Time) string {
 		return "in " + human.RoundedSpan(-d)
 	}
 	return "now"
+}
+
+// TimePart is TimeText as a part of a sentence. A time in the past is marked with its age.
+func TimePart(at, now time.Time) term.Part {
+	p := term.Part{Text: TimeText(at, now)}
+	if d := now.Sub(at).Round(time.Second); d > 0 && !at.IsZero() {
+		p.Kind, p.Value = term.KindAge, d.String()
+	}
+	return p
+}
+
+// SincePart says since when a state has lasted: "since 2m5s ago".
+func SincePart(at, now time.Time) term.Part {
+	p := TimePart(at, now)
+	if p.Text = "since " + p.Text; p.Kind != "" {
+		p.Kind = term.KindSince
+	}
+	return p
 }

@@ -1,7 +1,7 @@
 // Package term lets the console and the command line present the server's sentences without depending on their wording.
 //
-// A [Sentence] gets its code and parts where it is made. Text that has neither, because it was stored or came from another
-// version, is recognised by the table in released.go.
+// A [Sentence] gets its code and parts where it is made. Text that must travel as a plain string carries the markup of markup.go.
+// Only what earlier versions stored or send is recognised by its wording, in released.go.
 package term
 
 import (
@@ -30,6 +30,8 @@ const (
 	KindStep          = "step"           // Value is the step
 	KindDaemonCommand = "daemon_command" // Value is the command's kind
 	KindCommandLine   = "command_line"   // Value is the command, as "jobs retry", and ID its first argument
+	KindAge           = "age"            // Value is the time since an event, as "3m2s"
+	KindSince         = "since"          // Value is how long a state has lasted
 	KindAside         = "aside"          // a detail that a short form omits
 )
 
@@ -57,7 +59,7 @@ const (
 	CodeNextRuns = "next_runs" // how an ambiguous expression is read, with the resulting runs
 )
 
-// The codes of a preview's warnings.
+// The codes of the warnings of a preview that pages treat specially.
 const (
 	CodeByDigests = "by_digests"
 	CodeLeftOut   = "left_out"
@@ -127,6 +129,11 @@ func (l *Sentences) Add(texts ...string) {
 
 // AddAs appends a sentence with a code.
 func (l *Sentences) AddAs(code, text string) { *l = append(*l, Plain(text).As(code)) }
+
+// Addf appends a formatted sentence with a code.
+func (l *Sentences) Addf(code, format string, args ...any) {
+	l.AddAs(code, fmt.Sprintf(format, args...))
+}
 
 // Texts returns the text of each sentence; never nil.
 func (l Sentences) Texts() []string { return l.each(Sentence.String) }

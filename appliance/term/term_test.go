@@ -3,6 +3,7 @@ package term
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestSayKeepsPartsApart(t *testing.T) {
@@ -14,24 +15,6 @@ func TestSayKeepsPartsApart(t *testing.T) {
 	}
 }
 
-func TestTheNameOfAFileGivesAWarningNoCode(t *testing.T) {
-	for warning, want := range map[string]string{byDigests: CodeByDigests, "1 entry" + leftOut + `nas: "pipe"`: CodeLeftOut,
-		`the name "a` + leftOut + `b" is taken`: "", `the name "` + byDigests + `" is taken`: ""} {
-		if got := WarningCodes([]string{warning}, nil)[0]; got != want {
-			t.Errorf("%q has the code %q, want %q", warning, got, want)
-		}
-	}
-}
-
-func TestStoredCodesDoNotDependOnWording(t *testing.T) {
-	var l Sentences
-	l.AddAs(CodeLeftOut, "1 entry is skipped")
-	l.Add(byDigests)
-	if got := WarningCodes(l.Texts(), l.Codes()); !slices.Equal(got, []string{CodeLeftOut, ""}) {
-		t.Errorf("codes %q", got)
-	}
-}
-
 func TestBriefOmitsAsides(t *testing.T) {
 	s := Say("no room%s", Aside("; it is tried again in 5s"))
 	if s.Brief() != "no room" || s.String() != "no room; it is tried again in 5s" || WaitReason(s.String()) != s.Brief() {
@@ -39,14 +22,36 @@ func TestBriefOmitsAsides(t *testing.T) {
 	}
 }
 
-func TestRewordedHintsKeepTheirValue(t *testing.T) {
-	for text, want := range map[string]string{
-		"(signalbox copies mend)":           Mend,
-		"(signalbox copies repair)":         Mend,
-		"`signalbox copies mend CONTENT`":   MendContent,
-		"`signalbox copies repair CONTENT`": MendContent,
-	} {
-		if parts := ParseStored("first " + text); len(parts) != 3 || parts[1] != (Part{Text: text, Kind: KindHint, Value: want}) {
+func TestWarningsWithoutACodeGetThatOfTheirWording(t *testing.T) {
+	const leftOut = "1 entry will be left out and will stay at daemon nas"
+	warnings := []string{leftOut + `: "pipe"`, `the name "` + leftOut + `" is odd`, leftOut, "3 symbolic links are left out"}
+	if got := WarningCodes(warnings, []string{"", "", "other"}); !slices.Equal(got, []string{CodeLeftOut, "", "other", "symlinks_left_out"}) {
+		t.Errorf("codes %q", got)
+	}
+}
+
+// These texts are in users' databases. If one fails, add it to releasedHints.
+func TestStoredHintsAreStillFound(t *testing.T) {
+	with := map[string]string{}
+	for _, hint := range Hints {
+		with[hint] = "!"
+	}
+	for _, text := range []string{" (--leave-out, leave_out)", "--copy", "--copy (policies.stage_methods: copy_sparse)", "--allow-library-links",
+		"--allow-unchecked", "DROP: --accept-drop --leave-stopped", "--leave-stopped", "--leave-stopped, activation LEAVE_STOPPED",
+		"--start starts it", "copy without --evict-after", "use signalbox jobs refresh with --evict-after", "with signalbox jobs evict",
+		" (signalbox jobs refresh)", "(signalbox jobs restore)", "(signalbox copies mend)", "(signalbox copies repair)", "(signalbox copies scrub)",
+		"`signalbox policies retry NAME`", "`signalbox copies mend CONTENT`", "`signalbox copies repair CONTENT`"} {
+		if got, want := ReplaceHints(UpdateWording(`"`+text+`" `+text), with), `"`+text+`" !`; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestTimeIsReadBack(t *testing.T) {
+	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	for _, d := range []time.Duration{0, time.Minute, -time.Millisecond, -time.Hour, 72 * time.Hour} {
+		text := Time(now.Add(d), now)
+		if parts := ParseMarkup(text); len(parts) != 3 || parts[1].Kind != KindTime || parts[1].Text != text {
 			t.Errorf("%s: %+v", text, parts)
 		}
 	}

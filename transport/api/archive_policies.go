@@ -207,7 +207,8 @@ func planPolicy(fresh bool) func(*API, *call, shape.PolicyPlanQuery) (shape.Poli
 }
 
 func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
-	out := shape.PolicyPlan{Policy: showArchivePolicy(v), Counts: map[string]int{}, Work: []shape.PolicyWork{}, Notes: plan.Notes}
+	out := shape.PolicyPlan{Policy: showArchivePolicy(v), Counts: map[string]int{}, Work: []shape.PolicyWork{}, Notes: plan.Notes.Texts(),
+		MarkedNotes: plan.Notes}
 	for _, verdict := range policy.Verdicts {
 		out.Counts[string(verdict)] = 0
 	}

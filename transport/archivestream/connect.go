@@ -10,6 +10,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon/work"
+	"signalbox/appliance/term"
 )
 
 // Waits of a source between two tries to reach the target or the relay. The longest is shorter than a target waits for it.
@@ -103,7 +104,7 @@ func (n *Node) connect(ctx, soon context.Context, route *pb.Route, side pb.Parti
 func (n *Node) relay(route *pb.Route) dialFunc {
 	return func(ctx context.Context) (net.Conn, error) {
 		if n.o.Relay == nil {
-			return nil, broken("this daemon uses no relay")
+			return nil, broken(term.ThisDaemon + " uses no relay")
 		}
 		return n.o.Relay(ctx, route.GetRouteId())
 	}
@@ -206,9 +207,9 @@ func (n *Node) take(soon context.Context, route *pb.Route) (*offer, error) {
 		case <-changed:
 		case <-soon.Done():
 			if addresses := route.GetTarget().GetPeer().GetAddresses(); len(addresses) > 0 {
-				return nil, broken("the source has not connected to %s", strings.Join(addresses, ", "))
+				return nil, broken(term.TheSource+" has not connected to %s", strings.Join(addresses, ", "))
 			}
-			return nil, broken("the target is not listening on any address")
+			return nil, broken(term.TheTarget + " is not listening on any address")
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/arrival"
+	"signalbox/appliance/term"
 )
 
 // What may wait between the reader and the writers: pieces for each writer, and full buffers for all. Smaller pieces have
@@ -192,7 +193,8 @@ func (f *filler) expected(h header) (*coming, error) {
 	}
 	switch file := f.dir.Files()[c.index]; {
 	case h.offset+int64(h.length) > file.Bytes, h.kind == kindEnd && h.offset != file.Bytes:
-		return nil, backend.Fail("MANIFEST_INVALID", "%s of the source does not have the %d bytes that the manifest says", file.Name, file.Bytes).
+		return nil, backend.Fail("MANIFEST_INVALID", "%s of "+term.TheSource+" does not have the %d bytes that the manifest says",
+			file.Name, file.Bytes).
 			With("path", file.Name)
 	case h.offset < c.at:
 		return nil, violation("bytes that have come before")

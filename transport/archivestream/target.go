@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/term"
 )
 
 // Way is one way on which a target gets streams from its sources.
@@ -25,8 +26,8 @@ var _ work.Carrier = (*Way)(nil)
 func (n *Node) Way(way pb.RouteWay) *Way { return &Way{n, way} }
 
 var wayNames = map[pb.RouteWay]string{
-	pb.RouteWay_ROUTE_WAY_TARGET_DIALS: "direct, the target calls",
-	pb.RouteWay_ROUTE_WAY_SOURCE_DIALS: "direct, the source calls",
+	pb.RouteWay_ROUTE_WAY_TARGET_DIALS: "direct, " + term.TheTarget + " calls",
+	pb.RouteWay_ROUTE_WAY_SOURCE_DIALS: "direct, " + term.TheSource + " calls",
 	pb.RouteWay_ROUTE_WAY_RELAYED:      "relayed",
 }
 
@@ -163,7 +164,7 @@ func (in *inbox) read(name string, limit int64, content *[]byte) error {
 		case h.kind != kindData && h.kind != kindEnd:
 			return in.unexpected(h)
 		case end > limit:
-			return backend.Fail("MANIFEST_INVALID", "%s of the source is larger than %d bytes", name, limit)
+			return backend.Fail("MANIFEST_INVALID", "%s of "+term.TheSource+" is larger than %d bytes", name, limit)
 		case h.file != file || h.offset != have: // text has no holes, so memory grows only with what is sent
 			return violation("a part of %s that does not follow the last", name)
 		case h.kind == kindEnd:

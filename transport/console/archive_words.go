@@ -35,47 +35,16 @@ var pageTerms = map[string]string{
 	term.ByEviction:         "on the Copies page",
 	term.Refresh:            "",
 	term.Restore:            "(“Restore” on its page)",
-	term.Mend:               "(“Preview repair” on the Copies page)",
+	term.Repair:             "(“Preview repair” on the Copies page)",
 	term.Scrub:              "(“Scrub now” on the Copies page)",
 	term.RetryPolicy:        "“Try again”",
-	term.MendContent:        "“Preview repair” on its page",
+	term.RepairContent:      "“Preview repair” on its page",
 }
 
 func inQuotes(label string) string { return "“" + label + "”" }
 
-// serverNames replaces the name that the server has in the daemons' protocol.
-var serverNames = map[string]string{"control": "the server", "Control": "The server"}
-
-func sayServer(text string) string {
-	parts := term.ParseStored(text)
-	for i, p := range parts {
-		if p.Kind == term.KindServer {
-			parts[i].Text = serverNames[p.Value]
-		}
-	}
-	return term.Sentence{Parts: parts}.String()
-}
-
-// inPageTerms puts a stored sentence about the archive in the console's words.
-func inPageTerms(x any) string {
-	if daemon, ok := term.RequiredCopy(plain(x)); ok {
-		return "there must be a copy on " + daemon // as a sentence, it would give the daemon's name a capital
-	}
-	parts := term.ParseStored(plain(x))
-	for i, p := range parts {
-		switch p.Kind {
-		case term.KindHint:
-			if label, ok := pageTerms[p.Value]; ok {
-				parts[i].Text = label
-			}
-		case term.KindServer:
-			parts[i].Text = serverNames[p.Value]
-		case term.KindAge, term.KindSince:
-			parts[i].Text = roughAge(p)
-		}
-	}
-	return term.Sentence{Parts: parts}.String()
-}
+// inPageTerms puts a text about the archive, which an earlier version may have stored, in the console's words.
+func inPageTerms(x any) string { return term.ReplaceHints(term.UpdateWording(plain(x)), pageTerms) }
 
 // roughAge drops the seconds of a long time, which would also change a live page at every render.
 func roughAge(p term.Part) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -19,8 +20,6 @@ func TestSentencesOfTheArchiveInThePagesTerms(t *testing.T) {
 		"Control does not know this job":                       "The server does not know this job",
 		"version control/a is rotten at control":               "version control/a is rotten at control",
 		"nas must have a copy":                                 "there must be a copy on nas",
-		"Nothing has moved since 3m2s ago.":                    "Nothing has moved for 3 min.",
-		"last seen 26h0m9s ago, asked 7s ago":                  "last seen 26 h ago, asked 7 s ago",
 		"job " + id + " has it; `signalbox x job " + id + "`":  "job [" + id + "] has it; {signalbox x job " + id + "}",
 	} {
 		got := ""
@@ -73,22 +72,9 @@ func TestNoPreviewNamesAFlagOrACommand(t *testing.T) {
 			t.Errorf("%q must take its flag or command from package term", text)
 		}
 	}
-	for _, text := range literalsIn(t, "../term/released.go") {
-		if forTerminal.MatchString(inPageTerms(text)) {
+	for _, text := range term.Hints {
+		if _, ok := pageTerms[text]; !ok {
 			t.Errorf("pageTerms lacks %q", text)
-		}
-	}
-}
-
-// The sentences about jobs are read from their source too: most need a daemon and the server to disagree.
-func TestNoJobSpeaksOfControl(t *testing.T) {
-	t.Parallel()
-	control := regexp.MustCompile(`(^| )[Cc]ontrol\b`)
-	for _, part := range []string{"job", "decide", "preflight", "inventory", "command"} {
-		for _, text := range literalsIn(t, "control/"+part+"/*.go") {
-			if strings.Contains(text, " ") && !strings.Contains(text, "control char") && control.MatchString(inPageTerms(text)) {
-				t.Errorf("%s: ParseStored does not find it in %q", part, text)
-			}
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -83,7 +84,7 @@ func (v *visit) concernLines(a shape.Attention) concernLines {
 // sayServer rewords what the archive tells of a job or a route. The other details may be a user's text.
 func (l *concernLine) sayServer() {
 	if of := plain(l.Of); l.Detail != nil && (of == "job" || of == "route") {
-		l.Detail = new(sayServer(*l.Detail))
+		l.Detail = new(term.UpdateWording(*l.Detail))
 	}
 }
 

@@ -102,6 +102,10 @@ func policyPage(v *visit) (*page, error) {
 	if slices.ContainsFunc(plan.Items, lost) {
 		remedies = append(remedies, action{Label: "Forget lost content…", URL: here + "/forget"})
 	}
+	var notes []string
+	for _, note := range plan.MarkedNotes {
+		notes = append(notes, inPageWords(note))
+	}
 	return &page{View: "policy", Title: p.Name, State: p.Status(), Lead: sentence(p.Text), Live: true, Actions: v.ifOperates(actions...),
 		Tabs:   v.countTabs("verdict", []string{"unmet", "due", "waiting", "met"}, func(verdict string) int { return plan.Counts[verdict] }),
 		Crumbs: []link{{Label: "Policies", URL: v.url("policies")}}, CLI: cli(withFlags("policies show "+p.ID, "verdict", v.value("verdict"))...),
@@ -110,7 +114,7 @@ func policyPage(v *visit) (*page, error) {
 			Work, Notes []string
 			Remedies    []action
 			Rows        list[shape.PolicyDecision]
-		}{p, policyWork(plan), plan.Notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
+		}{p, policyWork(plan), notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
 }
 
 // lost reports content of which a policy knows no sound copy.

@@ -88,6 +88,8 @@ func inPageWords(s term.Sentence) string {
 		switch {
 		case p.Kind == "": // it may pass on what is stored
 			text = inPageTerms(text)
+		case p.Kind == term.KindAge, p.Kind == term.KindSince:
+			text = roughAge(p)
 		case p.Kind == term.KindServer && i == 0:
 			text = "The server"
 		case p.Kind == term.KindServer:

@@ -10,9 +10,10 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/term"
 )
 
-const unreached = "the target cannot reach an ssh server at {address}; check the name, the port and the firewall"
+const unreached = term.TheTarget + " cannot reach an ssh server at {address}; check the name, the port and the firewall"
 
 // causes are what rsync, rrsync and ssh say, and what that means. Exit codes tell too little: every trouble of ssh is 255.
 // The first that fits counts.
@@ -25,9 +26,9 @@ var causes = []struct {
 		"{address} has another host key than the route has pinned; if it was changed on purpose, create the route again with the new " +
 			"--ssh-host-key"},
 	{regexp.MustCompile(`Load key|no such identity`), "PERMISSION_DENIED",
-		"ssh cannot use the key {key}; `signalbox daemon check` at the target says why"},
+		"ssh cannot use the key {key}; `signalbox daemon check` at " + term.TheTarget + " says why"},
 	{regexp.MustCompile(`Permission denied \([a-z]|Too many authentication failures`), "PERMISSION_DENIED",
-		"{address} refuses the login of {user} with the key {key}; put the line that `signalbox daemon check` prints at the target into " +
+		"{address} refuses the login of {user} with the key {key}; put the line that `signalbox daemon check` prints at " + term.TheTarget + " into " +
 			"that user's ~/.ssh/authorized_keys"},
 	{regexp.MustCompile(`Could not resolve hostname|connect to host|during banner exchange|kex_exchange_identification`), "UNAVAILABLE", unreached},
 	{regexp.MustCompile(`rsync: (command )?not found|command not found: r?rsync|rsync: No such file`), "UNSUPPORTED",
@@ -36,15 +37,15 @@ var causes = []struct {
 		"something other than rsync responds at {address}; {user} needs a shell that prints nothing at login, such as /bin/sh, not nologin"},
 	{regexp.MustCompile(`write-only server|Another instance of rrsync`), "UNAVAILABLE",
 		"rrsync at {address} refuses; start it as `rrsync -ro` in authorized_keys"},
-	{regexp.MustCompile(`No space left on device|Disk quota exceeded`), "NO_SPACE", "the target's disk is full; free some space in its " +
+	{regexp.MustCompile(`No space left on device|Disk quota exceeded`), "NO_SPACE", term.TheTarget + "'s disk is full; free some space in its " +
 		"receive root"},
 	{regexp.MustCompile(`File too large`), "FILESYSTEM_LIMIT", "the file system of the receive root cannot hold a file of this size"},
 	{regexp.MustCompile(`(?i)\[(receiver|generator)\] (write|open|close|mkstemp|ftruncate|recv_generator).* failed.*\((5|13|30)\)|(write|close) failed on`),
 		"WRITE_ERROR", "rsync cannot write to the receive root; check its disk"},
 	{regexp.MustCompile(`Permission denied`), "PERMISSION_DENIED",
-		"{user} may not read the outbox at {address}; log in as the user that the source's daemon runs as"},
+		"{user} may not read the outbox at {address}; log in as the user that " + term.TheSource + "'s daemon runs as"},
 	{regexp.MustCompile(`No such file or directory|Restricted directory does not exist`), "UNAVAILABLE",
-		"the key {key} does not lead to the source's outbox at {address}; name that directory after `rrsync -ro` in authorized_keys or, " +
+		"the key {key} does not lead to " + term.TheSource + "'s outbox at {address}; name that directory after `rrsync -ro` in authorized_keys or, " +
 			"for a key that is not confined, as outbox of the [[ssh_key]], and check that it is mounted"},
 	{regexp.MustCompile(`Input/output error|read errors mapping`), "READ_ERROR", "rsync at {address} cannot read the outbox; check its disk"},
 }
@@ -52,7 +53,7 @@ var causes = []struct {
 // explain makes an error for a person of a run that failed.
 func explain(login *pb.RsyncEndpoint, key Key, said string, err error) error {
 	if _, ran := errors.AsType[*exec.ExitError](err); !ran && !errors.Is(err, exec.ErrWaitDelay) {
-		return backend.Fail("UNAVAILABLE", "the target cannot start rsync: %v", err)
+		return backend.Fail("UNAVAILABLE", term.TheTarget+" cannot start rsync: %v", err)
 	}
 	lines := strings.FieldsFunc(said, func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, c := range causes {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+
+	"signalbox/appliance/term"
 )
 
 // Generate makes a key without a passphrase in the key's file, which must not exist.
@@ -39,9 +41,9 @@ func (k Key) AuthorizedLine(ctx context.Context) (string, error) {
 // Instruction tells a person what to do with the key's line.
 func (k Key) Instruction(line string) string {
 	if k.Outbox != "" {
-		return "add to ~/.ssh/authorized_keys at the source: " + line
+		return "add to ~/.ssh/authorized_keys at " + term.TheSource + ": " + line
 	}
-	return "add to ~/.ssh/authorized_keys at the source, with its outbox root for OUTBOX: " + line
+	return "add to ~/.ssh/authorized_keys at " + term.TheSource + ", with its outbox root for OUTBOX: " + line
 }
 
 func keygen(ctx context.Context, args ...string) (string, error) {

@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/term"
 )
 
 // connectTimeout is the ConnectTimeout of sshConfig.
@@ -30,7 +31,8 @@ func paced(ctx context.Context, login *pb.RsyncEndpoint, limit *copyfile.Bucket)
 	}
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
-		return nil, nil, backend.Fail("UNAVAILABLE", "the target needs a port on loopback to keep rsync to its limit: %v", errors.Join(err, server.Close()))
+		return nil, nil, backend.Fail("UNAVAILABLE", term.TheTarget+" needs a port on loopback to keep rsync to its limit: %v",
+			errors.Join(err, server.Close()))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var passing sync.WaitGroup

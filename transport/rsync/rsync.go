@@ -22,6 +22,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/term"
 )
 
 // Key is a private key of this machine, which routes name.
@@ -79,7 +80,7 @@ func (c *Client) Pull(ctx context.Context, p Pull) error {
 		return backend.Fail("INVALID_ARGUMENT", "the route's ssh login: %v", err)
 	}
 	if err := Installed(); err != nil {
-		return backend.Fail("UNSUPPORTED", "at the target %v", err)
+		return backend.Fail("UNSUPPORTED", "at "+term.TheTarget+" %v", err)
 	}
 	key, err := c.key(p.Login.GetKeyRef())
 	if err != nil {
@@ -122,11 +123,11 @@ func (c *Client) key(name string) (Key, error) {
 	}
 	switch {
 	case len(names) == 0:
-		return Key{}, backend.Fail("NOT_FOUND", "the target has no ssh key: add an [[ssh_key]] to its configuration and restart it")
+		return Key{}, backend.Fail("NOT_FOUND", term.TheTarget+" has no ssh key: add an [[ssh_key]] to its configuration and restart it")
 	case name == "":
-		return Key{}, backend.Fail("NOT_FOUND", "the target has the ssh keys %s: name one with --ssh-key", strings.Join(names, ", "))
+		return Key{}, backend.Fail("NOT_FOUND", term.TheTarget+" has the ssh keys %s: name one with --ssh-key", strings.Join(names, ", "))
 	}
-	return Key{}, backend.Fail("NOT_FOUND", "the target has no ssh key %q, only %s", name, strings.Join(names, ", "))
+	return Key{}, backend.Fail("NOT_FOUND", term.TheTarget+" has no ssh key %q, only %s", name, strings.Join(names, ", "))
 }
 
 // alias is the host as rsync and the pinned key name it.

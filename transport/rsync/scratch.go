@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/term"
 )
 
 // scratch makes a directory for one run. The first call waits for the rsync of a killed daemon, which may write for a moment
@@ -64,5 +65,5 @@ func (c *Client) Close() {
 }
 
 func scratchFailed(err error) error {
-	return backend.Fail("UNAVAILABLE", "the target cannot use its data_dir for ssh: %v", err)
+	return backend.Fail("UNAVAILABLE", term.TheTarget+" cannot use its data_dir for ssh: %v", err)
 }

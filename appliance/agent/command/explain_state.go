@@ -8,7 +8,6 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/term"
 )
@@ -249,13 +248,7 @@ func lostFrame(d *Delivery) string {
 func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 
 // when writes a time with its distance from now.
-func (e *explanation) when(t time.Time) string {
-	d := t.Sub(e.now)
-	if d >= 0 {
-		return rawjson.FormatTime(t) + " (in " + human.Span(d) + ")"
-	}
-	return rawjson.FormatTime(t) + " (" + human.Span(-d) + " ago)"
-}
+func (e *explanation) when(t time.Time) string { return term.Time(t, e.now) }
 
 // because turns a recorded reason into the end of a sentence.
 func because(reason *string) string {

@@ -273,12 +273,7 @@ func latency(f Fire) string {
 }
 
 // when writes a time with its distance from now.
-func when(now, t time.Time) string {
-	if d := t.Sub(now); d >= 0 {
-		return rawjson.FormatTime(t) + " (in " + human.Span(d) + ")"
-	}
-	return rawjson.FormatTime(t) + " (" + human.Span(now.Sub(t)) + " ago)"
-}
+func when(now, t time.Time) string { return term.Time(t, now) }
 
 // because turns a recorded reason into the end of a sentence.
 func because(reason *string) string {

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/term"
 )
 
 // Share is where this machine sees the outbox of another one.
@@ -86,7 +87,7 @@ func (k *sharedDirectory) checkShare(r *pb.Route) *pb.ErrorDetail {
 	if k.share(r) == nil {
 		marker := archive.SharedMarker(r)
 		return valid.Detail(pb.ErrorCode_ERROR_CODE_PATH_UNMAPPED,
-			fmt.Sprintf("this daemon has no path for the shared outbox %q: add a [[shared]] entry with this marker", marker), "marker", marker)
+			fmt.Sprintf(term.ThisDaemon+" has no path for the shared outbox %q: add a [[shared]] entry with this marker", marker), "marker", marker)
 	}
 	return nil
 }
@@ -228,7 +229,7 @@ func (k *sharedDirectory) Fetch(_ context.Context, r *pb.Route) ([]byte, error) 
 	}
 	text, err := dir.ReadFile(probeName(r), layout.MaxProbe)
 	if beneath.IsNotFound(err) {
-		return nil, backend.Fail("UNAVAILABLE", "the source's probe file is not in the shared outbox %q", share.Marker)
+		return nil, backend.Fail("UNAVAILABLE", term.TheSource+"'s probe file is not in the shared outbox %q", share.Marker)
 	}
 	return text, err
 }

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -138,9 +139,9 @@ func (k *withWays) fetch(ctx context.Context, p RouteProbe, way pb.RouteWay, wor
 	case way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY:
 		text, err = k.fetchShared(ctx, p.Route)
 	case way == pb.RouteWay_ROUTE_WAY_SOURCE_DIALS && len(p.Route.GetTarget().GetPeer().GetAddresses()) == 0:
-		err = backend.Fail("UNAVAILABLE", "the target is not listening on any address") // so there is no call to wait for
+		err = backend.Fail("UNAVAILABLE", term.TheTarget+" is not listening on any address") // so there is no call to wait for
 	case w == nil:
-		err = backend.Fail("UNSUPPORTED", "this daemon does not support this transport")
+		err = backend.Fail("UNSUPPORTED", term.ThisDaemon+" does not support this transport")
 	case way == pb.RouteWay_ROUTE_WAY_RSYNC_SSH:
 		text, err = k.fetchByLogin(ctx, p, w)
 	default:
@@ -216,7 +217,7 @@ func (d *Daemon) Outbox(ctx context.Context, routeID, jobID string) (*beneath.Ro
 		return nil, err
 	}
 	if side != pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE {
-		return nil, backend.Fail("PERMISSION_DENIED", "daemon %s is not the source of this route", d.o.Name)
+		return nil, backend.Fail("PERMISSION_DENIED", "daemon %s is not "+term.TheSource+" of this route", d.o.Name)
 	}
 	if jobID != "" {
 		var job JobRow

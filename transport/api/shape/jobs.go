@@ -298,7 +298,7 @@ type Preview struct {
 	State        string            `json:"state" doc:"running, passed or failed"`
 	Summary      preflight.Summary `json:"summary" doc:"shares_bytes means that both sides would be links to the same data"`
 	Warnings     []string          `json:"warnings"`
-	WarningCodes []string          `json:"warning_codes" doc:"One for each warning, such as by_digests or left_out; most are empty"`
+	WarningCodes []string          `json:"warning_codes" doc:"One for each warning, such as by_digests or left_out"`
 	Error        *ArchiveError     `json:"error"`
 	Started      bool              `json:"started"` // a job was made of it
 	JobID        *string           `json:"job_id" doc:"The job that was started from it"`

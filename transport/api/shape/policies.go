@@ -1,5 +1,7 @@
 package shape
 
+import "signalbox/appliance/term"
+
 // PolicyPlace is a daemon that gets copies.
 type PolicyPlace struct {
 	Daemon UUID   `json:"daemon" check:"required"`
@@ -97,10 +99,11 @@ type PolicyWork struct {
 
 // PolicyPlan is what a policy would do now, with a page of its decisions.
 type PolicyPlan struct {
-	Policy     ArchivePolicy    `json:"policy"`
-	Counts     map[string]int   `json:"counts" doc:"By verdict"`
-	Work       []PolicyWork     `json:"work"`
-	Notes      []string         `json:"notes"`
-	Items      []PolicyDecision `json:"items"`
-	NextCursor *string          `json:"next_cursor"`
+	Policy      ArchivePolicy    `json:"policy"`
+	Counts      map[string]int   `json:"counts" doc:"By verdict"`
+	Work        []PolicyWork     `json:"work"`
+	Notes       []string         `json:"notes"`
+	MarkedNotes []term.Sentence  `json:"marked_notes,omitempty" doc:"The notes in parts"`
+	Items       []PolicyDecision `json:"items"`
+	NextCursor  *string          `json:"next_cursor"`
 }

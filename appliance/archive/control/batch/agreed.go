@@ -25,7 +25,7 @@ type Agreed struct {
 	Needs     []preflight.Need `json:"needs,omitempty"`
 	Warnings  []string         `json:"warnings,omitempty"`
 
-	WarningCodes []string `json:"warning_codes,omitempty"` // absent in rows of older versions
+	WarningCodes []string `json:"warning_codes,omitempty"` // absent or empty in rows of older versions
 }
 
 func agreedOf(p *preflight.Preview) Agreed {
@@ -52,20 +52,20 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 	case fresh.LeftOut > a.LeftOut || fresh.Dropped > a.Dropped:
 		return "more would be left out"
 	}
-	for _, w := range fresh.Warnings {
-		if !slices.ContainsFunc(a.Warnings, func(old string) bool { return gist(old) == gist(w) }) {
-			return "there is a new warning: " + w
+	for i, code := range fresh.WarningCodes {
+		if !term.HasWarning(a.Warnings, a.WarningCodes, code) {
+			return "there is a new warning: " + fresh.Warnings[i]
 		}
 	}
 	return ""
 }
 
-// gist is a warning without its numbers and the names that it quotes or lists. Stored previews are compared by it, so
-// rewording a warning before its first colon stops the items that were queued before the upgrade.
-func gist(warning string) string {
+// gist is a refusal without its numbers and the names that it quotes or lists. It only folds the like lines of one preview, which
+// may quote any daemon's errors; nothing is decided by it.
+func gist(refusal string) string {
 	var b strings.Builder
 	quoted, escaped := false, false
-	for _, r := range warning {
+	for _, r := range refusal {
 		switch {
 		case escaped:
 			escaped = false
@@ -111,7 +111,7 @@ type Remark struct {
 	Items int    `json:"items"`
 	First string `json:"first"`
 	Text  string `json:"text"`
-	Code  string `json:"code,omitempty"` // of a warning that has one
+	Code  string `json:"code,omitempty"` // of a warning
 	key   string
 }
 
@@ -155,7 +155,7 @@ func sum(items []Item, queued map[string]uint64) Sums {
 		}
 		s.Files, s.Carried, s.Trashed = s.Files+a.Files, s.Carried+a.Carried, s.Trashed+a.Trashed
 		for i, code := range term.WarningCodes(a.Warnings, a.WarningCodes) {
-			s.Warnings = remark(s.Warnings, gist(a.Warnings[i]), it.Name, a.Warnings[i], code)
+			s.Warnings = remark(s.Warnings, code, it.Name, a.Warnings[i], code)
 		}
 		for _, n := range a.Needs {
 			if n.Bytes == 0 {

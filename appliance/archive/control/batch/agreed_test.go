@@ -9,24 +9,31 @@ import (
 )
 
 func TestAFreshPreviewMustStayWithinTheAgreedOne(t *testing.T) {
-	agreed := Agreed{SourceRev: "s", TargetRev: "t", Files: 3, Carried: 100, Warnings: []string{`2 files of "a: b" have holes: x, y`}}
+	agreed := Agreed{SourceRev: "s", TargetRev: "t", Files: 3, Carried: 100,
+		Warnings:     []string{"2 files have holes", "daemon attic may be unable to write into directories of another user"},
+		WarningCodes: []string{"holes_lost", ""}} // the second was stored by a version that gave it no code
+	warns := func(code, text string) func(*Agreed) {
+		return func(a *Agreed) { a.WarningCodes, a.Warnings = []string{code}, []string{text} }
+	}
 	for _, c := range []struct {
 		change  func(*Agreed)
 		refresh bool
 		want    string
 	}{
 		{func(*Agreed) {}, true, ""},
-		{func(a *Agreed) { a.Carried, a.TargetRev, a.Warnings = 50, "more", nil }, false, ""},
-		{func(a *Agreed) { a.Warnings = []string{`1 files of "a: b" have holes: x`} }, false, ""},
+		{func(a *Agreed) { a.Carried, a.TargetRev = 50, "more" }, false, ""},
+		{warns("holes_lost", "1 sparse file is filled with zeros"), false, ""},
+		{warns("target_directory_closed", "some directories are read-only"), false, ""},
 		{func(a *Agreed) { a.SourceRev = "other" }, false, "changed at the source"},
 		{func(a *Agreed) { a.TargetRev = "other" }, true, "to be refreshed has changed"},
 		{func(a *Agreed) { a.Trashed = 1 }, true, "to be refreshed has changed"},
 		{func(a *Agreed) { a.Files = 4 }, false, "4 files, not 3"},
 		{func(a *Agreed) { a.Carried = 101 }, false, "101 B, not 100 B"},
 		{func(a *Agreed) { a.LeftOut = 1 }, false, "left out"},
-		{func(a *Agreed) { a.Warnings = []string{`2 files of "a: b" are linked`} }, false, "new warning"},
+		{warns("shares_bytes", "2 files have holes"), false, "new warning"},
 	} {
 		fresh := agreed
+		fresh.Warnings, fresh.WarningCodes = nil, nil
 		c.change(&fresh)
 		if got := agreed.exceeded(fresh, c.refresh); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %q, want %q", fresh, got, c.want)

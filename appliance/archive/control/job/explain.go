@@ -83,11 +83,11 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		if behind, until, ok := jt.awaitsSourceClock(d); ok {
 			x.Summary, x.waitsFor = term.Say("Step %s waits for the clock of daemon %s.", step, jt.peers[j.SourceNo].Name), "time"
 			x.say("That clock is %s behind the server's, or the server's is ahead. By the daemon's the retention ends %s.",
-				human.RoundedSpan(behind), archive.TimeText(until, now))
+				human.RoundedSpan(behind), archive.TimePart(until, now))
 		} else if j.State == stateStalled {
 			x.Summary = term.Say("Step %s makes no progress.", step)
 			if !j.MovedAt.IsZero() {
-				x.say("No byte or file counter has moved since %s.", archive.TimeText(j.MovedAt, now))
+				x.say("No byte or file counter has moved %s.", archive.SincePart(j.MovedAt, now))
 			}
 		}
 	case stateWaiting:
@@ -151,7 +151,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		case isTerminal(j.State) && !s.Peer.Online:
 			x.say("Daemon %s does not know yet that the job has ended: it is notified when it registers.", s.Peer.Name)
 		case !s.Peer.Online && !isTerminal(j.State):
-			x.sayAs(term.CodeOffline, "Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimeText(s.Peer.LastSeenAt, now))
+			x.sayAs(term.CodeOffline, "Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimePart(s.Peer.LastSeenAt, now))
 		}
 	}
 	if why := j.Asked().Origin.Reason; why != "" {
@@ -216,7 +216,7 @@ func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 		x.sayAs(term.CodeWaitDetail, "%s.", strings.TrimSuffix(j.WaitDetail, "."))
 	}
 	if !j.RetryAt.IsZero() {
-		x.say("The next check is %s.", archive.TimeText(j.RetryAt, now))
+		x.say("The next check is %s.", archive.TimePart(j.RetryAt, now))
 	}
 	if j.Failures > 0 && j.Kept != statePreflight && d.Step != 0 {
 		step := d.Step
@@ -278,12 +278,12 @@ func (jt *jobTx) explainCommand(x *telling, c Sent, now time.Time) {
 		x.say("Command %s waits to be sent to daemon %s.", what, name)
 	case c.State == command.Sent:
 		x.say("Command %s (%s) was sent to daemon %s %s without a response, last %s.", what, c.ID, name, times(c.Attempts),
-			archive.TimeText(c.LastSentAt, now))
+			archive.TimePart(c.LastSentAt, now))
 	case c.State == command.Parked:
 		x.say("Command %s (%s) was sent to daemon %s %s, as often as allowed, last %s, without a response.", what, c.ID, name,
-			times(c.Attempts), archive.TimeText(c.LastSentAt, now))
+			times(c.Attempts), archive.TimePart(c.LastSentAt, now))
 	case c.State == command.Accepted && c.Lease == pb.LeaseState_LEASE_STATE_OPEN:
-		x.say("Daemon %s accepted %s %s and has not finished it.", name, what, archive.TimeText(c.AckedAt, now))
+		x.say("Daemon %s accepted %s %s and has not finished it.", name, what, archive.TimePart(c.AckedAt, now))
 	}
 }
 

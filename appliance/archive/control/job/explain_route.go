@@ -67,7 +67,7 @@ func (jt *jobTx) explainRoute(x *telling, d Detail) error {
 	}
 	if s := d.Standstill; s != nil && !s.Until.IsZero() {
 		x.Summary, x.waitsFor = term.Say("The job waits for the hours of its route."), "time"
-		x.say("The route transfers %s; it opens %s. What has arrived is kept.", s.hours, archive.TimeText(s.Until, jt.rtx.Now()))
+		x.say("The route transfers %s; it opens %s. What has arrived is kept.", s.hours, archive.TimePart(s.Until, jt.rtx.Now()))
 		x.NextAction = jt.does("Nothing: it continues automatically. To continue now: %s.",
 			"routes set", jt.routeID(d), "--hours always").As(term.CodeNothing)
 		return nil

@@ -54,8 +54,8 @@ type Decision struct {
 
 // Plan is what a policy would do now.
 type Plan struct {
-	Decisions []Decision // by verdict, then those with the fewest copies first
-	Notes     []string   // about the policy as a whole
+	Decisions []Decision     // by verdict, then those with the fewest copies first
+	Notes     term.Sentences // about the policy as a whole
 }
 
 const (
@@ -122,17 +122,17 @@ func (w *world) missed(key, name string) Decision {
 }
 
 // notes tell now what would otherwise show only when seeding is over, or never.
-func (pl *planner) notes(covered int) []string {
-	r, notes := &pl.p.Rule, []string{}
+func (pl *planner) notes(covered int) term.Sentences {
+	r, notes := &pl.p.Rule, term.Sentences{}
 	for _, m := range pl.daemonsOf(r) {
 		if at := pl.listed[m.No]; at.IsZero() {
-			notes = append(notes, fmt.Sprintf("daemon %s has not reported its inventory yet", m.Name))
+			notes = append(notes, term.Say("daemon %s has not reported its inventory yet", m.Name))
 		} else if !m.Online {
-			notes = append(notes, fmt.Sprintf("daemon %s is offline; its inventory is as of %s", m.Name, archive.TimeText(at, pl.now)))
+			notes = append(notes, term.Say("daemon %s is offline; its inventory is as of %s", m.Name, archive.TimePart(at, pl.now)))
 		}
 	}
 	if covered == 0 {
-		notes = append(notes, fmt.Sprintf("daemon %s lists nothing that matches", pl.nameOf(r.Source)))
+		notes = append(notes, term.Say("daemon %s lists nothing that matches", pl.nameOf(r.Source)))
 	}
 	if source := pl.machine(r.Source); source.No != 0 {
 		var listed []*pb.ResourceSummary
@@ -142,10 +142,10 @@ func (pl *planner) notes(covered int) []string {
 			}
 		}
 		u, tells := pl.unhashed[source.No]
-		notes = append(notes, r.Selection.Gaps(source.Name, tells, u, listed)...)
+		notes.Add(r.Selection.Gaps(source.Name, tells, u, listed)...)
 	}
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
-		notes = append(notes, fmt.Sprintf("no source can be evicted: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
+		notes = append(notes, term.Say("no source can be evicted: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
 	}
 	return notes
 }

@@ -298,7 +298,7 @@ func TestAPurgeIsJudgedAgain(t *testing.T) {
 
 func TestWhatIsNotHashedIsInThePlan(t *testing.T) {
 	s := newScene()
-	if notes := s.plan(s.policies[0]).Notes; len(notes) != 1 || !strings.Contains(notes[0], "box is too old") {
+	if notes := s.plan(s.policies[0]).Notes.Texts(); len(notes) != 1 || !strings.Contains(notes[0], "box is too old") {
 		t.Errorf("of a daemon that does not tell: %q", notes)
 	}
 	named := func(name string) *pb.ResourceSummary {
@@ -307,7 +307,7 @@ func TestWhatIsNotHashedIsInThePlan(t *testing.T) {
 	s.unhashed = map[int64]inventory.Unhashed{box: {Named: []*pb.ResourceSummary{named("finished"), named("other")}, Others: 3}}
 	plan := s.plan(s.policies[0])
 	if d := plan.Decisions; len(d) != 2 || d[1].Name != "finished" || d[1].Verdict != Waiting || !strings.Contains(d[1].Why, "not hashed") ||
-		len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "3 more resources") {
+		len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0].String(), "3 more resources") {
 		t.Errorf("%+v", plan)
 	}
 }

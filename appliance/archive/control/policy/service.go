@@ -141,7 +141,7 @@ func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, pla
 		return v, plan, err
 	}
 	plan = w.plan(p)
-	plan.Notes = append(append(plan.Notes, trash...), failures...)
+	plan.Notes.Add(append(trash, failures...)...)
 	return v, plan, nil
 }
 

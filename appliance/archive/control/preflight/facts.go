@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/term"
 )
 
 const (
@@ -112,8 +113,8 @@ type Facts struct {
 	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.
 	SourceReport, TargetReport *pb.CopyReport
 
-	copiesToMove bool     // copyToMove has changed the policies
-	unheld       []string // what carryState has left out, in sentences
+	copiesToMove bool           // copyToMove has changed the policies
+	unheld       term.Sentences // what carryState has left out
 
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source

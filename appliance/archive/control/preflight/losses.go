@@ -13,16 +13,17 @@ import (
 type tally []remark
 
 type remark struct {
+	code  string
 	text  string
 	count int
 	paths []string // the first ones
 }
 
-func (t *tally) add(s *File, format string, args ...any) {
+func (t *tally) add(s *File, code, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	i := slices.IndexFunc(*t, func(r remark) bool { return r.text == text })
 	if i < 0 {
-		i, *t = len(*t), append(*t, remark{text: text})
+		i, *t = len(*t), append(*t, remark{code: code, text: text})
 	}
 	r := &(*t)[i]
 	if r.count++; r.count <= 5 {
@@ -33,18 +34,21 @@ func (t *tally) add(s *File, format string, args ...any) {
 // losses tells where the result of a job will differ from its source.
 func losses(f *Facts) (out term.Sentences) {
 	if old := f.outdated(); old != nil && f.Operation == transfer && f.SourceTree.plain() {
-		out.Add(fmt.Sprintf("daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
-			"upgrade it to keep them", old.Name))
+		code := "target_too_old"
+		if old == &f.Source {
+			code = "source_too_old"
+		}
+		out.Addf(code, "daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
+			"upgrade it to keep them", old.Name)
 	}
 	if f.unchecked() {
-		out.Add(f.uncheckedWarning())
+		out.AddAs("edits_unchecked", f.uncheckedWarning())
 	}
 	if !f.WithTree {
 		return out
 	}
 	if first, text := f.omissions(); first != nil {
-		out.AddAs(term.CodeLeftOut, fmt.Sprintf("%s will be left out and will stay at daemon %s: %s",
-			entryCount(len(f.leftOut)), f.Source.Name, text))
+		out.Addf(term.CodeLeftOut, "%s will be left out and will stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text)
 	}
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}
@@ -52,9 +56,9 @@ func losses(f *Facts) (out term.Sentences) {
 		switch _, omitted := f.leftOut[s.Index]; {
 		case omitted:
 		case s.Kind == kindUncarried:
-			t.add(s, "what cannot be carried is no part of the job and stays at daemon %s", f.Source.Name)
+			t.add(s, "not_carried", "what cannot be carried is no part of the job and stays at daemon %s", f.Source.Name)
 		case f.Operation == evict && !f.takes(s) && s.Kind != kindPadding && f.SourceTree.plain():
-			t.add(s, "what is not requested stays at daemon %s", f.Source.Name)
+			t.add(s, "not_requested", "what is not requested stays at daemon %s", f.Source.Name)
 		case f.Operation != transfer || !f.takes(s):
 		case !f.Refresh && f.compared != nil && f.compared.has(s):
 			t.addPresent(f, s, inodes)
@@ -65,16 +69,16 @@ func losses(f *Facts) (out term.Sentences) {
 	t.addUnkept(f)
 	t.addClosed(f)
 	for _, r := range t {
-		out.Add(fmt.Sprintf("%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count)))
+		out.Addf(r.code, "%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count))
 	}
 	switch e := f.Eviction; {
 	case e == nil:
 	case e.Active && !f.delta().Empty():
-		out.Add(fmt.Sprintf("job %s rests on the copy at daemon %s as it is now: once files are added, it will not empty its trash "+
-			"and will wait for a person", e.Job, f.Target.Name))
+		out.Addf("blocks_purge", "job %s rests on the copy at daemon %s as it is now: once files are added, it will not empty its trash "+
+			"and will wait for a person", e.Job, f.Target.Name)
 	case !f.compared.retired.Empty():
-		out.Add(fmt.Sprintf("job %s has moved files to this copy, so what is gone or changed may exist nowhere else; it stays in the "+
-			"trash of daemon %s. A copy adds new files and takes none away", e.Job, f.Target.Name))
+		out.Addf("retires_moved_files", "job %s has moved files to this copy, so what is gone or changed may exist nowhere else; it stays in the "+
+			"trash of daemon %s. A copy adds new files and takes none away", e.Job, f.Target.Name)
 	}
 	return out
 }
@@ -99,15 +103,15 @@ func (p pairing) pair(s, t *File) bool {
 
 // addPresent notes in what an entry differs that a transfer finds at the target and leaves as it is.
 func (t *tally) addPresent(f *Facts, s *File, inodes pairing) {
-	there, text := *f.compared.at[s.Path], "files that are there already keep their own mode, owner and time until a refresh"
+	there, code, text := *f.compared.at[s.Path], "file_attributes_kept", "files that are there already keep their own mode, owner and time until a refresh"
 	if s.Kind == kindDirectory {
-		there.Mtime, text = 0, "directories that are there already keep their own mode and owner until a refresh"
+		there.Mtime, code, text = 0, "directory_attributes_kept", "directories that are there already keep their own mode and owner until a refresh"
 	}
 	if f.attributesDiffer(s, &there) {
-		t.add(s, "%s", text)
+		t.add(s, code, "%s", text)
 	}
 	if !inodes.pair(s, &there) && f.profile().GetSupportsHardlink() {
-		t.add(s, "files that are there already have other hard links than at the source until a refresh")
+		t.add(s, "hard_links_kept", "files that are there already have other hard links than at the source until a refresh")
 	}
 }
 
@@ -124,10 +128,10 @@ func (t *tally) addUnkept(f *Facts) {
 			continue
 		}
 		if s.Ownership != there.Ownership || s.Kind != kindDirectory && max(s.Mtime-there.Mtime, there.Mtime-s.Mtime) > rounding {
-			t.add(s, "the copy has another mode, owner or time, and that of daemon %s is lost", f.Source.Name)
+			t.add(s, "attributes_lost", "the copy has another mode, owner or time, and that of daemon %s is lost", f.Source.Name)
 		}
 		if !inodes.pair(s, there) {
-			t.add(s, "the copy has other hard links, and those of daemon %s are lost", f.Source.Name)
+			t.add(s, "hard_links_lost", "the copy has other hard links, and those of daemon %s are lost", f.Source.Name)
 		}
 	}
 }
@@ -137,13 +141,13 @@ func (t *tally) addClosed(f *Facts) {
 	const text = "daemon %s may be unable to write into directories of another user, which would stop the job"
 	for d := range f.SourceTree.directories {
 		if (f.Operation == evict || f.EvictAfter) && f.takes(d) && d.closedTo(f.sourceRoot().GetPublishing()) {
-			t.add(d, text, f.Source.Name)
+			t.add(d, "source_directory_closed", text, f.Source.Name)
 		}
 		if c := f.compared; c != nil && f.takes(d) && c.has(d) && c.at[d.Path].closedTo(f.contentRoot().GetPublishing()) {
-			t.add(d, text, f.Target.Name)
+			t.add(d, "target_directory_closed", text, f.Target.Name)
 		}
 		if c := f.compared; c != nil && f.Refresh && f.takes(d) && c.change(f, d) == Attributes && !f.mayChange(c.at[d.Path]) {
-			t.add(d, "daemon %s may not set mode and time of another user's directories, so they keep theirs", f.Target.Name)
+			t.add(d, "directory_not_owned", "daemon %s may not set mode and time of another user's directories, so they keep theirs", f.Target.Name)
 		}
 	}
 }
@@ -152,16 +156,16 @@ func (t *tally) addClosed(f *Facts) {
 func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	target, p := f.Target.Name, f.contentRoot().GetPublishing()
 	if s.LeadsOut {
-		t.add(s, "symbolic links that lead out of the content are copied as links, without what they lead to")
+		t.add(s, "symlinks_lead_out", "symbolic links that lead out of the content are copied as links, without what they lead to")
 	}
 	if s.HardLinked {
-		t.add(s, "symbolic links with several names become separate links of the same text")
+		t.add(s, "symlinks_separated", "symbolic links with several names become separate links of the same text")
 	}
 	if linked && !f.profile().GetSupportsHardlink() {
-		t.add(s, "the file system of daemon %s has no hard links, so further names of a file become copies", target)
+		t.add(s, "no_hard_links", "the file system of daemon %s has no hard links, so further names of a file become copies", target)
 	}
 	if p != nil && !p.GetKeepsModes() {
-		t.add(s, "the file system of daemon %s keeps neither modes nor owners", target)
+		t.add(s, "no_modes", "the file system of daemon %s keeps neither modes nor owners", target)
 	}
 	o, setting := f.published(s)
 	if !o.known {
@@ -169,22 +173,26 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	}
 	was := s.Ownership
 	if setting != "" && o.mode != was.mode {
-		t.add(s, "%s of daemon %s changes the mode to %04o", setting, target, o.mode)
+		code := "file_mode_set"
+		if s.Kind == kindDirectory {
+			code = "directory_mode_set"
+		}
+		t.add(s, code, "%s of daemon %s changes the mode to %04o", setting, target, o.mode)
 	}
 	if setting == "" && was.mode&^o.mode != 0 {
-		t.add(s, "set-ID bits are dropped where owner or group cannot be kept")
+		t.add(s, "set_id_dropped", "set-ID bits are dropped where owner or group cannot be kept")
 	}
 	if setting == "" && o.mode&^was.mode != 0 {
-		t.add(s, "the owner gets the right to read, which daemon %s needs", target)
+		t.add(s, "made_readable", "the owner gets the right to read, which daemon %s needs", target)
 	}
 	if o.uid != was.uid {
-		t.add(s, "daemon %s may not give files to other users, so the owner becomes user %d", target, o.uid)
+		t.add(s, "owner_changed", "daemon %s may not give files to other users, so the owner becomes user %d", target, o.uid)
 	}
 	switch {
 	case o.gid == was.gid:
 	case p.GetFixedGroup():
-		t.add(s, "publish.group of daemon %s changes the group to %d", target, o.gid)
+		t.add(s, "group_set", "publish.group of daemon %s changes the group to %d", target, o.gid)
 	default:
-		t.add(s, "daemon %s may give files only to its own groups, so the group becomes %d", target, o.gid)
+		t.add(s, "group_changed", "daemon %s may give files only to its own groups, so the group becomes %d", target, o.gid)
 	}
 }

@@ -247,91 +247,91 @@ func trimPrefix(s, prefix string) string {
 	return s
 }
 
-// warnings are what an operator should know of a plan that passed.
+// warnings are what an operator should know of a plan that passed. A batch stores their codes as what the operator has agreed to,
+// so a code never changes, and a new risk needs a new one.
 func warnings(f *Facts) (out term.Sentences) {
-	add := func(format string, args ...any) { out.Add(clip(fmt.Sprintf(format, args...))) }
-	for _, loss := range losses(f) {
-		out.AddAs(loss.Code, clip(loss.String()))
-	}
+	out = losses(f)
+	add := out.Addf
 	unasked := func(s *File) bool { return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} }
 	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict && f.Mend == "" {
-		add("%d symbolic links are left out", n)
+		add("symlinks_left_out", "%d symbolic links are left out", n)
 	}
 	if n := countFiles(f.SourceTree, func(s *File) bool {
 		return s.Kind == kindRegular && s.Selected && unasked(s)
 	}); n > 0 && f.Mend == "" && (f.Operation != evict || !f.byDigest()) {
-		add("%d files that are selected at daemon %s are not requested", n, f.Source.Name)
+		add("selected_not_requested", "%d files that are selected at daemon %s are not requested", n, f.Source.Name)
 	}
 	if h := f.SourceTree.Header; h.GetFilesBesideCount() > 0 {
-		add("%d files beside the torrent's own are no part of the job and stay as they are at daemon %s: %s", h.GetFilesBesideCount(), f.Source.Name,
+		add("files_beside", "%d files beside the torrent's own are no part of the job and stay as they are at daemon %s: %s", h.GetFilesBesideCount(), f.Source.Name,
 			some(h.GetFilesBeside(), int(h.GetFilesBesideCount())))
 	}
 	if why := f.contentRoot().GetCannotStart(); why != "" && f.starts() {
-		add("daemon %s can start the torrent only if its client has it already: %s", f.Target.Name, why)
+		add("cannot_start", "daemon %s can start the torrent only if its client has it already: %s", f.Target.Name, why)
 	}
 	// A daemon from before CapNotes does not announce CapStartsWhole either.
 	if f.starts() && f.unselected() != nil && f.Target.Has(archive.CapExportMetainfo) && !f.Target.Has(archive.CapNotes) {
-		add("daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without "+term.LeaveStopped, f.Target.Name)
+		add("library_dir_unknown", "daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without "+term.LeaveStopped, f.Target.Name)
 	}
 	if f.copiesToMove {
-		add("daemons %s and %s seem to share a file system: the files are copied, because linked ones are evicted only with "+term.LibraryLinks,
+		add("copied_not_linked", "daemons %s and %s seem to share a file system: the files are copied, because linked ones are evicted only with "+term.LibraryLinks,
 			f.Source.Name, f.Target.Name)
 	}
 	if f.sharesBytes() {
-		add("the outbox of daemon %s and the receive root of daemon %s are on one file system, it seems: the files are linked, not "+
+		add("shares_bytes", "the outbox of daemon %s and the receive root of daemon %s are on one file system, it seems: the files are linked, not "+
 			"copied, and both sides share their bytes; a disk failure loses both, and writing to one changes the other. Copy them "+
 			"instead with "+
 			term.CopyBytesByPolicy, f.Source.Name, f.Target.Name)
 	}
 	if f.Operation == transfer {
-		for _, text := range f.stateWarnings() {
-			add("%s", text)
-		}
+		out = append(out, f.stateWarnings()...)
 		if sparse := countFiles(f.SourceTree, func(s *File) bool { return s.Sparse && f.Requested.Contains(s.Index) }); sparse > 0 && !f.sparseKept(f.contentRoot()) {
-			add("%d files have holes, which the target does not keep", sparse)
+			add("holes_lost", "%d files have holes, which the target does not keep", sparse)
 		}
 		if f.OccupantTree != nil && f.compared != nil && !f.Refresh {
-			add("the name %s is taken at daemon %s; what is missing there is added, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
+			add("adds_to_existing", "the name %s is taken at daemon %s; what is missing there is added, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
 		}
 		if f.OccupantTree != nil && f.compared == nil {
-			add("the name %s is taken at daemon %s; files of the same size are compared, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
+			add("compares_existing", "the name %s is taken at daemon %s; files of the same size are compared, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
 		}
 		if f.SourceTree.Header.GetTorrent() != nil && !f.SourceTree.Header.GetMetainfoAvailable() {
-			add("daemon %s cannot export the torrent file: the target checks digests only", f.Source.Name)
+			add("no_torrent_file", "daemon %s cannot export the torrent file: the target checks digests only", f.Source.Name)
 		}
 	}
 	if f.Operation != evict {
 		if mode, gaps, _ := f.partfile(); gaps > 0 {
 			switch {
 			case mode == pb.PartfileMode_PARTFILE_MODE_DROP:
-				add("%d pieces can be neither verified nor seeded, as you accepted", gaps)
+				add("pieces_dropped", "%d pieces can be neither verified nor seeded, as you accepted", gaps)
 			case f.Operation == adopt:
 			case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
-				add("%d pieces also hold bytes of files that are not requested; these bytes go along (EXPLODE), into files of those names that are "+
+				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along (EXPLODE), into files of those names that are "+
 					"empty for the rest", gaps)
 			default:
-				add("%d pieces also hold bytes of files that are not requested; these bytes go along (%s)", gaps, trimPrefix(mode.String(), "PARTFILE_MODE_"))
+				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along (%s)", gaps, trimPrefix(mode.String(), "PARTFILE_MODE_"))
 			}
 		}
 	}
 	if text := f.doomed(); text != "" {
-		add("%s", text)
+		out.AddAs("deleted_at_limit", text)
 	}
 	if text := f.undoWarning(); text != "" {
-		add("%s", text)
+		out.AddAs("statistics_lost", text)
 	}
 	if f.Operation == evict {
 		if n := len(f.libraryLinks()); n == 1 {
-			add("1 file has other names, which stay")
+			add("other_names", "1 file has other names, which stay")
 		} else if n > 1 {
-			add("%d files have other names, which stay", n)
+			add("other_names", "%d files have other names, which stay", n)
 		}
 		if f.Commit.GetContentRevision() != "" && f.TargetTree != nil && f.Commit.GetContentRevision() != f.TargetTree.Revision {
-			add("the content at daemon %s has changed since its commit; it is verified again before anything is given up", f.Target.Name)
+			add("changed_since_commit", "the content at daemon %s has changed since its commit; it is verified again before anything is given up", f.Target.Name)
 		}
 	}
 	if f.Operation != evict && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
 		out.AddAs(term.CodeByDigests, "the content belongs to no torrent: it is verified by its digests")
+	}
+	for i, w := range out {
+		out[i] = term.Plain(clip(w.String())).As(w.Code)
 	}
 	return out
 }

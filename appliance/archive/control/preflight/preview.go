@@ -38,7 +38,7 @@ type Preview struct {
 	CreatedAt  time.Time
 	FinishedAt time.Time
 
-	WarningCodes []string // one for each warning; most are empty
+	WarningCodes []string // one for each warning
 }
 
 func (p *Preview) describe(f *Facts) {

@@ -73,12 +73,12 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 		return
 	}
 	r, d := f.Resource, f.Destination
-	unheld := func(format string, args ...any) {
-		f.unheld = append(f.unheld, fmt.Sprintf("%s cannot hold ", f.targetText())+fmt.Sprintf(format, args...)+"; it is left out")
+	unheld := func(code, format string, args ...any) {
+		f.unheld.Addf(code, "%s cannot hold %s; it is left out", f.targetText(), fmt.Sprintf(format, args...))
 	}
 	if d.Category == "" {
 		if d.Category = r.GetCategory(); !f.holdsCategory(d.Category) {
-			unheld("the category %s", quote(d.Category))
+			unheld("category_left_out", "the category %s", quote(d.Category))
 			d.Category = ""
 		}
 	}
@@ -87,7 +87,7 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 			if f.holdsLabel(l) {
 				d.Labels = append(d.Labels, l)
 			} else {
-				unheld("the label %s", quote(l))
+				unheld("label_left_out", "the label %s", quote(l))
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 	}
 	if !f.Source.Has(archive.CapTorrentState) || !f.Target.Has(archive.CapTorrentState) {
 		if r.GetShareLimits() != nil {
-			f.unheld = append(f.unheld, fmt.Sprintf("daemon %s is too old to keep share limits; they are left out", f.Target.Name))
+			f.unheld.Addf("limits_left_out", "daemon %s is too old to keep share limits; they are left out", f.Target.Name)
 		}
 		return
 	}
@@ -108,17 +108,17 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 		limits = backend.NoLimits().Message()
 	}
 	// Where a client has no such limit at all, a torrent without one loses nothing.
-	drop := func(l **pb.ShareLimit, what string) {
+	drop := func(l **pb.ShareLimit, code, what string) {
 		if *l != nil && !(*l).GetUnlimited() {
-			unheld("a limit of the %s (%g minutes)", what, (*l).GetValue())
+			unheld(code, "a limit of the %s (%g minutes)", what, (*l).GetValue())
 		}
 		*l = nil
 	}
 	if limits != nil && f.targetClient().GetNoSeedingTimeLimit() {
-		drop(&limits.SeedingMinutes, "seeding time")
+		drop(&limits.SeedingMinutes, "seeding_limit_left_out", "seeding time")
 	}
 	if limits != nil && f.targetClient().GetNoIdleLimit() {
-		drop(&limits.IdleMinutes, "idle time")
+		drop(&limits.IdleMinutes, "idle_limit_left_out", "idle time")
 	}
 	d.ShareLimits, d.Stopped = f.carryAction(backend.LimitsOf(limits)).Message(), r.GetStopped()
 }
@@ -132,10 +132,10 @@ func (f *Facts) deletesAtLimit() bool {
 		if by != "" {
 			by = " in the category " + quote(by)
 		}
-		f.unheld = append(f.unheld, f.targetText()+" deletes files when a share limit is reached"+by+", so the copy gets no limits there")
+		f.unheld.Addf("limits_removed", "%s deletes files when a share limit is reached%s, so the copy gets no limits there", f.targetText(), by)
 	case category != "" && c.GetLimitAction() && !f.Target.Has(archive.CapLimitDeletion):
-		f.unheld = append(f.unheld, fmt.Sprintf("daemon %s is too old to tell whether %s deletes files at a share limit in the category %s; "+
-			"check that in the client, or upgrade the daemon", f.Target.Name, clientName(c), quote(category)))
+		f.unheld.Addf("deletion_unknown", "daemon %s is too old to tell whether %s deletes files at a share limit in the category %s; "+
+			"check that in the client, or upgrade the daemon", f.Target.Name, clientName(c), quote(category))
 	}
 	return deletes
 }
@@ -171,10 +171,10 @@ func (f *Facts) carryAction(l *backend.Limits) *backend.Limits {
 	if l == nil || l.Action+l.Mode == "" {
 		return l
 	}
-	note := func(format string, args ...any) { f.unheld = append(f.unheld, fmt.Sprintf(format, args...)) }
+	note := f.unheld.Addf
 	c := f.targetClient()
 	if !f.Target.Has(archive.CapLimitAction) {
-		note("daemon %s is too old to keep the action and the mode of share limits; they are left out", f.Target.Name)
+		note("limit_options_left_out", "daemon %s is too old to keep the action and the mode of share limits; they are left out", f.Target.Name)
 		return l.Numbers()
 	}
 	if c == nil {
@@ -182,16 +182,16 @@ func (f *Facts) carryAction(l *backend.Limits) *backend.Limits {
 	}
 	switch {
 	case l.Action != "" && !c.GetLimitAction():
-		note("%s cannot hold a torrent's own action at its share limit (%s); it does what it does for all torrents", f.targetText(),
+		note("limit_action_left_out", "%s cannot hold a torrent's own action at its share limit (%s); it does what it does for all torrents", f.targetText(),
 			strings.ReplaceAll(l.Action, "_", " "))
 		l.Action = ""
 	case l.Action == backend.ActionRemoveWithFiles:
-		note("the torrent is set to be removed with its files at its share limit; the copy may become the last one, so %s only stops it", f.targetText())
+		note("limit_action_changed", "the torrent is set to be removed with its files at its share limit; the copy may become the last one, so %s only stops it", f.targetText())
 		l.Action = backend.ActionStop
 	}
 	if !c.GetLimitMode() {
 		if l.Mode == backend.ModeAll { // such a client has the other mode
-			note("%s cannot wait until all share limits are reached; the first one ends the seeding", f.targetText())
+			note("limit_mode_left_out", "%s cannot wait until all share limits are reached; the first one ends the seeding", f.targetText())
 		}
 		l.Mode = ""
 	}
@@ -258,41 +258,41 @@ func (f *Facts) arrival() *Arrival {
 func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.TargetTree != nil }
 
 // stateWarnings are for a transfer.
-func (f *Facts) stateWarnings() []string {
-	var out []string
-	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+func (f *Facts) stateWarnings() (out term.Sentences) {
+	add := out.Addf
 	if f.Mend != "" && f.TargetTree != nil {
 		if shared := f.TargetTree.Header.GetSharedWith(); len(shared) > 0 {
-			add("other torrents of daemon %s use files of this copy, %s for one: the corrupt ones are replaced for them too",
+			add("repairs_shared_files", "other torrents of daemon %s use files of this copy, %s for one: the corrupt ones are replaced for them too",
 				f.Target.Name, shared[0])
 		}
 	}
 	if f.knownToClient() {
-		return append(out, f.targetText()+" has the torrent already: its category, labels and share limits stay as they are there")
+		add("torrent_exists", "%s has the torrent already: its category, labels and share limits stay as they are there", f.targetText())
+		return out
 	}
 	out = append(out, f.unheld...)
 	if f.Resource.GetStopped() && !f.starts() {
-		add("the torrent is stopped at daemon %s, and stays stopped at daemon %s ("+term.Start+")", f.Source.Name, f.Target.Name)
+		add("stays_stopped", "the torrent is stopped at daemon %s, and stays stopped at daemon %s ("+term.Start+")", f.Source.Name, f.Target.Name)
 	}
 	c := f.targetClient()
 	if c == nil {
 		return out
 	}
 	if category := f.Destination.GetCategory(); category != "" && c.GetCategoryAsLabel() {
-		add("%s has no categories: the torrent gets the label %s", f.targetText(), quote(backend.CategoryLabel+category))
+		add("category_as_label", "%s has no categories: the torrent gets the label %s", f.targetText(), quote(backend.CategoryLabel+category))
 	}
 	if s := f.Resource.GetSeeding(); s.GetRatio() > 0 {
-		add("no client can be given a ratio or a seeding time: %s counts from 0, not from ratio %.2f", f.targetText(), s.GetRatio())
+		add("ratio_reset", "no client can be given a ratio or a seeding time: %s counts from 0, not from ratio %.2f", f.targetText(), s.GetRatio())
 	}
 	if n := f.paddingFiles(); n > 0 {
-		add("%s takes padding for files: %d files of zeros are made for it, as holes where the disk has them", f.targetText(), n)
+		add("padding_files", "%s takes padding for files: %d files of zeros are made for it, as holes where the disk has them", f.targetText(), n)
 	}
 	if n, all := f.rereads(); all {
 		took := "less than a minute"
 		if d := time.Duration(n/rereadRate) * time.Second; d >= time.Minute {
 			took = "about " + strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
 		}
-		add("%s reads all %s once more before it seeds: %s at 100 MiB/s", f.targetText(), human.Size(n), took)
+		add("rechecked", "%s reads all %s once more before it seeds: %s at 100 MiB/s", f.targetText(), human.Size(n), took)
 	}
 	return out
 }

@@ -30,7 +30,7 @@ func TestWhatAClientCannotHoldIsSaid(t *testing.T) {
 	if d := f.Destination; d.Category != "" || !slices.Equal(d.Labels, []string{"keep"}) || !d.ShareLimits.Ratio.Unlimited || d.ShareLimits.IdleMinutes != nil {
 		t.Errorf("destination %v", d)
 	}
-	text := strings.Join(f.stateWarnings(), "\n")
+	text := strings.Join(f.stateWarnings().Texts(), "\n")
 	for _, words := range []string{`qBittorrent 4.5.2 at daemon nas cannot hold the category "tv/"`, `the label "a,b"`, "idle time (30 minutes)",
 		"not from ratio 1.50", "about 1h25m at 100 MiB/s"} {
 		if !strings.Contains(text, words) {
@@ -48,8 +48,8 @@ func TestCopyGetsNoLimitWhereThatWouldDeleteIt(t *testing.T) {
 	f.TargetStorage[0].Backend.DeletesAtLimit, f.Resource.ShareLimits.Ratio = true, &pb.ShareLimit{Value: 2}
 	f.carryState(nil)
 	if l := f.Destination.ShareLimits; !l.Ratio.Unlimited || !l.SeedingMinutes.Unlimited ||
-		!strings.Contains(strings.Join(f.stateWarnings(), "\n"), "the copy gets no limits there") {
-		t.Errorf("limits %v, warnings %q", l, f.stateWarnings())
+		!strings.Contains(strings.Join(f.stateWarnings().Texts(), "\n"), "the copy gets no limits there") {
+		t.Errorf("limits %v, warnings %q", l, f.stateWarnings().Texts())
 	}
 }
 
@@ -74,7 +74,7 @@ func TestCategoryDecidesWhetherTheCopyGetsLimits(t *testing.T) {
 		}
 		f.Resource.Category, f.Destination.Category, f.Resource.Labels = c.source, c.asked, nil
 		f.carryState(nil)
-		said := strings.Join(f.unheld, "\n")
+		said := strings.Join(f.unheld.Texts(), "\n")
 		if f.Destination.ShareLimits.GetSeedingMinutes().GetUnlimited() != c.unlimited || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
 			t.Errorf("%s: %v, %q", c.name, f.Destination.ShareLimits, said)
 		}
@@ -117,8 +117,8 @@ func TestOlderTargetIsSentNoNewState(t *testing.T) {
 	f := towardsClient()
 	f.Resource.Stopped, f.Target.Capabilities, f.TargetStorage[0].Backend = true, good().Target.Capabilities, nil
 	f.carryState(nil)
-	if d := f.Destination; d.ShareLimits != nil || d.Stopped || d.Category != "tv/" || f.starts() || !strings.Contains(f.stateWarnings()[0], "too old") {
-		t.Errorf("destination %v, warnings %q", d, f.stateWarnings())
+	if d := f.Destination; d.ShareLimits != nil || d.Stopped || d.Category != "tv/" || f.starts() || !strings.Contains(f.stateWarnings().Texts()[0], "too old") {
+		t.Errorf("destination %v, warnings %q", d, f.stateWarnings().Texts())
 	}
 }
 
@@ -158,7 +158,7 @@ func TestActionAndModeOfLimitsAreCarriedOrSaid(t *testing.T) {
 		f.Resource.Category, f.Resource.Labels = "", nil
 		f.Resource.ShareLimits = (&backend.Limits{Ratio: new(2.0), Action: c.action, Mode: backend.ModeAll}).Message()
 		f.carryState(nil)
-		l, said := f.arrival().ShareLimits, strings.Join(f.unheld, "\n")
+		l, said := f.arrival().ShareLimits, strings.Join(f.unheld.Texts(), "\n")
 		if *l.Ratio != 2 || l.Action+" "+l.Mode != c.want || !strings.Contains(said, c.warning) || c.warning == "" && said != "" {
 			t.Errorf("%s: %+v, %q", c.name, l, said)
 		}
@@ -170,7 +170,7 @@ func TestAMendTellsOfTorrentsThatShareItsFiles(t *testing.T) {
 	f := towardsClient()
 	f.Mend, f.TargetTree = "r1", good().SourceTree
 	f.TargetTree.Header.SharedWith = []string{"torrent:other"}
-	if text := strings.Join(f.stateWarnings(), "\n"); !strings.Contains(text, "torrent:other for one") {
+	if text := strings.Join(f.stateWarnings().Texts(), "\n"); !strings.Contains(text, "torrent:other for one") {
 		t.Error(text)
 	}
 }
