@@ -43,7 +43,8 @@ func newAgentsListCommand(opts *options) *cobra.Command {
 				query := bind.Values(shape.AgentsQuery{IncludeRevoked: revoked})
 				var all []record[shape.Agent]
 				err = s.get(cmd.Context(), s.path("agents"), query, &all)
-				return onePage(keep(all, f.limit, func(a shape.Agent) bool { return f.state == "" || a.State == f.state }), err)
+				all = keep(all, len(all), func(a shape.Agent) bool { return f.state == "" || a.State == f.state })
+				return onePage(limitRows(opts, all, f.limit), err)
 			},
 			header: []string{"NAME", "STATE", "ENGINES", "HOST", "VERSION", "LAST SEEN", "ID"},
 			row: func(a shape.Agent) []string {

@@ -139,6 +139,7 @@ and is safe to retry. A task that timed out was sent and may have run: check bef
 				table = append(table, []string{itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, dash(text(r.V.CommandID)),
 					truncate.FitRunes(text(r.V.Error), 80)})
 			}
+			defer sayMore(opts, cmd, p)
 			return opts.out.table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
 		},
 	}

@@ -38,11 +38,32 @@ func runList[T any](o *options, l listing[T]) func(*cobra.Command, []string) err
 		if err := l.print(o, p); err != nil {
 			return err
 		}
-		if p.SearchedBackTo != nil && !o.json {
-			o.out.say("searched back to %s; continue with --cursor %s", o.out.stamp(p.SearchedBackTo), text(p.NextCursor))
-		}
+		sayMore(o, cmd, p)
 		return nil
 	}
+}
+
+// sayMore announces the rows that follow a table. A JSON document has next_cursor for that.
+func sayMore[T any](o *options, cmd *cobra.Command, p *page[T]) {
+	switch {
+	case o.json || p.NextCursor == nil:
+	case p.SearchedBackTo != nil:
+		o.out.say("searched back to %s; continue with --cursor %s", o.out.stamp(p.SearchedBackTo), *p.NextCursor)
+	case cmd.Flags().Lookup("cursor") != nil:
+		o.out.say("%s, or continue with --cursor %s", moreRows, *p.NextCursor)
+	default:
+		o.out.say("%s", moreRows)
+	}
+}
+
+const moreRows = "there are more; raise --limit"
+
+// limitRows applies --limit to a list that has no cursor, so it announces a cut with --json too.
+func limitRows[T any](o *options, rows []record[T], limit int) []record[T] {
+	if len(rows) > limit {
+		o.out.say("%s", moreRows)
+	}
+	return rows[:min(len(rows), limit)]
 }
 
 func (l listing[T]) print(o *options, p *page[T]) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/bind"
@@ -191,6 +192,9 @@ func (s *scope) pickAgent(ctx context.Context, arg string, ids []string) (string
 }
 
 func ambiguous(kind, arg string, candidates []string) error {
+	if len(candidates) == access.MaxResolved { // where the server stops looking
+		candidates = append(candidates, "and possibly more")
+	}
 	return usagef("%s %q is ambiguous; it could be\n  %s", kind, arg, strings.Join(candidates, "\n  "))
 }
 

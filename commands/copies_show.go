@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"math"
 	"path"
 
 	"github.com/spf13/cobra"
@@ -54,7 +55,7 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 		return none, usagef("content: name or key is empty")
 	}
 	query.Text = arg
-	found, _, err := list[shape.Content](ctx, c, "/copies", bind.Values(query), 5000)
+	found, _, err := list[shape.Content](ctx, c, "/copies", bind.Values(query), math.MaxInt)
 	if err != nil {
 		return none, err
 	}
@@ -73,6 +74,9 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 	var candidates []string
 	for _, f := range found[:min(len(found), 10)] {
 		candidates = append(candidates, fmt.Sprintf("%s %s at %s", shortKey(f.V.Key), oneLine(f.V.Name), oneLine(holders(&f.V))))
+	}
+	if more := len(found) - len(candidates); more > 0 {
+		candidates = append(candidates, fmt.Sprintf("and %d more", more))
 	}
 	return none, ambiguous("content", arg, candidates)
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -159,6 +160,19 @@ Its past jobs are kept. It can register again.`,
 	return cmd
 }
 
+// alerts reads the newest alerts: all of them, or more than limit.
+func (c *client) alerts(ctx context.Context, cleared bool, limit int) (all []record[shape.Alert], err error) {
+	for q := (shape.AlertsQuery{Cleared: cleared, Limit: 500}); len(all) <= limit; q.Before = all[len(all)-1].V.ID {
+		var some []record[shape.Alert]
+		err = c.get(ctx, "/alerts", bind.Values(q), &some)
+		if err != nil || len(some) == 0 || q.Before != 0 && some[0].V.ID >= q.Before { // an older server ignores before
+			break
+		}
+		all = append(all, some...)
+	}
+	return all, err
+}
+
 func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alerts",
@@ -184,8 +198,8 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				query := bind.Values(shape.AlertsQuery{Cleared: all, Limit: int64(limit)})
-				return fetchAll[shape.Alert](cmd.Context(), c, "/alerts", query)
+				alerts, err := c.alerts(cmd.Context(), all, limit)
+				return onePage(limitRows(opts, alerts, limit), err)
 			},
 			show: opts.alertTable,
 		}),

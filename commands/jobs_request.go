@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -165,7 +166,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 // resourceRow reads what is known of a resource; zero when it is not in the list.
 func (c *client) resourceRow(ctx context.Context, daemon, resource shape.Named) (shape.Resource, error) {
 	query := bind.Values(shape.ResourcesQuery{Text: resource.Name})
-	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 1000)
+	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, math.MaxInt)
 	for _, r := range rows {
 		if r.V.ResourceID == resource.ID {
 			return r.V, nil

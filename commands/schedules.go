@@ -174,6 +174,9 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 		if err := o.out.table([]string{"FIRE", "STATE", "SCHEDULED FOR"}, table); err != nil {
 			return err
 		}
+		if len(open) > len(table) {
+			o.out.text("and more: signalbox fires list --schedule %s", v.ID)
+		}
 	}
 	if len(v.Misfires) == 0 {
 		return nil

@@ -143,9 +143,12 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			query := bind.Values(shape.EventFilter{Engine: t.V.Engine, TaskID: t.V.TaskID})
-			rows, _, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
+			rows, older, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
 			if err != nil {
 				return err
+			}
+			if older != nil {
+				defer opts.out.say("there are older events; raise --events")
 			}
 			if opts.json {
 				return opts.out.document(field{"task", t}, field{"events", rows})

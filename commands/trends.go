@@ -50,6 +50,9 @@ func newTrendsCommand(opts *options) *cobra.Command {
 			if f.points {
 				return opts.showTrendPoints(&t.V)
 			}
+			if t.V.Names > len(t.V.Series) && len(t.V.Series) == f.limit {
+				defer opts.out.say("%d of %d are shown; raise --limit", len(t.V.Series), t.V.Names)
+			}
 			return opts.showTrend(&t.V)
 		},
 	}

@@ -72,9 +72,6 @@ type Leftover struct {
 	job string // "" for what was put aside
 }
 
-// maxLeftovers is how many of them a status shows.
-const maxLeftovers = 100
-
 // owned are the IDs of the jobs that the daemon works on or clears away.
 func (s Status) owned() map[string]bool {
 	at := map[string]bool{}
@@ -132,12 +129,8 @@ func ofRefresh(root *beneath.Root, job string) bool {
 // find gathers directories of jobs from all roots. A root that cannot be read has none to show.
 func (r *roots) find(list func(root *beneath.Root, each func(id, name string) error) error) []Leftover {
 	out := []Leftover{}
-	full := errors.New("enough")
 	for _, o := range r.list {
 		_ = list(o.dir, func(id, name string) error {
-			if len(out) == maxLeftovers {
-				return full
-			}
 			out = append(out, Leftover{o.ID, filepath.Join(o.Path, filepath.FromSlash(name)), id})
 			return nil
 		})

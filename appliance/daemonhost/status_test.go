@@ -25,3 +25,17 @@ func TestOldVersionsAreNoForgottenTrash(t *testing.T) {
 		}
 	}
 }
+
+func TestAllForgottenTrashIsListed(t *testing.T) {
+	c := machine(t)
+	h, err := open(t, c, &bytes.Buffer{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 101 {
+		mkdir(t, filepath.Join(c.Roots[0].Path, layout.TrashDir(uuid.NewString())))
+	}
+	if n := len(h.roots.forgottenTrash(Status{})); n != 101 {
+		t.Errorf("%d of 101", n)
+	}
+}

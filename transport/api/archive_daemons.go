@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,7 +39,7 @@ func (a *API) getDaemon(c *call) (out shape.DaemonDetail, err error) {
 	if err != nil {
 		return out, err
 	}
-	alerts, err := a.Archive.Daemons.Alerts(c.Context(), registry.AlertFilter{DaemonNo: d.No})
+	alerts, err := a.Archive.Daemons.Alerts(c.Context(), registry.AlertFilter{DaemonNo: d.No, Limit: math.MaxInt32})
 	if err != nil {
 		return out, err
 	}
@@ -59,7 +60,7 @@ func (a *API) forgetDaemon(c *call) (none, error) {
 }
 
 func (a *API) listAlerts(c *call, q shape.AlertsQuery) ([]shape.Alert, error) {
-	f := registry.AlertFilter{Cleared: q.Cleared, Limit: a.pageLimit(cmp.Or(q.Limit, 100))}
+	f := registry.AlertFilter{Cleared: q.Cleared, Before: q.Before, Limit: a.pageLimit(cmp.Or(q.Limit, 100))}
 	list, err := a.Archive.Daemons.Alerts(c.Context(), f)
 	if err != nil {
 		return nil, err

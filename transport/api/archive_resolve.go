@@ -10,12 +10,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const (
-	// maxJobsSearched bounds how many jobs a beginning of an id is compared with, newest first.
-	maxJobsSearched = 5000
-	jobSearchPage   = 500
-)
-
 // resolveArchive finds what a name, an id or a beginning of one stands for in the archive plane.
 func (a *API) resolveArchive(c *call, query deferred[shape.ArchiveResolveQuery]) (out shape.Matches, err error) {
 	q, checks := query.decode()
@@ -66,23 +60,15 @@ func (a *API) resolveArchive(c *call, query deferred[shape.ArchiveResolveQuery])
 
 // matchJobs looks at jobs, newest first, by their ids alone: titles repeat.
 func matchJobs(ctx context.Context, s *Archive, m *matcher) error {
-	if m.hex == "" {
+	low, high, ok := access.IDRange(m.text)
+	if !ok {
 		return nil
 	}
-	cursor := ""
-	for range maxJobsSearched / jobSearchPage {
-		page, err := s.Jobs.List(ctx, job.Filter{}, cursor, jobSearchPage)
-		if err != nil {
-			return err
-		}
-		for i := range page.Jobs {
-			m.add(page.Jobs[i].ID.String(), page.Jobs[i].Title)
-		}
-		if cursor = page.Next; cursor == "" || len(m.exact) > 0 || len(m.begins) >= maxMatches {
-			return nil
-		}
+	page, err := s.Jobs.List(ctx, job.Filter{LowID: low, HighID: high}, "", maxMatches)
+	for i := range page.Jobs {
+		m.add(page.Jobs[i].ID.String(), page.Jobs[i].Title)
 	}
-	return nil
+	return err
 }
 
 // matchDaemonCommands looks at the ids of commands to daemons, of whatever age.

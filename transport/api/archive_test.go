@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,6 +96,10 @@ type doubleJobs struct {
 
 func (d doubleJobs) List(_ context.Context, f job.Filter, cursor string, _ int) (job.Page, error) {
 	d.d.said = append(d.d.said, f)
+	if f.HighID != uuid.Nil {
+		outside := func(j job.Listed) bool { return j.ID.String() < f.LowID.String() || j.ID.String() > f.HighID.String() }
+		return job.Page{Jobs: slices.DeleteFunc(slices.Clone(d.d.jobs), outside)}, nil
+	}
 	if cursor == "" && len(d.d.jobs) > 1 {
 		return job.Page{Jobs: d.d.jobs[:1], Next: "1"}, nil
 	}
@@ -306,7 +311,7 @@ func TestResolveArchive(t *testing.T) {
 		"kind=daemon&text=1111":    "1111", // the exact name wins
 		"kind=daemon&text=1111-aa": "nas",
 		"kind=daemon&text=na":      "",
-		"kind=job&text=1111aab":    "two", // of the second page
+		"kind=job&text=1111aab":    "two",
 		"kind=job&text=1111":       "one two",
 		"kind=job&text=one":        "",
 		"kind=resource&text=Ubuntu+24.04&daemon=" + id("aaaa").String(): "Ubuntu 24.04",

@@ -29,7 +29,7 @@ func fireRoutes() []route {
 			about: "Explain a schedule. Says when it runs next, how its last runs ended and what its buffered runs are waiting for."},
 		route{at: "GET /projects/{slug}/schedules/runs", id: "listRecentFires",
 			op:    withQuery[shape.RecentFiresQuery, []shape.Fire]((*API).scheduleRuns),
-			about: "List the recent runs of every schedule. Newest first, at most 5,000."},
+			about: "List the recent runs of every schedule. Newest first, at most 5,000: if there are more, each schedule gets fewer."},
 	)
 }
 

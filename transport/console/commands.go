@@ -71,7 +71,7 @@ func commandsPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	byAction, byAgent := oneOf("action", "Command"), oneOf("agent_id", "Agent")
+	byAction, byAgent := oneOf("action", "Command"), oneOf("agent_id", cutLabel("Agent", pageRows, len(agents) > pageRows))
 	for _, name := range slices.Sorted(maps.Keys(commandLabels)) {
 		byAction.Options = append(byAction.Options, option{Value: name, Label: commandLabels[name]})
 	}

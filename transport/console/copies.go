@@ -223,15 +223,12 @@ func giveUpForm(v *visit) (*form, error) {
 
 // proofsFor are the copies that may go for the one that is kept, each with the newest job that allows it.
 func (v *visit) proofsFor(c shape.Content, kept shape.Copy) (choices []option, err error) {
-	const mostPages = 20
 	others := slices.DeleteFunc(slices.Clone(c.Copies), func(x shape.Copy) bool { return x.DaemonID == kept.DaemonID })
-	for i, cursor := 0, ""; i < mostPages && len(others) > 0; i++ {
-		var jobs shape.Page[shape.Job]
-		q := shape.JobsQuery{State: "completed", Daemon: shape.UUID(kept.DaemonID), Limit: 500, Cursor: cursor}
-		if err := v.get(apiQuery("/jobs", q), &jobs); err != nil {
-			return nil, err
-		}
-		for _, j := range jobs.Items {
+	if len(others) == 0 {
+		return nil, nil
+	}
+	err = eachPage(v, "/jobs", shape.JobsQuery{State: "completed", Daemon: shape.UUID(kept.DaemonID)}, func(jobs []shape.Job) bool {
+		for _, j := range jobs {
 			others = slices.DeleteFunc(others, func(x shape.Copy) bool {
 				proves := j.Committed && j.Source != nil && j.Target != nil && j.Target.DaemonID == kept.DaemonID &&
 					(j.Operation == "adopt" && j.ResourceID == kept.ResourceID ||
@@ -243,9 +240,7 @@ func (v *visit) proofsFor(c shape.Content, kept shape.Copy) (choices []option, e
 				return proves
 			})
 		}
-		if cursor = plain(jobs.NextCursor); cursor == "" {
-			break
-		}
-	}
-	return choices, nil
+		return len(others) == 0
+	})
+	return choices, err
 }

@@ -257,14 +257,13 @@ func (v *visit) whereItLies(daemon, resource string, destination *shape.JobDesti
 	if err != nil || destination.Root != "" {
 		return err
 	}
-	var found shape.ResourcePage
-	err = v.get(apiQuery(path("daemons", daemon, "resources"), shape.ResourcesQuery{Text: name, Limit: 1000}), &found)
-	for _, r := range found.Items {
-		if r.ResourceID == resource {
-			destination.Root, destination.Dir = r.Root, cmp.Or(destination.Dir, r.RelativeDir)
+	return eachPage(v, path("daemons", daemon, "resources"), shape.ResourcesQuery{Text: name}, func(rows []shape.Resource) bool {
+		i := slices.IndexFunc(rows, func(r shape.Resource) bool { return r.ResourceID == resource })
+		if i >= 0 {
+			destination.Root, destination.Dir = rows[i].Root, cmp.Or(destination.Dir, rows[i].RelativeDir)
 		}
-	}
-	return err
+		return i >= 0
+	})
 }
 
 func (v *visit) onlyContentRoot(daemon string) (string, error) {

@@ -1,6 +1,32 @@
 package console
 
-import "strconv"
+import (
+	"maps"
+	"strconv"
+
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+// eachPage reads a paged route until found returns true or the list ends. filter is one of the API's query structs.
+func eachPage[T any](v *visit, path string, filter any, found func([]T) bool) error {
+	for q, cursor := bind.Values(filter), ""; ; {
+		maps.Copy(q, bind.Values(shape.PageQuery{Cursor: cursor, Limit: 500}))
+		var p shape.Page[T]
+		if err := v.get(withQuery(path, q), &p); err != nil || found(p.Items) || p.NextCursor == nil {
+			return err
+		}
+		cursor = *p.NextCursor
+	}
+}
+
+// cutLabel says in a picker's label that it offers only the first choices.
+func cutLabel(label string, offered int, more bool) string {
+	if more {
+		return label + " (first " + number(offered) + ")"
+	}
+	return label
+}
 
 // pageOfAll is listOf for rows that the API gives all at once. Its cursor is the number of rows before the page.
 func pageOfAll[T any](v *visit, rows []T) (l list[T]) {

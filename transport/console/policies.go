@@ -162,18 +162,19 @@ func policyDecisionForm(v *visit) (*form, error) {
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
 		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left."}
-		var plan shape.PolicyPlan
-		if err := v.get(apiQuery(v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet", Limit: pageRows}), &plan); err != nil {
+		var names []string
+		if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
+			for _, d := range unmet {
+				if lost(d) {
+					names = append(names, clip(60, d.Name))
+				}
+			}
+			return false
+		}); err != nil {
 			return nil, err
 		}
-		var names []string
-		for _, d := range plan.Items {
-			if lost(d) {
-				names = append(names, clip(60, d.Name))
-			}
-		}
 		if len(names) > 0 {
-			f.Text = append(f.Text, "Without an intact copy now: "+clip(600, strings.Join(names, ", "))+".")
+			f.Text = append(f.Text, "Without an intact copy now: "+clip(600, strings.Join(names, ", "))+" ("+number(len(names))+" in all).")
 		}
 		f.Do = func() (*page, error) { return changePolicy("forget", "The lost content is no longer tracked.")(v) }
 	default:

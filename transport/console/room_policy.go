@@ -84,6 +84,9 @@ func policyForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Who may address " + a.Name, Verb: "Save", Cancel: v.url("room-agents", a.ID), CLI: cli("roomagents", "policy", a.Name),
 		Fields: []field{who}}
+	if len(a.Rooms) > policyRooms {
+		f.Text = append(f.Text, "The choices are the members of "+number(policyRooms)+" of its "+number(len(a.Rooms))+" rooms. Custom rules can name the others.")
+	}
 	for _, w := range a.PolicyWarnings {
 		f.Text = append(f.Text, "Warning: "+w+".")
 	}

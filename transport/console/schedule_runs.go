@@ -39,7 +39,7 @@ func runsPage(v *visit) (*page, error) {
 	if err := v.get(apiQuery(v.api("schedules"), shape.PageQuery{Limit: pageRows}), &schedules); err != nil {
 		return nil, err
 	}
-	status, of := oneOf("status", "State"), oneOf("schedule_id", "Schedule")
+	status, of := oneOf("status", "State"), oneOf("schedule_id", cutLabel("Schedule", len(schedules.Items), schedules.NextCursor != nil))
 	for _, state := range runStates {
 		status.Options = append(status.Options, option{Value: state.status, Label: state.Word})
 	}

@@ -9,13 +9,15 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 const (
 	maxSearch        = 200 // characters
 	hitsOfKind       = 6
-	searchedProjects = 20 // for an id; names are looked for in the present project alone
+	searchedRows     = 1000 // of a paged list
+	searchedProjects = 20   // for an id; names are looked for in the present project alone
 )
 
 var (
@@ -39,7 +41,8 @@ type search struct {
 
 	Text, Action string
 	Hits         []searchHit
-	InTasks      string // URL of the tasks that match
+	InTasks      string   // URL of the tasks that match
+	Gaps         []string // what was not searched or is not shown
 
 	SearchedBackTo *shape.Time // for a part of a task's id, when older tasks were not looked at
 	OlderTasks     string      // URL that searches them
@@ -137,27 +140,28 @@ type searchRow struct {
 }
 
 // searchRows reads an array, a page or the series of a trend.
-type searchRows []searchRow
+type searchRows struct {
+	Items, Series []searchRow
+	NextCursor    string `json:"next_cursor"`
+}
 
 func (rows *searchRows) UnmarshalJSON(text []byte) error {
 	if text[0] == '[' {
-		return json.Unmarshal(text, (*[]searchRow)(rows))
+		return json.Unmarshal(text, &rows.Items)
 	}
-	var p struct{ Items, Series []searchRow }
-	err := json.Unmarshal(text, &p)
-	*rows = append(p.Items, p.Series...)
-	return err
+	type page searchRows
+	return json.Unmarshal(text, (*page)(rows))
 }
 
-// names looks through the lists that are short, and the first page of the others.
+// names looks through the lists that are short, and the first rows of the others.
 func (s *search) names() {
 	v := s.v
 	below := func(url string) func(searchRow) string { return func(r searchRow) string { return url + path(r.ID) } }
 	tasksBy := func(filter string) func(searchRow) string {
 		return func(r searchRow) string { return query(v.projectURL("tasks"), filter, r.Name) }
 	}
-	s.list("Failure", "triangle-alert", apiQuery(v.api("failures"), shape.PageQuery{Limit: 200}), below(v.projectURL("failures")))
-	byTask := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "24h", Step: "6h"}, By: "task", Limit: new(100)}
+	s.list("Failure", "triangle-alert", apiQuery(v.api("failures"), shape.PageQuery{Limit: 500}), below(v.projectURL("failures")))
+	byTask := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "24h", Step: "6h"}, By: "task", Limit: new(250)}
 	s.list("Tasks", "list-checks", apiQuery(v.api("trends"), byTask), tasksBy("name"))
 	s.list("Schedule", "calendar-clock", apiQuery(v.api("schedules"), shape.PageQuery{Limit: 500}), below(v.projectURL("schedules")))
 	s.list("Worker", "cpu", v.api("workers"), below(v.projectURL("workers")))
@@ -169,13 +173,24 @@ func (s *search) names() {
 	if v.c.Archive {
 		s.list("Daemon", "hard-drive", "/daemons", below(v.url("daemons")))
 		s.list("Route", "route", "/routes", below(v.url("routes")))
-		s.list("Job", "arrow-left-right", apiQuery("/jobs", shape.JobsQuery{Limit: 100}), below(v.url("jobs")))
+		s.list("Job", "arrow-left-right", apiQuery("/jobs", shape.JobsQuery{Limit: 500}), below(v.url("jobs")))
 	}
 }
 
 func (s *search) list(kind, icon, route string, url func(searchRow) string) {
-	var rows searchRows
-	s.get(route, &rows)
+	var rows []searchRow
+	for next := route; ; {
+		var p searchRows
+		s.get(next, &p)
+		if rows = slices.Concat(rows, p.Items, p.Series); p.NextCursor == "" {
+			break
+		}
+		if len(rows) >= searchedRows {
+			s.Gaps = append(s.Gaps, kind+": only the first "+number(len(rows))+" of the list were searched by name.")
+			break
+		}
+		next = route + "&" + bind.Values(shape.PageQuery{Cursor: p.NextCursor}).Encode()
+	}
 	rank := func(r searchRow) int {
 		if strings.HasPrefix(r.ID, strings.ToLower(s.Text)) && idStart.MatchString(s.Text) {
 			return matchWhole
@@ -186,6 +201,9 @@ func (s *search) list(kind, icon, route string, url func(searchRow) string) {
 	slices.SortStableFunc(rows, func(a, b searchRow) int { return rank(b) - rank(a) })
 	for _, r := range rows[:min(len(rows), hitsOfKind)] {
 		s.add(rank(r), kind, icon, cmp.Or(r.Name, r.Title, r.TaskName+" · "+r.ExceptionClass), url(r))
+	}
+	if more := len(rows) - hitsOfKind; more > 0 {
+		s.Gaps = append(s.Gaps, kind+": "+count(more, "more match", "more matches")+". Type more of the name.")
 	}
 }
 
@@ -217,6 +235,9 @@ func (s *search) ids() {
 		engine, taskID = m[1], m[2]
 	}
 	others := slices.DeleteFunc(slices.Clone(v.projects), func(p shape.Project) bool { return p.ID == v.project.ID })
+	if len(others) > searchedProjects && (isID || engine != "") {
+		s.Gaps = append(s.Gaps, "Ids were searched in this project and "+number(searchedProjects)+" of the "+number(len(others))+" others.")
+	}
 	for _, p := range slices.Insert(others[:min(len(others), searchedProjects)], 0, v.project) {
 		var t shape.TaskBrief
 		if isID {

@@ -67,7 +67,7 @@ func (s *Service) Invitations(ctx context.Context, who access.Principal) (out []
 	err = s.p.Store.View(ctx, func(tx store.Reader) error {
 		all, err := openInvitations(tx)
 		for _, l := range all {
-			if len(out) == maxListed || mayManage(who, false, l.ProjectID) != nil {
+			if mayManage(who, false, l.ProjectID) != nil {
 				continue
 			}
 			err := l.check(tx)

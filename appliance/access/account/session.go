@@ -33,7 +33,6 @@ const (
 	totalAge   = 30 * 24 * time.Hour
 	localAge   = 12 * time.Hour
 	touchEvery = 5 * time.Minute // how often the use of a session is written down
-	maxListed  = 1000
 )
 
 // Session is one signed-in browser or client.
@@ -161,7 +160,7 @@ func (s *Service) begin(ctx context.Context, tx *store.Tx, n Session) (Entry, er
 // Sessions lists the sessions that work, the last used first: those of one person or key, or with the nil id everybody's.
 func (s *Service) Sessions(ctx context.Context, owner uuid.UUID) (out []Session, err error) {
 	err = s.p.Store.View(ctx, func(tx store.Reader) (err error) {
-		out, err = liveSessions(tx, owner, maxListed)
+		out, err = liveSessions(tx, owner)
 		return err
 	})
 	return out, err

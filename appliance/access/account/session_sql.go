@@ -29,12 +29,12 @@ func sessionByID(tx store.Reader, id uuid.UUID) (n Session, err error) {
 	return n, err
 }
 
-func liveSessions(tx store.Reader, owner uuid.UUID, limit int) ([]Session, error) {
+func liveSessions(tx store.Reader, owner uuid.UUID) ([]Session, error) {
 	return store.List(tx, func(row *store.Row) (n Session, err error) {
 		err = row.Scan(n.dest(new(time.Time))...)
 		return n, err
 	}, selectSessions+`s.since IS p.sessions_after AND k.revoked_at IS NULL AND (?3 IS NULL OR ?3 IN (p.id, k.id))
-		ORDER BY s.last_seen_at DESC, s.rowid DESC LIMIT ?4`, tx.Now(), tx.Now().Add(-idleAge), store.IDOrNull(owner), limit)
+		ORDER BY s.last_seen_at DESC, s.rowid DESC`, tx.Now(), tx.Now().Add(-idleAge), store.IDOrNull(owner))
 }
 
 func insertSession(tx *store.Tx, n Session, hash []byte) error {

@@ -66,8 +66,14 @@ func (f *Fires) OfSchedule(ctx context.Context, projectNo int64, schedule uuid.U
 // newest first.
 func (f *Fires) Runs(ctx context.Context, projectNo int64, perSchedule int) (fires []Fire, err error) {
 	err = f.st.View(ctx, func(tx store.Reader) error {
-		fires, err = fireRuns(tx, projectNo, perSchedule, maxRunRows)
-		return err
+		// Fewer runs of each, so that frequent schedules do not crowd out the nightly ones.
+		for n := perSchedule; ; n /= 2 {
+			fires, err = fireRuns(tx, projectNo, n, maxRunRows+1)
+			if err != nil || len(fires) <= maxRunRows || n <= 1 {
+				fires = fires[:min(len(fires), maxRunRows)]
+				return err
+			}
+		}
 	})
 	return fires, err
 }

@@ -25,6 +25,7 @@ type ArchiveResolveQuery struct {
 // AlertsQuery filters the list of alerts.
 type AlertsQuery struct {
 	Cleared bool  `json:"cleared" doc:"Include closed alerts"`
+	Before  int64 `json:"before" check:"min=1" doc:"The id of the last alert of the previous page"`
 	Limit   int64 `json:"limit" check:"min=1" doc:"Clamped to the largest page"`
 }
 

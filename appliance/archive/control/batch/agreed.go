@@ -115,15 +115,20 @@ type Remark struct {
 	key   string
 }
 
-// maxRemarks bounds each list; every item has its own.
-const maxRemarks = 30
+// maxConflicts is how many kinds of conflict get a line; one more line counts the rest.
+const maxConflicts = 30
+
+func conflict(list []Remark, it *Item) []Remark {
+	key, text := it.Agreed.Code+" "+gist(it.Detail), it.Detail
+	if len(list) >= maxConflicts && !slices.ContainsFunc(list, func(r Remark) bool { return r.key == key }) {
+		key, text = "", "other conflicts; the list of items has each one"
+	}
+	return remark(list, key, it.Name, text, "")
+}
 
 func remark(list []Remark, key, name, text, code string) []Remark {
 	if i := slices.IndexFunc(list, func(r Remark) bool { return r.key == key }); i >= 0 {
 		list[i].Items++
-		return list
-	}
-	if len(list) == maxRemarks {
 		return list
 	}
 	return append(list, Remark{Items: 1, First: name, Text: text, Code: code, key: key})
@@ -148,7 +153,7 @@ func sum(items []Item, queued map[string]uint64) Sums {
 	for i := range items {
 		it, a := &items[i], &items[i].Agreed
 		if it.State == Refused {
-			s.Conflicts = remark(s.Conflicts, a.Code+" "+gist(it.Detail), it.Name, it.Detail, "")
+			s.Conflicts = conflict(s.Conflicts, it)
 		}
 		if it.State != Queued {
 			continue

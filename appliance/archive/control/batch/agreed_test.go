@@ -61,3 +61,19 @@ func TestSpaceAddsUp(t *testing.T) {
 		t.Errorf("conflicts: %+v", s.Conflicts)
 	}
 }
+
+func TestEveryWarningAndConflictIsCounted(t *testing.T) {
+	var items []Item
+	for i := range 40 {
+		kind := strings.Repeat("x", i+1)
+		items = append(items, Item{State: Refused, Detail: kind},
+			Item{State: Queued, Agreed: Agreed{Warnings: []string{kind}, WarningCodes: []string{kind}}})
+	}
+	s, refused := sum(items, nil), 0
+	for _, r := range s.Conflicts {
+		refused += r.Items
+	}
+	if len(s.Warnings) != 40 || refused != 40 || len(s.Conflicts) > 31 {
+		t.Errorf("%d warnings; %d items in %d conflicts", len(s.Warnings), refused, len(s.Conflicts))
+	}
+}

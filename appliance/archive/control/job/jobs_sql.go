@@ -73,6 +73,10 @@ func jobsQuery(f Filter, also []int64, before int64, limit int) (string, []any) 
 		query += ` AND operation = ?`
 		args = append(args, int32(f.Operation))
 	}
+	if f.HighID != uuid.Nil {
+		query += ` AND job_no IN (SELECT job_no FROM archive_jobs WHERE id BETWEEN ? AND ?)`
+		args = append(args, f.LowID, f.HighID)
+	}
 	return query + ` ORDER BY job_no DESC LIMIT ?`, append(args, limit)
 }
 

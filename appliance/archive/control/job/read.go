@@ -29,6 +29,8 @@ type Filter struct {
 	Daemon    uuid.UUID     // source or target
 	Operation pb.JobOperation
 
+	LowID, HighID uuid.UUID // the range of ids, if HighID is set
+
 	DaemonNo int64 // set by List from Daemon
 }
 

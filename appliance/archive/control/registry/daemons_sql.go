@@ -250,7 +250,7 @@ func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
 		}
 		a.DaemonID, a.JobID = daemon.UUID, job.UUID
 		return a, nil
-	}, alertsQuery(f.Cleared), f.DaemonNo, f.JobNo, f.Limit, string(f.Kind))
+	}, alertsQuery(f.Cleared), f.DaemonNo, f.JobNo, f.Limit, string(f.Kind), f.Before)
 }
 
 // alertsQuery finds the open alerts by their index: the cleared ones are kept for ever.
@@ -262,7 +262,7 @@ func alertsQuery(cleared bool) string {
 	return `SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
 			a.raised_at, a.last_at, a.times, a.cleared_at
 		FROM archive_alerts a` + index + ` LEFT JOIN daemons d ON d.daemon_no = a.daemon_no LEFT JOIN archive_jobs j ON j.job_no = a.job_no
-		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND ?4 IN ('', a.kind)` + open + `
+		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND ?4 IN ('', a.kind) AND (?5 = 0 OR a.alert_no < ?5)` + open + `
 		ORDER BY a.alert_no DESC LIMIT ?3`
 }
 

@@ -84,8 +84,9 @@ type AlertFilter struct {
 	Kind     archive.AlertKind
 	DaemonNo int64
 	JobNo    int64
-	Cleared  bool // also those that are cleared
-	Limit    int  // newest first; 0: 100
+	Before   int64 // only those with a lower number
+	Cleared  bool  // also those that are cleared
+	Limit    int   // newest first; 0: 100
 }
 
 // Seen is the last sign of life of a daemon, to be stored.

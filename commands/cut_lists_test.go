@@ -1,0 +1,103 @@
+package commands
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/transport/api/shape"
+)
+
+// upTo begins a statement that has the numbers 1 to n in n(i).
+func upTo(n int) string {
+	return fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) `, n)
+}
+
+func TestNoListIsCutInSilence(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.Mint("web-1")
+	s.Mint("web-2")
+	s.Do(http.MethodPost, "/projects/default/schedules", map[string]any{"name": "nightly", "engine": "celery", "task_name": "job",
+		"kind": "cron", "expression": "0 3 1 1 *"}, http.StatusCreated, nil)
+	s.Stop()
+	now := s.Now().UnixMicro()
+	s.Write(upTo(600)+`INSERT INTO archive_alerts (kind, detail, raised_at, last_at, cleared_at) SELECT 'placeholder', '', ?1, ?1, ?1 FROM n`, now)
+	s.Write(upTo(1001)+`INSERT INTO sign_in_sessions (id, kind, source_ip, user_agent, created_at, last_seen_at, expires_at)
+		SELECT randomblob(16), 'local', '', '', ?1, ?1, ?1 + 3600000000 FROM n`, now)
+	s.Write(upTo(5001)+`INSERT INTO archive_jobs (id, operation, title, request, state, created_at, ended_at)
+		SELECT unhex(printf('%08x%024x', i, 0)), 1, 'job ' || i, '{}', 90, ?1, ?1 FROM n`, now)
+	s.Write(upTo(21)+`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at)
+		SELECT randomblob(16), randomblob(16), schedule_no, project_no, 'trigger', 'delivered', ?1, ?1 FROM n, schedules`, now)
+	s.Restart()
+
+	for _, c := range []struct {
+		line  string
+		lines int // of the output; 0: any
+		says  string
+	}{
+		{"agents list --limit 1", 2, "there are more"},
+		{"agents list --limit 1 --json", 0, "there are more"},
+		{"audit list --limit 1", 2, "there are more; raise --limit, or continue with --cursor "},
+		{"jobs list", 51, "there are more"},
+		{"daemons alerts list --all --limit 550", 551, "there are more"},
+		{"daemons alerts list --all --limit 600", 601, ""},
+		{"sessions list", 1002, ""},
+		{"schedules show nightly", 0, "and more: signalbox fires list"},
+	} {
+		var out, talk bytes.Buffer
+		stdio := Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
+		code := Execute(t.Context(), strings.Fields(c.line), stdio, Assets{})
+		lines := strings.Count(out.String(), "\n")
+		if code != 0 || lines != cmp.Or(c.lines, lines) || !strings.Contains(out.String()+talk.String(), c.says) || c.says == "" && talk.Len() > 0 {
+			t.Errorf("%s: exit code %d, %d lines, stderr %q", c.line, code, lines, &talk)
+		}
+	}
+	var oldest shape.Matches
+	if s.Do(http.MethodGet, "/archive/resolve?kind=job&text=00000001", nil, http.StatusOK, &oldest); len(oldest.Matches) != 1 {
+		t.Errorf("the oldest job by the start of its id: %+v", oldest)
+	}
+}
+
+// The wanted row comes after 6,000 that contain its name.
+func TestNamesAreResolvedOverAllPages(t *testing.T) {
+	t.Parallel()
+	const rows = 6001
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		from, _ := strconv.Atoi(r.FormValue("cursor"))
+		p := shape.Page[map[string]string]{NextCursor: new(strconv.Itoa(from + 500))}
+		for i := from; i < min(from+500, rows); i++ {
+			name := fmt.Sprint("film ", i)
+			if i == rows-1 {
+				name, p.NextCursor = "film", nil
+			}
+			p.Items = append(p.Items, map[string]string{"name": name, "resource_id": name, "key": name})
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(p)
+	}))
+	defer server.Close()
+	opts, _, _ := (&run{dir: t.TempDir()}).options("", false)
+	opts.requestTimeout = time.Minute
+	opts.stdio.Env = []string{"SIGNALBOX_SERVER=" + server.URL, "SIGNALBOX_API_KEY=" + uuid.NewString()}
+	c, err := opts.newClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := theContent(t.Context(), c, "film", shape.CopiesQuery{}, "rotten"); got.V.Name != "film" {
+		t.Errorf("content %q: %.100v", got.V.Name, err)
+	}
+	if got, err := c.resourceRow(t.Context(), shape.Named{ID: "nas"}, shape.Named{ID: "film", Name: "film"}); got.Name != "film" {
+		t.Errorf("resource %q: %v", got.Name, err)
+	}
+}
