@@ -144,11 +144,14 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 				return err
 			}
 			query := bind.Values(shape.EventFilter{Engine: t.V.Engine, TaskID: t.V.TaskID})
-			rows, _, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
+			rows, older, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
 			if err != nil {
 				return err
 			}
 			related := s.related(cmd.Context(), taskRef{t.V.Engine, t.V.TaskID})
+			if older != nil {
+				defer opts.out.say("there are older events; raise --events")
+			}
 			if opts.json {
 				return opts.out.document(field{"task", t}, field{"events", rows}, field{"attempts", append([]shape.TaskAttempt{}, related.Attempts...)},
 					field{"attempts_ambiguous", related.AttemptsAmbiguous})

@@ -102,6 +102,10 @@ func policyPage(v *visit) (*page, error) {
 	if slices.ContainsFunc(plan.Items, lost) {
 		remedies = append(remedies, action{Label: "Forget lost content…", URL: here + "/forget"})
 	}
+	var notes []string
+	for _, note := range plan.MarkedNotes {
+		notes = append(notes, inPageWords(note))
+	}
 	return &page{View: "policy", Title: p.Name, State: p.Status(), Lead: sentence(p.Text), Live: true, Actions: v.ifOperates(actions...),
 		Tabs:   v.countTabs("verdict", []string{"unmet", "due", "waiting", "met"}, func(verdict string) int { return plan.Counts[verdict] }),
 		Crumbs: []link{{Label: "Policies", URL: v.url("policies")}}, CLI: cli(withFlags("policies show "+p.ID, "verdict", v.value("verdict"))...),
@@ -110,7 +114,7 @@ func policyPage(v *visit) (*page, error) {
 			Work, Notes []string
 			Remedies    []action
 			Rows        list[shape.PolicyDecision]
-		}{p, policyWork(plan), plan.Notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
+		}{p, policyWork(plan), notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
 }
 
 // lost reports content of which a policy knows no sound copy.
@@ -158,18 +162,19 @@ func policyDecisionForm(v *visit) (*form, error) {
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
 		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left."}
-		var plan shape.PolicyPlan
-		if err := v.get(apiQuery(v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet", Limit: pageRows}), &plan); err != nil {
+		var names []string
+		if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
+			for _, d := range unmet {
+				if lost(d) {
+					names = append(names, clip(60, d.Name))
+				}
+			}
+			return false
+		}); err != nil {
 			return nil, err
 		}
-		var names []string
-		for _, d := range plan.Items {
-			if lost(d) {
-				names = append(names, clip(60, d.Name))
-			}
-		}
 		if len(names) > 0 {
-			f.Text = append(f.Text, "Without an intact copy now: "+clip(600, strings.Join(names, ", "))+".")
+			f.Text = append(f.Text, "Without an intact copy now: "+clip(600, strings.Join(names, ", "))+" ("+number(len(names))+" in all).")
 		}
 		f.Do = func() (*page, error) { return changePolicy("forget", "The lost content is no longer tracked.")(v) }
 	default:
