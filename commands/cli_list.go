@@ -18,7 +18,6 @@ type listing[T any] struct {
 	header  []string
 	row     func(T) []string
 	show    func([]T) error // in place of header and row, for a table that is shared or has remarks
-	exact   bool            // its route sends a cursor only if more rows follow
 }
 
 // page is the rows that a list command prints, and the cursor behind them.

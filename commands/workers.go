@@ -33,7 +33,7 @@ include them. "last seen" marks a state that does not come from the worker's own
 			}
 			var counted shape.WorkerPage
 			err := runList(opts, listing[shape.Worker]{
-				filters: &f, exact: true,
+				filters: &f,
 				fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Worker], error) {
 					s, err := opts.newScope(cmd.Context())
 					if err == nil && q.Departed != nil {
@@ -89,7 +89,7 @@ func newQueuesCommand(opts *options) *cobra.Command {
   signalbox queues purge mail --agent web-1
   signalbox queues --engine celery --json`,
 		RunE: runList(opts, listing[shape.Queue]{
-			filters: &f, exact: true,
+			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Queue], error) {
 				s, err := opts.newScope(cmd.Context())
 				if err != nil {

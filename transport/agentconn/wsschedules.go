@@ -47,7 +47,7 @@ func (c *wsConn) askForSchedules() {
 		if !slices.Contains(c.adapters.Capabilities[scheduler], featureSnapshots) {
 			continue
 		}
-		stream := uuid.NewSHA1(c.peer.ProjectID, []byte(scheduler)) // an agent refuses one stream for two adapters
+		stream := uuid.NewSHA1(c.peer.ProjectID, []byte(scheduler))                                                         // an agent refuses one stream for two adapters
 		parameters, _ := json.Marshal(map[string]any{"scheduler": scheduler, "owner": scheduler, "source_scope": scheduler, // cannot fail
 			"stream_id": stream, "epoch_uuid": c.peer.Session, "epoch_number": c.epoch, "adapter_instance_id": c.peer.Session,
 			"stable_source": true})
