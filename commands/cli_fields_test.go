@@ -90,6 +90,8 @@ var ownWords = []string{"action", "after", "dry_run", "follow", "is_active", "li
 
 // ownOf are such fields of single commands.
 var ownOf = map[string][]string{
+	"queues purge":                        {"search"},
+	"workers show":                        {"name", "search"},
 	"jobs restore":                        {"daemon", "open"},
 	"jobs evict":                          {"daemon", "state"}, // it looks for the transfer
 	"jobs preview evict":                  {"daemon", "state"},

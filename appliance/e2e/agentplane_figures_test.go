@@ -77,9 +77,9 @@ func TestAttemptThatSeveralAgentsTellOfCountsOnce(t *testing.T) {
 		{two, 2, "retried", "w1", 2}, {two, 2, "retried", "w1", 2}, {one, 2, "retried", "w1", 2},
 		{one, 3, "retried", "w1", 3}, {one, 4, "retried", "w1", 4}, {two, 5, "retried", "w1", 4}, {two, 6, "retried", "w1", 4},
 		{one, 7, "retried", "w1", 5}, {two, 8, "retried", "w2", 6}, // each tells of its own worker alone
-		{two, 40, "retried", "w1", 7},
-		{one, 41, "failed", "w1", 7}, {two, 42, "failed", "w1", 7},
-		{one, 41, "succeeded", "w1", 7}, {two, 42, "succeeded", "w1", 7},
+		{two, 40, "retried", "w1", 6}, // a copy, however late
+		{one, 41, "failed", "w1", 6}, {two, 42, "failed", "w1", 6},
+		{one, 41, "succeeded", "w1", 6}, {two, 42, "succeeded", "w1", 6},
 	} {
 		send(t, c.teller, batchID(), agentclient.AppendEventBatch(nil, []agentclient.Event{{ID: uuid.New(), Kind: "task." + c.kind,
 			Engine: "celery", TaskID: "t", OccurredAt: epoch.Add(c.second * time.Second), Data: `{"worker":"` + c.worker + `"}`}}))
@@ -87,7 +87,7 @@ func TestAttemptThatSeveralAgentsTellOfCountsOnce(t *testing.T) {
 			t.Fatalf("after event %d: %d retries, want %d", i, got, c.retries)
 		}
 	}
-	if got := s.Text(`SELECT concat_ws(' ', succeeded, retried) FROM workers WHERE name = 'w1'`); got != "1 6" {
+	if got := s.Text(`SELECT concat_ws(' ', succeeded, retried) FROM workers WHERE name = 'w1'`); got != "1 5" {
 		t.Errorf("succeeded and retried of w1: %s", got)
 	}
 	if got := s.Count("SELECT sum(failures) FROM failure_groups"); got != 1 {

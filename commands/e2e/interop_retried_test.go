@@ -65,6 +65,15 @@ func TestInteropPausedWorkerCausesNoSecondRetry(t *testing.T) {
 	if p := dry.Plan; p.Count != 0 || p.LeftOut != 2*each {
 		t.Errorf("a second bulk retry would take %d tasks and leave out %d, want 0 and %d", p.Count, p.LeftOut, 2*each)
 	}
+	var groups struct{ Items []shape.Failure }
+	r.look(&groups, "failures", "list")
+	if len(groups.Items) != 1 || groups.Items[0].TaskName != "app.once" || groups.Items[0].Failures != 2*each {
+		t.Errorf("the failure groups are %+v, want one of app.once with %d failures", groups.Items, 2*each)
+	}
+	var shown struct{ Attempts []shape.TaskAttempt }
+	if r.look(&shown, "tasks", "show", last.ID); len(shown.Attempts) != 1 || shown.Attempts[0].State != "failure" {
+		t.Errorf("the attempts of a task that both workers reported are %+v, want one failure", shown.Attempts)
+	}
 	runs := r.runs()
 	for key, n := range runs {
 		if n != 2 || len(runs) != 2*each {

@@ -86,6 +86,7 @@ func TestARetrySaysHowItsTaskWent(t *testing.T) {
 	retry("same-id")
 	answer("same-id", "")
 	says("It has not finished yet.")
+	report("received", "same-id", 0)
 	report("failed", "same-id", 0)
 	says("The retry ran and failed. KeyError")
 

@@ -39,8 +39,8 @@ func (f *fleet) restart() {
 		}}))
 }
 
-// process is the agent in one Celery worker.
-type process struct {
+// reporter is the agent in one Celery worker.
+type reporter struct {
 	name     string
 	skew     time.Duration
 	started  time.Duration // after ingestStart; 0: long before
@@ -50,7 +50,7 @@ type process struct {
 }
 
 // hear buffers an event. It is dated when the process gets to it, and never before the previous one.
-func (p *process) hear(kind, taskID, worker string, at time.Duration) {
+func (p *reporter) hear(kind, taskID, worker string, at time.Duration) {
 	data := fmt.Sprintf(`{"task_name":"<unknown:%s>","worker":%q}`, taskID, worker)
 	if kind == "received" {
 		data = `{"task_name":"job","queue":"q"}`
@@ -59,7 +59,7 @@ func (p *process) hear(kind, taskID, worker string, at time.Duration) {
 	p.buffer = append(p.buffer, event("task."+kind, taskID, p.last+p.skew, data))
 }
 
-func (f *fleet) send(p *process, events []string) {
+func (f *fleet) send(p *reporter, events []string) {
 	peer, began := f.peer, ingestStart.Add(p.started)
 	if p.started == 0 {
 		began = began.Add(-time.Hour)
@@ -98,9 +98,9 @@ func TestAttemptsAreExactWhenOneProcessHeardAll(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			f, random := newFleet(t), rand.New(rand.NewPCG(seed, 33))
-			var processes []*process
+			var processes []*reporter
 			for i := range 8 {
-				processes = append(processes, &process{name: fmt.Sprint("w", i), skew: time.Duration(random.IntN(61)-30) * time.Second})
+				processes = append(processes, &reporter{name: fmt.Sprint("w", i), skew: time.Duration(random.IntN(61)-30) * time.Second})
 			}
 			want, failed, ends, now := map[string]string{}, map[string]int{}, map[string]int{}, time.Duration(0)
 			for n := range 15 {
@@ -133,7 +133,7 @@ func TestAttemptsAreExactWhenOneProcessHeardAll(t *testing.T) {
 				}
 			}
 			f.clock.Advance(now + time.Hour)
-			for sent := map[*process]int{}; slices.ContainsFunc(processes, func(p *process) bool { return sent[p] < len(p.buffer) }); {
+			for sent := map[*reporter]int{}; slices.ContainsFunc(processes, func(p *reporter) bool { return sent[p] < len(p.buffer) }); {
 				var together sync.WaitGroup
 				for _, i := range random.Perm(len(processes))[:3] {
 					p := processes[i]
@@ -168,14 +168,14 @@ func TestAttemptsAreExactWhenOneProcessHeardAll(t *testing.T) {
 func TestAttemptsWhenNoProcessHeardAll(t *testing.T) {
 	t.Parallel()
 	type upload struct {
-		from   process
+		from   reporter
 		at     time.Duration
 		events string // on the worker w
 	}
 	const minute = time.Minute
-	old, other := process{name: "old"}, process{name: "other"}
-	restarted := process{name: "new", started: minute, skew: -30 * time.Second}
-	reconnected := process{name: "new", started: minute, longPoll: true}
+	old, other := reporter{name: "old"}, reporter{name: "other"}
+	restarted := reporter{name: "new", started: minute, skew: -30 * time.Second}
+	reconnected := reporter{name: "new", started: minute, longPoll: true}
 	for name, c := range map[string]struct {
 		uploads  []upload
 		want     string
@@ -199,7 +199,7 @@ func TestAttemptsWhenNoProcessHeardAll(t *testing.T) {
 		"a client repeats an end":                {[]upload{{old, 0, "received started failed failed"}}, "failure: w failure", 1},
 		"a time limit reports its failure twice": {[]upload{{old, 0, "received started failed"}, {old, time.Second, "failed"}}, "failure: w failure", 1},
 		"two failures in one second":             {[]upload{{old, 0, "received started failed received started failed"}}, "failure: w failure, w failure", 2},
-		"the start's clock is behind":            {[]upload{{old, 0, "received"}, {process{name: "slow", skew: -30 * time.Second}, time.Second, "started"}}, "started: w started", 0},
+		"the start's clock is behind":            {[]upload{{old, 0, "received"}, {reporter{name: "slow", skew: -30 * time.Second}, time.Second, "started"}}, "started: w started", 0},
 		"a late copy does not restart it":        {[]upload{{old, 0, "received started retried"}, {other, 5 * minute, "started"}}, "retry: w retry", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -222,7 +222,7 @@ func TestATaskWithoutAHistoryStillKnowsItsCopies(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	f.clock.Advance(10 * time.Minute)
-	owner, late := &process{name: "owner"}, &process{name: "late"}
+	owner, late := &reporter{name: "owner"}, &reporter{name: "late"}
 	for i, kind := range []string{"received", "started", "retried", "received", "started", "failed"} {
 		owner.hear(kind, "t", "w", time.Duration(i)*time.Second)
 	}
@@ -241,14 +241,14 @@ func TestATaskThatRetriesForEverKeepsItsCountAndASmallRow(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	f.clock.Advance(time.Hour)
-	owner, paused := &process{name: "owner"}, &process{name: "paused"}
+	owner, paused := &reporter{name: "owner"}, &reporter{name: "paused"}
 	for i := range 3 * 250 {
 		kind := []string{"received", "started", "retried"}[i%3]
 		if owner.hear(kind, "t", "w", time.Duration(i)*time.Second); kind != "received" {
 			paused.hear(kind, "t", "w", 20*time.Minute)
 		}
 	}
-	for _, p := range []*process{owner, paused, owner} {
+	for _, p := range []*reporter{owner, paused, owner} {
 		for events := range slices.Chunk(p.buffer, 50) {
 			f.send(p, events)
 		}

@@ -12,11 +12,13 @@ import (
 const (
 	sqlGroupNo = `(SELECT failure_group_no FROM failure_groups WHERE id = ?)`
 
-	sqlLastFailed = ` FROM events e WHERE e.task_no = t.task_no AND e.kind = 'task.failed' ORDER BY e.event_no DESC LIMIT 1`
 	// The message of an exception is only in its event. octet_length reads no content, so a huge event costs nothing.
-	sqlException = `coalesce(t.exception, ''), CASE WHEN t.exception IS NULL THEN '' ELSE coalesce((SELECT CASE
-WHEN octet_length(e.payload) <= 32768 AND json_valid(e.payload) THEN CAST(e.payload ->> 'exception_message' AS TEXT) END` +
-		sqlLastFailed + `), '') END`
+	sqlMessage = `(SELECT CASE WHEN octet_length(e.payload) <= 32768 AND json_valid(e.payload)
+THEN CAST(e.payload ->> 'exception_message' AS TEXT) END FROM events e WHERE e.task_no = t.task_no AND e.kind = 'task.failed'`
+	sqlNewest = ` ORDER BY e.event_no DESC LIMIT 1)`
+	// The event that ended the attempt comes first: a copy can word the same failure differently.
+	sqlException = `coalesce(t.exception, ''), CASE WHEN t.exception IS NULL THEN '' ELSE coalesce(` +
+		sqlMessage + ` AND e.occurred_at / 1000000 = t.finished_at / 1000000` + sqlNewest + `, ` + sqlMessage + sqlNewest + `, '') END`
 
 	// Agents report a run time only with a success.
 	sqlBrief = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, coalesce(t.worker_name, ''), ` + sqlException + `,

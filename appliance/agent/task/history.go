@@ -200,7 +200,7 @@ func (h *history) match(in *sighting) (found *step, passedOver bool) {
 
 // admits decides whether a sighting that matches no step is a new one.
 func (h *history) admits(in *sighting) bool {
-	if !in.stored && h.seeded || in.kind.terminal() && h.endsTwice(in) {
+	if !in.stored && h.seeded || in.kind.ends() && h.endsTwice(in) {
 		return false
 	}
 	// Where a process's own order proves nothing, each further attempt on a worker needs a receipt.
@@ -217,16 +217,25 @@ func (h *history) admits(in *sighting) bool {
 	return true
 }
 
-// endsTwice reports whether a process repeats a final end without a new attempt before it. Celery does that at a hard time limit.
+// endsTwice reports whether a process repeats an end without a new attempt before it. Celery does that at a hard time limit.
 func (h *history) endsTwice(in *sighting) bool {
-	own := func(s *step) bool { return s.kind != stepReceived && s.reportOf(in.process) != nil }
-	if s := h.last(own); !in.celery || s == nil || !s.kind.terminal() {
-		return false
+	var own stepCounts
+	var last stepKind
+	for i := range h.steps {
+		if s := &h.steps[i]; s.kind != stepReceived && s.reportOf(in.process) != nil {
+			own.add(s.kind)
+			last = s.kind
+		}
 	}
-	if c := h.counts(); in.process == soleReporter {
+	switch c := h.counts(); {
+	case !in.celery || last != in.kind:
+		return false
+	case in.kind == stepRetried: // retries without a delay overlap, so two ends can follow two starts
+		return !in.stored && own.starts <= own.ends
+	case in.process == soleReporter:
 		return !in.stored || c.receipts > 0 && c.ends >= c.receipts
 	}
-	return !in.stored || h.last(func(s *step) bool { return s.kind == stepStarted && own(s) }) != nil
+	return !in.stored || own.starts > 0
 }
 
 // isCurrent reports whether the step just added is the task's present state. It goes by counts where it can, because the steps
