@@ -160,6 +160,10 @@ CREATE TABLE tasks (
   reconcile_answers INTEGER NOT NULL DEFAULT 0, -- answers to reconcile_task that left the task started
   reconcile_next_at INTEGER,                    -- it is not asked about before this
   history           BLOB,                       -- receipts, starts and ends (task/history_encoding.go); NULL: stored before this column
+  lost_run    INTEGER,                      -- the started_at that the next three hold for, while the state is 'started'
+  missed_by   TEXT,                         -- pid/uptime of the first list of its worker's active tasks that lacked it
+  lost_at     INTEGER,
+  lost_reason TEXT,
   UNIQUE (project_no, id)
 ) STRICT;
 
@@ -168,7 +172,8 @@ CREATE UNIQUE INDEX tasks_identity ON tasks (project_no, engine, task_id);
 -- Few tasks fail, and failures are what people ask for.
 CREATE INDEX tasks_failed ON tasks (project_no, id) WHERE state = 'failure';
 -- Few tasks run at a time; those that run for too long are asked about.
-CREATE INDEX tasks_started ON tasks (started_at) WHERE state = 'started';
+CREATE INDEX tasks_started ON tasks (started_at, task_no, worker_name) WHERE state = 'started';
+CREATE INDEX tasks_lost ON tasks (project_no, lost_at) WHERE lost_at IS NOT NULL;
 CREATE INDEX tasks_root ON tasks (project_no, root_task_id) WHERE root_task_id IS NOT NULL;
 
 -- The log of events, in arrival order. id is the identity of agents D.5; being random it never leads an index.

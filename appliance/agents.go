@@ -119,6 +119,7 @@ func (p *agents) buildServices() (err error) {
 		Observer:      p.metrics,
 		OnFailure:     p.onFailure,
 		OnNamedLate:   p.onNamedLate,
+		OnLost:        p.onLost,
 		OnDepths:      p.onDepths,
 		OnSnapshot:    p.onSnapshot,
 		Trends:        true,

@@ -27,6 +27,10 @@ func (p *agents) onDepths(tx *store.Tx, projectNo, agentNo int64, depths []task.
 	return p.rules.OnDepths(tx, projectNo, agentNo, depths)
 }
 
+func (p *agents) onLost(tx *store.Tx, projectNo, agentNo int64, lost []task.LostTask) error {
+	return p.rules.OnLost(tx, projectNo, agentNo, lost)
+}
+
 func (p *agents) pruneRuns(ctx context.Context) (int, bool, error) {
 	return rule.Prune(ctx, p.db.Upkeep(), p.daysAgo(p.cfg.Agent.EventRetentionDays))
 }

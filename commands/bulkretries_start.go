@@ -18,30 +18,32 @@ import (
 type bulkFilter struct {
 	engine, state, queue, name, since, until string
 	worker, search, priority, failure        string
+	contains                                 string
 	taskIDs                                  []string
 }
 
 func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.engine, "engine", "", "only tasks of this engine, such as celery; needed when tasks of several match")
-	fs.StringVar(&f.state, "state", "", "tasks in this state (default: failure)")
+	fs.StringVar(&f.state, "state", "", "tasks in this state, or lost (default: failure)")
 	fs.StringVar(&f.queue, "queue", "", "only tasks of this queue")
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
 	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
+	fs.StringVar(&f.contains, "contains", "", "only tasks whose arguments or result contain this")
 	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
 	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
 	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
 	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
-	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "priority", "failure")
+	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "contains", "priority", "failure")
 }
 
 func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
 	since, badSince := timeBound("--since", f.since, now)
 	until, badUntil := timeBound("--until", f.until, now)
 	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
-	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Priority: f.priority,
+	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Contains: f.contains, Priority: f.priority,
 		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
 			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }
@@ -137,6 +139,9 @@ when some were not, 7 when it timed out.`,
 				opts.out.say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
 			} else if plan.V.Caveat != "" {
 				opts.out.say("note: %s", oneLine(plan.V.Caveat))
+			}
+			if plan.V.Warning != "" {
+				opts.out.say("warning: %s", oneLine(plan.V.Warning))
 			}
 			if dryRun {
 				if opts.json {

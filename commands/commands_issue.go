@@ -155,7 +155,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 		return err
 	}
 	if req.task != nil {
-		task, err := s.targetTask(ctx, o, *req.task)
+		task, _, err := s.targetTask(ctx, o, *req.task)
 		if err != nil && !fault.Is(err, fault.Forbidden) {
 			return err
 		}

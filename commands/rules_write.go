@@ -91,6 +91,7 @@ func newAutomationCreateCommand(opts *options) *cobra.Command {
 		Long: `Create an automation rule. --trigger and --action are required:
 
   task_failed   retry, notify or restart_worker
+  task_lost     notify or retry
   queue_deep    notify or grow_pool
   agent_away    notify
 

@@ -19,63 +19,8 @@ func newTasksCommand(opts *options) *cobra.Command {
 		Short:   "List, show, run, retry and cancel tasks",
 		Example: "  signalbox tasks list --state failure",
 	}
-	cmd.AddCommand(newTasksListCommand(opts), newTasksShowCommand(opts), newTasksTreeCommand(opts),
-		newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts), newTasksRunCommand(opts))
-	return cmd
-}
-
-func newTasksListCommand(opts *options) *cobra.Command {
-	var (
-		f                                                   filters
-		name, search, queue, worker, priority, until, group string
-	)
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List tasks, newest first",
-		Example: `  signalbox tasks list --state failure --since 1h
-  signalbox tasks list --queue mail --limit 500 --json`,
-		RunE: runList(opts, listing[shape.Task]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Task], error) {
-				since, err := f.sinceTime(opts.now())
-				if err != nil {
-					return nil, err
-				}
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
-				until, err := timeBound("--until", until, opts.now())
-				if err != nil {
-					return nil, err
-				}
-				groupID, err := s.resolveFlag(cmd.Context(), "failure", group)
-				if err != nil {
-					return nil, err
-				}
-				query := bind.Values(shape.TasksQuery{State: f.state, Name: name, Search: search, Queue: queue, Worker: worker,
-					Priority: priority, Since: shape.Timestamp(since), Until: shape.Timestamp(until), Failure: groupID})
-				return searchPages[shape.Task](cmd.Context(), opts, s, s.path("tasks"), query, &f)
-			},
-			header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED"},
-			row: func(t shape.Task) []string {
-				return []string{t.Engine + ":" + t.TaskID, t.Name, t.State, dash(text(t.Queue)),
-					dash(text(t.WorkerName)), opts.out.when(t.ReceivedAt), opts.out.when(t.FinishedAt)}
-			},
-		}),
-	}
-	f.addState(cmd, "pending", "received", "started", "success", "failure", "retry", "revoked", "rejected", "unknown")
-	f.addSince(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
-	f.addPartial(cmd)
-	cmd.Flags().StringVar(&name, "name", "", "only this task name")
-	cmd.Flags().StringVar(&search, "search", "", "only tasks whose id or name contains this")
-	cmd.Flags().StringVar(&queue, "queue", "", "only this queue")
-	cmd.Flags().StringVar(&worker, "worker", "", "only this worker")
-	cmd.Flags().StringVar(&priority, "priority", "", "only this priority: critical, high, normal, low")
-	cmd.Flags().StringVar(&group, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
-	cmd.Flags().StringVar(&until, "until", "", "only older than this; same format as --since")
+	cmd.AddCommand(newTasksListCommand(opts), newTasksCountCommand(opts), newTasksExportCommand(opts), newTasksShowCommand(opts),
+		newTasksTreeCommand(opts), newTasksExplainCommand(opts), newTasksRetryCommand(opts), newTasksCancelCommand(opts), newTasksRunCommand(opts))
 	return cmd
 }
 
@@ -165,11 +110,11 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showTask(t shape.Task, related shape.TaskRelated, events []record[shape.Event]) error {
-	runtime := ""
+	runtime := o.taskRuntime(t)
 	if t.RuntimeMS != nil {
 		runtime = itoa(*t.RuntimeMS) + " ms"
 	}
-	state, tags, retryOf := t.State, "", ""
+	state, tags, retryOf := taskState(t), "", ""
 	if related.Expired != nil && *related.Expired {
 		state += " (expired)"
 	}

@@ -34,6 +34,9 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
 	var retry retryFlags
 	var confirm confirmation
 	b.check = func(ctx context.Context, s *scope, tasks []taskOutcome) error {
+		if slices.ContainsFunc(tasks, func(t taskOutcome) bool { return t.lost }) {
+			opts.out.say("warning: %s", task.LostRetryWarning)
+		}
 		refs := make([]taskRef, len(tasks))
 		for i, t := range tasks {
 			refs[i] = taskRef{t.Engine, t.TaskID}
@@ -151,6 +154,7 @@ type taskOutcome struct {
 	Command *record[shape.Command] `json:"command"`
 	Error   *string                `json:"error"`
 	agentID string
+	lost    bool
 }
 
 func (b *taskBatch) add(cmd *cobra.Command, opts *options) {
@@ -224,7 +228,7 @@ func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []strin
 	}
 	seen := map[taskRef]bool{}
 	for _, arg := range args {
-		task, err := s.targetTask(ctx, o, taskRef{b.engine, arg})
+		task, lost, err := s.targetTask(ctx, o, taskRef{b.engine, arg})
 		if err != nil {
 			return nil, err
 		}
@@ -232,7 +236,7 @@ func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []strin
 			continue
 		}
 		seen[task] = true
-		t := taskOutcome{Engine: task.engine, TaskID: task.taskID, agentID: named}
+		t := taskOutcome{Engine: task.engine, TaskID: task.taskID, agentID: named, lost: lost}
 		if named == "" {
 			if t.agentID, err = s.agentFor(ctx, agents, task, b.action); err != nil {
 				return nil, err
@@ -245,24 +249,24 @@ func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []strin
 
 // targetTask identifies the task of a command. One that no event told of may still wait in its queue, so it passes with a
 // notice as long as its engine is given. So does any task for a key that may issue commands but not read tasks.
-func (s *scope) targetTask(ctx context.Context, o *options, given taskRef) (taskRef, error) {
+func (s *scope) targetTask(ctx context.Context, o *options, given taskRef) (task taskRef, lost bool, err error) {
 	found, err := s.findTask(ctx, given)
 	if err == nil {
-		return taskRef{found.V.Engine, found.V.TaskID}, nil
+		return taskRef{found.V.Engine, found.V.TaskID}, found.V.LostAt != nil, nil
 	}
-	task := given.split()
+	task = given.split()
 	switch {
 	case task.engine == "" || isUnknownProject(err):
-		return task, err
+		return task, false, err
 	case fault.Is(err, fault.NotFound):
 		if whole, ok := s.wholeID(ctx, task); ok {
-			return task, notFound("no task %s: use the full task id, as in %s", task, whole)
+			return task, false, notFound("no task %s: use the full task id, as in %s", task, whole)
 		}
 		o.out.say("no task %s is known here; sent as it is", task)
 	case !fault.Is(err, fault.Forbidden):
-		return task, err
+		return task, false, err
 	}
-	return task, nil
+	return task, false, nil
 }
 
 // wholeID finds a task whose UUID begins as the given id does. Celery would report success for revoking the shortened one.
@@ -270,7 +274,7 @@ func (s *scope) wholeID(ctx context.Context, short taskRef) (taskRef, bool) {
 	if _, whole := fullID(short.taskID); whole || !hexPrefix.MatchString(strings.ReplaceAll(short.taskID, "-", "")) {
 		return taskRef{}, false
 	}
-	tasks, _, _ := list[shape.Task](ctx, s, s.path("tasks"), bind.Values(shape.TasksQuery{Search: short.taskID}), 20) // no answer, no hint
+	tasks, _, _ := list[shape.Task](ctx, s, s.path("tasks"), bind.Values(shape.TaskFilter{Search: short.taskID}), 20) // no answer, no hint
 	for _, t := range tasks {
 		if _, isUUID := fullID(t.V.TaskID); isUUID && t.V.Engine == short.engine && strings.HasPrefix(t.V.TaskID, short.taskID) {
 			return taskRef{t.V.Engine, t.V.TaskID}, true

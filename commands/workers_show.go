@@ -34,7 +34,7 @@ func newWorkersShowCommand(opts *options) *cobra.Command {
 			if err := s.get(ctx, s.path("workers", id), nil, &w); err != nil {
 				return err
 			}
-			q := bind.Values(shape.TasksQuery{State: "started", Worker: w.V.Name})
+			q := bind.Values(shape.TaskFilter{State: "started", Worker: w.V.Name})
 			running, next, err := list[shape.Task](ctx, s, s.path("tasks"), q, maxRunningShown)
 			if err != nil && !fault.Is(err, fault.Forbidden) && !fault.Is(err, fault.Invalid) { // no tasks:read, or a name too long to filter by
 				return err
@@ -89,7 +89,7 @@ func (o *options) showWorker(w shape.WorkerDetail, running []shape.Task, more bo
 	}
 	var started, registered, advice [][]string
 	for _, t := range running {
-		started = append(started, []string{t.Engine + ":" + t.TaskID, t.Name, o.out.when(t.StartedAt)})
+		started = append(started, []string{t.Engine + ":" + t.TaskID, t.Name, o.out.when(t.StartedAt), taskState(t)})
 	}
 	for _, name := range w.RegisteredTasks {
 		registered = append(registered, []string{name})
@@ -100,7 +100,7 @@ func (o *options) showWorker(w shape.WorkerDetail, running []shape.Task, more bo
 	for _, table := range []struct {
 		header []string
 		rows   [][]string
-	}{{[]string{"STARTED TASK", "NAME", "STARTED"}, started}, {[]string{"REGISTERED TASK"}, registered}, {[]string{"SETTING", "ADVICE"}, advice}} {
+	}{{[]string{"STARTED TASK", "NAME", "STARTED", "STATE"}, started}, {[]string{"REGISTERED TASK"}, registered}, {[]string{"SETTING", "ADVICE"}, advice}} {
 		if len(table.rows) == 0 {
 			continue
 		}

@@ -48,7 +48,7 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 				resource string
 				find     func() error
 			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
-				{"schedules", v.overdueSchedules},
+				{"schedules", v.overdueSchedules}, {"tasks", v.lost},
 				{"rules", v.rules}, {"workers", v.workers}, {"queues", v.queues}, {"notifications", v.channels}} {
 				if !q.reads(part.resource, &p.ID) {
 					continue

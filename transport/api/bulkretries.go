@@ -65,7 +65,11 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 	}
 	if req.DryRun {
 		c.status = http.StatusOK
-		return out, c.respondOrBadFilter(showBulkPlan(&started.Plan), err)
+		plan := showBulkPlan(&started.Plan)
+		if req.Filter.State == task.Lost && plan.Count > 0 {
+			plan.Warning = task.LostRetryWarning
+		}
+		return out, c.respondOrBadFilter(plan, err)
 	}
 	return out, c.respondOrBadFilter(showBulkRetry(&started.BulkRetry), err)
 }

@@ -96,8 +96,8 @@ func TestTaskQueueTagsMatchTheDomains(t *testing.T) {
 		enum    []string
 		most    int64
 	}{
-		{shape.TasksQuery{}, "state", task.States(), 0},
-		{shape.TasksQuery{}, "priority", task.Priorities(), 0},
+		{shape.TaskFilter{}, "state", append(task.States(), task.Lost), 0},
+		{shape.TaskFilter{}, "priority", task.Priorities(), 0},
 		{shape.DeleteTasks{}, "filter_state", task.States(), 0},
 		{shape.FailuresQuery{}, "state", failure.States(), 0},
 		{shape.FailureQuery{}, "latest", nil, failure.MaxShown},

@@ -21,6 +21,7 @@ type exportSpec struct {
 	format  string // csv, json or xlsx
 	columns []string
 	index   []int // of the columns in the row's struct
+	bom     bool
 }
 
 // pages returns the next rows of an export, none at its end.
@@ -50,19 +51,22 @@ func (c columns) onRequest(name string) columns {
 }
 
 var (
-	taskColumns  = columnsOf(shape.Task{})
+	taskColumns  = columnsOf(shape.Task{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 
 // exportForm reads format and fields; nil when the request asks for a list.
 func exportForm(q shape.ExportQuery, checks *checks, cols columns) *exportSpec {
+	if q.BOM && q.Format != "csv" {
+		checks.Bad("bom", "needs format=csv")
+	}
 	if !checks.Has("format") {
 		if checks.Has("fields") {
 			checks.Bad("fields", "needs a format: csv, json or xlsx")
 		}
 		return nil
 	}
-	form := &exportSpec{format: q.Format, columns: cols.names}
+	form := &exportSpec{format: q.Format, bom: q.BOM, columns: cols.names}
 	if q.Fields != "" {
 		form.columns = strings.Split(q.Fields, ",")
 	}
@@ -131,6 +135,9 @@ func newExportWriter(w http.ResponseWriter, form *exportSpec) exportWriter {
 	buf := bufio.NewWriterSize(w, exportBuffer)
 	switch form.format {
 	case "csv":
+		if form.bom {
+			_, _ = buf.WriteRune('\uFEFF') // errors of a bufio.Writer stay
+		}
 		return newCSVExport(buf, form.columns)
 	case "xlsx":
 		w.Header().Set("X-Signalbox-Cell-Limit", strconv.Itoa(maxXLSXCell))

@@ -82,6 +82,16 @@ func (r recordsInLane) ListBriefs(ctx context.Context, projectNo int64, f task.F
 	return search(ctx, r.lane, func() (agent.Stretch[task.Brief], error) { return r.Records.ListBriefs(ctx, projectNo, f, page) })
 }
 
+func (r recordsInLane) CountTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.StateCount], error) {
+	return search(ctx, r.lane, func() (agent.Stretch[task.StateCount], error) { return r.Records.CountTasks(ctx, projectNo, f, page) })
+}
+
+func (r recordsInLane) SlowestTasks(ctx context.Context, projectNo int64, f task.Filter, after task.Rank, page agent.Page) (agent.Stretch[task.Rank], error) {
+	return search(ctx, r.lane, func() (agent.Stretch[task.Rank], error) {
+		return r.Records.SlowestTasks(ctx, projectNo, f, after, page)
+	})
+}
+
 func (r recordsInLane) TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error) {
 	return search(ctx, r.lane, func() (task.Tree, error) { return r.Records.TaskTree(ctx, projectNo, engine, taskID) })
 }

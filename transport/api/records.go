@@ -26,7 +26,9 @@ func recordRoutes() []route {
 			forms: []content{asStream(shape.EventRecord{}, shape.GapRecord{})}, about: "Stream events in the order they were stored."},
 		route{at: "GET " + base + "/tasks", id: "listTasks", op: withQuery[deferred[shape.TasksQuery], paged[shape.Task]]((*API).listTasks),
 			forms: append([]content{asJSON[page[shape.TaskBrief]]()}, asExport()...),
-			about: "List or export tasks, newest first. An export cannot be `brief` or `partial`. Filtering by `engine` is refused."},
+			about: "List or export tasks, newest or slowest first. An export cannot be `brief` or `partial`. Filtering by `engine` is refused."},
+		route{at: "GET " + base + "/task-counts", id: "countTasks", op: withQuery[shape.TaskCountsQuery, shape.TaskCounts]((*API).countTasks),
+			about: "Count tasks by state."},
 		route{at: "GET " + base + "/task-names", id: "listTaskNames", op: noInput[[]string]((*API).taskNames),
 			about: "List up to 200 task names. They come from the newest 1,000 tasks and from failure groups."},
 		route{at: "GET " + base + "/registered-tasks", id: "listRegisteredTasks", op: noInput[[]shape.RegisteredTask]((*API).registeredTasks),
@@ -89,44 +91,11 @@ func showTask(t *task.Task) shape.Task {
 		ETA: maybe(t.ETA), ReceivedAt: maybe(t.ReceivedAt), StartedAt: maybe(t.StartedAt),
 		FinishedAt: maybe(t.FinishedAt), RuntimeMS: t.RuntimeMS, WorkerName: t.WorkerName,
 		ParentTaskID: t.ParentTaskID, RootTaskID: t.RootTaskID, Tags: raw(t.Tags), CreatedAt: shape.Time(t.CreatedAt),
-		UpdatedAt: shape.Time(t.UpdatedAt)}
+		UpdatedAt: shape.Time(t.UpdatedAt), LostAt: maybe(optional.Of(t.LostAt)), LostReason: optional.Of(t.LostReason), WorkerOffline: t.WorkerOffline}
 	if out.Tags == nil {
 		out.Tags = json.RawMessage("[]")
 	}
 	return out
-}
-
-func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
-	q, checks := query.decode()
-	if checks.Has("engine") { // ignoring a filter would return rows that were not asked for
-		checks.Bad("engine", "tasks cannot be listed by engine")
-	}
-	form := exportForm(q.ExportQuery, checks, taskColumns)
-	if q.Brief && form != nil {
-		checks.Bad("brief", "cannot be combined with an export")
-	}
-	if q.Partial && form != nil {
-		checks.Bad("partial", "cannot be combined with an export")
-	}
-	checks.reportLast("limit", "format", "fields", "brief", "partial")
-	if err := checks.err(); err != nil {
-		return out, err
-	}
-	f := task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Queue: q.Queue, Worker: q.Worker,
-		Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID()}
-	if q.Brief {
-		return out, a.briefs(c, f).write(a, c, q.SearchQuery)
-	}
-	tasks := lister[task.Task, shape.Task]{
-		search: func(p agent.Page) (agent.Stretch[task.Task], error) {
-			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
-		},
-		show: showTask, place: task.Cursor, fixed: true,
-	}
-	if form != nil {
-		return out, a.export(c, "tasks", form, tasks.pages())
-	}
-	return tasks.serve(a, c, q)
 }
 
 func (a *API) getTask(c *call) (shape.Task, error) {

@@ -60,6 +60,8 @@ type Records interface {
 	EventBounds(ctx context.Context, projectNo int64) (task.EventBounds, error)
 	ListTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Task], error)
 	ListBriefs(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.Brief], error)
+	CountTasks(ctx context.Context, projectNo int64, f task.Filter, page agent.Page) (agent.Stretch[task.StateCount], error)
+	SlowestTasks(ctx context.Context, projectNo int64, f task.Filter, after task.Rank, page agent.Page) (agent.Stretch[task.Rank], error)
 	RelatedTo(ctx context.Context, projectNo int64, engine, taskID string) (task.Related, error)
 	RegisteredTasks(ctx context.Context, projectNo int64) ([]task.Registered, error)
 	TaskNames(ctx context.Context, projectNo int64) ([]string, error)

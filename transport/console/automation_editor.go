@@ -21,7 +21,8 @@ import (
 // and nothing typed is lost by trying another action. Each trigger has a choice of actions of its own, named action_TRIGGER.
 
 var (
-	automationWords = map[string]string{rule.TaskFailed: "a task fails", rule.QueueDeep: "a queue has a backlog", rule.AgentAway: "an agent is offline",
+	automationWords = map[string]string{rule.TaskFailed: "a task fails", rule.TaskLost: "a task is lost",
+		rule.QueueDeep: "a queue has a backlog", rule.AgentAway: "an agent is offline",
 		rule.Retry: "retry it", rule.Tell: "send a notification", rule.RestartWorker: "restart its worker", rule.GrowPool: "grow a worker’s pool"}
 
 	// blankLabels name the blanks for screen readers and in errors.

@@ -62,6 +62,9 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	if plan.Count == 0 {
 		return f, nil
 	}
+	if plan.Warning != "" {
+		f.Text = append(f.Text, plan.Warning)
+	}
 	f.Verb = "Retry " + count(plan.Count, "task")
 	f.Title, f.CLI = f.Verb+"?", v.bulkRetryCLI(chosen, plan)
 	if f.Fields, err = v.bulkRetryFields(plan, counted); err != nil {
@@ -89,7 +92,7 @@ func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) shape.Bulk
 		return shape.Timestamp(chosen.Get(name))
 	}
 	return shape.BulkRetryFilter{TaskIDs: v.Form["task"], UpdatedBefore: shape.At(counted), Worker: chosen.Get("worker"),
-		Priority: chosen.Get("priority"), Search: chosen.Get("search"), Failure: shape.UUID(chosen.Get("failure")),
+		Priority: chosen.Get("priority"), Search: chosen.Get("search"), Contains: chosen.Get("contains"), Failure: shape.UUID(chosen.Get("failure")),
 		RetryFilter: shape.RetryFilter{Engine: chosen.Get("engine"), State: chosen.Get("state"), Queue: chosen.Get("queue"),
 			Name: chosen.Get("name"), Since: at("since"), Until: at("until")}}
 }
@@ -191,7 +194,7 @@ func describeTaskFilter(value func(name string) string) string {
 	if group := value("failure"); group != "" {
 		text = "Tasks of failure " + short(group)
 	}
-	for _, part := range [][2]string{{"engine", "of"}, {"name", "named"}, {"search", "matching"}, {"queue", "in queue"}, {"worker", "on"},
+	for _, part := range [][2]string{{"engine", "of"}, {"name", "named"}, {"search", "matching"}, {"contains", "containing"}, {"queue", "in queue"}, {"worker", "on"},
 		{"priority", "with priority"}, {"since", "since"}, {"until", "before"}} {
 		if s := value(part[0]); s != "" {
 			text += " " + part[1] + " " + clip(80, s)

@@ -254,7 +254,7 @@ func (s *search) ids() {
 	// No index finds a part of an id, so this comes last, and not for every letter that is typed.
 	if len(s.Hits) == 0 && (engine != "" && len(taskID) >= 4 || isID && len(taskID) >= 8) {
 		var tasks shape.Page[shape.TaskBrief]
-		q := shape.TasksQuery{Search: taskID, Brief: true}
+		q := shape.TasksQuery{TaskFilter: shape.TaskFilter{Search: taskID}, Brief: true}
 		q.Partial, q.Limit = true, hitsOfKind
 		s.get(apiQuery(v.api("tasks"), q), &tasks)
 		if s.SearchedBackTo = tasks.SearchedBackTo; s.SearchedBackTo != nil {

@@ -52,7 +52,7 @@ func taskPage(v *visit) (*page, error) {
 	if err := view.read(v); err != nil {
 		return nil, err
 	}
-	p := &page{View: "task", Data: view, Title: t.Name, State: t.State, Lead: view.lead(), Live: true,
+	p := &page{View: "task", Data: view, Title: t.Name, State: shownState(t.State, t.LostAt), Lead: view.lead(), Live: true,
 		Crumbs: []link{{Label: "Tasks", URL: v.projectURL("tasks")}}, CLI: v.cli("tasks", "show", t.Engine+":"+t.TaskID)}
 	if v.may(http.MethodPost, v.api("commands", "retry-task")) {
 		retry := action{Label: "Retry…", Icon: "rotate-cw", URL: v.here() + "/retry"}
@@ -82,7 +82,7 @@ func (v *visit) findTask() (t shape.Task, redirect *page, err error) {
 	}
 	if uuid.Validate(id) != nil {
 		var found shape.Page[shape.TaskBrief]
-		if err := v.get(firstRows(v.api("tasks"), shape.TasksQuery{Brief: true, Search: id}, pageRows), &found); err != nil {
+		if err := v.get(firstRows(v.api("tasks"), shape.TasksQuery{Brief: true, TaskFilter: shape.TaskFilter{Search: id}}, pageRows), &found); err != nil {
 			return t, nil, err
 		}
 		hits := slices.DeleteFunc(found.Items, func(t shape.TaskBrief) bool {

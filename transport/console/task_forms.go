@@ -168,6 +168,8 @@ func retryEffect(t shape.Task, last *shape.TaskRetry) string {
 		return "A retry by " + retrier(last) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
 		return "The last retry timed out. If it did go through, the task runs twice."
+	case t.LostAt != nil:
+		return task.LostRetryWarning
 	case !task.Terminal(t.State):
 		return "This task has not ended. Retry it only if it is lost, or it runs twice."
 	case t.State == task.Success:

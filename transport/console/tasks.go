@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"html/template"
 	"maps"
 	"net/http"
 	"net/url"
@@ -17,6 +18,7 @@ func taskRoutes() []route {
 	const one = "/p/{slug}/tasks/{engine}/{task_id}"
 	return []route{
 		show("/p/{slug}/tasks", tasksPage),
+		show("/p/{slug}/task-export", exportTasks),
 		show("/p/{slug}/tasks/{task_id}", taskPage),
 		dialog("/p/{slug}/tasks/run", runTaskForm),
 		show(one, taskPage),
@@ -26,7 +28,7 @@ func taskRoutes() []route {
 }
 
 // taskFilterNames are the same in the URL, in the API's query, in a bulk retry and on the command line.
-var taskFilterNames = []string{"state", "search", "name", "queue", "worker", "priority", "failure", "since", "until"}
+var taskFilterNames = []string{"state", "search", "contains", "name", "queue", "worker", "priority", "failure", "since", "until"}
 
 type tasksView struct {
 	Filters  filters
@@ -36,14 +38,18 @@ type tasksView struct {
 	State    string // of the rows that can be
 	Connect  []action
 	Mint     string
+	Totals   taskTotals
+	Exports  []link
+	Errors   bool // some row has one
 }
 
 // taskRow has its texts ready: calling functions from the template would take most of the page's time.
 type taskRow struct {
-	ID, URL, Name, Short, State, Tone, Queue, Worker, Runtime, Exception, Retry string
+	ID, URL, Short, State, Tone, Queue, Worker, Runtime, Exception, Arguments, Note string
 
-	At         *moment
-	Selectable bool
+	Name        template.HTML
+	At, Running *moment
+	Selectable  bool
 }
 
 func tasksPage(v *visit) (*page, error) {
@@ -57,21 +63,31 @@ func tasksPage(v *visit) (*page, error) {
 	if view.List, err = searchOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {
 		return nil, err
 	}
-	mayRetry := task.Terminal(view.State) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
+	if view.Totals, err = v.taskTotals(f.Query); err != nil {
+		return nil, err
+	}
+	view.Exports = v.taskExports()
+	mayRetry := (task.Terminal(view.State) || view.State == task.Lost) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
 	failed := 0
 	for _, t := range view.List.Items {
 		row := v.taskRow(t)
-		if row.Selectable = mayRetry && t.State == view.State; row.Selectable {
+		if row.Selectable = mayRetry && row.State == view.State; row.Selectable {
 			view.Selected = v.projectURL("bulk-retries", "new")
 		}
 		if t.State == task.Failure {
 			failed++
 		}
+		view.Errors = view.Errors || row.Exception != ""
 		view.Rows = append(view.Rows, row)
 	}
 	chosen := v.chosenTaskFilters()
-	p := &page{View: "tasks", Data: &view, Title: "Tasks", Lead: view.lead(failed), Live: true,
-		CLI: v.cli(append([]any{"tasks", "list"}, taskFilterFlags(chosen)...)...)}
+	line := append([]any{"tasks", "list"}, taskFilterFlags(chosen)...)
+	if view.slowest() {
+		line = append(line, "--sort", "slowest")
+	}
+	// A page that reads a whole time range is not read again at every commit.
+	p := &page{View: "tasks", Data: &view, Title: "Tasks", Lead: view.lead(failed), CLI: v.cli(line...),
+		Live: !view.slowest() && v.value("totals") != "all"}
 	if view.Selected != "" {
 		label := "Retry all that match…"
 		if len(chosen) == 0 {
@@ -87,10 +103,27 @@ func tasksPage(v *visit) (*page, error) {
 }
 
 func (v *visit) taskRow(t shape.TaskBrief) taskRow {
-	return taskRow{ID: t.ID, URL: v.projectURL("tasks", t.Engine, t.TaskID), Name: clip(80, t.Name), Short: short(t.TaskID),
-		State: t.State, Tone: tone(t.State), Queue: clip(24, t.Queue), Worker: clip(24, t.WorkerName), Runtime: millis(t.RuntimeMS),
-		Exception: plain(t.Exception), Retry: retryLabel(t.Retry), At: instant(cmp.Or(t.ReceivedAt, &t.CreatedAt))}
+	state := shownState(t.State, t.LostAt)
+	row := taskRow{ID: t.ID, URL: v.projectURL("tasks", t.Engine, t.TaskID), Name: breakable(clip(80, t.Name)), Short: short(t.TaskID),
+		State: state, Tone: tone(state), Queue: clip(24, t.Queue), Worker: clip(24, t.WorkerName), Runtime: millis(t.RuntimeMS),
+		Exception: plain(t.Exception), Arguments: readable(t.Arguments), Note: retryLabel(t.Retry), At: instant(cmp.Or(t.ReceivedAt, &t.CreatedAt))}
+	if state == task.Started {
+		if row.Running = instant(t.StartedAt); t.WorkerOffline {
+			row.Note = "Its worker is offline"
+		}
+	}
+	return row
 }
+
+// shownState is the word on a task's badge.
+func shownState(state string, lostAt *shape.Time) string {
+	if lostAt != nil {
+		return task.Lost
+	}
+	return state
+}
+
+func (view *tasksView) slowest() bool { return view.Filters.Query.Get("sort") == "slowest" }
 
 func (view *tasksView) lead(failed int) string {
 	n, noun := len(view.Rows), "task"
@@ -101,6 +134,8 @@ func (view *tasksView) lead(failed int) string {
 	switch {
 	case n == 0:
 		return ""
+	case view.slowest():
+		return text + ", slowest first."
 	case view.List.First != "":
 		text = count(n, "older "+noun)
 	case view.List.Next != "":
@@ -128,11 +163,16 @@ func (v *visit) taskFilters() (filters, error) {
 	}
 	fields := []field{
 		{Name: "search", Label: "Search", Kind: "search", Placeholder: "Name or ID"},
-		oneOf("state", "State", task.Failure, task.Success, task.Started, task.Received, task.Retry, task.Revoked, task.Pending),
+		{Name: "contains", Label: "Args or result", Kind: "search", Placeholder: "Any text"},
+		oneOf("state", "State", task.Failure, task.Lost, task.Success, task.Started, task.Received, task.Retry, task.Revoked, task.Pending),
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},
 		{Name: "worker", Label: "Worker", Placeholder: "Any", Options: suggest(workers)},
 		sinceFilter(),
+		{Name: "sort", Label: "Order", Kind: "select", Options: []option{{Label: "Newest"}, {Value: "slowest", Label: "Slowest"}}},
+	}
+	if v.value("sort") == "slowest" && v.value("since") == "" {
+		v.Form.Set("since", "24h")
 	}
 	group := oneOf("failure", "Failure")
 	group.Options = append(group.Options, option{Value: v.value("failure"), Label: short(v.value("failure"))})

@@ -14,6 +14,7 @@ func (c *Console) parseViews() *template.Template {
 		"actor":         actor,
 		"archiveProse":  archiveProse,
 		"asset":         c.assetURL,
+		"breakable":     breakable,
 		"capitalized":   capitalized,
 		"clip":          clip,
 		"count":         count,

@@ -113,6 +113,7 @@ func (v *visitor) send(method, path string, form url.Values) seen {
 // text is what the main part says, with one space for every run of tags and spaces.
 func (p seen) text() string {
 	rest, _, _ := strings.Cut(p.html[max(strings.Index(p.html, "<main"), 0):], "</main>")
+	rest = strings.ReplaceAll(rest, "<wbr>", "")
 	var text strings.Builder
 	for rest != "" { // by hand: a regular expression is very slow under the race detector
 		before, tag, _ := strings.Cut(rest, "<")

@@ -207,7 +207,7 @@ func workerPage(v *visit) (*page, error) {
 }
 
 func (d *workerData) readWork(v *visit) error {
-	started := shape.TasksQuery{State: "started", Worker: d.Name}
+	started := shape.TasksQuery{TaskFilter: shape.TaskFilter{State: "started", Worker: d.Name}}
 	started.Limit, started.Partial = startedRows, true
 	if err := v.getIfAllowed(apiQuery(v.api("tasks"), started), &d.Started); err != nil && !fault.Is(err, fault.Invalid) {
 		return err // Invalid: the name is too long to filter by

@@ -32,6 +32,7 @@ type Filter struct {
 	Worker   string
 	Priority string
 	Search   string    // part of the name or of the task id
+	Contains string    // part of the arguments or of the result
 	Failure  uuid.UUID // a group of failures
 	Since    time.Time // first heard of at or after
 	Until    time.Time // first heard of before; in a request the zero time is the moment of the start
@@ -158,7 +159,7 @@ func (r *Request) filter(v rawjson.Value) error {
 	for key, m := range v.EachMember() {
 		name := string(key)
 		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name,
-			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "failure": &failure}[name]
+			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "contains": &f.Contains, "failure": &failure}[name]
 		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until, "updated_before": &f.UpdatedBefore}[name]
 		switch {
 		case name != "task_ids" && !known && !isTime:
@@ -193,7 +194,7 @@ func (r *Request) filter(v rawjson.Value) error {
 	slices.Sort(r.RejectedKeys)
 	if !some {
 		return fault.Field("filter", "must hold at least one of task_ids, engine, state, status, queue, name, since, until, "+
-			"worker, priority, search, failure")
+			"worker, priority, search, contains, failure")
 	}
 	return f.settle(state, status, failure)
 }
@@ -218,7 +219,7 @@ func (f *Filter) settle(state, status, failure string) (err error) {
 	if f.State == "" {
 		f.State = task.Failure
 	}
-	if !slices.Contains(task.States(), f.State) {
+	if f.State != task.Lost && !slices.Contains(task.States(), f.State) {
 		return fault.Field("filter.state", "must be a state of a task, such as failure")
 	}
 	return nil
@@ -256,6 +257,7 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 			text(name, rawjson.FormatTime(at))
 		}
 	}
+	text(`"contains":`, f.Contains)
 	text(`"engine":`, f.Engine)
 	if f.Failure != uuid.Nil {
 		text(`"failure":`, f.Failure.String())

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"time"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -13,12 +14,13 @@ const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.
 		coalesce((SELECT a.revoked_at IS NOT NULL FROM agents a WHERE a.agent_no =
 			(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1)), 0)
 		FROM tasks t INDEXED BY tasks_started JOIN projects p ON p.project_no = +t.project_no
-		WHERE t.state = 'started' AND t.started_at < ?1 AND t.started_at >= ?2 AND (t.started_at > ?2 OR t.task_no > ?3)
+		WHERE t.state = 'started' AND (t.started_at < ?1 OR ` + task.SQLLost + `)
+		AND t.started_at >= ?2 AND (t.started_at > ?2 OR t.task_no > ?3)
 		AND p.is_active = 1 ORDER BY t.started_at, t.task_no LIMIT ?4`
 
 const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + ActiveCommands + ` AND action = ?`
 
-// startedTasks lists tasks of active projects that began before the cutoff and are still started, by the time they
+// startedTasks lists tasks of active projects that are still started, and began before the cutoff or are lost, by the time they
 // began, behind a place. The plus keeps it on the index of started tasks, which holds what runs now.
 func startedTasks(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
 	return store.All(tx, func(row *store.Row) (t StartedTask, err error) {

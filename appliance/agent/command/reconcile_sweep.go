@@ -41,7 +41,7 @@ type startedPlace struct {
 	after int64
 }
 
-// SweepStarted asks about tasks that began before the cutoff and are still `started`: each gets a reconcile_task command,
+// SweepStarted asks about `started` tasks that began before the cutoff or are lost: each gets a reconcile_task command,
 // whose answer corrects the task (agents E.2). It asks about no more than 100 tasks and looks at no more than
 // 1000, goes on behind them the next time, and returns how many commands it issued. A task that the answer leaves started is
 // asked about again after its ReconcileWait.

@@ -17,6 +17,7 @@ import (
 // The triggers.
 const (
 	TaskFailed = "task_failed"
+	TaskLost   = "task_lost"
 	QueueDeep  = "queue_deep"
 	AgentAway  = "agent_away"
 )
@@ -33,13 +34,15 @@ const (
 const Notify = "notify"
 
 // Triggers lists what a rule can watch for.
-func Triggers() []string { return []string{TaskFailed, QueueDeep, AgentAway} }
+func Triggers() []string { return []string{TaskFailed, TaskLost, QueueDeep, AgentAway} }
 
 // Actions lists what a rule with the trigger can do, the most usual first; for any other text, all actions.
 func Actions(trigger string) []string {
 	switch trigger {
 	case TaskFailed:
 		return []string{Retry, Tell, RestartWorker}
+	case TaskLost:
+		return []string{Tell, Retry}
 	case QueueDeep:
 		return []string{Tell, GrowPool}
 	case AgentAway:
@@ -111,15 +114,15 @@ type Field struct {
 var (
 	ofTasks  = []string{TaskFailed}
 	ofQueues = []string{QueueDeep}
-	ofWork   = []string{TaskFailed, QueueDeep}
+	ofWork   = []string{TaskFailed, TaskLost, QueueDeep}
 	counting = []string{Tell, RestartWorker}
 )
 
 var fields = []Field{
 	{Name: "name", Required: true, Help: "name of the rule", in: func(d *Definition) any { return &d.Name }},
-	{Name: "trigger", Required: true, Help: "task_failed, queue_deep or agent_away", in: func(d *Definition) any { return &d.Trigger }},
+	{Name: "trigger", Required: true, Help: "task_failed, task_lost, queue_deep or agent_away", in: func(d *Definition) any { return &d.Trigger }},
 	{Name: "action", Required: true, Help: "retry, notify (or tell), grow_pool or restart_worker", in: func(d *Definition) any { return &d.Action }},
-	{Name: "task", triggers: ofTasks, Help: "only tasks matching this pattern, with * and ?", in: func(d *Definition) any { return &d.Task }},
+	{Name: "task", triggers: []string{TaskFailed, TaskLost}, Help: "only tasks matching this pattern, with * and ?", in: func(d *Definition) any { return &d.Task }},
 	{Name: "queue", triggers: ofWork, Help: "only queues matching this pattern", in: func(d *Definition) any { return &d.Queue }},
 	{Name: "engine", triggers: ofWork, Help: "only this engine, such as celery", in: func(d *Definition) any { return &d.Engine }},
 	{Name: "exception", triggers: ofTasks, Help: "only exceptions whose class matches this pattern, with or without its module",
@@ -300,5 +303,5 @@ func (d *Definition) wait(attempt int) time.Duration {
 
 // resource is what somebody must be allowed to read to know of the trigger.
 func (d *Definition) resource() string {
-	return map[string]string{TaskFailed: "tasks", QueueDeep: "queues", AgentAway: "agents"}[d.Trigger]
+	return map[string]string{TaskFailed: "tasks", TaskLost: "tasks", QueueDeep: "queues", AgentAway: "agents"}[d.Trigger]
 }

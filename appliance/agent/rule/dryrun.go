@@ -62,6 +62,8 @@ func (s *Service) DryRun(ctx context.Context, who access.Principal, p access.Pro
 		switch r.Trigger {
 		case TaskFailed:
 			causes, err = replayFailures(tx, &r, &out)
+		case TaskLost:
+			causes, err = replayLost(tx, &r, &out)
 		case AgentAway:
 			causes, err = replayAgents(tx, &r, &out)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/truncate"
@@ -82,6 +83,9 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 
 // warnings say why a rule cannot fire as things are.
 func warnings(tx store.Reader, r *Rule) ([]string, error) {
+	if r.Trigger == TaskLost && r.Action == Retry {
+		return []string{task.LostRetryWarning}, nil
+	}
 	if r.Trigger != QueueDeep {
 		return mismatches(tx, r)
 	}

@@ -71,7 +71,9 @@ func (t turn) settled() (string, error) {
 		return "the task was deleted", nil
 	case err != nil:
 		return "", err
-	case now.state != task.Failure:
+	case t.rule.Trigger == TaskLost && !now.lostRun.Equal(t.run.failedAt):
+		return "the task is no longer lost: its state is " + now.state, nil
+	case t.rule.Trigger != TaskLost && now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
 	case now.isStep && t.rule.SkipSteps: // its parent was reported after its failure
 		return "it is a step of a workflow", nil
@@ -166,6 +168,10 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	} else if made.finishedAt.Equal(run.failedAt) {
 		made.state = task.Pending
 	}
+	failed := " failed"
+	if id != run.Target && !made.lostRun.IsZero() { // a task that kills its worker must reach the circuit breaker
+		made.state, failed = task.Failure, " was lost"
+	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {
 	case made.state == task.Success:
 		original, err := selectTask(t.tx, run.ProjectNo, run.Engine, run.Target)
@@ -177,12 +183,12 @@ func (t turn) judgeRetry(cmd command.Command) error {
 		}
 		return t.succeed(Helped, what+" succeeded")
 	case made.state == task.Failure && run.step < t.rule.Times: // the chain is judged by its end
-		return t.end(NoHelp, what+" failed")
+		return t.end(NoHelp, what+failed)
 	case made.state == task.Failure:
-		if err := t.giveUp(what + " failed too"); err != nil {
+		if err := t.giveUp(what + failed + " too"); err != nil {
 			return err
 		}
-		return t.strike(NoHelp, what+" failed")
+		return t.strike(NoHelp, what+failed)
 	case made.state == task.Revoked:
 		return t.end(Done, what+" was cancelled")
 	case age >= followFor:

@@ -81,7 +81,7 @@ func (r *rig) build() {
 		Clock: r.clock, Trouble: func(op string, err error) { r.t.Errorf("%s: %v", op, err) },
 		Ended: func(_ uuid.UUID, action, state string) { r.ended = append(r.ended, action+" "+state) }}))
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
-	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
+	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths, OnLost: r.OnLost,
 		OnNamedLate: func(tx *store.Tx, again []task.FailedTask) error {
 			failed, groups, err := recorder.Recall(tx, again)
 			if err != nil || len(failed) == 0 {

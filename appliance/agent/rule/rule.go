@@ -83,7 +83,7 @@ type Run struct {
 	EndedAt   time.Time
 
 	agentNo  int64     // that reported the cause
-	failedAt time.Time // the finished_at of the task to retry
+	failedAt time.Time // the finished_at of the task to retry, or the started_at of a lost one
 	depth    int64
 	step     int // the number of a retry in its chain, or the size that a pool was grown to
 	repeats  int // causes beyond the budget that it stands for

@@ -14,6 +14,8 @@ func (d *Definition) Sentence() string {
 
 func (d *Definition) when() string {
 	switch d.Trigger {
+	case TaskLost:
+		return named("a task", "task", d.Task) + clause(" of ", d.Engine) + clause(" in queue ", d.Queue) + " is lost"
 	case QueueDeep:
 		return fmt.Sprintf("%s%s has a backlog of more than %d for %s", named("a queue", "queue", d.Queue), clause(" of ", d.Engine), d.Depth, d.For)
 	case AgentAway:

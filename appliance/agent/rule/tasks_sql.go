@@ -15,12 +15,13 @@ type taskNow struct {
 	state, queue, worker string
 	finishedAt           time.Time
 	isStep               bool
+	lostRun              time.Time // the start that was lost; zero: it is not lost
 }
 
 func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t taskNow, err error) {
-	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+task.SQLIsStep+`
-FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
-		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep)
+	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+task.SQLIsStep+`,
+iif(`+task.SQLLost+`, started_at, NULL) FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
+		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun)
 	return t, err
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// briefChars is how much of an exception a Brief has.
+	// briefChars is how much of an exception and of the arguments a Brief has.
 	briefChars = 200
 	// maxRetries is how many retries of one task are listed.
 	maxRetries = 20
@@ -19,7 +19,7 @@ const (
 	namesAmong, maxNames = 1000, 200
 )
 
-// Brief is a task as a row of a list: without arguments, result and traceback, which may be large.
+// Brief is a task as a row of a list: without result, traceback and whole arguments, which may be large.
 type Brief struct {
 	ID         uuid.UUID
 	Engine     string
@@ -29,10 +29,13 @@ type Brief struct {
 	State      string
 	Worker     string
 	Exception  string // first line of class and message
+	Arguments  string // the beginning of their JSON: positional ones, then keywords
 	RuntimeMS  *int64
 	ReceivedAt *time.Time
+	StartedAt  *time.Time
 	CreatedAt  time.Time
-	Retry      *RetryCommand // of a failed task: see LatestRetry
+	Retry      *RetryCommand // of a failed or lost task: see LatestRetry
+	Running
 }
 
 // BriefCursor is the place of a task in ListBriefs, the same as in ListTasks.
@@ -73,7 +76,7 @@ func (r *Records) ListBriefs(ctx context.Context, projectNo int64, f Filter, pag
 			return err
 		}
 		for i := range list.Rows {
-			if b := &list.Rows[i]; b.State == Failure {
+			if b := &list.Rows[i]; b.State == Failure || !b.LostAt.IsZero() {
 				if b.Retry, err = LatestRetry(tx, projectNo, b.Engine, b.TaskID); err != nil {
 					return err
 				}

@@ -146,6 +146,10 @@ func (e *explanation) history() {
 }
 
 func (e *explanation) started() {
+	if !e.Task.LostAt.IsZero() {
+		e.lost()
+		return
+	}
 	w := e.worker
 	const lookFirst = "Check the worker. Before you retry the task, make sure that it is not running and did not finish."
 	switch {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -36,6 +37,8 @@ var workerConfKeys = []string{"task_serializer", "result_serializer", "accept_co
 // (agents D.3). Unreadable parts are left out; a heartbeat is never refused. The figures of the buffer itself come again in
 // agent_status, whose history is kept.
 type Heartbeat struct {
+	frame *agent.Frame
+
 	Loss    *TelemetryLoss
 	Depths  []QueueDepth
 	Workers []WorkerDetails
@@ -70,6 +73,8 @@ type DepthHook func(tx *store.Tx, projectNo, agentNo int64, depths []QueueDepth)
 
 // WorkerDetails is one entry of `<engine>.worker_details`.
 type WorkerDetails struct {
+	snapshot *snapshot // nil: none came
+
 	Engine      string
 	Name        string
 	PID         *int64
@@ -176,7 +181,7 @@ func readWorkerDetails(out []WorkerDetails, engine string, doc rawjson.Value) []
 			w.Active = optionalInt(active)
 		}
 		if engine == "celery" {
-			w.Report = readWorkerReport(v)
+			w.Report, w.snapshot = readWorkerReport(v), readSnapshot(v)
 		}
 		w.Metadata = readWorkerConf(v.Get("conf"))
 		out = append(out, w)

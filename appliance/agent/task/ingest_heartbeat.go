@@ -4,6 +4,9 @@ import "github.com/google/uuid"
 
 // heartbeat stores the gauges of a heartbeat (agents D.3).
 func (w *ingest) heartbeat(h *Heartbeat) error {
+	if err := w.findLost(h); err != nil {
+		return err
+	}
 	project := w.g.peer.ProjectNo
 	for i := range h.Depths {
 		d := &h.Depths[i]

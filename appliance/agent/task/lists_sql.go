@@ -18,8 +18,9 @@ const (
 	// groupCost is how many plain rows can be tried in the time that it takes to find the group of one.
 	groupCost = 3
 
-	sqlStarted = `SELECT id FROM tasks INDEXED BY tasks_started WHERE state = 'started'`
-	sqlOfGroup = `SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
+	sqlStarted  = `SELECT id FROM tasks INDEXED BY tasks_started WHERE state = 'started'`
+	sqlOnceLost = `SELECT id FROM tasks INDEXED BY tasks_lost WHERE project_no = ? AND lost_at IS NOT NULL`
+	sqlOfGroup  = `SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
 CROSS JOIN tasks x ON x.task_no = e.task_no WHERE f.failure_group_no = ` + sqlGroupNo
 )
 
@@ -29,28 +30,68 @@ func edgeOf(tx store.Reader, query string, args []any) (edge agent.Cursor, err e
 	return edge, store.NoRowIsZero(err)
 }
 
-// listTasks reads a stretch of tasks, newest first by id. head is the statement up to its conditions.
-func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, error), projectNo int64, f Filter,
-	page agent.Page) (s agent.Stretch[R], err error) {
-	var few bool
+// stretchOf finds the edge of the page's stretch. few says that the filter starts from a short list of tasks, and so needs none.
+func stretchOf(tx store.Reader, projectNo int64, f Filter, page agent.Page) (few bool, edge agent.Cursor, err error) {
 	switch {
+	case f.ID != uuid.Nil:
+		return false, edge, nil
 	case f.Failure != uuid.Nil:
 		few, err = store.AtMost(tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
 		page.Among = page.EdgeOffset()/groupCost + 1
 	case f.State == Started:
 		few, err = store.AtMost(tx, fewRows, sqlStarted)
+	case f.State == Lost:
+		few, err = store.AtMost(tx, fewRows, sqlOnceLost, projectNo)
 	}
-	var edge agent.Cursor
 	if err == nil && !few {
 		text, args := taskEdgeQuery(projectNo, f, page)
 		edge, err = edgeOf(tx, text, args)
 	}
+	return few, edge, err
+}
+
+// listTasks reads a stretch of tasks, newest first by id. head is the statement up to its conditions.
+func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, error), projectNo int64, f Filter,
+	page agent.Page) (s agent.Stretch[R], err error) {
+	few, edge, err := stretchOf(tx, projectNo, f, page)
 	if err != nil {
 		return s, err
 	}
 	text, args := tasksQuery(head, projectNo, f, few, page, edge)
 	rows, err := store.All(tx, scan, text, args...)
 	return agent.StretchTo(edge, rows, page), err
+}
+
+func countTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) (s agent.Stretch[StateCount], err error) {
+	few, edge, err := stretchOf(tx, projectNo, f, page)
+	if err != nil {
+		return s, err
+	}
+	q := tasksOfStretch(projectNo, f, few, page, edge)
+	rows, err := store.All(tx, func(row *store.Row) (c StateCount, err error) {
+		err = row.Scan(&c.State, &c.Tasks)
+		return c, err
+	}, q.Text(`SELECT CASE WHEN t.state = 'started' AND `+SQLLost+` THEN 'lost' ELSE t.state END, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
+	return agent.Stretch[StateCount]{Rows: rows, Reached: edge}, err
+}
+
+func slowestTasks(tx store.Reader, projectNo int64, f Filter, after Rank, page agent.Page) (s agent.Stretch[Rank], err error) {
+	few, edge, err := stretchOf(tx, projectNo, f, page)
+	if err != nil {
+		return s, err
+	}
+	const runtime = `min(` + sqlRuntime + `, 100000000000000)` // a cursor carries it as a time, which ends with the year 9999
+	q := tasksOfStretch(projectNo, f, few, page, edge)
+	if after.ID == uuid.Nil {
+		q.And(runtime + ` IS NOT NULL`)
+	} else {
+		q.And(`(`+runtime+`, t.id) < (?, ?)`, after.RuntimeMS, after.ID)
+	}
+	rows, err := store.All(tx, func(row *store.Row) (k Rank, err error) {
+		err = row.Scan(&k.RuntimeMS, &k.ID)
+		return k, err
+	}, q.Text(`SELECT `+runtime+`, t.id FROM tasks t`)+` ORDER BY 1 DESC, 2 DESC LIMIT ?`, append(q.Args, page.Limit)...)
+	return agent.Stretch[Rank]{Rows: rows, Reached: edge}, err
 }
 
 // indexed is the part of a filter that an index answers. A stretch counts the rows of that index.
@@ -68,18 +109,24 @@ func taskEdgeQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
 	return q.Text(`SELECT t.created_at, t.id FROM tasks t`) + ` ORDER BY t.id DESC LIMIT 1 OFFSET ?`, append(q.Args, page.EdgeOffset())
 }
 
-// tasksQuery starts from the tasks of the filter's group, or from those that run, when they are few.
 func tasksQuery(head string, projectNo int64, f Filter, few bool, page agent.Page, edge agent.Cursor) (string, []any) {
-	q := store.Where{}
+	q := tasksOfStretch(projectNo, f, few, page, edge)
+	return q.Text(head) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
+}
+
+// tasksOfStretch starts from the tasks of the filter's group, or from those that are lost or run, when they are few.
+func tasksOfStretch(projectNo int64, f Filter, few bool, page agent.Page, edge agent.Cursor) (q store.Where) {
 	MatchTasks(&q, projectNo, f)
 	switch {
 	case few && f.Failure != uuid.Nil:
 		q.And(`t.id IN (`+sqlOfGroup+`)`, f.Failure)
+	case few && f.State == Lost:
+		q.And(`t.id IN (`+sqlOnceLost+`)`, projectNo)
 	case few:
 		q.And(`t.id IN (` + sqlStarted + `)`)
 	}
 	boundTasks(&q, f, page, edge)
-	return q.Text(head) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
+	return q
 }
 
 // boundTasks keeps a walk between the page's beginning and the edge. An id is never earlier than its task, so Since bounds ids

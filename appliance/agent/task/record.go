@@ -55,6 +55,14 @@ type Task struct {
 	PriorityReported bool
 
 	history []byte // encoded; only ingest sets it
+	Running
+}
+
+// Running is what is known of a started task beyond its events. It is zero in every other state.
+type Running struct {
+	LostAt        time.Time // zero: it is not lost
+	LostReason    string
+	WorkerOffline bool // which proves nothing: the task may run on
 }
 
 // Worker is a process that executes tasks, as events and heartbeats describe it (agents D.7).

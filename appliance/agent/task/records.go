@@ -2,9 +2,12 @@ package task
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -13,6 +16,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 
@@ -40,10 +44,12 @@ type EventFilter struct {
 
 // Filter narrows a list of tasks. Zero fields do not filter.
 type Filter struct {
-	State    string
+	ID       uuid.UUID // this task alone
+	State    string    // or Lost
 	Priority string
 	Name     string
 	Search   string // part of the name or of the task id, ASCII letters without regard to case
+	Contains string // the same for arguments and result, as JSON text
 	Queue    string
 	Worker   string
 	Failure  uuid.UUID // it failed in this group of failures, and is failed still
@@ -52,13 +58,29 @@ type Filter struct {
 }
 
 func (f *Filter) check() error {
-	if f.State != "" && !slices.Contains(States(), f.State) {
-		return fault.Field("state", "must be one of %v", States())
+	if f.State != "" && f.State != Lost && !slices.Contains(States(), f.State) {
+		return fault.Field("state", "must be one of %v", append(States(), Lost))
 	}
 	if f.Priority != "" && !slices.Contains(Priorities(), f.Priority) {
 		return fault.Field("priority", "must be one of %v", Priorities())
 	}
 	return nil
+}
+
+// jsonSpellings are the ways in which stored JSON may have a text: as it is, escaped inside a string, and escaped down to ASCII as
+// Python does by default.
+func jsonSpellings(text string) []string {
+	quoted := string(rawjson.AppendString(nil, text))
+	escaped := quoted[1 : len(quoted)-1]
+	var ascii []byte
+	for _, unit := range utf16.Encode([]rune(escaped)) {
+		if unit < utf8.RuneSelf {
+			ascii = append(ascii, byte(unit))
+		} else {
+			ascii = fmt.Appendf(ascii, `\u%04x`, unit)
+		}
+	}
+	return slices.Compact([]string{text, escaped, string(ascii)})
 }
 
 // EventBounds are the ends of a project's log of events.

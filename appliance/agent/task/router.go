@@ -123,6 +123,7 @@ type RouterOptions struct {
 	Observer      Observer     // nil: none
 	OnFailure     FailureHook  // nil: none
 	OnNamedLate   FailureHook  // nil: none; for failures whose task gets its name or queue after them
+	OnLost        LostHook     // nil: none
 	OnDepths      DepthHook    // nil: none
 	OnSnapshot    SnapshotHook // nil: none
 	Trends        bool         // writes the journal of package trend, which somebody must fold
@@ -139,6 +140,7 @@ type Router struct {
 	failed    FailureHook
 	namedLate FailureHook
 	depths    DepthHook
+	lost      LostHook
 	snapshot  SnapshotHook
 	trends    bool
 	redact    *Redactor
@@ -155,7 +157,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
-		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends,
+		namedLate: opts.OnNamedLate, depths: opts.OnDepths, lost: opts.OnLost, trends: opts.Trends,
 		snapshot: opts.OnSnapshot,
 		status:   statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:    touchNotes{at: map[touchKey]touchNote{}}}

@@ -84,6 +84,7 @@ func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) prepar
 	case FrameHeartbeat:
 		pf.do = doHeartbeat
 		pf.heartbeat = readHeartbeat(f.Payload)
+		pf.heartbeat.frame = f
 	case FrameAgentStatus:
 		var ok bool
 		if !r.status.allow(p, dec.now) {

@@ -125,16 +125,22 @@ func relinkEvents(tx *store.Tx, from, to int64) error {
 
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
 t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
-t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at
+t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
 // MatchTasks adds the conditions of a filter.
 func MatchTasks(q *store.Where, projectNo int64, f Filter) {
 	q.And("t.project_no = ?", projectNo)
-	if f.State == Failure {
+	switch f.State {
+	case Failure:
 		q.And("t.state = 'failure'") // as a literal it may use the index of failures
-	} else {
+	case Lost:
+		q.And("+" + SQLLost) // the plus keeps the planner on the index that gives the order
+	default:
 		q.Equal("t.state", f.State)
+	}
+	if f.ID != uuid.Nil {
+		q.And("t.id = ?", f.ID)
 	}
 	if f.Failure != uuid.Nil {
 		q.And(`t.state = 'failure' AND EXISTS (SELECT 1 FROM events e CROSS JOIN failures f ON f.occurred_at = e.occurred_at
@@ -153,6 +159,15 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 			q.And(`(`+part+`)`, like, like)
 		}
 	}
+	if f.Contains != "" {
+		var conds []string
+		var likes []any
+		for _, text := range jsonSpellings(f.Contains) {
+			like := "%" + likeEscaper.Replace(text) + "%"
+			conds, likes = append(conds, sqlContains), append(likes, like, like, like)
+		}
+		q.And(`(`+strings.Join(conds, " OR ")+`)`, likes...)
+	}
 	if !f.Since.IsZero() {
 		q.And("t.created_at >= ?", f.Since.UnixMicro())
 	}
@@ -160,6 +175,8 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 		q.And("t.created_at < ?", f.Until.UnixMicro())
 	}
 }
+
+const sqlContains = `t.args LIKE ? ESCAPE '\' OR t.kwargs LIKE ? ESCAPE '\' OR t.result LIKE ? ESCAPE '\'`
 
 var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
 
@@ -256,7 +273,7 @@ func scanTask(row *store.Row) (t Task, err error) {
 	var eta, received, started, finished sql.NullInt64
 	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
-		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt)
+		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.WorkerOffline)
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),
 		optionalTime(finished)
 	return t, err

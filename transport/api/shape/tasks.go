@@ -114,6 +114,18 @@ type Task struct {
 	Tags         json.RawMessage `json:"tags"`
 	CreatedAt    Time            `json:"created_at"`
 	UpdatedAt    Time            `json:"updated_at"`
+
+	LostAt        *Time   `json:"lost_at" doc:"Set while the task is lost; its state stays started"`
+	LostReason    *string `json:"lost_reason" doc:"worker_restarted or not_active"`
+	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
+}
+
+// TaskCounts are totals by state.
+type TaskCounts struct {
+	Total          int64            `json:"total"`
+	States         map[string]int64 `json:"states" doc:"States without tasks are left out. Tasks under lost are also under started"`
+	SearchedBackTo *Time            `json:"searched_back_to" doc:"Set if older tasks were not counted"`
+	NextCursor     *string          `json:"next_cursor" doc:"Counts the older tasks"`
 }
 
 // TaskBrief is a task without its large fields.
@@ -129,7 +141,13 @@ type TaskBrief struct {
 	RuntimeMS  *int64     `json:"runtime_ms"`
 	ReceivedAt *Time      `json:"received_at"`
 	CreatedAt  Time       `json:"created_at"`
-	Retry      *TaskRetry `json:"retry" doc:"Newest retry of a failed task; needs commands:read"`
+	Retry      *TaskRetry `json:"retry" doc:"Newest retry of a failed or lost task; needs commands:read"`
+
+	Arguments     *string `json:"arguments" doc:"The beginning of args and kwargs as JSON text"`
+	StartedAt     *Time   `json:"started_at"`
+	LostAt        *Time   `json:"lost_at" doc:"Set while the task is lost; its state stays started"`
+	LostReason    *string `json:"lost_reason" doc:"worker_restarted or not_active"`
+	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 }
 
 // TaskRetry is a command to run a task again, with the task that it made.

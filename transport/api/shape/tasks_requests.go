@@ -42,19 +42,34 @@ type EventStreamQuery struct {
 type ExportQuery struct {
 	Format string `json:"format" check:"enum=csv|json|xlsx" doc:"Export all rows instead of a page"`
 	Fields string `json:"fields" doc:"Columns to export, separated by commas; needs format"`
+	BOM    bool   `json:"bom" doc:"Begin a CSV file with a byte order mark, which Excel needs to read UTF-8"`
 }
 
-// TasksQuery selects tasks (agents H.5).
-type TasksQuery struct {
-	State    string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown"`
+// TaskFilter selects tasks (agents H.5).
+type TaskFilter struct {
+	State    string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|lost" doc:"lost selects the started tasks that have lost_at"`
 	Priority string    `json:"priority" check:"enum=critical|high|normal|low"`
 	Name     string    `json:"name" check:"min=1,max=500"`
 	Search   string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
+	Contains string    `json:"contains" check:"min=1,max=500" doc:"Part of the arguments or result"`
 	Queue    string    `json:"queue" check:"min=1,max=200"`
 	Worker   string    `json:"worker" check:"min=1,max=200"`
 	Since    Timestamp `json:"since"`
 	Until    Timestamp `json:"until"`
 	Failure  UUID      `json:"failure" doc:"Id of a failure group"`
+}
+
+// TaskCountsQuery selects the tasks to count.
+type TaskCountsQuery struct {
+	TaskFilter
+	Partial bool   `json:"partial" doc:"Count only among the newest tasks rather than wait for a long scan"`
+	Cursor  string `json:"cursor" doc:"next_cursor of the previous response"`
+}
+
+// TasksQuery selects a page or an export of tasks.
+type TasksQuery struct {
+	TaskFilter
+	Sort string `json:"sort" check:"enum=newest|slowest" doc:"slowest lists the tasks that have a run time, and needs since"`
 	SearchQuery
 	ExportQuery
 	Brief bool `json:"brief" doc:"Return TaskBrief, which omits the large fields"`

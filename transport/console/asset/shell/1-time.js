@@ -27,6 +27,12 @@ function age(ms) {
   return ms < 0 ? `in ${span}` : `${span} ago`;
 }
 
+/** @param {number} ms */
+function elapsed(ms) {
+  const s = Math.max(0, Math.floor(ms / 1000)), min = Math.floor(s / 60), h = Math.floor(min / 60);
+  return s < 60 ? `${s} s` : min < 60 ? `${min} min ${s % 60} s` : h < 48 ? `${h} h ${min % 60} min` : `${Math.floor(h / 24)} days`;
+}
+
 function showTimes(root = document) {
   const now = stoppedAt ?? serverNow();
   for (const time of $$('time[data-ago], time[datetime]:not([title])', root)) {
@@ -34,7 +40,7 @@ function showTimes(root = document) {
     if (isNaN(at)) continue;
     time.title ||= formats.full.format(at);
     const format = !('said' in time.dataset) ? formats.day : formats.date.format(at) === formats.date.format(now) ? formats.today : formats.earlier;
-    const text = 'ago' in time.dataset ? age(now - at) : Math.abs(now - at) > 180 * 86400e3 ? time.title : format.format(at);
+    const text = 'ago' in time.dataset ? (time.dataset.ago ? elapsed : age)(now - at) : Math.abs(now - at) > 180 * 86400e3 ? time.title : format.format(at);
     if (time.textContent !== text) time.textContent = text;
   }
 }

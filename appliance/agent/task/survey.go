@@ -1,0 +1,59 @@
+package task
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// Totals and the slowest tasks have no index, which ingest would pay for. Like a filter, each reads one stretch of the list at a
+// time, and the caller puts the stretches together.
+
+// StateCount is how many tasks of a stretch have a state. Lost tasks are counted apart from the other started ones.
+type StateCount struct {
+	State string
+	Tasks int64
+}
+
+// CountTasks counts by state the tasks of a stretch that pass the filter. The page's limit does not apply.
+func (r *Records) CountTasks(ctx context.Context, projectNo int64, f Filter, page agent.Page) (s agent.Stretch[StateCount], err error) {
+	if err := f.check(); err != nil {
+		return s, err
+	}
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		s, err = countTasks(tx, projectNo, f, page)
+		return err
+	})
+	return s, err
+}
+
+// Rank is the place of a task among the slowest: its run time, and for equal ones its id.
+type Rank struct {
+	RuntimeMS int64
+	ID        uuid.UUID
+}
+
+// Cursor lets the cursor of the lists carry a rank.
+func (k Rank) Cursor() agent.Cursor {
+	return agent.Cursor{At: time.UnixMilli(k.RuntimeMS).UTC(), ID: k.ID}
+}
+
+// RankAt is the reverse of Cursor.
+func RankAt(c agent.Cursor) Rank { return Rank{c.At.UnixMilli(), c.ID} }
+
+// SlowestTasks ranks the tasks of a stretch that pass the filter and have a run time, and returns the first page.Limit behind
+// after. A rank without an id is the top.
+func (r *Records) SlowestTasks(ctx context.Context, projectNo int64, f Filter, after Rank, page agent.Page) (s agent.Stretch[Rank], err error) {
+	if err := f.check(); err != nil {
+		return s, err
+	}
+	err = r.st.View(ctx, func(tx store.Reader) (err error) {
+		s, err = slowestTasks(tx, projectNo, f, after, page)
+		return err
+	})
+	return s, err
+}

@@ -1,0 +1,150 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/shape"
+)
+
+// exportRanks is how many of the slowest tasks one pass over the time range finds for an export.
+const exportRanks = 50000
+
+func taskFilter(q shape.TaskFilter) task.Filter {
+	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Contains: q.Contains, Queue: q.Queue,
+		Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID()}
+}
+
+func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
+	q, checks := query.decode()
+	if checks.Has("engine") { // ignoring a filter would return rows that were not asked for
+		checks.Bad("engine", "tasks cannot be listed by engine")
+	}
+	form := exportForm(q.ExportQuery, checks, taskColumns)
+	if q.Brief && form != nil {
+		checks.Bad("brief", "cannot be combined with an export")
+	}
+	if q.Partial && form != nil {
+		checks.Bad("partial", "cannot be combined with an export")
+	}
+	if q.Sort == "slowest" && !checks.Has("since") {
+		checks.Bad("sort", "slowest needs since")
+	}
+	checks.reportLast("limit", "format", "fields", "brief", "partial")
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	if q.Brief {
+		return out, serveTasks(a, c, q, nil, a.briefs)
+	}
+	return out, serveTasks(a, c, q, form, a.tasks)
+}
+
+func (a *API) tasks(c *call, f task.Filter) lister[task.Task, shape.Task] {
+	return lister[task.Task, shape.Task]{
+		search: func(p agent.Page) (agent.Stretch[task.Task], error) {
+			return a.Records.ListTasks(c.Context(), c.project.No, f, p)
+		},
+		show: showTask, place: task.Cursor, fixed: true,
+	}
+}
+
+// rankedTask is a row of the slowest tasks.
+type rankedTask[T any] struct {
+	rank  task.Rank
+	shown T
+}
+
+func serveTasks[R, T any](a *API, c *call, q shape.TasksQuery, form *exportSpec, newest func(*call, task.Filter) lister[R, T]) error {
+	f := taskFilter(q.TaskFilter)
+	if q.Sort != "slowest" {
+		return newest(c, f).writeOrExport(a, c, q, form)
+	}
+	batch := a.pageOf(q.PageQuery).Limit
+	if form != nil {
+		batch = exportRanks
+	}
+	// A page is read in chunks, and all of them come from one pass over the time range.
+	var ranks []task.Rank
+	more := true
+	return lister[rankedTask[T], T]{
+		read: func(p agent.Page) (rows []rankedTask[T], err error) {
+			for after := task.RankAt(p.After); len(rows) < p.Limit; after, ranks = ranks[0], ranks[1:] {
+				if len(ranks) == 0 && more {
+					ranks, err = a.slowest(c, f, after, batch)
+					more = len(ranks) == batch
+				}
+				if len(ranks) == 0 {
+					return rows, err
+				}
+				one := newest(c, task.Filter{ID: ranks[0].ID})
+				found, err := one.search(agent.Page{Limit: 1})
+				if err != nil {
+					return nil, err
+				}
+				if len(found.Rows) == 1 { // else it was deleted meanwhile
+					rows = append(rows, rankedTask[T]{ranks[0], one.show(&found.Rows[0])})
+				}
+			}
+			return rows, nil
+		},
+		show:  func(r *rankedTask[T]) T { return r.shown },
+		place: func(r *rankedTask[T]) agent.Cursor { return r.rank.Cursor() },
+	}.writeOrExport(a, c, q, form)
+}
+
+func (l lister[R, T]) writeOrExport(a *API, c *call, q shape.TasksQuery, form *exportSpec) error {
+	if form != nil {
+		return a.export(c, "tasks", form, l.pages())
+	}
+	return l.write(a, c, q.SearchQuery)
+}
+
+// slowest goes through all stretches of the filter's time range and keeps the n slowest tasks behind a rank.
+func (a *API) slowest(c *call, f task.Filter, after task.Rank, n int) (top []task.Rank, err error) {
+	for page := (agent.Page{Limit: n, Among: a.opts.Stretch}); ; {
+		s, err := a.Records.SlowestTasks(c.Context(), c.project.No, f, after, page)
+		if err != nil {
+			return nil, err
+		}
+		top, page.After = append(top, s.Rows...), s.Reached
+		if len(top) >= 2*n || s.Reached.IsZero() {
+			slices.SortFunc(top, func(x, y task.Rank) int {
+				return cmp.Or(cmp.Compare(y.RuntimeMS, x.RuntimeMS), bytes.Compare(y.ID[:], x.ID[:]))
+			})
+			top = top[:min(n, len(top))]
+		}
+		if s.Reached.IsZero() {
+			return top, nil
+		}
+	}
+}
+
+func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, error) {
+	out := shape.TaskCounts{States: map[string]int64{}}
+	page := agent.Page{Among: a.opts.Stretch, After: decodeCursor(q.Cursor)}
+	for stretches := 1; ; stretches++ {
+		s, err := a.Records.CountTasks(c.Context(), c.project.No, taskFilter(q.TaskFilter), page)
+		if err != nil {
+			return out, err
+		}
+		for _, n := range s.Rows {
+			out.Total += n.Tasks
+			out.States[n.State] += n.Tasks
+			if n.State == task.Lost {
+				out.States[task.Started] += n.Tasks
+			}
+		}
+		if page.After = s.Reached; s.Reached.IsZero() {
+			return out, nil
+		}
+		if q.Partial && stretches == partialStretches {
+			out.SearchedBackTo, out.NextCursor = maybe(&s.Reached.At), optional.Of(encodeCursor(s.Reached))
+			return out, nil
+		}
+	}
+}

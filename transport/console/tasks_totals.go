@@ -1,0 +1,66 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+// taskTotals are the totals by state of the tasks that match the other filters. Each leads to its tasks.
+type taskTotals struct {
+	Links    []link
+	Since    *shape.Time // older tasks were not counted
+	CountAll string      // URL
+}
+
+func (v *visit) taskTotals(filters url.Values) (t taskTotals, err error) {
+	q := bind.Values(shape.TaskCountsQuery{Partial: v.value("totals") != "all"})
+	maps.Copy(q, filters)
+	q.Del("state")
+	q.Del("sort")
+	var counts shape.TaskCounts
+	if err := v.get(withQuery(v.api("task-counts"), q), &counts); err != nil || counts.Total == 0 && counts.SearchedBackTo == nil {
+		return t, err
+	}
+	links := v.URL.Query()
+	links.Set("totals", "all")
+	t.Since, t.CountAll = counts.SearchedBackTo, withQuery(v.here(), links)
+	links = v.URL.Query()
+	links.Del("cursor")
+	links.Del("state")
+	chosen := filters.Get("state")
+	t.Links = []link{{Label: "All " + number(counts.Total), URL: withQuery(v.here(), links), Current: chosen == ""}}
+	for _, state := range append(task.States(), task.Lost) {
+		if n := counts.States[state]; n > 0 || state == chosen {
+			links.Set("state", state)
+			t.Links = append(t.Links, link{Label: capitalized(state) + " " + number(n), URL: withQuery(v.here(), links), Current: state == chosen})
+		}
+	}
+	return t, nil
+}
+
+// taskExports link to files of all tasks that match the page's filters.
+func (v *visit) taskExports() []link {
+	export := func(label string, format shape.ExportQuery) link {
+		q := bind.Values(format)
+		maps.Copy(q, v.chosenTaskFilters())
+		if sort := v.value("sort"); sort != "" {
+			q.Set("sort", sort)
+		}
+		return link{Label: label, URL: withQuery(v.projectURL("task-export"), q)}
+	}
+	return []link{export("CSV", shape.ExportQuery{Format: "csv", BOM: true}), export("Excel", shape.ExportQuery{Format: "xlsx"}),
+		export("JSON", shape.ExportQuery{Format: "json"})}
+}
+
+// exportTasks hands the download to the API, which takes times where the page's URL may have ages.
+func exportTasks(v *visit) (*page, error) {
+	q := v.URL.Query()
+	maps.Copy(q, v.filters(field{Name: "since"}, field{Name: "until"}).Query)
+	v.Request = v.Clone(v.Context())
+	v.URL.RawQuery = q.Encode()
+	return v.pass(v.api("tasks"))
+}
