@@ -161,14 +161,11 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 func (s *Service) replayDepths(ctx context.Context, r *Rule, out *DryRun) (causes []Example, err error) {
 	out.Notes = append(out.Notes, "Only peak depths are kept: one per minute for a day, one per ten minutes before that. "+
 		"A peak counts for its whole interval.")
-	if r.Engine != "" || r.Action == GrowPool {
-		out.Notes = append(out.Notes, "Past depths are kept by queue name only, so all engines are counted.")
-	}
 	if r.Action == GrowPool {
 		out.Notes = append(out.Notes, "A larger pool would have drained the queue sooner, and the ceiling would have ended the growth.")
 	}
 	const wide = 10 * time.Minute
-	now, hours, watches := s.o.Clock.Now(), r.hours(), map[string]watch{}
+	now, hours, watches := s.o.Clock.Now(), r.hours(), map[[2]string]watch{}
 	fine := now.Add(-23 * time.Hour).Truncate(wide)
 	for from := out.Since.Truncate(wide); from.Before(now); {
 		q := trend.Query{Range: trend.Range{Since: from, Step: time.Minute}, By: trend.ByQueue, Order: trend.Deepest, Limit: trend.MaxNames}
@@ -183,20 +180,21 @@ func (s *Service) replayDepths(ctx context.Context, r *Rule, out *DryRun) (cause
 			return nil, err
 		}
 		for _, queue := range t.Series {
-			if queue.Name == "" || !pattern.Matches(r.Queue, queue.Name) {
+			if queue.Name == "" || !pattern.Matches(r.Queue, queue.Name) || queue.Engine != "" && !r.fitsEngine(queue.Engine) {
 				continue
 			}
-			w := watches[queue.Name]
+			key := [2]string{queue.Engine, queue.Name}
+			w := watches[key]
 			for at := t.From; at.Before(t.Until()) && !at.After(now); at = at.Add(time.Minute) {
 				switch depth := queue.Points[at.Sub(t.From)/t.Step].Depth; {
 				case depth == trend.Unknown:
 				case depth <= int64(r.Depth):
 					w = watch{}
 				case w.deep(&r.Definition, at, depth, hours.Open(at)):
-					causes = append(causes, Example{At: at, Reason: r.whyDeep(queue.Name, depth)})
+					causes = append(causes, Example{At: at, Reason: r.whyDeep(queue.Engine, queue.Name, depth)})
 				}
 			}
-			watches[queue.Name] = w
+			watches[key] = w
 		}
 		from = q.Until
 	}

@@ -75,8 +75,8 @@ func (d *Definition) fitsQueue(engine, queue string) bool {
 	return d.fitsEngine(engine) && pattern.Matches(d.Queue, queue)
 }
 
-func (d *Definition) whyDeep(queue string, depth int64) string {
-	return fmt.Sprintf("queue %s has had a backlog of more than %d for %s, now %d", queue, d.Depth, d.For, depth)
+func (d *Definition) whyDeep(engine, queue string, depth int64) string {
+	return fmt.Sprintf("queue %s%s has had a backlog of more than %d for %s, now %d", queue, clause(" of ", engine), d.Depth, d.For, depth)
 }
 
 func (d *Definition) whyAway(name string, since time.Time) string {

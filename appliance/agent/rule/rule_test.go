@@ -200,7 +200,7 @@ func TestDeepQueue(t *testing.T) {
 	r.pass(10 * time.Minute) // nobody knows how deep it was meanwhile
 	r.depth(900)
 	r.pass(0)
-	r.expectTold("queue mail has had a backlog of more than 100 for 2m, now 201", "queue mail has had a backlog of more than 100 for 2m, now 402")
+	r.expectTold("queue mail of celery has had a backlog of more than 100 for 2m, now 201", "queue mail of celery has had a backlog of more than 100 for 2m, now 402")
 	if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 2 {
 		t.Errorf("%+v", dry)
 	}

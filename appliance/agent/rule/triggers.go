@@ -124,7 +124,7 @@ func (x *firing) onDepths(agentNo int64, depths []task.QueueDepth) error {
 			fires, err = x.see(q.Engine, q.Queue, func(w *watch) bool { return w.deep(&r.Definition, now, q.Depth, open) })
 		}
 		if fires && err == nil {
-			err = x.fire(Run{Engine: q.Engine, Subject: q.Queue, Reason: r.whyDeep(q.Queue, q.Depth), agentNo: agentNo, depth: q.Depth})
+			err = x.fire(Run{Engine: q.Engine, Subject: q.Queue, Reason: r.whyDeep(q.Engine, q.Queue, q.Depth), agentNo: agentNo, depth: q.Depth})
 		}
 		if err != nil {
 			return err

@@ -7,7 +7,7 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 	project := w.g.peer.ProjectNo
 	for i := range h.Depths {
 		d := &h.Depths[i]
-		w.countDepth(d.Queue, d.Depth)
+		w.countDepth(d)
 		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
 			return err
 		}

@@ -45,13 +45,13 @@ func (w *ingest) countAttempts() {
 	for _, a := range w.attempts {
 		h := a.row.head()
 		trend.JournalOf(w.tx, w.g.peer.ProjectNo).Ended(trend.Attempt{At: a.ev.at, Outcome: a.outcome, RuntimeMS: a.runtimeMS,
-			Task:  firstTaskName(a.ev.TaskID, h.Name, a.ev.task.Name),
-			Queue: cmp.Or(h.Queue, a.ev.queue), Worker: cmp.Or(a.ev.wrk, h.Worker)})
+			Task:   firstTaskName(a.ev.TaskID, h.Name, a.ev.task.Name),
+			Engine: a.ev.Engine, Queue: cmp.Or(h.Queue, a.ev.queue), Worker: cmp.Or(a.ev.wrk, h.Worker)})
 	}
 }
 
-func (w *ingest) countDepth(queue string, depth int64) {
+func (w *ingest) countDepth(d *QueueDepth) {
 	if w.r.trends {
-		trend.JournalOf(w.tx, w.g.peer.ProjectNo).Depth(w.now, queue, depth)
+		trend.JournalOf(w.tx, w.g.peer.ProjectNo).Depth(w.now, d.Engine, d.Queue, d.Depth)
 	}
 }

@@ -29,7 +29,8 @@ type Attempt struct {
 	At                  time.Time
 	Outcome             Outcome
 	Task, Queue, Worker string
-	RuntimeMS           int64 // below zero: unknown
+	Engine              string // of the queue
+	RuntimeMS           int64  // below zero: unknown
 }
 
 // Journal gathers what one transaction counts.
@@ -53,12 +54,12 @@ func (j *Journal) begin(kind Outcome, at time.Time, value int64) []byte {
 // Ended counts an attempt.
 func (j *Journal) Ended(a Attempt) {
 	b := j.begin(a.Outcome, a.At, min(max(a.RuntimeMS, -1), maxRuntimeMS)+1)
-	j.entries = appendBytes(appendBytes(appendBytes(b, a.Task), a.Queue), a.Worker)
+	j.entries = appendBytes(appendBytes(appendBytes(b, a.Task), queueKey(a.Engine, a.Queue)), a.Worker)
 }
 
 // Depth notes how many tasks waited in a queue.
-func (j *Journal) Depth(at time.Time, queue string, depth int64) {
-	j.entries = appendBytes(j.begin(entryDepth, at, min(max(depth, 0), maxDepth)+1), queue)
+func (j *Journal) Depth(at time.Time, engine, queue string, depth int64) {
+	j.entries = appendBytes(j.begin(entryDepth, at, min(max(depth, 0), maxDepth)+1), queueKey(engine, queue))
 }
 
 // Failure counts a failure for its group.

@@ -51,10 +51,11 @@ func (r ranked) compare(other ranked) int {
 // Query asks for the numbers of a project.
 type Query struct {
 	Range
-	By    Dimension // "": the total alone
-	Name  string    // makes the total that of one name of By, with no series beside it
-	Order Order
-	Limit int // of named series
+	By     Dimension // "": the total alone
+	Name   string    // makes the total that of one name of By, with no series beside it
+	Engine string    // of the queue with that Name; "": all that have one
+	Order  Order
+	Limit  int // of named series
 }
 
 // Unknown stands for a run time or depth that nobody reported.
@@ -86,7 +87,8 @@ func (c *cell) percentile(p int64) int64 {
 
 // Series is the numbers of a window, and of each of its steps.
 type Series struct {
-	Name string
+	Name   string
+	Engine string // of a queue; "" if it was counted by a version that kept none
 	Numbers
 	Points []Numbers
 }
@@ -105,24 +107,30 @@ func (s *Service) Read(ctx context.Context, projectNo int64, q Query) (t Trend, 
 	if q.Name != "" && q.By == "" {
 		return t, fault.Field("name", "needs by: task, queue or worker")
 	}
+	if q.Engine != "" && (q.By != ByQueue || q.Name == "") {
+		return t, fault.Field("engine", "needs by=queue and a name")
+	}
 	var buckets [][]byte
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		// Queues give the same total as the other dimensions, have the depths too, and are few.
 		t.Window, buckets, err = load(tx, projectNo, cmp.Or(q.By, ByQueue), q.Range)
 		return err
 	})
+	if err == nil && cmp.Or(q.By, ByQueue) == ByQueue {
+		err = assignEngines(buckets)
+	}
 	if err != nil {
 		return t, err
 	}
 	if q.By == "" || q.Name != "" {
-		t.Total, _, err = sum(buckets, nil, q.Name)
+		t.Total, _, err = sum(buckets, nil, &q)
 		return t, err
 	}
 	var names []string
 	if names, t.Names, err = rank(buckets, q.Order, q.Limit); err != nil {
 		return t, err
 	}
-	t.Total, t.Series, err = sum(buckets, names, "")
+	t.Total, t.Series, err = sum(buckets, names, &q)
 	return t, err
 }
 
@@ -177,11 +185,14 @@ func (b *seriesBuilder) endStep() {
 	b.step = cell{runtimes: b.step.runtimes[:0]}
 }
 
-func (b *seriesBuilder) series(name string) Series { return Series{name, b.whole.numbers(), b.points} }
+func (b *seriesBuilder) series(key string) Series {
+	engine, name := splitKey(key)
+	return Series{name, engine, b.whole.numbers(), b.points}
+}
 
-// sum makes a series for each of the names, one for the rest if there is any, and their total. With only, it passes over
-// every other name.
-func sum(buckets [][]byte, names []string, only string) (Series, []Series, error) {
+// sum makes a series for each of the names, one for the rest if there is any, and their total. It passes over
+// what the query does not select.
+func sum(buckets [][]byte, names []string, q *Query) (Series, []Series, error) {
 	var total, rest seriesBuilder
 	builders := map[string]*seriesBuilder{otherName: &rest}
 	for _, name := range names {
@@ -189,7 +200,7 @@ func sum(buckets [][]byte, names []string, only string) (Series, []Series, error
 	}
 	for _, encoded := range buckets {
 		err := eachCell(encoded, func(name []byte, n *counts, runtimes []byte) error {
-			if only != "" && string(name) != only {
+			if !q.selects(name) {
 				return nil
 			}
 			b := cmp.Or(builders[string(name)], &rest)
@@ -213,7 +224,7 @@ func sum(buckets [][]byte, names []string, only string) (Series, []Series, error
 	if rest.whole.counts != (counts{}) {
 		series = append(series, rest.series(otherName))
 	}
-	return total.series(only), series, nil
+	return total.series(queueKey(q.Engine, q.Name)), series, nil
 }
 
 // Failures counts the failures of each of the groups, step by step. A group that the project does not have gets zeros.

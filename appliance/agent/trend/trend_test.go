@@ -187,10 +187,10 @@ func TestDepthsAndOrders(t *testing.T) {
 	g := newRig(t)
 	for range 2 { // two agents report the same queues
 		g.count(1, func(j *Journal) {
-			j.Depth(now.Add(-2*time.Minute), "depth", 0)
-			j.Depth(now, "depth", 30)
-			j.Depth(now, "depth", 10)
-			j.Depth(now, "failed", 5)
+			j.Depth(now.Add(-2*time.Minute), "celery", "depth", 0)
+			j.Depth(now, "celery", "depth", 30)
+			j.Depth(now, "celery", "depth", 10)
+			j.Depth(now, "celery", "failed", 5)
 			j.Ended(Attempt{At: now, Outcome: Failed, Queue: "failed"})
 			j.Ended(Attempt{At: now, Outcome: Succeeded, Queue: "runtime", RuntimeMS: math.MaxInt64})
 			j.Ended(Attempt{At: now, Outcome: Succeeded, Queue: "finished"})
@@ -227,7 +227,7 @@ func TestFailuresOfGroups(t *testing.T) {
 func TestRetentionRemovesFineBucketsFirst(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	g.count(1, func(j *Journal) { j.Depth(now, "q", 1); j.Depth(now.Add(-Kept-day), "q", 1) })
+	g.count(1, func(j *Journal) { j.Depth(now, "celery", "q", 1); j.Depth(now.Add(-Kept-day), "celery", "q", 1) })
 	g.fold()
 	for i, tier := range tiers {
 		for past := range 2 {
@@ -288,13 +288,13 @@ func FuzzStoredBytes(f *testing.F) {
 	f.Add(j.entries[:8])
 	f.Add(bucket{"t": {counts{failed: 1, timed: 3}, histogram{0, 3}}}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		_, _, _ = sum([][]byte{data}, nil, "")
+		_, _, _ = sum([][]byte{data}, nil, &Query{})
 		tally := newTally("")
 		if tally.read(1, data) != nil {
 			return
 		}
 		for _, b := range tally.minutes {
-			if _, _, err := sum([][]byte{b.encode()}, nil, ""); err != nil {
+			if _, _, err := sum([][]byte{b.encode()}, nil, &Query{}); err != nil {
 				t.Fatal(err)
 			}
 		}
