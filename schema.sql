@@ -228,8 +228,44 @@ CREATE TABLE queues (
   pending_count   INTEGER,
   last_seen_at    INTEGER NOT NULL,
   created_at      INTEGER NOT NULL,
+  reserved_count  INTEGER,                  -- taken by workers and not acknowledged
+  scheduled_count INTEGER,                  -- not due yet
+  consumer_count  INTEGER,
+  counted_at      INTEGER,                  -- when the server read the counts from the broker; NULL: it did not, or no longer can
   UNIQUE (project_no, engine, name)
 ) STRICT;
+
+-- The brokers that the server reads, with the outcome of the last read.
+CREATE TABLE brokers (
+  id            BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),
+  project_no    INTEGER NOT NULL REFERENCES projects (project_no),
+  engine        TEXT    NOT NULL,
+  kind          TEXT    NOT NULL,           -- redis or amqp
+  target        TEXT    NOT NULL,           -- the URL without user, password and options
+  sealed        BLOB    NOT NULL,           -- URL and CA, encrypted under the master secret
+  layout        TEXT    NOT NULL,           -- JSON: key prefix, separator, names of queues
+  revision      INTEGER NOT NULL,           -- grows with each change, so that a read with the old settings is discarded
+  checked_at    INTEGER NOT NULL,
+  error         TEXT    NOT NULL,           -- '': the last read succeeded
+  warning       TEXT    NOT NULL,
+  failing_since INTEGER,
+  alerted       INTEGER NOT NULL CHECK (alerted IN (0, 1)), -- the outage has outlasted the grace period
+  created_at    INTEGER NOT NULL,
+  updated_at    INTEGER NOT NULL,
+  UNIQUE (project_no, engine)
+) STRICT;
+
+-- Outages of brokers that agents report in their heartbeats. A row ends with evidence that the broker works.
+CREATE TABLE broker_reports (
+  agent_no      INTEGER NOT NULL REFERENCES agents (agent_no) ON DELETE CASCADE,
+  engine        TEXT    NOT NULL,           -- '': the health check of all the process's engines failed
+  process       TEXT    NOT NULL,           -- the worker slot that reported last
+  error         TEXT    NOT NULL,           -- in our words, since the agent's may hold a password; '': it named none
+  failing_since INTEGER NOT NULL,
+  last_at       INTEGER NOT NULL,
+  alerted       INTEGER NOT NULL CHECK (alerted IN (0, 1)),
+  PRIMARY KEY (agent_no, engine)
+) STRICT, WITHOUT ROWID;
 
 -- ---------------------------------------------------------------------------------------------------------------------
 -- Commands

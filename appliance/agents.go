@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
@@ -43,6 +44,7 @@ type agents struct {
 	schedules   *schedule.Schedules
 	scheduler   *schedule.Scheduler
 	rules       *rule.Service
+	brokers     *broker.Service
 
 	// upkeep are the parts that retention works through: the same rows, by the store's lane of maintenance.
 	upkeep struct {
@@ -77,6 +79,9 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 	p.buildSchedules()
 	p.buildFailures()
 	if err := p.buildRules(ctx); err != nil {
+		return plane{}, err
+	}
+	if err := p.buildBrokers(ctx); err != nil {
 		return plane{}, err
 	}
 	if err := p.buildTransports(); err != nil {
@@ -119,6 +124,7 @@ func (p *agents) buildServices() (err error) {
 		OnFailure:     p.onFailure,
 		OnNamedLate:   p.onNamedLate,
 		OnDepths:      p.onDepths,
+		OnBrokers:     p.onBrokerHealth,
 		Trends:        true,
 	})
 	if err != nil {

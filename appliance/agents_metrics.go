@@ -61,6 +61,7 @@ type agentMetrics struct {
 	misfires  *prometheus.CounterVec
 	lag       prometheus.Histogram
 	runs      *prometheus.CounterVec
+	broker    brokerMetrics
 
 	taskNames, queueNames, engines labelSet
 }
@@ -68,6 +69,7 @@ type agentMetrics struct {
 func newAgentMetrics(log zerolog.Logger) *agentMetrics {
 	m := &agentMetrics{
 		log:      log,
+		broker:   newBrokerMetrics(),
 		events:   counter("z4j_events_ingested_total", "New events stored.", "project", "engine", "kind"),
 		tasks:    counter("z4j_tasks_total", "Tasks that ended, by the kind of the event that said so.", "project", "task_name", "state"),
 		commands: counter("z4j_commands_total", "Commands by what became of them: pending counts issues, the others ends.", "project", "action", "status"),
@@ -106,6 +108,7 @@ func (p *agents) collectors() []prometheus.Collector {
 	m := p.metrics
 	return []prometheus.Collector{
 		m.events, m.tasks, m.durations, m.commands, m.claims, m.late, m.depth, m.dropped, m.fires, m.slots, m.misfires, m.lag, m.runs,
+		m.broker.up, m.broker.reserved, m.broker.scheduled, m.broker.consumers,
 		scraped("z4j_agents_online", "Agents that are online.", func(ctx context.Context) (float64, error) {
 			n, err := p.directory.CountAgents(ctx)
 			return float64(n.Online), err

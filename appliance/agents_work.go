@@ -18,6 +18,7 @@ func (p *agents) runners() []runner {
 		{"fires", func(ctx context.Context) error { p.fires.Run(ctx); return nil }},
 		{"automation", p.rules.Run},
 		{"automation of absent agents", p.rules.WatchAgents},
+		{"brokers", p.brokers.Run},
 		{"scheduler", p.scheduler.Run},
 		{"deleted schedules", p.upkeep.schedules.RunPurge},
 	}

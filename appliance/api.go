@@ -56,6 +56,7 @@ func apiServices(b *base, s *services) api.Services {
 		Records:       s.agents.records,
 		Failures:      s.agents.failures,
 		Trends:        s.agents.trends,
+		Brokers:       s.agents.brokers,
 		Rules:         s.agents.rules,
 		Fires:         s.agents.fires,
 		Schedules:     s.agents.schedules,

@@ -39,6 +39,7 @@ var arrows = []arrow{
 	{from: "./transport/agentwire/...", not: "./transport/session ./appliance/agent/... net/http/... github.com/gorilla/... github.com/rs/..."},
 	{from: "./transport/session/...", not: domains + " ./transport/agentconn ./transport/roomconn"},
 	{from: "./transport/notifysend/...", not: "./transport/api/... github.com/rs/..."},
+	{from: "./transport/brokerread", not: "./transport/api/... github.com/rs/..."},
 	{from: "./transport/certs", not: "./...", except: ground + " ./appliance/kit/loop"},
 	{from: "./appliance/config", not: "./appliance/agent/... ./store/..."},
 	{from: "./appliance/kit/secret", not: "./store/... ./transport/... ./commands/..."},

@@ -17,7 +17,7 @@ import (
 )
 
 var notificationTriggers = []string{"task_failed", "agent_offline", "fire_buffered", "fire_expired", "command_timeout", "circuit_breaker",
-	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken", "automation_stopped"}
+	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken", "automation_stopped", "broker_unreachable"}
 
 func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule], err error) {
 	err = s.get(ctx, s.path("notifications", "rules"), nil, &rows)

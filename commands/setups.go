@@ -260,7 +260,7 @@ func (o *options) makerText(s shape.Setup) string {
 var setupGroups = map[maker.Kind]string{
 	maker.APIKey: "apikeys", maker.RegistrationKey: "roomagents keys", maker.Invitation: "invitations",
 	maker.Channel: "notifications channels", maker.NotificationRule: "notifications rules", maker.AutomationRule: "rules",
-	maker.Schedule: "schedules", maker.BulkRetry: "bulk-retries", maker.Command: "commands",
+	maker.Broker: "brokers", maker.Schedule: "schedules", maker.BulkRetry: "bulk-retries", maker.Command: "commands",
 	maker.Policy: "policies", maker.Batch: "batches", maker.Job: "jobs", maker.Route: "routes",
 	maker.Worker: "agents", maker.RoomAgent: "roomagents", maker.Person: "people",
 }

@@ -37,6 +37,7 @@ var topCommands = map[string]struct {
 	"trends":       {queuesGroup, newTrendsCommand},
 	"workers":      {queuesGroup, newWorkersCommand},
 	"queues":       {queuesGroup, newQueuesCommand},
+	"brokers":      {queuesGroup, newBrokersCommand},
 	"commands":     {queuesGroup, newCommandsCommand},
 	"schedules":    {queuesGroup, newSchedulesCommand},
 	"fires":        {queuesGroup, newFiresCommand},

@@ -14,10 +14,10 @@ import (
 )
 
 type trendFlags struct {
-	since, until, by, name, sort string
-	step                         time.Duration
-	limit                        int
-	points                       bool
+	since, until, by, name, engine, sort string
+	step                                 time.Duration
+	limit                                int
+	points                               bool
 }
 
 func newTrendsCommand(opts *options) *cobra.Command {
@@ -59,6 +59,7 @@ func newTrendsCommand(opts *options) *cobra.Command {
 	durationVar(fs, &f.step, "step", 0, "1m, 10m, 1h or 6h (default: the finest that fits)")
 	fs.StringVar(&f.by, "by", "", "one row for each task, queue or worker")
 	fs.StringVar(&f.name, "name", "", "only this task, queue or worker; needs --by")
+	fs.StringVar(&f.engine, "engine", "", "only the queue of this engine; needs --by queue and --name")
 	fs.StringVar(&f.sort, "sort", "", "order of the rows: finished (default), failed, runtime or depth")
 	fs.IntVar(&f.limit, "limit", 10, "maximum number of named rows, 1 to 250")
 	fs.BoolVar(&f.points, "points", false, "one row for each step of the total")
@@ -77,7 +78,7 @@ func (f *trendFlags) query(now time.Time) (url.Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	query := shape.TrendQuery{By: f.by, Name: f.name, Sort: f.sort, Limit: &f.limit}
+	query := shape.TrendQuery{By: f.by, Name: f.name, Engine: f.engine, Sort: f.sort, Limit: &f.limit}
 	query.Since, query.Until = shape.Timestamp(since), shape.Timestamp(until)
 	if d, err := parseDuration(f.since); err == nil && d > 0 && until == "" {
 		// The same steps as the console shows, by the server's clock.
@@ -95,7 +96,7 @@ func (o *options) showTrend(t *shape.Trend) error {
 		if s.FailureRate != nil {
 			rate = shape.Percent(*s.FailureRate)
 		}
-		return []string{cmp.Or(s.Name, name), itoa(s.Finished), itoa(s.Failed), rate, itoa(s.Retried), runtimeText(s.P50MS),
+		return []string{cmp.Or(t.Label(s), name), itoa(s.Finished), itoa(s.Failed), rate, itoa(s.Retried), runtimeText(s.P50MS),
 			runtimeText(s.P95MS), number(s.MaxDepth), textSparkline(s.Points.Finished)}
 	}
 	var rows [][]string

@@ -74,25 +74,3 @@ func newQueuesCommand(opts *options) *cobra.Command {
 	cmd.AddCommand(newQueuesPurgeCommand(opts))
 	return cmd
 }
-
-func (o *options) showQueues(queues []shape.Queue) error {
-	table := make([][]string, 0, len(queues))
-	untold := map[string]bool{} // engines
-	for _, q := range queues {
-		pending := number(q.PendingCount)
-		if q.PendingCount == nil {
-			pending, untold[q.Engine] = "not reported", true
-		}
-		table = append(table, []string{q.Name, q.Engine, pending, dash(text(q.BrokerType)), o.out.when(&q.LastSeenAt)})
-	}
-	if err := o.out.table([]string{"NAME", "ENGINE", "PENDING", "BROKER", "LAST SEEN"}, table); err != nil {
-		return err
-	}
-	if len(untold) > 0 {
-		o.out.say("not reported: no agent reports this queue's depth, so the queue may not be empty")
-	}
-	if untold["celery"] {
-		o.out.say("z4j-celery 1.13 does not report it; ask the broker, for Redis with `redis-cli LLEN QUEUE`")
-	}
-	return nil
-}

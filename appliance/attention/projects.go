@@ -48,7 +48,7 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 				resource string
 				find     func() error
 			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
-				{"rules", v.rules}, {"queues", v.queues}, {"notifications", v.channels}} {
+				{"rules", v.rules}, {"queues", v.queues}, {"queues", v.brokers}, {"notifications", v.channels}} {
 				if !q.reads(part.resource, &p.ID) {
 					continue
 				}

@@ -28,6 +28,7 @@ var makerEffects = map[string]makerEffect{
 	"agent.token.minted": creates, "agent.token.revoked": ends,
 	"notification.channel.created": creates, "notification.channel.updated": changes, "notification.channel.deleted": ends,
 	"notification.rule.created": creates, "notification.rule.updated": changes, "notification.rule.deleted": ends,
+	"broker.created": creates, "broker.updated": changes, "broker.deleted": ends,
 	"rule.created": creates, "rule.updated": changes, "rule.reset": changes, "rule.deleted": ends,
 	"schedule.created": creates, "schedule.updated": changes, "schedule.enabled": changes, "schedule.deleted": ends,
 	"command.bulk_retry.resumed": changes, "archive.batch.resume": changes,

@@ -120,6 +120,7 @@ func auditedAgents(t *testing.T) *accessRig {
 		VALUES (?1, 'gone', 1, '', 2, 0, 0, x'', 1, 1, ?1, ?1, 1, ?1, 0, 1, 1, 1)`, gone[:])
 	r.Restart()
 	r.ids["p"], r.ids["receiver"], r.ids["dir"], r.ids["local"] = "/api/v1/projects/default", receiver.URL, t.TempDir(), "local"
+	r.ids["redis"] = "redis://" + receiver.Listener.Addr().String()
 	r.apiKey("key", "local", `"role":"admin"`)
 	r.person("cy", "user")
 	r.ids["session"] = uuid.MustParse(r.Text("SELECT hex(id) FROM sign_in_sessions")).String()

@@ -23,6 +23,7 @@ const (
 	Channel          Kind = "notification_channel"
 	NotificationRule Kind = "notification_rule"
 	AutomationRule   Kind = "automation_rule"
+	Broker           Kind = "broker"
 	Schedule         Kind = "schedule"
 	BulkRetry        Kind = "bulk_retry"
 	Command          Kind = "command"

@@ -48,6 +48,7 @@ var sources = []source{
 
 	{AutomationRule, Disable, `SELECT id, name, trigger, project_no, NULL, id, '', created_at FROM automation_rules
 		WHERE is_enabled AND stopped_at IS NULL`},
+	{Broker, Remove, `SELECT id, target, engine, project_no, NULL, id, '', created_at FROM brokers`},
 	{Schedule, Disable, `SELECT id, name, task_name || ', ' || expression, ` + scheduleColumns + `is_enabled`},
 	// A plain disable and the circuit breaker leave buffered runs, which disabling a setup withdraws.
 	{Schedule, Disable, `SELECT id, name, task_name || ', disabled, with buffered runs', ` + scheduleColumns + `NOT is_enabled

@@ -32,6 +32,8 @@ func Page(t Trigger, project string, data map[string]string) string {
 			return one(in+"/fires", "fire_id")
 		}
 		return one(in+"/schedules", "schedule_id")
+	case BrokerUnreachable:
+		return in + "/queues"
 	case CommandTimeout:
 		return one(in+"/commands", "command_id")
 	case Automation, AutomationStopped:

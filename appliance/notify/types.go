@@ -24,6 +24,7 @@ const (
 	DaemonOffline     Trigger = "daemon_offline"     // an archive daemon was silent for too long; names are ids
 	RouteBroken       Trigger = "route_broken"       // a route between daemons does not work; names are ids
 	AutomationStopped Trigger = "automation_stopped" // an automation rule was stopped by its circuit breaker; names are those of such rules
+	BrokerUnreachable Trigger = "broker_unreachable" // the server or an agent cannot reach a broker; names are its target or the agent's
 	Automation        Trigger = "automation"
 	Test              Trigger = "test"
 	Custom            Trigger = "custom"
@@ -32,7 +33,7 @@ const (
 // Triggers lists what a rule can be about.
 func Triggers() []Trigger {
 	return []Trigger{TaskFailed, AgentOffline, FireBuffered, FireExpired, CommandTimeout, CircuitBreaker, SystemTrouble,
-		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped}
+		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped, BrokerUnreachable}
 }
 
 func (t Trigger) valid() bool { return slices.Contains(Triggers(), t) }

@@ -192,6 +192,7 @@ func (a *API) getWorker(c *call) (shape.WorkerDetail, error) {
 func showQueue(q *task.Queue) shape.Queue {
 	return shape.Queue{ID: q.ID.String(), ProjectID: q.ProjectID.String(), Name: q.Name, Engine: q.Engine,
 		BrokerType: q.BrokerType, BrokerURLHint: q.BrokerURLHint, PendingCount: q.PendingCount,
+		ReservedCount: q.ReservedCount, ScheduledCount: q.ScheduledCount, ConsumerCount: q.ConsumerCount, CountedAt: maybe(optional.Of(q.CountedAt)),
 		LastSeenAt: shape.Time(q.LastSeenAt), CreatedAt: shape.Time(q.CreatedAt)}
 }
 

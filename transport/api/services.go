@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
@@ -169,6 +170,7 @@ type Services struct {
 	Failures      *failure.Service
 	Trends        *trend.Service
 	Rules         *rule.Service
+	Brokers       *broker.Service
 	Schedules     Schedules
 	Fires         Fires
 	Audit         AuditLog

@@ -90,6 +90,7 @@ var setupKinds = map[maker.Kind]setupRoute{
 		shape.NotificationRulePatch{IsEnabled: new(false)}},
 	maker.AutomationRule: {"/projects/{slug}/rules/", "rules", access.Viewer, access.Operator,
 		shape.AutomationPatch{AutomationOptions: shape.AutomationOptions{IsEnabled: bind.Set(new(false))}}},
+	maker.Broker:    {"/projects/{slug}/brokers/", "queues", access.Viewer, access.Admin, nil},
 	maker.Schedule:  {"/projects/{slug}/schedules/", "schedules", access.Viewer, access.Operator, nil},
 	maker.BulkRetry: {"/projects/{slug}/bulk-retry-requests/", "commands", access.Viewer, access.Operator, nil},
 	maker.Command:   {"/projects/{slug}/commands/", "commands", access.Viewer, access.Operator, nil},

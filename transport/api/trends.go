@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -31,7 +32,7 @@ func trendRange(q shape.TrendRange) trend.Range {
 }
 
 func (a *API) getTrend(c *call, q shape.TrendQuery) (out shape.Trend, err error) {
-	ask := trend.Query{Range: trendRange(q.TrendRange), By: trend.Dimension(q.By), Name: q.Name, Order: trend.Order(q.Sort),
+	ask := trend.Query{Range: trendRange(q.TrendRange), By: trend.Dimension(q.By), Name: q.Name, Engine: q.Engine, Order: trend.Order(q.Sort),
 		Limit: *cmp.Or(q.Limit, new(shownSeries))}
 	noDepths := c.mayHere("queues", false, access.Viewer)
 	if noDepths != nil && ask.Order == trend.Deepest {
@@ -92,7 +93,7 @@ func showSeries(s *trend.Series, depths bool) shape.TrendSeries {
 		}
 		return known(&n.Depth)
 	}
-	out := shape.TrendSeries{Name: s.Name, Finished: s.Succeeded + s.Failed, Succeeded: s.Succeeded, Failed: s.Failed,
+	out := shape.TrendSeries{Name: s.Name, Engine: optional.Of(s.Engine), Finished: s.Succeeded + s.Failed, Succeeded: s.Succeeded, Failed: s.Failed,
 		Retried: s.Retried, P50MS: known(&s.P50MS), P95MS: known(&s.P95MS), MaxDepth: depth(&s.Numbers),
 		Points: shape.TrendPoints{
 			Finished: each(s.Points, func(n *trend.Numbers) int64 { return n.Succeeded + n.Failed }),

@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	_ "embed"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -35,11 +34,6 @@ var (
 		"message": "anything", "agent": "anything", "hours": "any time"}
 )
 
-// celeryDepths makes Celery's agent report depths. Its own code asks the connection for a length that only Redis's client has.
-//
-//go:embed automation_depths.py
-var celeryDepths string
-
 // dryRun is the answer beside the editor. Without one, Instead says why.
 type dryRun struct {
 	shape.RuleDryRun
@@ -52,7 +46,7 @@ type automationEditor struct {
 	DryRun     dryRun
 	AddChannel string // URL; "" for who may not
 	NoDepths   bool   // no queue has a reported one
-	DepthLines string // for Celery; "" when it is not used, or reports them
+	QueuesURL  string // where a broker is connected; "" when Celery is not used, or its depths are known
 }
 
 // Blank returns a field by its name.
@@ -174,7 +168,7 @@ func (v *visit) automationForm(values url.Values) (*form, error) {
 	}
 	e.NoDepths = v.may(http.MethodGet, v.api("queues")) && !slices.ContainsFunc(queues, func(q shape.Queue) bool { return q.PendingCount != nil })
 	if len(queues) == 0 || slices.ContainsFunc(queues, func(q shape.Queue) bool { return q.Engine == "celery" && q.PendingCount == nil }) {
-		e.DepthLines = celeryDepths
+		e.QueuesURL = v.projectURL("queues")
 	}
 	f.Data = e
 	return f, err

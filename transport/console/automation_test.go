@@ -3,7 +3,6 @@ package console_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"testing"
 
@@ -26,17 +25,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 	v.get(all + "/preview?trigger=queue_deep&depth=many").shows("Depth: must be a whole number")
 	v.get(all + "/preview?trigger=agent_away").shows("Choose a channel")
 	v.get(all + "/preview?trigger=agent_away&times=x&channels=" + channel.ID).shows("It would not have fired in the last week")
-	lines := v.get(all + "/new?trigger=queue_deep").shows("No agent has reported a queue depth").copied("queue_depths")
-	if manual, err := os.ReadFile("../../docs/automation.md"); err != nil || !strings.Contains(string(manual), lines) {
-		t.Errorf("the manual has other lines than\n%s\n%v", lines, err)
-	}
-	// The interop tests try these lines on Celery. Their application makes the last depend on a variable.
-	app, err := os.ReadFile("../../commands/e2e/testdata/interop/app.py")
-	for part := range strings.SplitSeq(lines, "\n\n") {
-		if err != nil || !strings.Contains(string(app), strings.TrimSpace(part)+"\n") {
-			t.Errorf("the application of the interop tests lacks\n%s\n%v", part, err)
-		}
-	}
+	v.get(all+"/new?trigger=queue_deep").shows("No queue depth is known", "connect the broker")
 	editor := v.choose(v.get(all), "Retry a task that fails").shows("It would not have fired in the last week")
 	editor = v.fillIn(editor, "name", hostile, "task", hostile, "times", "99").is(http.StatusUnprocessableEntity, "Must be 1..20")
 	p := v.fillIn(editor, "times", "2", "channels", channel.ID).shows("Saved "+hostile, "Nothing has fired yet",
@@ -48,7 +37,7 @@ func TestAutomationRuleFromCreationToDeletion(t *testing.T) {
 
 	// Another trigger drops the blanks of the old one, and keeps the rest.
 	v.fillIn(v.choose(p, "Edit"), "trigger", "queue_deep", "action_queue_deep", "grow_pool", "depth", "50", "ceiling", "4").
-		shows("When a queue has a backlog of more than 50 for 5m, grow the smallest pool", "notify ops", "No agent has reported the depth")
+		shows("When a queue has a backlog of more than 50 for 5m, grow the smallest pool", "notify ops", "The depth of no such queue is known")
 	v.choose(v.choose(p, "Disable").shows("disabled"), "Undo").shows("is enabled")
 
 	s.Stop()

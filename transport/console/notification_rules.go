@@ -15,6 +15,7 @@ import (
 var ruleTriggers = []option{
 	{Value: "task_failed", Label: "A task fails"},
 	{Value: "agent_offline", Label: "An agent goes offline"},
+	{Value: "broker_unreachable", Label: "A broker is unreachable"},
 	{Value: "fire_buffered", Label: "A scheduled run waits for an agent"},
 	{Value: "fire_expired", Label: "A scheduled run expires"},
 	{Value: "circuit_breaker", Label: "A schedule is disabled after repeated failures"},

@@ -181,6 +181,8 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 	case "queue":
 		l.leadTo("View workers", url("workers"))
 		l.URL = query(url("tasks"), "queue", l.Name)
+	case "broker":
+		l.leadTo("View queues", url("queues"))
 	case "notification":
 		l.leadTo("See why", url("notifications", l.ID))
 	}

@@ -12,7 +12,9 @@ import (
 )
 
 func queueRoutes() []route {
-	return []route{show("/p/{slug}/queues", queuesPage), dialog("/p/{slug}/queues/{id}/purge", purgeQueueForm)}
+	return []route{show("/p/{slug}/queues", queuesPage), dialog("/p/{slug}/queues/{id}/purge", purgeQueueForm),
+		dialog("/p/{slug}/brokers/new", newBrokerForm), dialog("/p/{slug}/brokers/{id}/edit", editBrokerForm),
+		dialog("/p/{slug}/brokers/{id}/remove", removeBrokerForm)}
 }
 
 type queueRow struct {
@@ -24,7 +26,9 @@ type queueRow struct {
 
 type queuesData struct {
 	fleet[queueRow]
-	MayPurge, Unmeasured bool
+	Brokers                            shape.Brokers
+	MayPurge, MaySetBroker, Unmeasured bool
+	Reserved, Scheduled                bool // some queue has the figure
 }
 
 func queuesPage(v *visit) (*page, error) {
@@ -36,6 +40,10 @@ func queuesPage(v *visit) (*page, error) {
 	if err := v.getIfAllowed(v.api("workers"), &workers); err != nil {
 		return nil, err
 	}
+	d := queuesData{MayPurge: v.may(http.MethodPost, v.api("commands", "purge-queue")), MaySetBroker: v.may(http.MethodPost, v.api("brokers"))}
+	if err := v.get(v.api("brokers"), &d.Brokers); err != nil {
+		return nil, err
+	}
 	days, err := v.lastDayBy("queue")
 	if err != nil {
 		return nil, err
@@ -44,10 +52,15 @@ func queuesPage(v *visit) (*page, error) {
 	var rows []queueRow
 	var waiting, measured, unserved int64
 	for _, q := range queues {
-		row := queueRow{Queue: q, Consumers: consumers[queueKey{q.Engine, q.Name}], Day: days[q.Name]}
-		if row.Unserved = row.Consumers == 0 && complete[q.Engine]; row.Unserved {
+		row := queueRow{Queue: q, Consumers: consumers[queueKey{q.Engine, q.Name}], Day: cmp.Or(days[q.Engine+"\x00"+q.Name], days[q.Name])}
+		row.Unserved = row.Consumers == 0 && complete[q.Engine]
+		if q.ConsumerCount != nil { // the broker also sees workers without an agent
+			row.Unserved = *q.ConsumerCount == 0
+		}
+		if row.Unserved {
 			unserved++
 		}
+		d.Reserved, d.Scheduled = d.Reserved || q.ReservedCount != nil, d.Scheduled || q.ScheduledCount != nil
 		if q.PendingCount != nil {
 			waiting, measured = waiting+*q.PendingCount, measured+1
 		}
@@ -56,17 +69,26 @@ func queuesPage(v *visit) (*page, error) {
 		}
 	}
 	lead := fmt.Sprintf("%s waiting in %s.", count(waiting, "task"), count(measured, "queue"))
+	down := slices.ContainsFunc(d.Brokers.Items, func(b shape.Broker) bool { return b.Error != nil })
 	switch {
+	case down && measured == 0:
+		lead = "The broker is unreachable, so depths are unknown."
+	case down:
+		lead += " A broker is unreachable, so its queues are not counted."
 	case len(queues) == 0:
 		lead = "No queue has been reported yet."
 	case measured == 0:
-		lead = count(len(queues), "queue") + " in use. No agent reports queue depths."
+		lead = count(len(queues), "queue") + " in use. No depth is known."
 	}
 	if unserved > 0 {
 		lead += " " + count(unserved, "queue has", "queues have") + " no worker."
 	}
-	return &page{View: "queues", Title: "Queues", Lead: lead, Live: true, CLI: v.cliWith("queues", "engine", v.value("engine")),
-		Data: queuesData{fleetOf(v, len(queues), rows), v.may(http.MethodPost, v.api("commands", "purge-queue")), int(measured) < len(queues)}}, nil
+	d.fleet, d.Unmeasured = fleetOf(v, len(queues), rows), int(measured) < len(queues)
+	p := &page{View: "queues", Title: "Queues", Lead: lead, Live: true, CLI: v.cliWith("queues", "engine", v.value("engine")), Data: d}
+	if d.MaySetBroker && len(d.Brokers.Items) < 2 {
+		p.Actions = []action{{Label: "Connect a broker…", URL: v.projectURL("brokers", "new"), Icon: "plug"}}
+	}
+	return p, nil
 }
 
 // queueConsumers counts the online workers of each queue. The counts are complete for an engine that has workers, if all the

@@ -45,7 +45,7 @@ type trendCard struct{ ID, Label, Value, Meaning, Tone, URL string }
 
 type trendRow struct {
 	*shape.TrendSeries
-	Rate                 string
+	Label, Rate          string
 	Spark                spark
 	URL, Tasks, Failures string
 }
@@ -63,7 +63,7 @@ func trendsPage(v *visit) (*page, error) {
 	if n, _ := strconv.Atoi(limit); n > pageRows {
 		limit = strconv.Itoa(pageRows)
 	}
-	q := bind.Values(shape.TrendQuery{TrendRange: when, By: d.By, Name: name, Sort: v.value("sort")})
+	q := bind.Values(shape.TrendQuery{TrendRange: when, By: d.By, Name: name, Engine: v.value("engine"), Sort: v.value("sort")})
 	q.Set("limit", limit) // as it was typed, so that the API reports a bad one
 	if err := v.get(withQuery(v.api("trends"), q), d.Trend); err != nil {
 		return nil, err
@@ -83,7 +83,10 @@ func trendsPage(v *visit) (*page, error) {
 	p := &page{View: "trends", Data: &d, Title: cmp.Or(name, "Trends"), Lead: trendLead(&d.Total, period), CLI: v.trendCommand(d.By, name),
 		Assets: []string{"vendor/uPlot.min.css", "trends/charts.css", "vendor/uPlot.iife.min.js", "trends/charts.js"}}
 	if name != "" {
-		p.Crumbs = []link{{Label: "Trends", URL: v.hereWith("name", "")}}
+		p.Crumbs = []link{{Label: "Trends", URL: v.hereWith("name", "", "engine", "")}}
+		if engine := v.value("engine"); engine != "" {
+			p.Title += " (" + engine + ")"
+		}
 	}
 	if v.value("as") == "table" {
 		d.Steps, d.Switch = pageOfAll(v, trendSteps(d.Trend, depths)), link{Label: "Show charts", URL: v.hereWith("as", "")}
@@ -172,7 +175,7 @@ func (d *trendsData) table(v *visit) {
 	}
 	for i := range d.Series {
 		d.Rows = append(d.Rows, v.trendRow(d.Trend, d.By, &d.Series[i]))
-		d.Rows[i].URL = v.hereWith("by", d.By, "name", d.Series[i].Name)
+		d.Rows[i].URL = v.hereWith("by", d.By, "name", d.Series[i].Name, "engine", plain(d.Series[i].Engine))
 	}
 	if d.Names > trendRows && !v.Form.Has("limit") {
 		d.More = v.hereWith("limit", strconv.Itoa(pageRows)) + "#trend-names"
@@ -188,18 +191,24 @@ func (v *visit) trendRow(t *shape.Trend, by string, s *shape.TrendSeries) trendR
 		q.Set(map[string]string{"task": "name", "queue": "queue", "worker": "worker"}[by], s.Name)
 	}
 	tasks := withQuery(v.projectURL("tasks"), q)
-	return trendRow{TrendSeries: s, Rate: percentText(s.FailureRate), Tasks: tasks, Failures: tasks + "&state=failure",
-		URL:   query(v.projectURL("trends"), "by", by, "name", s.Name),
+	return trendRow{TrendSeries: s, Label: t.Label(s), Rate: percentText(s.FailureRate), Tasks: tasks, Failures: tasks + "&state=failure",
+		URL:   query(v.projectURL("trends"), "by", by, "name", s.Name, "engine", plain(s.Engine)),
 		Spark: sparkOf("Finished tasks over time", fewerBars(s.Points.Finished), fewerBars(s.Points.Failed))}
 }
 
-// lastDayBy returns what each queue or worker did in the last 24 hours; nothing to a visitor who may not know.
+// lastDayBy returns what each queue or worker did in the last 24 hours; nothing to a visitor who may not know. A queue's key
+// is its engine and name, joined by a NUL.
 func (v *visit) lastDayBy(by string) (map[string]*trendRow, error) {
 	var t shape.Trend
 	err := v.getIfAllowed(v.trendPath("1h", shape.TrendQuery{By: by, Limit: new(250)}), &t)
 	rows := map[string]*trendRow{}
 	for i := range t.Series {
-		rows[t.Series[i].Name] = new(v.trendRow(&t, by, &t.Series[i]))
+		s := &t.Series[i]
+		key := s.Name
+		if s.Engine != nil {
+			key = *s.Engine + "\x00" + key
+		}
+		rows[key] = new(v.trendRow(&t, by, s))
 	}
 	return rows, err
 }
@@ -251,7 +260,7 @@ func trendLead(s *shape.TrendSeries, period string) string {
 
 func (v *visit) trendCommand(by, name string) string {
 	return v.cliWith("trends", "since", cmp.Or(v.value("since"), v.value("last")), "until", v.value("until"), "step", v.value("step"),
-		"by", by, "name", name, "sort", v.value("sort"), "limit", v.value("limit"), "points?", strconv.FormatBool(v.value("as") == "table"))
+		"by", by, "name", name, "engine", v.value("engine"), "sort", v.value("sort"), "limit", v.value("limit"), "points?", strconv.FormatBool(v.value("as") == "table"))
 }
 
 // trendSteps lists the steps that were counted, newest first.

@@ -105,9 +105,9 @@ func trendCharts(t, depths *shape.Trend, apart bool) []chart {
 	if series := leadingSeries(t); apart && len(series) > 0 {
 		runtime.Note = "p95"
 		for i, s := range series {
-			finished.draw(s.Name, seriesColour(i), countValues(s.Points.Finished))
-			rate.draw(s.Name, seriesColour(i), rateValues(&s.Points))
-			runtime.draw(s.Name, seriesColour(i), gaugeValues(s.Points.P95MS))
+			finished.draw(t.Label(&s), seriesColour(i), countValues(s.Points.Finished))
+			rate.draw(t.Label(&s), seriesColour(i), rateValues(&s.Points))
+			runtime.draw(t.Label(&s), seriesColour(i), gaugeValues(s.Points.P95MS))
 		}
 	} else {
 		p := &t.Total.Points
@@ -120,10 +120,10 @@ func trendCharts(t, depths *shape.Trend, apart bool) []chart {
 	if depths == nil {
 		return []chart{finished, rate, runtime}
 	}
-	depth := begin("depth", "Queue depth", "most tasks waiting", "count", "No agent reported a queue’s depth in this period. "+
-		"The Celery agent 1.13 never does.")
+	depth := begin("depth", "Queue depth", "most tasks waiting", "count", "No queue’s depth is known for this period. "+
+		"For Celery, connect the broker on the Queues page.")
 	for i, s := range leadingSeries(depths) {
-		depth.draw(s.Name, seriesColour(i), gaugeValues(s.Points.Depth))
+		depth.draw(depths.Label(&s), seriesColour(i), gaugeValues(s.Points.Depth))
 	}
 	if len(depth.Curves) == 0 {
 		depth.draw("Waiting", seriesColour(0), gaugeValues(depths.Total.Points.Depth))

@@ -28,7 +28,7 @@ func TestTrendsPage(t *testing.T) {
 	d.report(failed, d.ended("succeeded", "mail.send", "a@vm", time.Minute), d.ended("succeeded", hostile, "b@vm", 3*time.Hour),
 		d.ended("succeeded", "old", "b@vm", 72*time.Hour))
 	d.report(failed)
-	v.get(page).shows("No agent reported a queue’s depth")
+	v.get(page).shows("No queue’s depth is known")
 	d.consumes("a@vm", 12)
 	for query, texts := range map[string][]string{
 		"":                  {"3 tasks finished in the last 24 hours, and 1 failed.", "Failure rate 33.3%", "p95 812 ms", "Queue depth 12", "mail.send 2 1 50.0%", hostile},

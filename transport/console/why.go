@@ -142,6 +142,9 @@ func (v *visit) whyTask(slug, engine, taskID string) (*why, error) {
 	case "agent":
 		w.Tone = "waits"
 		w.offer("View agents", v.url("p", slug, "agents"))
+	case "broker":
+		w.Tone = "waits"
+		w.offer("View queues", v.url("p", slug, "queues"))
 	case "worker", "consumer", "backlog":
 		w.Tone = "waits"
 		w.offer("View workers", v.url("p", slug, "workers"))

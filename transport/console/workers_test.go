@@ -147,7 +147,7 @@ func TestQueuePages(t *testing.T) {
 	m := s.Mint("web")
 	d := deploy(t, s, m.Config)
 	d.report(d.ended("succeeded", "mail.send", "web@vm", 0))
-	admin.get(all).shows("No agent reports queue depths", "may not be empty", "Purge").lacks("no worker")
+	admin.get(all).shows("No depth is known", "may not be empty", "Purge").lacks("no worker")
 	d.consumes("web@vm", 12)
 	operator.get(all).shows("12 tasks waiting in 2 queues. 1 queue has no worker.", "12 1 worker", hostile).lacks("Purge", "unknown")
 

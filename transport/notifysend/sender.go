@@ -4,16 +4,14 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
-	"io"
 	"net"
 	"net/http"
 	"os"
-	"syscall"
 	"time"
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/notify"
+	"signalbox/transport/neterr"
 )
 
 // Options are the settings of a Sender.
@@ -78,37 +76,7 @@ func (s *Sender) trust(ca string) *tls.Config {
 	return c
 }
 
-// networkError words why a receiver could not be reached. docs/notifications.md lists all that it tells.
+// networkError words why a receiver could not be reached.
 func networkError(who string, err error) *notify.SendError {
-	var dns *net.DNSError
-	var cert *tls.CertificateVerificationError
-	var name x509.HostnameError
-	var invalid x509.CertificateInvalidError
-	var record tls.RecordHeaderError
-	var timeout net.Error
-	var op *net.OpError
-	msg := "could not be reached"
-	switch {
-	case errors.As(err, &op) && op.Op == "proxyconnect":
-		msg = "could not be reached through the proxy"
-	case errors.As(err, &dns) && dns.IsNotFound:
-		msg = "has a name that does not exist"
-	case errors.As(err, &dns):
-		msg = "has a name that could not be looked up"
-	case errors.As(err, &name):
-		msg = "has a certificate for another name"
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		msg = "has a certificate that is not valid today"
-	case errors.As(err, &cert):
-		msg = "has a certificate that is not trusted"
-	case errors.As(err, &record):
-		msg = "does not speak TLS there"
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		msg = "did not respond in time"
-	case errors.As(err, &op) && op.Op == "dial":
-		msg = "does not accept connections"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		msg = "closed the connection without a response"
-	}
-	return &notify.SendError{Msg: who + " " + msg}
+	return &notify.SendError{Msg: who + " " + neterr.Describe(err)}
 }

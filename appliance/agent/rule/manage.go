@@ -99,15 +99,14 @@ func warnings(tx store.Reader, r *Rule) ([]string, error) {
 	var text string
 	switch {
 	case !slices.ContainsFunc(queues, func(q queue) bool { return q.measured }):
-		text = "No agent has reported the depth of such a queue, and the rule cannot fire until one does."
+		text = "The depth of no such queue is known, and the rule cannot fire until it is."
 	case len(blind) > 0:
-		text = "No agent has reported the depth of " + truncate.Runes(strings.Join(blind, ", "), maxText) +
-			", and the rule cannot fire there until one does."
+		text = "The depth of " + truncate.Runes(strings.Join(blind, ", "), maxText) + " is unknown, and the rule cannot fire there until it is known."
 	default:
 		return nil, nil
 	}
 	if len(blind) > 0 || len(queues) == 0 && r.fitsEngine("celery") {
-		text += " Celery's agent needs a few lines in your application for that: see the console's rule editor or docs/automation.md."
+		text += " Celery's agent does not report depths: connect the broker on the Queues page, or with `signalbox brokers set`."
 	}
 	return []string{text}, nil
 }

@@ -215,8 +215,8 @@ func TestWarningNamesTheQueuesWithoutADepth(t *testing.T) {
 	r := newRig(t)
 	r.fail("t0")
 	r.send(task.FrameHeartbeat, "h", object{"adapter_health": object{"rq.queue_depths": `{"jobs":0}`}})
-	for queue, want := range map[string]string{"": "depth of mail, and the rule cannot fire there until one does. Celery's agent needs",
-		"mail": "such a queue, and the rule cannot fire until one does. Celery's agent needs", "jobs": ""} {
+	for queue, want := range map[string]string{"": "depth of mail is unknown, and the rule cannot fire there until it is known. Celery's agent does not",
+		"mail": "such queue is known, and the rule cannot fire until it is. Celery's agent does not", "jobs": ""} {
 		made := r.rule("name", "r"+queue, "trigger", QueueDeep, "action", Tell, "channels", toOps, "depth", 1, "queue", queue)
 		if got := strings.Join(made.Warnings, ""); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("queue %q: %q", queue, got)

@@ -24,6 +24,7 @@ const (
 	WaitsForConsumer = "consumer" // no worker is known to take from its queue
 	WaitsForRetry    = "retry"    // its engine will run it again
 	WaitsForBacklog  = "backlog"  // its workers are busy, or its queue holds other tasks
+	WaitsForBroker   = "broker"   // the server or an agent cannot reach its broker
 	WaitsForUnknown  = "unknown"  // nothing that was reported says why
 )
 
@@ -37,7 +38,7 @@ type Candidate struct {
 	Reason   string
 }
 
-// Explanation says where a task stands. Signalbox does not see the broker, so it says no more than agents have reported.
+// Explanation says where a task stands. It says no more than agents have reported and the broker has counted.
 type Explanation struct {
 	Task       Task
 	Summary    string
@@ -55,7 +56,7 @@ type explanation struct {
 	queue   string // "" is not known
 	news    news
 	workers []Worker
-	depth   int64
+	broker  brokerView
 	moving  queueSet
 }
 
@@ -73,7 +74,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.workers, err = listWorkers(tx, projectNo, maxListed); err != nil {
 			return err
 		}
-		if e.depth, err = selectDepth(tx, projectNo, e.Task.Engine, e.queue); err != nil {
+		if e.broker, err = selectBrokerView(tx, projectNo, e.Task.Engine, e.queue); err != nil {
 			return err
 		}
 		e.moving, err = queuesWithNamelessWorkers(tx, projectNo)
@@ -158,6 +159,10 @@ func (e *explanation) unstarted() {
 		queue = "queue " + e.queue
 	}
 	unserved := c.none() && !e.moving.has(e.Task.Engine, e.queue)
+	if n := e.broker.consumers; n != nil { // the broker also sees workers without an agent
+		unserved = *n == 0
+	}
+	e.sayCounts(queue)
 	switch due := parseETA(e.news.eta); {
 	case due.After(e.now):
 		e.DueAt = &due
@@ -165,19 +170,24 @@ func (e *explanation) unstarted() {
 		if unserved {
 			e.say("There is no worker for %s yet.", queue)
 		}
+	case e.broker.problem != "":
+		e.conclude(WaitsForBroker, "Its broker %s.", e.broker.problem)
+		e.Advice = "Check the broker: `signalbox brokers show`."
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
 	case unserved:
 		e.conclude(WaitsForConsumer, "There is no worker for %s.", queue)
-		e.say("Signalbox sees only the workers that an agent reports.")
+		if e.broker.consumers == nil {
+			e.say("Signalbox sees only the workers that an agent reports.")
+		}
 		e.Advice = "Start a worker for " + queue + "."
 	case e.Task.State == Retry:
 		e.conclude(WaitsForRetry, "An attempt failed, and %s has scheduled another. The agent did not report when.", e.Task.Engine)
 	case len(c.taking) > 0 && len(c.maybe) == 0 && !slices.ContainsFunc(c.taking, func(w Worker) bool { return !w.full() }):
 		e.conclude(WaitsForBacklog, "Every worker of %s was busy when it last reported.", queue)
 		e.Advice = "Wait, or add a worker for " + queue + "."
-	case e.depth > 1:
-		e.conclude(WaitsForBacklog, "There may be a backlog: %s held %d tasks when it was last counted.", queue, e.depth)
+	case e.broker.depth > 1:
+		e.conclude(WaitsForBacklog, "There may be a backlog: %s held %d tasks when it was last counted.", queue, e.broker.depth)
 		e.Advice = "Wait, or add a worker for " + queue + "."
 	default:
 		e.conclude(WaitsForUnknown, "No start has been reported, and the cause is unknown.")

@@ -40,10 +40,3 @@ func selectNews(tx store.Reader, taskNo int64) (n news, err error) {
 		Scan(&n.eta, &n.agent, &n.goneAt)
 	return n, store.NoRowIsZero(err)
 }
-
-// selectDepth is how many tasks the queue was last said to hold; 0 when nobody said.
-func selectDepth(tx store.Reader, projectNo int64, engine, queue string) (depth int64, err error) {
-	err = tx.QueryRow(`SELECT coalesce(pending_count, 0) FROM queues WHERE project_no = ? AND engine = ? AND name = ?`, projectNo, engine, queue).
-		Scan(&depth)
-	return depth, store.NoRowIsZero(err)
-}

@@ -41,6 +41,8 @@ func TestExplainTaskAndUnservedQueues(t *testing.T) {
 		"queues untold":    {[]string{received, worker}, []string{deep}, "backlog", "7 tasks", false},
 		"busy": {[]string{received, worker}, []string{`UPDATE workers SET queues = '["mail"]', concurrency = 2, active_tasks = 2`},
 			"backlog", "was busy", false},
+		"broker down": {[]string{received, worker}, []string{`INSERT INTO broker_reports SELECT agent_no, 'celery', '', 'is down', 1, 1, 0 FROM agents`,
+			`UPDATE agents SET state = 'online'`}, "broker", "is down, says agent", false},
 		"retry": {[]string{received, started, event("task.retried", "t", 0, `{}`)}, nil, "retry", "scheduled another", false},
 	} {
 		t.Run(name, func(t *testing.T) {

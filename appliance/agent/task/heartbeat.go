@@ -39,6 +39,7 @@ type Heartbeat struct {
 	Depths  []QueueDepth
 	Workers []WorkerDetails
 	Brokers map[string]string // `<engine>.broker_type`, by engine
+	Health  []BrokerHealth
 }
 
 // consumedQueues are the queues that the workers take from, where their broker is told. Celery's agent reports no depths, so
@@ -86,7 +87,7 @@ type TelemetryLoss struct {
 
 // readHeartbeat reads the payload of a heartbeat frame.
 func readHeartbeat(p rawjson.Value) Heartbeat {
-	h := Heartbeat{Loss: readTelemetryLoss(p.Get("telemetry_loss"))}
+	h := Heartbeat{Loss: readTelemetryLoss(p.Get("telemetry_loss")), Health: readBrokerHealth(p.Get("adapter_health"))}
 	n := 0
 	for key, v := range p.Get("adapter_health").EachMember() {
 		if n++; n > maxHealthKeys {

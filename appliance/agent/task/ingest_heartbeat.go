@@ -5,6 +5,9 @@ import "github.com/google/uuid"
 // heartbeat stores the gauges of a heartbeat (agents D.3).
 func (w *ingest) heartbeat(h *Heartbeat) error {
 	project := w.g.peer.ProjectNo
+	if err := w.brokerHealth(h.Health); err != nil {
+		return err
+	}
 	for i := range h.Depths {
 		d := &h.Depths[i]
 		w.countDepth(d)

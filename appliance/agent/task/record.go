@@ -90,4 +90,8 @@ type Queue struct {
 	PendingCount  *int64
 	LastSeenAt    time.Time
 	CreatedAt     time.Time
+
+	// What the server has read from the broker, and when; nil and zero if it has not.
+	ReservedCount, ScheduledCount, ConsumerCount *int64
+	CountedAt                                    time.Time
 }

@@ -117,6 +117,7 @@ type RouterOptions struct {
 	OnFailure     FailureHook // nil: none
 	OnNamedLate   FailureHook // nil: none; for failures whose task gets its name or queue after them
 	OnDepths      DepthHook   // nil: none
+	OnBrokers     BrokerHook  // nil: none
 	Trends        bool        // writes the journal of package trend, which somebody must fold
 }
 
@@ -131,6 +132,7 @@ type Router struct {
 	failed    FailureHook
 	namedLate FailureHook
 	depths    DepthHook
+	brokers   BrokerHook
 	trends    bool
 	redact    *Redactor
 	status    statusLimiter
@@ -147,7 +149,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
-		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends,
+		namedLate: opts.OnNamedLate, depths: opts.OnDepths, brokers: opts.OnBrokers, trends: opts.Trends,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {

@@ -131,14 +131,15 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 }
 
 const sqlListQueues = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, q.last_seen_at,
-q.created_at FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?
+q.created_at, q.reserved_count, q.scheduled_count, q.consumer_count, q.counted_at
+FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?
 ORDER BY q.engine, q.name LIMIT ?`
 
 // listQueues returns the project's queues by engine and name, at most limit.
 func listQueues(tx store.Reader, projectNo int64, limit int) ([]Queue, error) {
 	return store.All(tx, func(row *store.Row) (q Queue, err error) {
 		err = row.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
-			&q.LastSeenAt, &q.CreatedAt)
+			&q.LastSeenAt, &q.CreatedAt, &q.ReservedCount, &q.ScheduledCount, &q.ConsumerCount, &q.CountedAt)
 		return q, err
 	}, sqlListQueues, projectNo, limit)
 }

@@ -69,6 +69,7 @@ var adminRoutes = []route{
 		fields: "description environment timezone retention_days default_scheduler_owner allowed_schedulers"},
 	{request: "POST /memberships", body: `{"person":"{person}","role":"viewer"}`},
 	{request: "POST /projects/{slug}/memberships", body: `{"person":"{person}","role":"viewer"}`},
+	{request: "POST /projects/{slug}/brokers", body: `{"url":"redis://{receiver}/0"}`, fields: "engine ca key_prefix separator queues"},
 	{request: "GET /projects/{slug}/notifications", query: "state channel_id partial cursor limit"},
 	{request: "POST /projects/{slug}/notifications/channels", body: channelBody, fields: "is_enabled settings.ca settings.secret",
 		reset: deleteCreated},

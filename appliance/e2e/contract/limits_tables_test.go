@@ -40,6 +40,7 @@ var bodies = fieldTable{
 var formats = fieldTable{
 	{"/rules", "engine", ""},
 	{"/room-agents", "name", "*"},
+	{"/brokers", "url", "redis://{receiver}/0?a=*"},
 	{"", "engine engines.0 filter.engine scheduler slug environment default_scheduler_owner allowed_schedulers.0 alias ssh.host ssh.user", "*"},
 	{"", "rate", "1#"},
 	{"", "expression", "0 0 29 2~1"},
@@ -92,6 +93,7 @@ var unreachableLimits = fieldTable{
 	{"/policies", "on=32 to=32", "needs that many daemons"},
 	{"/policies", "select.names", "always refused"},
 	{"/routes", "ssh.host_key", "must be a real key"},
+	{"/brokers", "ca", "must be real certificates"},
 }
 
 // lenientLimits say why a request beyond the limit is not refused.

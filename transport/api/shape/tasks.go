@@ -224,6 +224,11 @@ type Queue struct {
 	PendingCount  *int64  `json:"pending_count"`
 	LastSeenAt    Time    `json:"last_seen_at"`
 	CreatedAt     Time    `json:"created_at"`
+
+	ReservedCount  *int64 `json:"reserved_count" doc:"Taken by workers and not acknowledged; Celery on Redis"`
+	ScheduledCount *int64 `json:"scheduled_count" doc:"Not due yet; Redis"`
+	ConsumerCount  *int64 `json:"consumer_count" doc:"As RabbitMQ counts them"`
+	CountedAt      *Time  `json:"counted_at" doc:"When the server read the counts from the broker"`
 }
 
 // WorkerDetail is a worker with what it told of itself.

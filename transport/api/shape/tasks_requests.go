@@ -112,10 +112,11 @@ type TrendRange struct {
 // TrendQuery selects the series of a trend.
 type TrendQuery struct {
 	TrendRange
-	By    string `json:"by" check:"enum=task|queue|worker"`
-	Name  string `json:"name" check:"min=1,max=500" doc:"One task, queue or worker; needs by"`
-	Sort  string `json:"sort" check:"enum=finished|failed|runtime|depth"`
-	Limit *int   `json:"limit" check:"min=1,max=250" doc:"Number of series; default 10"`
+	By     string `json:"by" check:"enum=task|queue|worker"`
+	Name   string `json:"name" check:"min=1,max=500" doc:"One task, queue or worker; needs by"`
+	Engine string `json:"engine" check:"min=1,max=40" doc:"Of the named queue; default: all engines that have it"`
+	Sort   string `json:"sort" check:"enum=finished|failed|runtime|depth"`
+	Limit  *int   `json:"limit" check:"min=1,max=250" doc:"Number of series; default 10"`
 }
 
 // FailureTrendsQuery selects the failure groups to count.

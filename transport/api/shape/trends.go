@@ -1,6 +1,11 @@
 package shape
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/kit/optional"
+)
 
 // TrendWindow is the time that a trend covers. Point i begins at From plus i steps; the last may still be filling.
 type TrendWindow struct {
@@ -21,6 +26,7 @@ type Trend struct {
 // TrendSeries is the numbers of a whole window, and of each step. Finished is succeeded plus failed.
 type TrendSeries struct {
 	Name        string      `json:"name"`
+	Engine      *string     `json:"engine" doc:"Of a queue; null if a version that kept none counted it"`
 	Finished    int64       `json:"finished" doc:"Succeeded plus failed"`
 	Succeeded   int64       `json:"succeeded"`
 	Failed      int64       `json:"failed"`
@@ -30,6 +36,14 @@ type TrendSeries struct {
 	P95MS       *int64      `json:"p95_ms"`
 	MaxDepth    *int64      `json:"max_depth"`
 	Points      TrendPoints `json:"points"`
+}
+
+// Label is the name of a series, with its engine if another series has the same name.
+func (t *Trend) Label(s *TrendSeries) string {
+	if s.Engine != nil && slices.ContainsFunc(t.Series, func(o TrendSeries) bool { return o.Name == s.Name && optional.Value(o.Engine) != *s.Engine }) {
+		return s.Name + " (" + *s.Engine + ")"
+	}
+	return s.Name
 }
 
 // Percent words a failure rate. It never rounds some to none, or most to all.

@@ -39,7 +39,7 @@ def get_health(self, get_health=CeleryEngineAdapter.get_health):
     return get_health(self) | {"queue_depths": depths}
 
 
-if os.environ.get("INTEROP_DEPTHS"):  # as docs/automation.md advises
+if os.environ.get("INTEROP_DEPTHS"):  # as applications do that followed an earlier manual
     CeleryEngineAdapter.get_health = get_health
 
 

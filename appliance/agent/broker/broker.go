@@ -1,0 +1,163 @@
+// Package broker knows how a project's brokers are: by reading those that the project names, and from what agents report of
+// their own connections. Nothing here writes to a broker or consumes from it.
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
+	"signalbox/store"
+)
+
+// The engines whose queues can be read.
+const (
+	Celery = "celery"
+	RQ     = "rq"
+)
+
+const (
+	// MaxQueues is how many queues of one broker are counted.
+	MaxQueues = 1000
+	maxName   = 255
+)
+
+// IsQueueName reports whether a name found in a broker can be stored and shown.
+func IsQueueName(name string) bool { return name != "" && isLine(name, maxName) }
+
+// Layout says where the queues are in a broker. It holds no secret.
+type Layout struct {
+	KeyPrefix string   `json:"key_prefix"` // Celery's global_keyprefix, or RQ_KEY_PREFIX
+	Separator string   `json:"separator"`  // Celery's sep; "": found in the broker
+	Queues    []string `json:"queues"`     // counted even if no agent has reported them
+}
+
+// Broker is the broker of one engine of a project, with the outcome of the last read.
+type Broker struct {
+	ID        uuid.UUID
+	ProjectNo int64
+	Engine    string
+	Kind      Kind
+	Target    string
+	Layout
+	CheckedAt            time.Time
+	Error                string // completes "the broker …"; "": it was read
+	Warning              string
+	FailingSince         time.Time
+	Alerted              bool // the outage has outlasted the grace period
+	CreatedAt, UpdatedAt time.Time
+
+	projectID uuid.UUID
+	active    bool // the project is not archived
+	sealed    []byte
+	revision  int64
+}
+
+// Settings are all that a Reader needs.
+type Settings struct {
+	Engine    string
+	Addresses []Address // alternatives, tried in order
+	CA        string    // PEM; "": the system's
+	Layout
+}
+
+// Count is what a broker holds for one queue. A nil figure is one that the broker does not give.
+type Count struct {
+	Queue                          string
+	Waiting                        int64
+	Reserved, Scheduled, Consumers *int64
+}
+
+// Reading is the outcome of one read. Its texts quote neither the broker nor a library.
+type Reading struct {
+	Counts  []Count // of the queues that the broker has
+	Error   string  // as in Broker
+	Warning string  // whole sentences
+}
+
+// Reader reads one broker. It may keep a connection from one call to the next, and is used by one goroutine at a time.
+type Reader interface {
+	// Read counts the named queues, and those that the broker can list.
+	Read(ctx context.Context, names []string) Reading
+	Close()
+}
+
+// Outage is a broker that the server or an agent cannot reach.
+type Outage struct {
+	ProjectNo     int64
+	ID            uuid.UUID // of the broker, or of the agent
+	Name          string    // the broker's target, or the agent's name
+	Engine        string    // "" if the agent did not say
+	ByAgent       bool
+	Title, Detail string
+	Since         time.Time
+	Alerted       bool
+}
+
+func (b *Broker) outage() Outage {
+	return Outage{ProjectNo: b.ProjectNo, ID: b.ID, Name: b.Target, Engine: b.Engine, Since: b.FailingSince, Alerted: b.Alerted,
+		Title: "the " + b.Engine + " broker is unreachable", Detail: b.Target + " " + b.Error}
+}
+
+// Options are what a Service works with.
+type Options struct {
+	Store  store.Lane
+	Sealer *secret.Sealer
+	Audit  *audit.Log
+	Hub    *wake.Hub
+	Clock  clock.Clock
+	Open   func(Settings) Reader
+	// Grace is how long an outage must last before it raises an alert.
+	Grace time.Duration
+	// OnDepths and OnOutage run in the transaction that stores their cause. OnOutage is called once for each outage.
+	OnDepths task.DepthHook
+	OnOutage func(*store.Tx, Outage) error
+	Observer Observer
+	Trouble  func(op string, err error)
+}
+
+// Observer learns what was committed, for metrics.
+type Observer interface {
+	BrokerRead(project uuid.UUID, engine string, r Reading)
+	BrokerRemoved(project uuid.UUID, engine string)
+	// DepthsUnknown names queues whose last counts no longer hold.
+	DepthsUnknown(project uuid.UUID, engine string, queues []string)
+}
+
+// Service keeps the brokers of all projects. Safe for concurrent use.
+type Service struct{ o Options }
+
+// New returns a Service. Run reads the brokers.
+func New(o Options) *Service { return &Service{o} }
+
+// Status returns the project's brokers, and the outages that its agents report.
+func (s *Service) Status(ctx context.Context, projectNo int64) (brokers []Broker, reported []Outage, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		if brokers, err = brokersOf(tx, projectNo); err == nil {
+			reported, err = reportedOutages(tx, projectNo)
+		}
+		return err
+	})
+	return brokers, reported, err
+}
+
+// Outages lists the project's present ones, the server's own first.
+func Outages(tx store.Reader, projectNo int64) (all []Outage, err error) {
+	brokers, err := brokersOf(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	for i := range brokers {
+		if brokers[i].Error != "" {
+			all = append(all, brokers[i].outage())
+		}
+	}
+	reported, err := reportedOutages(tx, projectNo)
+	return append(all, reported...), err
+}

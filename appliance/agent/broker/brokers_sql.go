@@ -1,0 +1,110 @@
+package broker
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+const sqlBrokers = `SELECT b.id, b.project_no, b.engine, b.kind, b.target, b.sealed, b.layout, b.revision, b.checked_at, b.error, b.warning,
+b.failing_since, b.alerted, b.created_at, b.updated_at, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
+
+func scanBroker(row *store.Row) (b Broker, err error) {
+	var kind, layout string
+	if err := row.Scan(&b.ID, &b.ProjectNo, &b.Engine, &kind, &b.Target, &b.sealed, &layout, &b.revision, &b.CheckedAt, &b.Error, &b.Warning,
+		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.projectID, &b.active); err != nil {
+		return b, err
+	}
+	b.Kind = Kind(kind)
+	err = store.FromJSON(layout, &b.Layout)
+	return b, err
+}
+
+func allBrokers(tx store.Reader) ([]Broker, error) { return store.All(tx, scanBroker, sqlBrokers) }
+
+func brokersOf(tx store.Reader, projectNo int64) ([]Broker, error) {
+	return store.All(tx, scanBroker, sqlBrokers+` WHERE b.project_no = ? ORDER BY b.engine`, projectNo)
+}
+
+func selectBroker(tx store.Reader, projectNo int64, engine string) (Broker, error) {
+	return scanBroker(tx.QueryRow(sqlBrokers+` WHERE b.project_no = ? AND b.engine = ?`, projectNo, engine))
+}
+
+func putBroker(tx *store.Tx, b *Broker) error {
+	layout, err := store.JSONText(b.Layout)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`REPLACE INTO brokers (id, project_no, engine, kind, target, sealed, layout, revision, checked_at, error, warning,
+failing_since, alerted, created_at, updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.ProjectNo, b.Engine, string(b.Kind),
+		b.Target, b.sealed, layout, b.revision, b.CheckedAt, b.Error, b.Warning, b.FailingSince, b.Alerted, b.CreatedAt, b.UpdatedAt)
+	return err
+}
+
+func deleteBroker(tx *store.Tx, id uuid.UUID) error {
+	_, err := tx.Exec(`DELETE FROM brokers WHERE id = ?`, id)
+	return err
+}
+
+// queueNames returns one more than a reader counts, so that it can announce the cut.
+func queueNames(tx store.Reader, projectNo int64, engine string) ([]string, error) {
+	return store.Column[string](tx, `SELECT name FROM queues WHERE project_no = ? AND engine = ? ORDER BY last_seen_at DESC LIMIT ?`,
+		projectNo, engine, MaxQueues+1)
+}
+
+// clearCounts makes the depths unknown that the server has counted, or else those that agents have reported. It returns the queues.
+func clearCounts(tx *store.Tx, projectNo int64, engine string, ofServer bool) ([]string, error) {
+	const which = ` WHERE project_no = ? AND engine = ? AND pending_count IS NOT NULL AND (counted_at IS NOT NULL) = ?`
+	names, err := store.Column[string](tx, `SELECT name FROM queues`+which, projectNo, engine, ofServer)
+	if err == nil && len(names) > 0 {
+		_, err = tx.Exec(`UPDATE queues SET pending_count = NULL, reserved_count = NULL, scheduled_count = NULL, consumer_count = NULL,
+counted_at = NULL`+which, projectNo, engine, ofServer)
+	}
+	return names, err
+}
+
+func putCount(tx *store.Tx, b *Broker, c *Count) error {
+	_, err := tx.Exec(`INSERT INTO queues (id, project_no, engine, name, broker_type, pending_count, reserved_count, scheduled_count,
+consumer_count, counted_at, last_seen_at, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?10, ?10)
+ON CONFLICT (project_no, engine, name) DO UPDATE SET broker_type = ?5, pending_count = ?6, reserved_count = ?7, scheduled_count = ?8,
+consumer_count = ?9, counted_at = ?10, last_seen_at = ?10`, uuid.New(), b.ProjectNo, b.Engine, c.Queue, string(b.Kind), c.Waiting, c.Reserved,
+		c.Scheduled, c.Consumers, tx.Now())
+	return err
+}
+
+const sqlReports = `SELECT r.agent_no, a.project_no, a.id, a.name, r.engine, r.process, r.error, r.failing_since, r.last_at, r.alerted,
+r.error = '' AND EXISTS (SELECT 1 FROM brokers b WHERE b.project_no = a.project_no AND b.engine = iif(r.engine = '', 'celery', r.engine)
+AND b.error = '') FROM broker_reports r JOIN agents a USING (agent_no) WHERE `
+
+func scanReport(row *store.Row) (r report, err error) {
+	err = row.Scan(&r.agentNo, &r.projectNo, &r.agentID, &r.agent, &r.engine, &r.process, &r.error, &r.since, &r.lastAt, &r.alerted, &r.refuted)
+	return r, err
+}
+
+func reportsOfProject(tx store.Reader, projectNo int64) ([]report, error) {
+	return store.All(tx, scanReport, sqlReports+`a.project_no = ? AND a.state = 'online' AND a.revoked_at IS NULL ORDER BY a.name, r.engine`, projectNo)
+}
+
+// noteFailure begins a report or brings its error up to date, and returns it with the times that it had.
+func noteFailure(tx *store.Tx, p agent.Peer, engine, text string) (report, error) {
+	_, err := tx.Exec(`INSERT INTO broker_reports (agent_no, engine, process, error, failing_since, last_at, alerted) VALUES (?1, ?2, ?3, ?4, ?5, ?5, 0)
+ON CONFLICT DO UPDATE SET process = ?3, error = ?4`, p.AgentNo, engine, p.Worker, text, tx.Now())
+	if err != nil {
+		return report{}, err
+	}
+	return scanReport(tx.QueryRow(sqlReports+`r.agent_no = ? AND r.engine = ?`, p.AgentNo, engine))
+}
+
+func updateReport(tx *store.Tx, r *report) error {
+	_, err := tx.Exec(`UPDATE broker_reports SET failing_since = ?, last_at = ?, alerted = ? WHERE agent_no = ? AND engine = ?`,
+		r.since, r.lastAt, r.alerted, r.agentNo, r.engine)
+	return err
+}
+
+// deleteReports ends the agent's report on an engine, and the one without an engine if it is of the process or ofAnyProcess is set.
+func deleteReports(tx *store.Tx, agentNo int64, engine, process string, ofAnyProcess bool) error {
+	_, err := tx.Exec(`DELETE FROM broker_reports WHERE agent_no = ? AND (engine = ? OR engine = '' AND (process = ? OR ?))`,
+		agentNo, engine, process, ofAnyProcess)
+	return err
+}

@@ -1,0 +1,183 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/loop"
+	"signalbox/store"
+)
+
+const (
+	// Interval is the time from one read to the next, as between agents' heartbeats.
+	Interval = 10 * time.Second
+	// readTimeout is shorter, so that a broker that hangs does not delay the others.
+	readTimeout = 8 * time.Second
+)
+
+// changed is woken when a broker was set or removed.
+type changed struct{}
+
+// readerKey tells apart the settings that readers were opened with.
+type readerKey struct {
+	id       uuid.UUID
+	revision int64
+}
+
+// Run reads the brokers of all active projects until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	watch := s.o.Hub.Watch(changed{})
+	defer watch.Stop()
+	readers := map[readerKey]Reader{}
+	loop.Loop{Clock: s.o.Clock, Hint: watch.C(), Pause: Interval,
+		Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.pollAll(ctx, readers) },
+		Trouble: func(err error) { s.o.Trouble("read brokers", err) },
+	}.Run(ctx)
+	for _, r := range readers {
+		r.Close()
+	}
+	return nil
+}
+
+func (s *Service) pollAll(ctx context.Context, readers map[readerKey]Reader) (next time.Time, err error) {
+	began := s.o.Clock.Elapsed()
+	all, err := s.all(ctx)
+	if err != nil {
+		return next, err
+	}
+	var polls sync.WaitGroup
+	errs, used := make([]error, len(all)), map[readerKey]bool{}
+	for i := range all {
+		b, key := &all[i], readerKey{all[i].ID, all[i].revision}
+		if !b.active {
+			s.o.Observer.BrokerRemoved(b.projectID, b.Engine)
+			continue
+		}
+		if used[key] = true; readers[key] == nil {
+			readers[key] = s.open(b)
+		}
+		reader := readers[key]
+		polls.Go(func() { errs[i] = s.poll(ctx, reader, b) })
+	}
+	polls.Wait()
+	for key, r := range readers {
+		if !used[key] {
+			r.Close()
+			delete(readers, key)
+		}
+	}
+	if len(all) > 0 {
+		next = loop.Date(s.o.Clock, began+Interval)
+	}
+	return next, errors.Join(errs...)
+}
+
+func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
+	var names []string
+	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		names, err = queueNames(tx, b.ProjectNo, b.Engine)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	reading := read(ctx, reader, b, names)
+	if ctx.Err() != nil { // the server stops, which says nothing about the broker
+		return nil
+	}
+	return s.o.Store.Update(ctx, "store broker counts", func(tx *store.Tx) error {
+		stored, err := selectBroker(tx, b.ProjectNo, b.Engine)
+		if err != nil || stored.ID != b.ID || stored.revision != b.revision {
+			return store.NoRowIsZero(err)
+		}
+		return s.record(tx, &stored, reading)
+	})
+}
+
+func (s *Service) open(b *Broker) Reader {
+	if settings, ok := s.settings(b); ok {
+		return s.o.Open(settings)
+	}
+	return undecryptable{}
+}
+
+type undecryptable struct{}
+
+func (undecryptable) Close() {}
+func (undecryptable) Read(context.Context, []string) Reading {
+	return Reading{Error: "has a URL that the master secret cannot decrypt: add the old one to secret.previous_secrets, or set the URL again"}
+}
+
+func read(ctx context.Context, reader Reader, b *Broker, known []string) Reading {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	names := slices.DeleteFunc(slices.Concat(b.Queues, known), func(name string) bool { return !IsQueueName(name) })
+	slices.Sort(names)
+	return reader.Read(ctx, slices.Compact(names))
+}
+
+func (b *Broker) endOutage() { b.FailingSince, b.Alerted = time.Time{}, false }
+
+// record stores a broker with the outcome of a read, and passes the depths on to trends and rules.
+func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
+	now := tx.Now()
+	b.CheckedAt, b.Error, b.Warning = now, r.Error, r.Warning
+	if r.Error == "" {
+		b.endOutage()
+	} else if s.becomesAlert(&b.FailingSince, &b.Alerted, now) {
+		if err := s.o.OnOutage(tx, b.outage()); err != nil {
+			return err
+		}
+	}
+	if err := putBroker(tx, b); err != nil {
+		return err
+	}
+	tx.AfterCommit(func() { s.o.Observer.BrokerRead(b.projectID, b.Engine, r) })
+	if err := s.storeCounts(tx, b, r.Counts); err != nil || len(r.Counts) == 0 {
+		return err
+	}
+	depths := make([]task.QueueDepth, len(r.Counts))
+	for i, c := range r.Counts {
+		depths[i] = task.QueueDepth{Engine: b.Engine, Queue: c.Queue, Depth: c.Waiting}
+		trend.JournalOf(tx, b.ProjectNo).Depth(now, b.Engine, c.Queue, c.Waiting)
+	}
+	return s.o.OnDepths(tx, b.ProjectNo, 0, depths)
+}
+
+// becomesAlert notes a failure and reports whether it is the first one after the grace period. An alert thus rests on two
+// failures and no success in between, never on the passing of time alone.
+func (s *Service) becomesAlert(since *time.Time, alerted *bool, now time.Time) bool {
+	if since.IsZero() || since.After(now) { // the clock may have been set back
+		*since = now
+	}
+	if *alerted || now.Sub(*since) < s.o.Grace {
+		return false
+	}
+	*alerted = true
+	return true
+}
+
+// storeCounts replaces what was counted in the broker. A queue that is missing now has an unknown depth, not its last one.
+func (s *Service) storeCounts(tx *store.Tx, b *Broker, counts []Count) error {
+	before, err := clearCounts(tx, b.ProjectNo, b.Engine, true)
+	if err != nil {
+		return err
+	}
+	counted := map[string]bool{}
+	for i := range counts {
+		counted[counts[i].Queue] = true
+		if err := putCount(tx, b, &counts[i]); err != nil {
+			return err
+		}
+	}
+	missing := slices.DeleteFunc(before, func(name string) bool { return counted[name] })
+	tx.AfterCommit(func() { s.o.Observer.DepthsUnknown(b.projectID, b.Engine, missing) })
+	return nil
+}

@@ -1,0 +1,34 @@
+package task
+
+import (
+	"fmt"
+	"time"
+
+	"signalbox/appliance/kit/human"
+)
+
+// brokerView is what is known of a task's queue in its broker.
+type brokerView struct {
+	depth                          int64 // 0 if unknown
+	reserved, scheduled, consumers *int64
+	countedAt                      time.Time // zero unless the server has read the broker
+	problem                        string    // completes "the broker …"; "" if none is known
+}
+
+func (e *explanation) sayCounts(queue string) {
+	b := &e.broker
+	if b.countedAt.IsZero() {
+		return
+	}
+	counts := fmt.Sprintf("%d waiting", b.depth)
+	if b.reserved != nil {
+		counts += fmt.Sprintf(", %d reserved by workers", *b.reserved)
+	}
+	if b.scheduled != nil {
+		counts += fmt.Sprintf(", %d not due yet", *b.scheduled)
+	}
+	if b.consumers != nil {
+		counts += ", " + human.Plural(*b.consumers, "consumer", "consumers")
+	}
+	e.say("In the broker%s, %s had %s.", atTime(&b.countedAt), queue, counts)
+}

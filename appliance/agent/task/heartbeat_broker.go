@@ -1,0 +1,81 @@
+package task
+
+import (
+	"strings"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/store"
+)
+
+// BrokerHealth is the evidence in a heartbeat that an engine's broker works, or that it does not.
+type BrokerHealth struct {
+	Engine string // "": the check of all engines failed
+	Works  bool
+	Error  string // completes "the broker …"; "" if the agent named no error
+}
+
+// BrokerHook gets that evidence inside the transaction that stores the heartbeat. It returns none but the store's errors.
+type BrokerHook func(tx *store.Tx, p agent.Peer, health []BrokerHealth) error
+
+// maxHealthEngines bounds the rows that one heartbeat may touch.
+const maxHealthEngines = 16
+
+// readBrokerHealth reads adapter_health. Celery's agent sets broker_connected without connecting. It uses the broker only to
+// ask its worker for details, once a minute: with the broker down that check times out, and later heartbeats lack the details.
+func readBrokerHealth(health rawjson.Value) (all []BrokerHealth) {
+	if health.Get("error").Kind() == rawjson.String {
+		return []BrokerHealth{{}}
+	}
+	n, seen := 0, map[string]bool{}
+	for key := range health.EachMember() {
+		if n++; n > maxHealthKeys || len(seen) == maxHealthEngines {
+			break
+		}
+		engine := string(key[:max(strings.LastIndexByte(string(key), '.'), 0)])
+		if engine == "" || seen[engine] || truncate.Runes(engine, maxEngineChars) != engine {
+			continue
+		}
+		seen[engine] = true
+		field := func(name string) string {
+			text, _ := health.Get(engine + "." + name).AppendStr(nil)
+			return strings.ToLower(string(text))
+		}
+		switch {
+		case field("broker_error") != "":
+			all = append(all, BrokerHealth{Engine: engine, Error: describeBrokerError(field("broker_error"))})
+		case field("error") != "" || field("broker_connected") == "false":
+			all = append(all, BrokerHealth{Engine: engine})
+		case engine != "celery" || health.Get("celery.worker_details").Exists():
+			all = append(all, BrokerHealth{Engine: engine, Works: true})
+		}
+	}
+	return all
+}
+
+// describeBrokerError keeps nothing of the text: it may quote a URL, and the agent may have cut that in mid-password.
+func describeBrokerError(text string) string {
+	for _, known := range [...]struct{ parts, meaning string }{
+		{"access_refused|authentication|wrongpass|noauth|invalid username|invalid password", "refuses the user name or password"},
+		{"refused|no such file", "does not accept connections"},
+		{"timeout|timed out", "did not respond in time"},
+		{"not known|name resolution", "has a name that could not be looked up"},
+		{"certificate", "has a certificate that is not trusted"},
+		{"closed|reset by peer", "closed the connection"},
+	} {
+		for part := range strings.SplitSeq(known.parts, "|") {
+			if strings.Contains(text, part) {
+				return known.meaning
+			}
+		}
+	}
+	return "fails with an error; see the worker's log"
+}
+
+func (w *ingest) brokerHealth(health []BrokerHealth) error {
+	if len(health) == 0 || w.r.brokers == nil {
+		return nil
+	}
+	return w.r.brokers(w.tx, w.g.peer, health)
+}

@@ -1,0 +1,36 @@
+package attention
+
+import (
+	"cmp"
+
+	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+// brokers makes one line for each engine, however many have noticed that its broker is down.
+func (v survey) brokers() error {
+	outages, err := broker.Outages(v.tx, v.project.No)
+	byEngine := map[string]*Concern{}
+	for _, o := range outages {
+		engine := cmp.Or(o.Engine, broker.Celery)
+		switch c := byEngine[engine]; {
+		case !o.Alerted:
+		case c != nil:
+			c.Count++
+		default:
+			byEngine[engine] = &Concern{Key: "broker-" + v.project.ID.String() + "-" + engine, Kind: notify.BrokerUnreachable, Level: Failing,
+				Of: "broker", ID: o.ID, Name: o.Name, Title: o.Title, Detail: o.Detail, Next: "signalbox brokers show", Count: 1, Since: o.Since}
+			if o.ByAgent {
+				byEngine[engine].Of = "agent"
+			}
+		}
+	}
+	for _, c := range byEngine {
+		if c.Count > 1 {
+			c.Detail += "; " + human.Plural(c.Count-1, "more report", "more reports") + " from agents"
+		}
+		v.add(*c)
+	}
+	return err
+}

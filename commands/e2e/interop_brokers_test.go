@@ -1,0 +1,215 @@
+//go:build interop
+
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gomodule/redigo/redis"
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands"
+	"signalbox/transport/api/shape"
+)
+
+// newBrokerRig starts a server that raises an alert at a broker's first failure, and no broker or worker yet.
+func newBrokerRig(t *testing.T) *rig {
+	r := &rig{t: t, transport: overWS, tools: findTools(t), dir: appliancetest.ShortDir(t)}
+	r.server = newProcess(t, r.tools.binary)
+	r.server.args = append(r.server.args, "--agent-offline-alert-grace=0s")
+	r.server.start()
+	r.agent = r.mint(agentName)
+	return r
+}
+
+func (r *rig) produce(env []string, tasks ...string) {
+	r.t.Helper()
+	out, err := runProgram(r.t.Context(), append(r.pythonEnv(), env...), r.tools.python, filepath.Join(r.tools.source, "brokers.py"),
+		"["+strings.Join(tasks, ",")+"]")
+	if err != nil {
+		r.t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// consume starts a worker with one process, which holds its first task for ever, and returns what kills it.
+func (r *rig) consume(env []string, queue string) (kill func()) {
+	d := r.startDaemon("worker", filepath.Join(filepath.Dir(r.tools.python), "celery"), append(r.agentEnv(r.agent, "agent"), env...),
+		"-A", "brokers", "worker", "--concurrency", "1", "--hostname", "w1@test", "--queues", queue, "--without-mingle", "--without-gossip")
+	kill = func() {
+		_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL)
+		<-d.done
+	}
+	r.t.Cleanup(kill)
+	return kill
+}
+
+// awaitQueues has the brokers read until the queues are as wanted: waiting, reserved, scheduled and consumers, with - for unknown.
+func (r *rig) awaitQueues(engine, want string) {
+	r.t.Helper()
+	r.eventually("the queues are "+want, func() (bool, any) {
+		r.tryCLI("brokers", "set", "--engine", engine)
+		var queues shape.Page[shape.Queue]
+		r.look(&queues, "queues", "--engine", engine)
+		var rows []string
+		for _, q := range queues.Items {
+			for _, n := range []*int64{q.PendingCount, q.ReservedCount, q.ScheduledCount, q.ConsumerCount} {
+				if q.Name += " "; n == nil {
+					q.Name += "-"
+				} else {
+					q.Name += strconv.FormatInt(*n, 10)
+				}
+			}
+			rows = append(rows, q.Name)
+		}
+		return strings.Join(rows, ", ") == want, rows
+	})
+}
+
+func (r *rig) expectNotStored(texts ...string) {
+	r.t.Helper()
+	files := append(testkit.Must(filepath.Glob(filepath.Join(r.server.dir, "*.db*"))), r.server.log.Name())
+	for _, file := range files {
+		content, _ := os.ReadFile(file)
+		for _, text := range texts {
+			if len(files) < 2 || strings.Contains(string(content), text) {
+				r.t.Errorf("%s of %v holds %s", file, files, text)
+			}
+		}
+	}
+}
+
+func TestInteropBrokerRedis(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	cert, key := r.newCertificate()
+	socket, port := filepath.Join(r.dir, "redis.sock"), strconv.Itoa(freePort(t))
+	server := r.startDaemon("redis", r.tools.redis, nil, "--port", "0", "--unixsocket", socket, "--save", "", "--dir", r.dir,
+		"--bind", "127.0.0.1", "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no",
+		"--user", "reader", "on", ">s3cret/%", "~*", "+@read", "+select")
+	var admin redis.Conn
+	r.eventually("redis listens", func() (_ bool, err any) {
+		admin, err = redis.Dial("unix", socket)
+		return err == nil, err
+	})
+	defer admin.Close()
+	plain := []string{"INTEROP_BROKER=redis+socket://" + socket + "?virtual_host=1"}
+	prefixed := append(plain[:1:1], `INTEROP_OPTIONS={"global_keyprefix":"shop:","sep":":","priority_steps":[0,1,2,3,4,5,6,7,8,9]}`)
+	r.produce(plain, `{"queue":"default"}`, `{"queue":"default","priority":4}`, `{"queue":"default","priority":9}`)
+	r.produce(prefixed, `{"queue":"mail","countdown":3600,"task_id":"later"}`, `{"queue":"mail"}`, `{"queue":"mail","priority":1}`,
+		`{"queue":"mail","priority":2}`, `{"queue":"mail","priority":5}`, `{"queue":"mail","priority":9}`, `{"queue":"pdf","priority":7}`)
+	if out, err := runProgram(t.Context(), r.pythonEnv(), r.tools.python, "-c", `import datetime, redis, rq
+q = rq.Queue(connection=redis.Redis(unix_socket_path="`+socket+`", db=1))
+q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	url := "rediss://reader:s3cret%2F%@127.0.0.1:" + port + "/1"
+	r.says(commands.ExitFailed, "certificate that is not trusted", "brokers set --url %s", url)
+	r.says(commands.ExitOK, "Any certificate is accepted", "brokers set --url %s?ssl_cert_reqs=CERT_NONE", url)
+	r.says(commands.ExitFailed, "refuses the user name or password", "brokers set --ca-file %s --url %s", r.caFile, strings.Replace(url, "s3", "", 1))
+	_, _ = admin.Do("ACL", "LOG", "RESET")
+	r.says(commands.ExitOK, "No Celery queue was found", "brokers set --ca-file %s --key-prefix typo --url-file %s", r.caFile,
+		r.writeFile("url", `CELERY_BROKER_URL = "`+url+"\"\n"))
+	r.says(commands.ExitOK, "connected", "brokers set --key-prefix=")
+	r.says(commands.ExitOK, "connected", "brokers set --engine rq --url unix://reader:s3cret/%%@%s?db=1", socket)
+	r.awaitQueues("celery", "default 3 0 0 -")
+	r.awaitQueues("rq", "default 1 - 1 -")
+	r.says(commands.ExitOK, "connected", "brokers set --key-prefix shop:")
+	r.awaitQueues("celery", "default - - - -, mail 6 0 0 -, pdf 1 0 0 -")
+	r.expectNotStored("s3cret", "body-of-a-message")
+
+	// The worker runs one task, prefetches two and keeps the one with a countdown.
+	kill := r.consume(prefixed, "mail")
+	r.awaitQueues("celery", "default - - - -, mail 2 2 1 -, pdf 1 0 0 -")
+	r.awaitOutput("queue mail had 2 waiting, 2 reserved by workers, 1 not due yet", "tasks explain later")
+	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
+		t.Errorf("Redis has denied commands: %s", denied)
+	}
+
+	// The agent notices too, although its broker_connected stays true. Its check is due once a minute.
+	r.says(commands.ExitOK, "deleted", "brokers remove rq --yes")
+	server.stop()
+	r.awaitOutput("the celery broker is unreachable", "status") // without a request to read it
+	r.awaitQueues("celery", "default - - - -, mail - - - -, pdf - - - -")
+	r.awaitOutput("agent "+agentName+" gets no response through its broker", "brokers show")
+	kill()
+	r.expectNotStored("s3cret")
+}
+
+func (r *rig) writeFile(name, content string) string {
+	path := filepath.Join(r.dir, name)
+	testkit.NoError(r.t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// startRabbitMQ starts Debian's build with its own epmd, all on loopback. The user reader may neither configure nor write.
+func (r *rig) startRabbitMQ() (server *daemon, address string) {
+	const program = "/usr/lib/rabbitmq/bin/rabbitmq-server" // the one in /usr/sbin switches to the service's user and files
+	if _, err := os.Stat(program); err != nil {
+		r.t.Fatalf("install rabbitmq-server: %v", err)
+	}
+	address, epmd := fmt.Sprint("127.0.0.1:", freePort(r.t)), strconv.Itoa(freePort(r.t))
+	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "LANG=C.UTF-8", "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmd}
+	r.startDaemon("epmd", "epmd", env)
+	r.awaitPort("127.0.0.1:" + epmd) // or RabbitMQ would start one that outlives the test
+	definitions := r.writeFile("definitions.json", `{"vhosts":[{"name":"shop"}],
+		"users":[{"name":"app","password":"app","tags":""},{"name":"reader","password":"s3cret","tags":""}],
+		"permissions":[{"user":"app","vhost":"shop","configure":".*","write":".*","read":".*"},
+			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":".*"}]}`)
+	server = r.startDaemon("rabbitmq", program, append(env, "RABBITMQ_NODENAME=test@localhost", "RABBITMQ_LOGS=-",
+		"RABBITMQ_DIST_PORT="+strconv.Itoa(freePort(r.t)), "RABBITMQ_MNESIA_BASE="+r.dir, "RABBITMQ_LOG_BASE="+r.dir,
+		"RABBITMQ_CONF_ENV_FILE="+r.writeFile("env.conf", ""), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.writeFile("plugins", "[]."),
+		"RABBITMQ_CONFIG_FILE="+r.writeFile("rabbitmq.conf", "listeners.tcp.1 = "+address+"\nload_definitions = "+definitions+"\n"),
+		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}"))
+	r.awaitPort(address)
+	return server, address
+}
+
+func (r *rig) awaitPort(address string) {
+	r.eventually(address+" is open", func() (bool, any) {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil, err
+	})
+}
+
+func TestInteropBrokerRabbitMQ(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	server, address := r.startRabbitMQ()
+	app := []string{"INTEROP_BROKER=pyamqp://app:app@" + address + "/shop"}
+	r.produce(app, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"pdf"}`)
+
+	url := "pyamqp://reader:s3cret@" + address
+	r.says(commands.ExitFailed, "refuses the user name or password", "brokers set --url %s/shop", strings.Replace(url, "s3", "", 1))
+	r.says(commands.ExitFailed, "no such virtual host", "brokers set --url %s//", url)
+	r.says(commands.ExitOK, "AMQP cannot list them", "brokers set --url %s/typo;%[1]s/shop", url)
+	r.says(commands.ExitOK, "may not read them: ghost.", "brokers set --queue ghost --queue mail --queue pdf")
+	r.awaitQueues("celery", "mail 5 - - 0, pdf 1 - - 0")
+	r.expectNotStored("s3cret", "body-of-a-message")
+
+	conn := testkit.Must(amqp.Dial("amqp://app:app@" + address + "/shop"))
+	if m, found, err := testkit.Must(conn.Channel()).Get("pdf", false); !found || m.Redelivered {
+		t.Errorf("the message was taken before: found %v, %v", found, err)
+	}
+	if _, err := testkit.Must(conn.Channel()).QueueDeclarePassive("ghost", false, false, false, false, nil); err == nil {
+		t.Error("reading has created a queue")
+	}
+	conn.Close()
+
+	kill := r.consume(app, "mail")
+	r.awaitQueues("celery", "mail 2 - - 1, pdf 1 - - 0")
+	kill()
+	r.awaitQueues("celery", "mail 4 - - 0, pdf 1 - - 0")
+	_ = syscall.Kill(-server.cmd.Process.Pid, syscall.SIGKILL)
+	r.awaitQueues("celery", "mail - - - -, pdf - - - -")
+	r.awaitOutput("the celery broker is unreachable", "status")
+}

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"signalbox/appliance/access"
+	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/secret"
+	"signalbox/transport/api/shape"
+)
+
+func brokerRoutes() []route {
+	return section{title: "Brokers", resource: "queues", readers: access.Viewer, writers: access.Admin}.of(
+		route{at: "GET /projects/{slug}/brokers", id: "listBrokers", op: noInput[shape.Brokers]((*API).listBrokers),
+			about: "List the brokers that the server reads, and the outages that agents report."},
+		route{at: "POST /projects/{slug}/brokers", id: "setBroker", also: []int{429}, op: withBody[shape.SetBroker, shape.Broker]((*API).setBroker),
+			about: "Set up or change the [broker](brokers.md) of an engine. It is read at once, and stored even if it is unreachable. " +
+				"Shares the rate limit of test messages."},
+		route{at: "DELETE /projects/{slug}/brokers/{id:uuid}", id: "removeBroker", op: noInput[none]((*API).removeBroker),
+			about: "Stop reading a broker, and delete its URL."},
+	)
+}
+
+func showBroker(b *broker.Broker) shape.Broker {
+	out := shape.Broker{ID: b.ID.String(), Engine: b.Engine, Kind: string(b.Kind), Target: b.Target, KeyPrefix: b.KeyPrefix,
+		Separator: b.Separator, Queues: texts(b.Queues), State: "connected", Warning: optional.Of(b.Warning),
+		CheckedAt: shape.Time(b.CheckedAt), CreatedAt: shape.Time(b.CreatedAt), UpdatedAt: shape.Time(b.UpdatedAt)}
+	if b.Error != "" {
+		out.State, out.Error, out.FailingSince = "unreachable", new("the broker "+b.Error), maybe(&b.FailingSince)
+	}
+	return out
+}
+
+func showBrokerReport(o *broker.Outage) shape.BrokerReport {
+	return shape.BrokerReport{AgentID: o.ID.String(), Agent: o.Name, Engine: optional.Of(o.Engine), Title: o.Title, Detail: o.Detail,
+		FailingSince: shape.Time(o.Since)}
+}
+
+func (a *API) listBrokers(c *call) (shape.Brokers, error) {
+	brokers, reported, err := a.Brokers.Status(c.Context(), c.project.No)
+	return shape.Brokers{Items: each(brokers, showBroker), Reports: each(reported, showBrokerReport)}, err
+}
+
+func (a *API) setBroker(c *call, in shape.SetBroker) (shape.Broker, error) {
+	if err := a.allowSending(c); err != nil {
+		return shape.Broker{}, err
+	}
+	b, err := a.Brokers.Set(c.Context(), c.who, c.project, broker.Change{Engine: in.Engine, URL: secret.NewText(in.URL), CA: in.CA,
+		KeyPrefix: in.KeyPrefix, Separator: in.Separator, Queues: in.Queues})
+	return showBroker(&b), err
+}
+
+func (a *API) removeBroker(c *call) (none, error) {
+	return none{}, a.Brokers.Remove(c.Context(), c.who, c.project.No, c.id("id"))
+}

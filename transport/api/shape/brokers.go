@@ -1,0 +1,45 @@
+package shape
+
+// SetBroker sets up the broker of an engine, or changes the fields that it names.
+type SetBroker struct {
+	Engine    string   `json:"engine,omitzero" check:"enum=celery|rq" doc:"Default: celery"`
+	URL       string   `json:"url,omitzero" limit:"bytes=2000" doc:"As in Celery's broker_url. Required the first time; never returned"`
+	CA        string   `json:"ca,omitzero" limit:"bytes=65536" doc:"PEM certificates to trust instead of the system's. Replaced whenever url is given"`
+	KeyPrefix *string  `json:"key_prefix,omitzero" limit:"bytes=255" doc:"Redis: Celery's global_keyprefix, or RQ_KEY_PREFIX"`
+	Separator *string  `json:"separator,omitzero" limit:"bytes=255" doc:"Redis: Celery's sep, if it is not recognised"`
+	Queues    []string `json:"queues,omitzero" check:"max=100" limit:"eachbytes=255" doc:"Counted even if no agent has reported them"`
+}
+
+// Broker is a broker that the server reads.
+type Broker struct {
+	ID           string   `json:"id"`
+	Engine       string   `json:"engine"`
+	Kind         string   `json:"kind" limit:"enum=redis|amqp"`
+	Target       string   `json:"target" doc:"The URL without user, password and options"`
+	KeyPrefix    string   `json:"key_prefix"`
+	Separator    string   `json:"separator"`
+	Queues       []string `json:"queues"`
+	State        string   `json:"state" limit:"enum=connected|unreachable"`
+	Error        *string  `json:"error" doc:"Why the last read failed"`
+	Warning      *string  `json:"warning" doc:"What the last read could not count"`
+	FailingSince *Time    `json:"failing_since"`
+	CheckedAt    Time     `json:"checked_at"`
+	CreatedAt    Time     `json:"created_at"`
+	UpdatedAt    Time     `json:"updated_at"`
+}
+
+// BrokerReport is an outage that an agent's heartbeats show.
+type BrokerReport struct {
+	AgentID      string  `json:"agent_id"`
+	Agent        string  `json:"agent"`
+	Engine       *string `json:"engine" doc:"null if the agent did not say"`
+	Title        string  `json:"title"`
+	Detail       string  `json:"detail"`
+	FailingSince Time    `json:"failing_since"`
+}
+
+// Brokers is what is known of a project's brokers.
+type Brokers struct {
+	Items   []Broker       `json:"items"`
+	Reports []BrokerReport `json:"reports" doc:"Of agents that are online"`
+}

@@ -1,0 +1,62 @@
+package brokerread
+
+import (
+	"context"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/appliancetest/testkit"
+)
+
+// Whatever listens at the address, the error is in our own words, and the process survives.
+func TestOtherPeers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ scheme, reply, want string }{
+		{"redis", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak the Redis protocol there"},
+		{"redis", "$2000000000\r\n", "sends more data than is read"},
+		{"redis", "*99999999999999\r\n", "does not speak the Redis protocol there"},
+		{"redis", strings.Repeat("*1\r\n", 200000), "sends more data than is read"},
+		{"redis", "-WRONGPASS s3cret is wrong\r\n", "refuses the user name or password"},
+		{"redis", "+OK\r\n-ERR something private\r\n", "refuses a read command"},
+		{"redis", "+OK\r\n-LOADING wait\r\n", "is loading its data"},
+		{"rediss", "-ERR this is no TLS\r\n", "does not speak TLS there"},
+		{"amqp", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak AMQP there"},
+		{"redis", "", "could not be reached"}, // silent until the read is cancelled
+		{"amqp", "", "could not be reached"},
+	} {
+		listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			defer conn.Close()
+			if _, _ = conn.Read(make([]byte, 1)); c.reply == "" {
+				cancel()
+			}
+			_, _ = io.WriteString(conn, c.reply)
+			_, _ = io.Copy(io.Discard, conn)
+		}()
+		r := Open(broker.Settings{Engine: broker.Celery, Addresses: testkit.Must(broker.ParseURL(c.scheme + "://:s3cret@" + listener.Addr().String()))})
+		if got := r.Read(ctx, []string{"mail"}); got.Error != c.want || got.Counts != nil {
+			t.Errorf("%s, %.30q: %+v, want %s", c.scheme, c.reply, got, c.want)
+		}
+		r.Close()
+		cancel()
+		listener.Close()
+	}
+}
+
+func TestSeparatorOf(t *testing.T) {
+	t.Parallel()
+	for binding, want := range map[string]string{"mail\x06\x16\x06\x16mail": usualSeparator, "mail::mail": ":", "mail/-/-mail": "/-",
+		"key::other": ":", "key|^a$|other": usualSeparator, "mail": usualSeparator} {
+		if got := separatorOf(binding, "mail"); got != want {
+			t.Errorf("%q: %q, want %q", binding, got, want)
+		}
+	}
+}

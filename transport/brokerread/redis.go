@@ -1,0 +1,215 @@
+package brokerread
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+
+	"signalbox/appliance/agent/broker"
+)
+
+// redisSession reads the keys of Celery or of RQ.
+type redisSession struct {
+	broker.Settings
+	conn  redis.Conn
+	limit *limitedConn
+
+	// The search for Celery's exchanges goes on from read to read, since a result backend may fill the database with keys.
+	cursor    string
+	searched  bool // to the end, at least once
+	exchanges map[string]bool
+}
+
+func newRedis(s broker.Settings) *redisSession {
+	return &redisSession{Settings: s, cursor: "0", exchanges: map[string]bool{}}
+}
+
+func (r *redisSession) begin(conn net.Conn, a broker.Address) error {
+	r.limit = &limitedConn{Conn: conn, in: bufio.NewReader(conn), budget: maxReplyBytes}
+	r.conn = redis.NewConn(r.limit, 0, 0)
+	if !a.Password.IsZero() {
+		args := []any{a.Password.Reveal()}
+		if a.User != "" {
+			args = []any{a.User, a.Password.Reveal()}
+		}
+		if _, err := r.conn.Do("AUTH", args...); err != nil {
+			return refusedAs(err, errLogin)
+		}
+	}
+	if a.Database == "0" {
+		return nil
+	}
+	_, err := r.conn.Do("SELECT", a.Database)
+	return refusedAs(err, "has no database with that number")
+}
+
+func (r *redisSession) end() {}
+
+// refusedAs words an error reply of Redis, and leaves other errors as they are.
+func refusedAs(err error, otherwise refusal) error {
+	reply, ok := errors.AsType[redis.Error](err)
+	if !ok {
+		return err
+	}
+	code, _, _ := strings.Cut(string(reply), " ")
+	return cmp.Or(map[string]refusal{"NOAUTH": "requires a password", "LOADING": "is loading its data",
+		"NOPERM": "refuses a read command: the user needs +@read and +select on the queues' keys",
+		"DENIED": "is in protected mode", "MOVED": "is part of a cluster, which is not supported"}[code], otherwise)
+}
+
+func (r *redisSession) count(names []string) (counts []broker.Count, warnings []string, err error) {
+	r.limit.budget = maxReplyBytes
+	if r.Engine == broker.RQ {
+		counts, warnings, err = r.countRQ()
+	} else {
+		counts, warnings, err = r.countCelery(names)
+	}
+	return counts, warnings, refusedAs(err, "refuses a read command")
+}
+
+// each sends one command for each key in a pipeline. A key that holds another type than the command's counts as absent.
+func (r *redisSession) each(command string, keys []string) (replies []any, err error) {
+	// In parts, so that neither side blocks writing while the other does.
+	for part := range slices.Chunk(keys, 500) {
+		for _, key := range part {
+			if err := r.conn.Send(command, key); err != nil {
+				return nil, err
+			}
+		}
+		some, err := redis.Values(r.conn.Do(""))
+		if err != nil {
+			return nil, err
+		}
+		for _, reply := range some {
+			if e, failed := reply.(redis.Error); failed && !strings.HasPrefix(string(e), "WRONGTYPE") {
+				return nil, e
+			}
+		}
+		replies = append(replies, some...)
+	}
+	return replies, nil
+}
+
+func length(reply any) int64 {
+	n, _ := reply.(int64)
+	return min(max(n, 0), 1<<40)
+}
+
+// scan takes one step of SCAN or HSCAN.
+func (r *redisSession) scan(command string, args ...any) (cursor string, items [][]byte, err error) {
+	reply, err := redis.Values(r.conn.Do(command, args...))
+	if err == nil {
+		_, err = redis.Scan(reply, &cursor, &items)
+	}
+	return cursor, items, err
+}
+
+// firstQueues sorts the names and cuts them to what is counted.
+func firstQueues[T any](queues map[string]T) (names, warnings []string) {
+	names = slices.DeleteFunc(slices.Sorted(maps.Keys(queues)), func(name string) bool { return !broker.IsQueueName(name) })
+	if len(names) > broker.MaxQueues {
+		return names[:broker.MaxQueues], []string{tooManyQueues}
+	}
+	return names, nil
+}
+
+func (r *redisSession) countRQ() (counts []broker.Count, warnings []string, err error) {
+	prefix := cmp.Or(r.KeyPrefix, "rq")
+	keys, err := redis.Strings(r.conn.Do("SMEMBERS", prefix+":queues"))
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(keys) == 0 {
+		return nil, []string{"No RQ queue was found: check the database number and the key prefix."}, nil
+	}
+	queues := map[string]bool{}
+	for _, key := range slices.Concat(keys, r.Queues) {
+		queues[strings.TrimPrefix(key, prefix+":queue:")] = true
+	}
+	names, warnings := firstQueues(queues)
+	var lists, sets []string
+	for _, name := range names {
+		lists, sets = append(lists, prefix+":queue:"+name), append(sets, prefix+":scheduled:"+name)
+	}
+	waiting, err := r.each("LLEN", lists)
+	if err != nil {
+		return nil, nil, err
+	}
+	scheduled, err := r.each("ZCARD", sets)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, name := range names {
+		counts = append(counts, broker.Count{Queue: name, Waiting: length(waiting[i]), Scheduled: new(length(scheduled[i]))})
+	}
+	return counts, warnings, nil
+}
+
+const (
+	// maxReplyBytes bounds what one read takes from Redis.
+	maxReplyBytes = 32 << 20
+
+	errTooMuch  refusal = "sends more data than is read"
+	errNotRedis refusal = "does not speak the Redis protocol there"
+)
+
+// limitedConn checks each length that a reply announces before the library allocates that much: one huge number from whatever
+// listens at the address would otherwise end the server.
+type limitedConn struct {
+	net.Conn
+	in     *bufio.Reader
+	budget int64
+	header []byte // checked, and not yet passed on
+	body   int64  // bytes of a string that are still to come
+}
+
+func (c *limitedConn) Read(p []byte) (n int, err error) {
+	if len(c.header) == 0 && c.body > 0 {
+		n, err = c.in.Read(p[:min(int64(len(p)), c.body)])
+		c.body -= int64(n)
+		return n, err
+	}
+	if len(c.header) == 0 {
+		if err := c.readHeader(); err != nil {
+			return 0, err
+		}
+	}
+	n = copy(p, c.header)
+	c.header = c.header[n:]
+	return n, nil
+}
+
+func (c *limitedConn) readHeader() error {
+	line, err := c.in.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) || len(line) > 0 && !strings.Contains("+-:$*", string(line[:1])) {
+		return errNotRedis
+	}
+	if err != nil {
+		return err
+	}
+	c.budget -= int64(len(line))
+	if line[0] == '$' || line[0] == '*' {
+		n, err := strconv.ParseInt(strings.TrimSpace(string(line[1:])), 10, 32)
+		switch {
+		case err != nil:
+			return errNotRedis
+		case n < 0:
+		case line[0] == '$':
+			c.budget, c.body = c.budget-n, n+2
+		default:
+			c.budget -= 16*n + 256 // its elements, and the stack frame that reads them
+		}
+	}
+	if c.budget < 0 {
+		return errTooMuch
+	}
+	c.header = line
+	return nil
+}

@@ -1,0 +1,203 @@
+package brokerread
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/kit/rawjson"
+)
+
+// How Celery's library Kombu keeps queues in Redis: a set of bindings for each exchange, a list for each queue and priority, and
+// one hash with the messages that workers have taken and not acknowledged.
+const (
+	bindingKey     = "_kombu.binding."
+	usualSeparator = "\x06\x16"
+	priorities     = 10
+	unackedKey     = "unacked"
+)
+
+const (
+	scanSteps  = 25 // of about 1,000 keys each, in one read
+	maxUnacked = 10000
+)
+
+var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
+
+// route is how a message was addressed.
+type route struct{ exchange, key string }
+
+// bindings are the queues that Celery has declared.
+type bindings struct {
+	separators map[string]string // by queue
+	queues     map[route]string
+	unreadable bool // some have a separator that could not be recognised
+}
+
+func (r *redisSession) countCelery(known []string) (counts []broker.Count, warnings []string, err error) {
+	bound, err := r.readBindings(known)
+	if err != nil {
+		return nil, nil, err
+	}
+	separators := maps.Clone(bound.separators)
+	for _, name := range known {
+		separators[name] = cmp.Or(separators[name], r.Separator, usualSeparator)
+	}
+	names, warnings := firstQueues(separators)
+	var lists []string
+	for _, name := range names {
+		lists = append(lists, r.KeyPrefix+name)
+		for p := 1; p < priorities; p++ { // all of them, whatever the application's priority_steps
+			lists = append(lists, r.KeyPrefix+name+separators[name]+strconv.Itoa(p))
+		}
+	}
+	lengths, err := r.each("LLEN", lists)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, name := range names {
+		c := broker.Count{Queue: name}
+		for _, reply := range lengths[i*priorities:][:priorities] {
+			c.Waiting += length(reply)
+		}
+		// Redis keeps no empty lists, so only a binding tells an empty queue from one that is somewhere else.
+		if c.Waiting > 0 || bound.separators[name] != "" {
+			counts = append(counts, c)
+		}
+	}
+	switch {
+	case bound.unreadable:
+		warnings = append(warnings, "Some queues may be missing or undercounted: set the separator to sep of Celery's broker_transport_options.")
+	case len(counts) == 0 && r.searched:
+		warnings = append(warnings, "No Celery queue was found: check the database number and the key prefix.")
+	case !r.searched:
+		warnings = append(warnings, "The search for queues is still going on, so some may be missing.")
+	}
+	if err = r.countUnacked(counts, bound.queues); errors.Is(err, errTooMuch) {
+		return counts, append(warnings, fmt.Sprintf("Reserved and scheduled tasks are not counted: there are more than %d, or %d MiB.",
+			maxUnacked, maxReplyBytes>>20)), nil
+	}
+	return counts, warnings, err
+}
+
+func (r *redisSession) findExchanges() error {
+	prefix := r.KeyPrefix + bindingKey
+	for range scanSteps {
+		cursor, keys, err := r.scan("SCAN", r.cursor, "MATCH", globEscaper.Replace(prefix)+"*", "COUNT", 1000)
+		if err != nil {
+			r.cursor = "0"
+			return err
+		}
+		for _, key := range keys {
+			name := strings.TrimPrefix(string(key), prefix)
+			// Remote control and events have exchanges too, but no tasks.
+			if name != "celeryev" && !strings.HasSuffix(name, ".pidbox") && broker.IsQueueName(name) && len(r.exchanges) <= broker.MaxQueues {
+				r.exchanges[name] = true
+			}
+		}
+		if r.cursor = cursor; cursor == "0" {
+			r.searched = true
+			break
+		}
+	}
+	return nil
+}
+
+func (r *redisSession) readBindings(known []string) (bindings, error) {
+	b := bindings{separators: map[string]string{}, queues: map[route]string{}}
+	if err := r.findExchanges(); err != nil {
+		return b, err
+	}
+	// An exchange usually has the name of its queue, so known queues need not wait for the search.
+	exchanges := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(known), maps.Keys(r.exchanges)))))
+	keys := make([]string, len(exchanges))
+	for i, name := range exchanges {
+		keys[i] = r.KeyPrefix + bindingKey + name
+	}
+	replies, err := r.each("SMEMBERS", keys)
+	for i, reply := range replies {
+		members, _ := redis.Strings(reply, nil) // a key of another type has none
+		if len(members) == 0 {
+			delete(r.exchanges, exchanges[i])
+		}
+		for _, member := range members {
+			separator := cmp.Or(r.Separator, separatorOf(member, exchanges[i]))
+			parts := strings.Split(member, separator) // routing key, pattern, queue
+			queue := parts[len(parts)-1]
+			if key, ok := strings.CutSuffix(member, separator+separator+exchanges[i]); ok { // the name may contain the separator
+				parts[0], queue = key, exchanges[i]
+			}
+			switch {
+			case len(parts) < 3:
+				b.unreadable = true
+			case !strings.HasPrefix(queue, "bcast."): // a worker's own end of a broadcast
+				b.separators[queue], b.queues[route{exchanges[i], parts[0]}] = separator, queue
+			}
+		}
+	}
+	return b, err
+}
+
+// separatorOf recognises the separator in a binding. That of a direct exchange has an empty pattern, and so the separator twice.
+func separatorOf(binding, exchange string) string {
+	twice := strings.TrimSuffix(strings.TrimPrefix(binding, exchange), exchange)
+	switch half := twice[:len(twice)/2]; {
+	case strings.Contains(binding, usualSeparator):
+	case half != "" && half+half == twice:
+		return half
+	case strings.Count(binding, "::") == 1: // as Celery's manual suggests
+		return ":"
+	}
+	return usualSeparator
+}
+
+// countUnacked adds the tasks that workers hold. Their queue and time are only in the messages, which are read and dropped.
+func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) error {
+	n, err := redis.Int(r.conn.Do("HLEN", r.KeyPrefix+unackedKey))
+	if err != nil {
+		return err
+	}
+	if n > maxUnacked {
+		return errTooMuch
+	}
+	reserved, scheduled, seen, now := map[string]int64{}, map[string]int64{}, map[string]bool{}, time.Now()
+	for cursor := "0"; n > 0; {
+		var items [][]byte
+		if cursor, items, err = r.scan("HSCAN", r.KeyPrefix+unackedKey, cursor, "COUNT", 200); err != nil {
+			return err
+		}
+		for i := 0; i+1 < len(items); i += 2 {
+			var (
+				message struct{ Headers struct{ ETA string } }
+				to      route
+			)
+			if seen[string(items[i])] || json.Unmarshal(items[i+1], &[]any{&message, &to.exchange, &to.key}) != nil {
+				continue
+			}
+			seen[string(items[i])] = true // a scan may return a field twice
+			queue := cmp.Or(queues[to], to.key)
+			if due, err := rawjson.ParseTimeOrUTC(message.Headers.ETA); err == nil && due.After(now) {
+				scheduled[queue]++
+			} else {
+				reserved[queue]++
+			}
+		}
+		if cursor == "0" {
+			break
+		}
+	}
+	for i := range counts {
+		c := &counts[i]
+		c.Reserved, c.Scheduled = new(reserved[c.Queue]), new(scheduled[c.Queue])
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/shape"
+)
+
+// brokerToChange returns the broker of the path.
+func (v *visit) brokerToChange() (shape.Broker, error) {
+	var all shape.Brokers
+	if err := v.need(http.MethodPost, v.api("brokers")); err != nil {
+		return shape.Broker{}, err
+	}
+	if err := v.get(v.api("brokers"), &all); err != nil {
+		return shape.Broker{}, err
+	}
+	i := slices.IndexFunc(all.Items, func(b shape.Broker) bool { return b.ID == v.PathValue("id") })
+	if i < 0 {
+		return shape.Broker{}, fault.New(fault.NotFound, "there is no such broker")
+	}
+	return all.Items[i], nil
+}
+
+func newBrokerForm(v *visit) (*form, error) {
+	var all shape.Brokers
+	if err := v.need(http.MethodPost, v.api("brokers")); err != nil {
+		return nil, err
+	}
+	if err := v.get(v.api("brokers"), &all); err != nil {
+		return nil, err
+	}
+	engines := slices.DeleteFunc([]option{{Value: "celery", Label: "Celery"}, {Value: "rq", Label: "RQ"}}, func(o option) bool {
+		return slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == o.Value })
+	})
+	if len(engines) == 0 {
+		return &form{Title: "Connect a broker", Text: []string{"Celery and RQ each have their broker already."}, Cancel: v.projectURL("queues")}, nil
+	}
+	f := v.brokerForm(shape.Broker{Engine: engines[0].Value}, field{Name: "engine", Label: "Engine", Kind: "select", Options: engines, Value: engines[0].Value},
+		field{Required: true, Help: "As in Celery's broker_url: redis://, rediss://, amqp:// or amqps://."})
+	f.Title, f.Verb = "Connect a broker", "Connect"
+	return f, nil
+}
+
+func editBrokerForm(v *visit) (*form, error) {
+	b, err := v.brokerToChange()
+	if err != nil {
+		return nil, err
+	}
+	f := v.brokerForm(b, field{Name: "engine", Kind: "hidden", Value: b.Engine}, field{Help: "Leave empty to keep " + b.Target + " and its password."})
+	f.Title, f.Verb = "Edit the "+b.Engine+" broker", "Save"
+	return f, nil
+}
+
+func (v *visit) brokerForm(b shape.Broker, engine, url field) *form {
+	url.Name, url.Label, url.Kind, url.Autocomplete = "url", "Broker URL", "password", "new-password"
+	f := &form{Cancel: v.projectURL("queues"), CLI: v.cli("brokers", "set", "--engine", b.Engine),
+		Text: []string{"Signalbox counts the queues every 10 seconds. It only reads, and stores no message. The URL is encrypted and never shown again."},
+		Fields: []field{engine, url,
+			{Name: "key_prefix", Label: "Key prefix", Value: b.KeyPrefix, Help: "Redis only: Celery's global_keyprefix, or RQ_KEY_PREFIX, if you set one."},
+			{Name: "queues", Label: "More queues", Kind: "textarea", Value: strings.Join(b.Queues, "\n"), Advanced: true,
+				Help: "One per line. RabbitMQ cannot list its queues, so name those that no agent has reported."},
+			{Name: "ca", Label: "CA certificates", Kind: "textarea", Advanced: true,
+				Help: "PEM, to trust instead of the system's CAs. Enter them again whenever you enter the URL."},
+			{Name: "separator", Label: "Separator", Value: b.Separator, Advanced: true, Help: "Redis only: Celery's sep, if it is not recognised."}}}
+	f.Do = func() (*page, error) {
+		body := shape.SetBroker{Engine: v.value("engine"), URL: v.secret("url").Reveal(), CA: v.value("ca"), KeyPrefix: new(v.value("key_prefix")),
+			Separator: new(v.value("separator")), Queues: []string{}}
+		for line := range strings.Lines(v.lines("queues")) {
+			if name := strings.TrimSpace(line); name != "" {
+				body.Queues = append(body.Queues, name)
+			}
+		}
+		var saved shape.Broker
+		err := v.call(http.MethodPost, v.api("brokers"), body, &saved)
+		if saved.Error != nil {
+			return goTo(f.Cancel), err // which shows the error
+		}
+		return done(f.Cancel, "Connected to "+saved.Target+"."), err
+	}
+	return f
+}
+
+func removeBrokerForm(v *visit) (*form, error) {
+	b, err := v.brokerToChange()
+	if err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Remove the " + b.Engine + " broker?", Verb: "Remove broker", Danger: true, Cancel: v.projectURL("queues"),
+		Text: []string{"Signalbox stops reading " + b.Target + " and deletes its URL. Nothing in the broker changes."},
+		CLI:  v.cli("brokers", "remove", b.Engine)}
+	f.Do = func() (*page, error) {
+		return done(f.Cancel, "Removed "+b.Target+"."), v.call(http.MethodDelete, v.api("brokers", b.ID), nil, nil)
+	}
+	return f, nil
+}
