@@ -158,7 +158,8 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 		r.t.Fatalf("install rabbitmq-server: %v", err)
 	}
 	address, epmd := fmt.Sprint("127.0.0.1:", freePort(r.t)), strconv.Itoa(freePort(r.t))
-	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "LANG=C.UTF-8", "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmd}
+	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "LANG=C.UTF-8", "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmd,
+		"ERL_FLAGS=-kernel inet_dist_use_interface {127,0,0,1}"} // also for the helper nodes that RabbitMQ starts
 	r.startDaemon("epmd", "epmd", env)
 	r.awaitPort("127.0.0.1:" + epmd) // or RabbitMQ would start one that outlives the test
 	definitions := r.writeFile("definitions.json", `{"vhosts":[{"name":"shop"}],
@@ -169,7 +170,7 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 		"RABBITMQ_DIST_PORT="+strconv.Itoa(freePort(r.t)), "RABBITMQ_MNESIA_BASE="+r.dir, "RABBITMQ_LOG_BASE="+r.dir,
 		"RABBITMQ_CONF_ENV_FILE="+r.writeFile("env.conf", ""), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.writeFile("plugins", "[]."),
 		"RABBITMQ_CONFIG_FILE="+r.writeFile("rabbitmq.conf", "listeners.tcp.1 = "+address+"\nload_definitions = "+definitions+"\n"),
-		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}"))
+		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+sbwt none +sbwtdcpu none +sbwtdio none"))
 	r.awaitPort(address)
 	return server, address
 }
