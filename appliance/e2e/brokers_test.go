@@ -19,7 +19,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/config"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 )
@@ -142,7 +142,7 @@ func TestBrokerSurvivesRotation(t *testing.T) {
 	s := appliancetest.Start(t)
 	s.Do("POST", brokersPath, shape.SetBroker{Engine: "rq", URL: url}, http.StatusOK, nil)
 	first := strings.TrimSpace(string(testkit.Must(os.ReadFile(filepath.Join(s.Config.DataDir, appliance.SecretFile)))))
-	restart := func(current string, previous ...secret.Text) (b shape.Broker) {
+	restart := func(current string, previous ...config.Secret) (b shape.Broker) {
 		s.Stop()
 		testkit.NoError(t, os.WriteFile(filepath.Join(s.Config.DataDir, appliance.SecretFile), []byte(current), 0o600))
 		s.Config.Secret.PreviousSecrets = previous
@@ -151,7 +151,7 @@ func TestBrokerSurvivesRotation(t *testing.T) {
 		return b
 	}
 	second := rand.Text() + rand.Text()
-	if with, without := restart(second, secret.NewText(first)), restart(second); with.Error != nil || without.Error != nil {
+	if with, without := restart(second, config.NewSecret(first)), restart(second); with.Error != nil || without.Error != nil {
 		t.Errorf("with the previous secret: %+v; then without it: %+v", with, without)
 	}
 	if b := restart(rand.Text() + rand.Text()); b.Error == nil || !strings.Contains(*b.Error, "cannot decrypt") {

@@ -116,7 +116,6 @@ q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`)
 	r.says(commands.ExitFailed, "certificate that is not trusted", "brokers set --url %s", url)
 	r.says(commands.ExitOK, "Any certificate is accepted", "brokers set --url %s?ssl_cert_reqs=CERT_NONE", url)
 	r.says(commands.ExitFailed, "refuses the user name or password", "brokers set --ca-file %s --url %s", r.caFile, strings.Replace(url, "s3", "", 1))
-	_, _ = admin.Do("ACL", "LOG", "RESET")
 	r.says(commands.ExitOK, "No Celery queue was found", "brokers set --ca-file %s --key-prefix typo --url-file %s", r.caFile,
 		r.writeFile("url", `CELERY_BROKER_URL = "`+url+"\"\n"))
 	r.says(commands.ExitOK, "connected", "brokers set --key-prefix=")
@@ -131,11 +130,13 @@ q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`)
 	kill := r.consume(prefixed, "mail")
 	r.awaitQueues("celery", "default - - - -, mail 2 2 1 -, pdf 1 0 0 -")
 	r.awaitOutput("queue mail had 2 waiting, 2 reserved by workers, 1 not due yet", "tasks explain later")
-	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
-		t.Errorf("Redis has denied commands: %s", denied)
+	for _, entry := range testkit.Must(redis.Values(admin.Do("ACL", "LOG"))) {
+		if text := fmt.Sprintf("%s", entry); !strings.Contains(text, "reason auth") { // the wrong password above
+			t.Errorf("Redis has denied a command: %s", text)
+		}
 	}
 
-	// The agent notices too, although its broker_connected stays true. Its check is due once a minute.
+	// The agent notices too, although its broker_connected stays true.
 	r.says(commands.ExitOK, "deleted", "brokers remove rq --yes")
 	server.stop()
 	r.awaitOutput("the celery broker is unreachable", "status") // without a request to read it
@@ -159,7 +160,8 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	}
 	address, epmd := fmt.Sprint("127.0.0.1:", freePort(r.t)), strconv.Itoa(freePort(r.t))
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + r.dir, "LANG=C.UTF-8", "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + epmd,
-		"ERL_FLAGS=-kernel inet_dist_use_interface {127,0,0,1}"} // also for the helper nodes that RabbitMQ starts
+		// These reach RabbitMQ's helper nodes too. Erlang's busy waiting makes a start take minutes on a loaded machine.
+		"ERL_FLAGS=+S 1:1 +SDcpu 1:1 +SDio 1 +sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}"}
 	r.startDaemon("epmd", "epmd", env)
 	r.awaitPort("127.0.0.1:" + epmd) // or RabbitMQ would start one that outlives the test
 	definitions := r.writeFile("definitions.json", `{"vhosts":[{"name":"shop"}],
@@ -170,13 +172,13 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 		"RABBITMQ_DIST_PORT="+strconv.Itoa(freePort(r.t)), "RABBITMQ_MNESIA_BASE="+r.dir, "RABBITMQ_LOG_BASE="+r.dir,
 		"RABBITMQ_CONF_ENV_FILE="+r.writeFile("env.conf", ""), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.writeFile("plugins", "[]."),
 		"RABBITMQ_CONFIG_FILE="+r.writeFile("rabbitmq.conf", "listeners.tcp.1 = "+address+"\nload_definitions = "+definitions+"\n"),
-		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=+sbwt none +sbwtdcpu none +sbwtdio none"))
+		"RABBITMQ_SCHEDULER_BIND_TYPE=u"))
 	r.awaitPort(address)
 	return server, address
 }
 
 func (r *rig) awaitPort(address string) {
-	r.eventually(address+" is open", func() (bool, any) {
+	r.within(3*patience, address+" is open", func() (bool, any) {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil, err
 	})

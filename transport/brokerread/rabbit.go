@@ -27,13 +27,14 @@ func (r *rabbit) begin(conn net.Conn, a broker.Address) (err error) {
 	r.conn, err = amqp.Open(conn, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: a.User, Password: a.Password.Reveal()}},
 		Vhost: a.Database, Locale: "en_US", FrameSize: 128 << 10, Heartbeat: 30 * time.Second,
 		Properties: amqp.Table{"connection_name": "signalbox (read-only)"}})
-	switch {
+	switch e, ok := errors.AsType[*amqp.Error](err); {
 	case err == nil:
 		return nil
-	case errors.Is(err, amqp.ErrCredentials), errors.Is(err, amqp.ErrSASL):
+	case !ok:
+	case e.Code == amqp.NotAllowed || e == amqp.ErrVhost:
+		return refusal("has no such virtual host, or does not let the user connect to it")
+	case e.Code == amqp.AccessRefused:
 		return errLogin
-	case errors.Is(err, amqp.ErrVhost):
-		return refusal("has no such virtual host, or the user may not use it")
 	}
 	return refusal("does not speak AMQP there")
 }

@@ -3,8 +3,11 @@
 import json
 import os
 import sys
+import threading
+import time
 
 from celery import Celery
+from celery.signals import worker_ready
 
 app = Celery("brokers", broker=os.environ["INTEROP_BROKER"])
 app.conf.update(
@@ -19,7 +22,22 @@ def hold(_argument: str) -> None:
     os.read(os.pipe()[0], 1)
 
 
+def expire_reports() -> None:
+    """Saves a test the minute that the agent waits before it asks its worker for details again."""
+    from z4j_celery import worker_bootstrap
+
+    while True:
+        time.sleep(1)
+        if worker_bootstrap._runtime is not None:
+            worker_bootstrap._runtime.engines["celery"]._last_worker_stats_at = float("-inf")
+
+
+def start_expiring(**_signal: object) -> None:
+    threading.Thread(target=expire_reports, daemon=True).start()
+
+
 app.task(name="hold")(hold)
+worker_ready.connect(start_expiring)
 
 if __name__ == "__main__":
     for options in json.loads(sys.argv[1]):
