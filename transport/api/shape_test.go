@@ -103,7 +103,7 @@ func TestShapes(t *testing.T) {
 		"/projects/one/tasks":                                   taskKeys,
 		"/projects/one/tasks/celery/t-1":                        taskKeys,
 		"/projects/one/tasks/celery/t-1/tree":                   "root_task_id node_count truncated nodes",
-		"/projects/one/queues":                                  "id project_id name engine broker_type broker_url_hint pending_count last_seen_at created_at",
+		"/projects/one/queues":                                  "id project_id name engine broker_type broker_url_hint pending_count last_seen_at created_at reserved_count scheduled_count consumer_count counted_at",
 		"/projects/one/audit":                                   auditKeys,
 		"/audit":                                                auditKeys,
 		"/api-keys":                                             "id name prefix role scopes project_id created_by created_by_name created_at expires_at last_used_at",
