@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/failure"
@@ -44,6 +45,7 @@ type agents struct {
 	scheduler   *schedule.Scheduler
 	overdue     *fire.Watch
 	rules       *rule.Service
+	brokers     *broker.Service
 
 	// upkeep are the parts that retention works through: the same rows, by the store's lane of maintenance.
 	upkeep struct {
@@ -78,6 +80,9 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 	p.buildSchedules()
 	p.buildFailures()
 	if err := p.buildRules(ctx); err != nil {
+		return plane{}, err
+	}
+	if err := p.buildBrokers(ctx); err != nil {
 		return plane{}, err
 	}
 	if err := p.buildTransports(); err != nil {
@@ -122,6 +127,7 @@ func (p *agents) buildServices() (err error) {
 		OnLost:        p.onLost,
 		OnDepths:      p.onDepths,
 		OnSnapshot:    p.onSnapshot,
+		OnBrokers:     p.onBrokerHealth,
 		Trends:        true,
 	})
 	if err != nil {

@@ -144,6 +144,7 @@ func (a *API) bulkDelete(c *call, body deferred[shape.DeleteTasks]) (out shape.D
 func showQueue(q *task.Queue) shape.Queue {
 	return shape.Queue{ID: q.ID.String(), ProjectID: q.ProjectID.String(), Name: q.Name, Engine: q.Engine,
 		BrokerType: q.BrokerType, BrokerURLHint: q.BrokerURLHint, PendingCount: q.PendingCount,
+		ReservedCount: q.ReservedCount, ScheduledCount: q.ScheduledCount, ConsumerCount: q.ConsumerCount, CountedAt: maybe(optional.Of(q.CountedAt)),
 		LastSeenAt: shape.Time(q.LastSeenAt), CreatedAt: shape.Time(q.CreatedAt)}
 }
 

@@ -17,6 +17,7 @@ var ruleTriggers = []option{
 	{Value: "agent_offline", Label: "An agent goes offline"},
 	{Value: "worker_offline", Label: "A worker goes offline without a shutdown"},
 	{Value: "queue_unserved", Label: "A queue has no worker"},
+	{Value: "broker_unreachable", Label: "A broker is unreachable"},
 	{Value: "fire_buffered", Label: "A scheduled run waits for an agent"},
 	{Value: "fire_expired", Label: "A scheduled run expires"},
 	{Value: "schedule_overdue", Label: "A periodic task stops coming"},

@@ -200,7 +200,7 @@ func TestDeepQueue(t *testing.T) {
 	r.pass(10 * time.Minute) // nobody knows how deep it was meanwhile
 	r.depth(900)
 	r.pass(0)
-	r.expectTold("queue mail has had a backlog of more than 100 for 2m, now 201", "queue mail has had a backlog of more than 100 for 2m, now 402")
+	r.expectTold("queue mail of celery has had a backlog of more than 100 for 2m, now 201", "queue mail of celery has had a backlog of more than 100 for 2m, now 402")
 	if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change(tell...))); dry.Fired != 2 {
 		t.Errorf("%+v", dry)
 	}
@@ -215,8 +215,8 @@ func TestWarningNamesTheQueuesWithoutADepth(t *testing.T) {
 	r := newRig(t)
 	r.fail("t0")
 	r.send(task.FrameHeartbeat, "h", object{"adapter_health": object{"rq.queue_depths": `{"jobs":0}`}})
-	for queue, want := range map[string]string{"": "depth of mail, and the rule cannot fire there until one does. Celery's agent needs",
-		"mail": "such a queue, and the rule cannot fire until one does. Celery's agent needs", "jobs": ""} {
+	for queue, want := range map[string]string{"": "depth of mail is unknown, and the rule cannot fire there until it is known. Celery's agent does not",
+		"mail": "such queue is known, and the rule cannot fire until it is. Celery's agent does not", "jobs": ""} {
 		made := r.rule("name", "r"+queue, "trigger", QueueDeep, "action", Tell, "channels", toOps, "depth", 1, "queue", queue)
 		if got := strings.Join(made.Warnings, ""); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("queue %q: %q", queue, got)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent"
 	"signalbox/store"
 )
@@ -54,17 +56,24 @@ type UnservedQueue struct {
 
 // UnservedQueues finds the queues without a consumer that hold tasks or, where no depth is reported, have lost their last worker.
 // It covers the queues that were seen in the last day, and its cost is linear in workers and queues.
-func UnservedQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, err error) {
-	if known, err := workersAreObserved(tx, projectNo); err != nil || !known {
-		return nil, err
+func UnservedQueues(tx store.Reader, projectNo int64) ([]UnservedQueue, error) {
+	found, _, err := surveyQueues(tx, projectNo)
+	return found, err
+}
+
+// surveyQueues also returns the queues whose consumers neither an agent nor the broker can see.
+func surveyQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, unknown []uuid.UUID, err error) {
+	observed, err := workersAreObserved(tx, projectNo)
+	if err != nil {
+		return nil, nil, err
 	}
 	queues, err := queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	workers, err := recentWorkers(tx, projectNo)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	// A worker that lists no queues is entered under the empty name: it may consume any queue of its engine.
 	served, left := map[rowKey]bool{}, map[rowKey]time.Time{}
@@ -87,16 +96,23 @@ func UnservedQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, er
 		if q.PendingCount != nil {
 			wanted = *q.PendingCount > 0
 		}
-		if wanted && !served[key] && !served[anyQueue] {
+		consumed := served[key] || served[anyQueue]
+		if q.ConsumerCount != nil { // the broker also sees workers without an agent
+			consumed = *q.ConsumerCount > 0
+		} else if !observed {
+			unknown = append(unknown, q.ID)
+			continue
+		}
+		if wanted && !consumed {
 			lost := later(left[key], left[anyQueue])
 			found = append(found, UnservedQueue{q, later(lost, q.CreatedAt), !lost.IsZero()})
 		}
 	}
 	if len(found) == 0 {
-		return nil, nil
+		return nil, unknown, nil
 	}
 	moving, err := queuesWithNamelessWorkers(tx, projectNo)
-	return slices.DeleteFunc(found, func(q UnservedQueue) bool { return moving.has(q.Engine, q.Name) }), err
+	return slices.DeleteFunc(found, func(q UnservedQueue) bool { return q.ConsumerCount == nil && moving.has(q.Engine, q.Name) }), unknown, err
 }
 
 func later(a, b time.Time) time.Time {

@@ -43,6 +43,7 @@ type Heartbeat struct {
 	Depths  []QueueDepth
 	Workers []WorkerDetails
 	Brokers map[string]string // `<engine>.broker_type`, by engine
+	Health  []BrokerHealth
 
 	FlushedAt time.Time // when its author last sent something, by the author's clock; zero: not reported
 }
@@ -96,7 +97,7 @@ type TelemetryLoss struct {
 
 // readHeartbeat reads the payload of a heartbeat frame.
 func readHeartbeat(p rawjson.Value) Heartbeat {
-	h := Heartbeat{Loss: readTelemetryLoss(p.Get("telemetry_loss"))}
+	h := Heartbeat{Loss: readTelemetryLoss(p.Get("telemetry_loss")), Health: readBrokerHealth(p.Get("adapter_health"))}
 	if text, ok := p.Get("last_flush_at").Str(); ok {
 		h.FlushedAt, _ = ParseTime(text)
 	}

@@ -144,7 +144,7 @@ func (row *taskRow) settle() {
 			continue
 		}
 		a := trend.Attempt{At: time.UnixMicro(s.reports[0].at), Outcome: outcomes[s.kind], RuntimeMS: s.runtimeMS, Task: name,
-			Queue: now.Queue, Worker: cmp.Or(s.worker, now.Worker)}
+			Engine: row.task.Engine, Queue: now.Queue, Worker: cmp.Or(s.worker, now.Worker)}
 		if ev := s.pending; ev != nil {
 			a.Task, a.Queue = firstTaskName(ev.TaskID, name, ev.task.Name), cmp.Or(a.Queue, ev.queue)
 			ev.verdict.ended, ev.verdict.attempt = true, a

@@ -8,9 +8,12 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 		return err
 	}
 	project := w.g.peer.ProjectNo
+	if err := w.brokerHealth(h.Health); err != nil {
+		return err
+	}
 	for i := range h.Depths {
 		d := &h.Depths[i]
-		w.countDepth(d.Queue, d.Depth)
+		w.countDepth(d)
 		if err := touchQueue(w.tx, project, uuid.New(), d.Engine, d.Queue, h.Brokers[d.Engine], &d.Depth); err != nil {
 			return err
 		}

@@ -113,17 +113,16 @@ func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bo
 }
 
 func (o *OutageWatch) queueChanges(tx store.Reader, projectNo int64) (changes []outageChange, err error) {
-	if observed, err := workersAreObserved(tx, projectNo); err != nil || !observed {
-		delete(o.unserved, projectNo)
-		return nil, err // an outage has not ended just because nobody sees it
-	}
-	queues, err := UnservedQueues(tx, projectNo)
+	queues, unknown, err := surveyQueues(tx, projectNo)
 	if err != nil {
 		return nil, err
 	}
 	notified, err := notifiedQueues(tx, projectNo)
 	if err != nil {
 		return nil, err
+	}
+	for _, id := range unknown {
+		delete(notified, id) // an outage has not ended just because nobody sees it
 	}
 	now, since := o.clock.Elapsed(), map[uuid.UUID]time.Duration{}
 	for _, q := range queues {

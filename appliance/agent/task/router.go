@@ -125,6 +125,7 @@ type RouterOptions struct {
 	OnNamedLate   FailureHook  // nil: none; for failures whose task gets its name or queue after them
 	OnLost        LostHook     // nil: none
 	OnDepths      DepthHook    // nil: none
+	OnBrokers     BrokerHook   // nil: none
 	OnSnapshot    SnapshotHook // nil: none
 	Trends        bool         // writes the journal of package trend, which somebody must fold
 }
@@ -142,6 +143,7 @@ type Router struct {
 	depths    DepthHook
 	lost      LostHook
 	snapshot  SnapshotHook
+	brokers   BrokerHook
 	trends    bool
 	redact    *Redactor
 	status    statusLimiter
@@ -158,9 +160,9 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
 		namedLate: opts.OnNamedLate, depths: opts.OnDepths, lost: opts.OnLost, trends: opts.Trends,
-		snapshot: opts.OnSnapshot,
-		status:   statusLimiter{seen: map[statusKey]statusCount{}},
-		notes:    touchNotes{at: map[touchKey]touchNote{}}}
+		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers,
+		status: statusLimiter{seen: map[statusKey]statusCount{}},
+		notes:  touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {
 		r.clock = clock.System()
 	}
