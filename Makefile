@@ -106,7 +106,7 @@ bench:
 
 ## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.
-## Others: DATA=empty or hostile, ROLE=viewer. SERVE=1 takes none and keeps the sample server running.
+## Others: DATA=empty, busy or hostile, ROLE=viewer. SERVE=1 takes none and keeps the sample server running.
 screenshots:
 	@SIGNALBOX_SCREENSHOTS=$(CURDIR)/dist/screenshots $(IN_MEMORY) $(GOTEST) -count=1 -timeout 0 -v -run '^TestScreenshots$$' ./transport/console
 

@@ -11,7 +11,6 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -20,9 +19,9 @@ func newStatusCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the server's status; exit code 8 when it is degraded",
-		Long: `Show the server's status and what needs attention: data at risk, held jobs, work held after a restore, failing
-tasks, pending scheduled runs and commands, and whatever is offline. These leave the exit code at 0; it is 8 when
-the server itself is degraded.`,
+		Long: `Show the server's status, the health of each project, and what needs attention: first outages, such as data at risk,
+held work and whatever is offline, then the five failure groups with the most failures in the last 24 hours.
+These leave the exit code at 0; it is 8 when the server itself is degraded.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -66,18 +65,8 @@ func (o *options) showStatus(s shape.Status) error {
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},
 		[2]string{"rooms", roomFigures(s)}, [2]string{"room agents", roomLines(s)})
-	if err != nil || len(s.Attention) == 0 {
-		return err
-	}
-	var table [][]string
-	for _, c := range s.Attention {
-		table = append(table, []string{c.Title, dash(truncate.FitRunes(text(c.Name), 40)), dash(o.out.when(c.Since)), c.Next})
-	}
-	if s.MoreAttention {
-		table = append(table, []string{"and more", "-", "-", "signalbox failures list; signalbox jobs list"})
-	}
-	o.out.text("")
-	return o.out.table([]string{"NEEDS ATTENTION", "NAME", "SINCE", "NEXT"}, table)
+	outages, failures := shape.SplitConcerns(s.Attention)
+	return errors.Join(err, o.showHealth(s.Projects), o.showOutages(s, outages), o.showFailing(s.Failures, failures))
 }
 
 // roomFigures are the rooms and what their files take; "" of a server that does not tell it.

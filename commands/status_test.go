@@ -23,3 +23,21 @@ func TestStatusListsWhatNeedsAttention(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", code, &out)
 	}
 }
+
+func TestStatusHasHealthThenOutagesThenFiveGroups(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"attention":[{"title":"queue mail has no worker"}`+strings.Repeat(`,{"trigger":"task_failed","title":"a fails","weight":3,"count":9}`, 7)+`],
+			"failure_groups":{"failing":30,"recovered":1,"just_recovered":[{"title":"b has recovered"}]},
+			"projects":[{"slug":"unused"},{"slug":"shop","in_use":true,"workers":{"online":3,"offline":1},
+				"queues":{"total":2,"with_depth":1,"waiting":7,"unserved":1},"last_hour":{"finished":200,"failed":5}}]}`)
+	}))
+	defer server.Close()
+	var out strings.Builder
+	code := Execute(t.Context(), []string{"status", "--server", server.URL}, Stdio{Out: &out, Err: &out}, Assets{})
+	want := regexp.MustCompile(`PROJECT.*\nshop +3 online, 1 offline +2, 1 without a worker +at least 7 +200 +2.5%\n\nNEEDS ATTENTION.*\nqueue mail.*\n\n` +
+		`FAILURE GROUP.*\n(a fails +3 +9 .*\n){5}25 more groups are failing.*\nb has recovered.*\n$`)
+	if code != ExitOK || !want.MatchString(out.String()) {
+		t.Errorf("exit code %d:\n%s", code, &out)
+	}
+}

@@ -24,6 +24,8 @@ import (
 const (
 	// maxConcerns is the length of the list.
 	maxConcerns = 100
+	// keptFailures is how many places in it outages cannot take from failure groups.
+	keptFailures = 5
 	// overFor is how long something is listed that has no end of its own, such as a failed job.
 	overFor = 24 * time.Hour
 	// patience is how long a peer that is connected may take before what waits for it is a concern.
@@ -35,15 +37,16 @@ type Level int
 
 // The levels.
 const (
-	AtRisk   Level = iota // data may be lost
-	Held                  // goes no further without a person
-	Failing               // goes wrong
-	Expiring              // waits, and is given up at some time
-	Waiting               // waits without an end
+	AtRisk    Level = iota // data may be lost
+	Held                   // goes no further without a person
+	Failing                // goes wrong
+	Expiring               // waits, and is given up at some time
+	Waiting                // waits without an end
+	Recovered              // a failure group whose task succeeds again
 )
 
 func (l Level) String() string {
-	return [...]string{"at_risk", "held", "failing", "expiring", "waiting"}[l]
+	return [...]string{"at_risk", "held", "failing", "expiring", "waiting", "recovered"}[l]
 }
 
 // The kinds of concern that no notification rule tells of. All others have the name of their rule's trigger.
@@ -71,6 +74,7 @@ type Concern struct {
 	Detail  string
 	Next    string // the command that tells more; of trouble of the appliance, a sentence
 	Count   int64  // failures, or things that wait
+	Weight  int64  // of a failure group: its failures in the last 24 hours
 	Since   time.Time
 	LastAt  time.Time // the latest failure; may be zero
 	Until   time.Time // when the first thing that waits is given up; may be zero
@@ -111,10 +115,12 @@ func (q Query) reads(resource string, project *uuid.UUID) bool {
 	return access.Authorize(q.Who, resource, false, access.Viewer, project) == nil
 }
 
-// List is what needs a person: the gravest level first, and within a level what began last.
+// List is what needs a person. Outages, which are all concerns but failure groups, come first: the gravest level first, and within
+// a level what began last. Failure groups follow, the heaviest first.
 type List struct {
 	Concerns []Concern
-	More     bool // than are listed
+	More     bool // outages than are listed
+	Failures Failures
 }
 
 func (l *List) add(c Concern) {
@@ -124,7 +130,7 @@ func (l *List) add(c Concern) {
 	l.Concerns = append(l.Concerns, c)
 }
 
-// cut orders the list and keeps its first n.
+// cut orders a list of outages and keeps its first n.
 func (l *List) cut(n int) {
 	slices.SortFunc(l.Concerns, func(a, b Concern) int {
 		return cmp.Or(cmp.Compare(a.Level, b.Level), b.Since.Compare(a.Since), cmp.Compare(a.Key, b.Key))
@@ -152,11 +158,27 @@ func (s *Service) List(ctx context.Context, q Query) (List, error) {
 	if err := s.ofProjects(ctx, q, &rest); err != nil {
 		return List{}, err
 	}
-	// Projects with many failures must not crowd out the server and the archive, which scripts watch for in the status.
-	rest.cut(max(0, maxConcerns-len(first.Concerns)))
-	all := List{Concerns: append(first.Concerns, rest.Concerns...), More: rest.More}
-	all.cut(maxConcerns)
+	failures := slices.DeleteFunc(slices.Clone(rest.Concerns), func(c Concern) bool { return !c.isFailure() })
+	rest.Concerns = slices.DeleteFunc(rest.Concerns, func(c Concern) bool { return c.isFailure() })
+	// Projects with many outages must not crowd out the server and the archive, which scripts watch for in the status.
+	places := maxConcerns - min(len(failures), keptFailures)
+	rest.cut(max(0, places-len(first.Concerns)))
+	all := List{Concerns: append(first.Concerns, rest.Concerns...), More: rest.More, Failures: rest.Failures}
+	all.cut(places)
+	all.Concerns = append(all.Concerns, heaviest(failures, maxConcerns-len(all.Concerns))...)
+	all.Failures.JustRecovered = heaviest(all.Failures.JustRecovered, maxFailures)
 	return all, nil
+}
+
+// Truncated reports whether outages or failing groups were left out.
+func (l *List) Truncated() bool {
+	unlisted := l.Failures.Failing
+	for i := range l.Concerns {
+		if l.Concerns[i].isFailure() {
+			unlisted--
+		}
+	}
+	return l.More || unlisted > 0
 }
 
 func (s *Service) ofServer(q Query, l *List) {

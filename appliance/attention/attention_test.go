@@ -93,7 +93,7 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 	web, idle := s.Mint("web"), s.Mint("idle")
 	fail(t, s, web, "mail.send", "mail.send").Close()
 	// Concerns of one level are ordered by their beginning, and the server hears of a close in its own time.
-	awaitTitles(t, s, "disk space is low", "1 notification has not reached ops", "mail.send fails with KeyError", "agent web is offline")
+	awaitTitles(t, s, "disk space is low", "1 notification has not reached ops", "agent web is offline", "mail.send fails with KeyError")
 	for _, name := range []string{"nightly", "weekly"} {
 		s.Issue(idle, "cancel-task", map[string]any{"engine": "celery", "task_id": name})
 		s.Do("POST", project+"/schedules", map[string]any{"name": name, "engine": "rq", "kind": "cron", "expression": "0 0 29 2 *", "task_name": "t"}, 201, &made)
@@ -104,8 +104,8 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	titles := []string{"disk space is low", "1 notification has not reached ops", "mail.send fails with KeyError", "bot is not listening in plaza",
-		"2 scheduled runs wait for an online rq agent", "2 commands wait for agent idle", "agent web is offline"}
+	titles := []string{"disk space is low", "1 notification has not reached ops", "bot is not listening in plaza",
+		"2 scheduled runs wait for an online rq agent", "2 commands wait for agent idle", "agent web is offline", "mail.send fails with KeyError"}
 	list := awaitTitles(t, s, titles...)
 	var status shape.Status
 	s.Do("GET", "/status", nil, 200, &status)
@@ -121,15 +121,19 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 			t.Errorf("%s:read sees %v", scope, got)
 		}
 	}
+	var summary shape.Summary
+	if s.Do("GET", "/summary", nil, 200, &summary); *summary.Rooms != 1 || *summary.Projects[0].OpenCommands != 2 || summary.Projects[0].LastHour.Failed != 2 {
+		t.Errorf("%+v", summary)
+	}
 	s.Do("POST", "/projects", map[string]any{"slug": "other", "name": "Other"}, 201, &made)
 	if got := seenBy(t, s, map[string]any{"project_id": made.ID}); len(got) > 0 {
 		t.Errorf("a key of another project sees %v", got)
 	}
 
-	s.Do("POST", project+"/failures/"+list.Items[2].ID.String()+"/resolve", nil, 200, nil)
+	s.Do("POST", project+"/failures/"+list.Items[6].ID.String()+"/resolve", nil, 200, nil)
 	s.Revoke(idle)
 	s.Issue(web, "cancel-task", map[string]any{"engine": "celery", "task_id": "t"})
-	if c := awaitTitles(t, s, titles[0], titles[1], titles[3], titles[4], titles[6]).Items[4]; c.Level != "expiring" || c.Until == nil {
+	if c := awaitTitles(t, s, titles[0], titles[1], titles[2], titles[3], titles[5]).Items[4]; c.Level != "expiring" || c.Until == nil {
 		t.Errorf("an offline agent with a command: %+v", c)
 	}
 }
@@ -141,9 +145,10 @@ func TestManyFailuresAreCutAndSaidToBe(t *testing.T) {
 	for i := range 25 {
 		names = append(names, fmt.Sprint("task", i))
 	}
-	fail(t, s, s.Mint("web"), names...)
+	fail(t, s, s.Mint("web"), append(names, "task7")...)
 	var list shape.Attention
-	if s.Do("GET", "/attention?project=default", nil, 200, &list); len(list.Items) != 20 || !list.Truncated {
+	if s.Do("GET", "/attention?project=default", nil, 200, &list); len(list.Items) != 20 || !list.Truncated ||
+		list.MoreOutages || list.Failures.Failing != 25 || *list.Items[0].Name != "task7" || list.Items[0].Weight != 2 {
 		t.Errorf("%d concerns, truncated %t", len(list.Items), list.Truncated)
 	}
 }

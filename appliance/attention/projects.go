@@ -3,26 +3,19 @@ package attention
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
-	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/rule"
-	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
 
-const (
-	// maxFailures is how many failure groups of one project get a line each.
-	maxFailures = 20
-	// maxFires is where the count of waiting fires stops.
-	maxFires = 1000
-)
+// maxFires is where the count of waiting fires stops.
+const maxFires = 1000
 
 // survey is one look at one project.
 type survey struct {
@@ -61,38 +54,12 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 	})
 }
 
-func (v survey) add(c Concern) {
+func (v survey) add(c Concern) { v.list.add(v.inProject(c)) }
+
+func (v survey) inProject(c Concern) Concern {
 	c.Project = v.project.Slug
 	c.Next += " --project " + v.project.Slug
-	v.list.add(c)
-}
-
-func (v survey) failures() error {
-	groups, err := selectOpenFailures(v.tx, v.project.No, maxFailures+1)
-	if len(groups) > maxFailures {
-		groups, v.list.More = groups[:maxFailures], true
-	}
-	for _, g := range groups {
-		c := Concern{Kind: notify.TaskFailed, Level: Failing, Of: "failure", ID: g.id, Name: g.task, Title: g.task + " fails",
-			Detail: human.Plural(g.failures, "failure", "failures"), Next: "signalbox failures show " + g.id.String(), Count: g.failures,
-			Since: g.firstAt, LastAt: g.lastAt}
-		if g.fingerprint == failure.CatchAll {
-			c.Name, c.Title = "", "tasks fail in more ways than the project has failure groups"
-		} else if g.class != "" {
-			c.Title += " with " + g.class
-		}
-		if g.frame != "" {
-			c.Detail += " at " + g.frame
-		}
-		if g.reopened > 0 {
-			c.Detail += ", regressed " + human.Plural(g.reopened, "time", "times")
-			if !g.byPerson {
-				c.Since = g.stateAt
-			}
-		}
-		v.add(c)
-	}
-	return err
+	return c
 }
 
 // agents makes one line of an agent and the commands that wait for it: they have one cause.
@@ -173,8 +140,7 @@ func (v survey) rules() error {
 }
 
 func (v survey) queues() error {
-	queues, err := task.UnservedQueues(v.tx, v.project.No)
-	queues = slices.DeleteFunc(queues, func(q task.UnservedQueue) bool { return v.tx.Now().Sub(q.LastSeenAt) > overFor })
+	queues, err := v.unservedQueues()
 	for _, q := range queues {
 		c := Concern{Kind: QueueUnserved, Level: Waiting, Of: "queue", ID: q.ID, Name: q.Name,
 			Title: "queue " + q.Name + " has no worker", Detail: "its last worker is gone", Next: "signalbox workers",

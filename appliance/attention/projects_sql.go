@@ -16,18 +16,24 @@ type openFailure struct {
 	byPerson                 bool // somebody has reopened it
 	failures, reopened       int64
 	firstAt, lastAt, stateAt time.Time
+	recent                   int64     // of its latest recentFailures, those that are still stored
+	recentFrom               time.Time // the oldest of those
 }
 
-const sqlOpenFailures = `SELECT id, task_name, exception_class, coalesce(frames ->> 0, ''), failures, reopened, first_seen_at, last_seen_at,
-state_at, fingerprint, state_by IS NOT NULL
-FROM failure_groups WHERE project_no = ? AND state = 'open' ORDER BY state_at DESC LIMIT ?`
+const (
+	sqlRecentFailures = `(SELECT occurred_at FROM failures f WHERE f.failure_group_no = g.failure_group_no ORDER BY occurred_at DESC LIMIT ?2)`
+	sqlOpenFailures   = `SELECT id, task_name, exception_class, coalesce(frames ->> 0, ''), failures, reopened, first_seen_at, last_seen_at,
+state_at, fingerprint, state_by IS NOT NULL, (SELECT count(*) FROM ` + sqlRecentFailures + `),
+coalesce((SELECT min(occurred_at) FROM ` + sqlRecentFailures + `), last_seen_at)
+FROM failure_groups g INDEXED BY failure_groups_open WHERE project_no = ?1 AND state = 'open'`
+)
 
-// selectOpenFailures returns the groups that were opened last.
-func selectOpenFailures(tx store.Reader, projectNo int64, limit int) ([]openFailure, error) {
+func selectOpenFailures(tx store.Reader, projectNo int64) ([]openFailure, error) {
 	return store.All(tx, func(row *store.Row) (g openFailure, err error) {
-		err = row.Scan(&g.id, &g.task, &g.class, &g.frame, &g.failures, &g.reopened, &g.firstAt, &g.lastAt, &g.stateAt, &g.fingerprint, &g.byPerson)
+		err = row.Scan(&g.id, &g.task, &g.class, &g.frame, &g.failures, &g.reopened, &g.firstAt, &g.lastAt, &g.stateAt, &g.fingerprint, &g.byPerson,
+			&g.recent, &g.recentFrom)
 		return g, err
-	}, sqlOpenFailures, projectNo, limit)
+	}, sqlOpenFailures, projectNo, recentFailures)
 }
 
 // awaitedAgent is an agent with its pending commands, and the oldest of them.

@@ -295,6 +295,10 @@ func mustPrefixes(t testing.TB, texts ...string) []netip.Prefix {
 
 type allIsWell struct{}
 
+func (allIsWell) Summarize(context.Context, attention.Query, bool) (attention.Summary, error) {
+	return attention.Summary{}, nil
+}
+
 func (allIsWell) List(context.Context, attention.Query) (attention.List, error) {
 	return attention.List{}, nil
 }

@@ -17,9 +17,13 @@ func systemRoutes() []route {
 		route{at: "GET /address", id: "getAddress", op: noInput[shape.Address]((*API).address), where: anywhere,
 			about: "Get the server's URL. It is `server.public_url`, or else the address of the main listener."},
 		route{at: "GET /status", id: "getStatus", op: noInput[shape.Status]((*API).status), where: everywhere, resource: "home",
-			about: "Get the server's status. `attention` and `attention_truncated` are the response of `GET /attention`."},
+			about: "Get the server's status. `attention`, `attention_truncated`, `outages_truncated` and `failure_groups` are the response of " +
+				"`GET /attention`; `projects` is from `GET /summary`."},
 		route{at: "GET /attention", id: "listAttention", op: withQuery[shape.AttentionQuery, shape.Attention]((*API).listAttention),
-			where: anywhere, about: "List what needs attention. It has the [problems](attention.md) that the caller may read, most severe first."},
+			where: anywhere, about: "List what needs attention. It has the [problems](attention.md) that the caller may read: outages, most " +
+				"severe first, then failure groups by weight."},
+		route{at: "GET /summary", id: "getSummary", op: withQuery[shape.SummaryQuery, shape.Summary]((*API).getSummary), where: anywhere,
+			about: "Count workers, queues, failure groups, rooms and daemons. What the caller may not read is null."},
 		route{at: "GET /projects/{slug}/resolve", id: "resolveID", op: withQuery[shape.ResolveQuery, shape.Resolved]((*API).resolve),
 			about: "Find up to 10 ids by prefix or name. `prefix` is at least 4 hex digits of an id, ignoring hyphens, or the full name " +
 				"of an agent or a schedule. Needs the permission to read that `kind`."},
@@ -48,6 +52,10 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 	if err != nil {
 		return out, err
 	}
+	summary, err := a.getSummary(c, shape.SummaryQuery{})
+	if err != nil {
+		return out, err
+	}
 	return shape.Status{Version: s.Version, StartedAt: shape.Time(s.StartedAt), Epoch: a.opts.Epoch,
 		Store: shape.StoreStatus{Path: s.StorePath, SizeBytes: s.StoreBytes, WALBytes: s.WALBytes, SchemaVersion: s.SchemaVersion,
 			DiskBytes: s.DiskBytes, DiskFreeBytes: s.DiskFreeBytes},
@@ -55,7 +63,8 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
 		Backup:       backupStatusOf(s.Backup),
 		Certificates: s.Certificates,
-		Attention:    concerns.Items, MoreAttention: concerns.Truncated}, nil
+		Attention:    concerns.Items, MoreAttention: concerns.Truncated, MoreOutages: concerns.MoreOutages, Failures: concerns.Failures,
+		Projects: summary.Projects}, nil
 }
 
 func (a *API) roomsOf(s Status) *shape.RoomCounts {

@@ -16,8 +16,14 @@ type navigation struct {
 }
 
 type section struct {
-	Title string
-	Links []link
+	Title  string
+	Links  []sideLink
+	Folded bool // its plane is not in use
+}
+
+type sideLink struct {
+	link
+	Count *sideCount
 }
 
 // place is an entry of the side bar.
@@ -40,7 +46,6 @@ var (
 		{"Agents", "plug", "agents", "agents"},
 		{"Commands", "terminal", "commands", "commands"},
 		{"Bulk retries", "rotate-cw", "bulk-retries", "bulk-retry-requests"},
-		{"Notifications", "bell", "notifications", "notifications"},
 	}
 	roomPlaces = []place{
 		{"Rooms", "messages-square", "rooms", "rooms"},
@@ -59,31 +64,39 @@ var (
 		{"Users", "users", "people", "people"},
 		{"API keys", "key-round", "keys", "api-keys"},
 	}
-	memberPlaces = []place{{"Members", "user", "members", "memberships"}}
-	auditPlaces  = []place{{"Audit log", "scroll-text", "audit", "audit"}}
-	systemPlaces = []place{{"System", "server", "system", "status"}}
+	projectPlaces = []place{{"Notifications", "bell", "notifications", "notifications"}, {"Members", "user", "members", "memberships"}}
+	auditPlaces   = []place{{"Audit log", "scroll-text", "audit", "audit"}}
+	systemPlaces  = []place{{"System", "server", "system", "status"}}
 )
 
-func (v *visit) navigation() navigation {
+func (v *visit) navigation(use usage) navigation {
 	if v.session == "" {
 		return navigation{}
 	}
 	n := navigation{Name: actor(v.who.Name), Project: v.project.Name, Views: v.savedViews()}
-	add := func(title string, links []link) {
+	add := func(title string, unused bool, links []link) {
+		s := section{Title: title, Folded: unused}
+		for _, l := range links {
+			s.Links, s.Folded = append(s.Links, sideLink{l, use.countAt(l.URL)}), s.Folded && !l.Current
+		}
 		if len(links) > 0 {
-			n.Sections = append(n.Sections, section{title, links})
+			n.Sections = append(n.Sections, s)
 		}
 	}
-	add("", []link{{Label: "Overview", URL: v.url(), Icon: "activity", Current: v.here() == v.url()}})
-	add("Task queues", v.links(queuePlaces, v.projectURL, v.api))
-	add("Rooms", v.links(roomPlaces, v.url, path))
+	onOverview := v.here() == v.url() || v.here() == v.projectURL("overview")
+	add("", false, []link{{Label: "Overview", URL: v.url(), Icon: "activity", Current: onOverview}})
+	add("Task queues", use.noQueues, v.links(queuePlaces, v.projectURL, v.api))
+	add("Rooms", use.noRooms, v.links(roomPlaces, v.url, path))
 	if v.c.Archive {
-		add("Archive", v.links(archivePlaces, v.url, path))
+		add("Archive", use.noArchive, v.links(archivePlaces, v.url, path))
 	}
-	add("Administration", v.adminLinks())
+	add("Administration", false, v.adminLinks())
 
 	samePage := "tasks"
-	for _, p := range queuePlaces {
+	if onOverview {
+		samePage = "overview"
+	}
+	for _, p := range slices.Concat(queuePlaces, projectPlaces) {
 		if v.within(v.projectURL(p.page)) {
 			samePage = p.page
 		}
@@ -100,7 +113,7 @@ func (v *visit) adminLinks() []link {
 	if len(audit) == 0 || v.within(v.projectURL("audit")) {
 		audit = v.links(auditPlaces, v.projectURL, v.api)
 	}
-	return slices.Concat(v.links(memberPlaces, v.projectURL, v.api), v.links(adminPlaces, v.url, path), audit, v.links(systemPlaces, v.url, path))
+	return slices.Concat(v.links(projectPlaces, v.projectURL, v.api), v.links(adminPlaces, v.url, path), audit, v.links(systemPlaces, v.url, path))
 }
 
 func (v *visit) links(places []place, url, api func(...any) string) (links []link) {

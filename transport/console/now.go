@@ -8,7 +8,7 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func nowRoutes() []route { return []route{show("/{$}", nowPage)} }
+func nowRoutes() []route { return []route{show("/{$}", nowPage), show("/p/{slug}/overview", nowPage)} }
 
 // concernLines are the rows of the partial "concerns".
 type concernLines struct {
@@ -21,6 +21,7 @@ type concernLine struct {
 	State, Headline, URL string
 	Where                string // the project, unless it is the one in the header
 	Actions              []action
+	Spark                spark // of a failure group
 }
 
 func nowPage(v *visit) (*page, error) {
@@ -28,27 +29,27 @@ func nowPage(v *visit) (*page, error) {
 	if err := v.get("/attention", &a); err != nil {
 		return nil, err
 	}
-	data := struct {
-		Concerns concernLines
-		More     []link
+	var data struct {
 		goingOn
-	}{Concerns: v.concernLines(a)}
-	if err := data.Concerns.countRetries(v); err != nil {
-		return nil, err
+		Outages  outageList
+		Failures failureList
 	}
+	outages, failures := shape.SplitConcerns(a.Items)
+	data.Outages = v.outageList(outages, a.MoreOutages)
 	if err := data.read(v); err != nil {
 		return nil, err
 	}
-	p := &page{View: "now", Data: &data, Title: "Overview", Live: true, Lead: count(len(a.Items), "thing needs", "things need") + " attention."}
+	if err := data.Failures.read(v, failures, a.Failures, data.Projects); err != nil {
+		return nil, err
+	}
+	things := len(outages) + a.Failures.Failing
+	p := &page{View: "now", Data: &data, Title: "Overview", Live: true, Lead: count(things, "thing needs", "things need") + " attention."}
 	switch {
-	case a.Truncated:
+	case a.MoreOutages:
 		p.Lead = "More than " + p.Lead
-		for _, project := range v.projects {
-			data.More = append(data.More, link{Label: "All failures in " + project.Name, URL: v.url("p", project.Slug, "failures")})
-		}
-	case len(a.Items) == 0 && len(data.Doors) > 0:
+	case things == 0 && len(data.Doors) > 0:
 		p.Lead = "Nothing needs attention. Choose where to start."
-	case len(a.Items) == 0:
+	case things == 0:
 		p.Lead = "Nothing needs attention."
 	}
 	if len(data.Doors) == 0 && slices.ContainsFunc(v.doors(), func(d door) bool { return !d.Action.Link }) {
@@ -87,19 +88,16 @@ func (l *concernLine) sayServer() {
 	}
 }
 
-// Counting reads a group's failures at every update of the page, so it stops at these many lines and failures.
-const (
-	countedLines    = 10
-	countedFailures = 500
-)
+// Counting reads a group's failures at every update of the page, so it stops at this many.
+const countedFailures = 500
 
 // countRetries puts the number of tasks on the buttons that retry, and takes away those that would find none.
 func (c concernLines) countRetries(v *visit) error {
-	lines, failures := countedLines, countedFailures
+	failures := countedFailures
 	for i := range c.Lines {
 		l := &c.Lines[i]
 		retry := slices.IndexFunc(l.Actions, func(a action) bool { return a.URL == l.URL+"/retry" })
-		if retry < 0 || lines == 0 || l.Count > int64(failures) {
+		if retry < 0 || l.Count > int64(failures) {
 			continue
 		}
 		var g *shape.FailureDetail
@@ -107,7 +105,7 @@ func (c concernLines) countRetries(v *visit) error {
 		if err := v.getIfAllowed(apiQuery(path("projects", *l.Project, "failures", l.ID), q), &g); err != nil {
 			return err
 		}
-		if lines--; g == nil {
+		if g == nil {
 			continue
 		}
 		switch failures -= g.InCommon.Tasks; {
@@ -131,6 +129,8 @@ func concernState(c shape.Concern) string {
 		return "not listening"
 	case c.Trigger == "agent_offline", c.Trigger == "daemon_offline":
 		return "offline"
+	case c.Trigger == "queue_unserved":
+		return "no worker"
 	case c.Trigger == "job_failed":
 		return "failed"
 	case c.Level == "expiring":

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -8,83 +9,68 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// goingOn is the lower part of Now: figures of the planes that are in use or, while none is, the ways to begin.
+// goingOn is the top of Overview: the health of the planes that are in use or, while none is, the ways to begin.
 type goingOn struct {
-	Project   shape.Project // whose figures these are; zero for a visitor without any
-	Several   bool          // projects
-	Archives  bool          // a daemon is known
-	Cards     []nowCard
+	Project   shape.Project // whose figures Health has; zero for a visitor without any
+	Projects  []shape.ProjectSummary
+	Others    []projectHealth // the other projects that are in use
+	Archives  bool            // a daemon is known
+	Health    []nowCard       // workers, queues, throughput and failure rate
+	Cards     []nowCard       // the other figures; one line when there is Health
 	Doors     []door
 	Unstarted *shape.Agent // was minted, and no agent of the project has connected yet
 }
 
 type nowCard struct {
 	ID, Label, URL, Value, Meaning, Tone string
+	Alarm                                string      // what is wrong
 	At                                   *shape.Time // in place of Value
 	Spark                                *spark
 }
 
 func (g *goingOn) read(v *visit) error {
-	g.Project, g.Several = v.project, len(v.projects) > 1
-	for _, part := range []func(*visit) error{g.queues, g.archive, g.rooms} {
-		if err := part(v); err != nil {
-			return err
+	var s shape.Summary
+	if err := v.get("/summary", &s); err != nil {
+		return err
+	}
+	g.Project, g.Projects = v.project, s.Projects
+	for _, p := range s.Projects {
+		switch {
+		case !p.InUse:
+		case p.Slug != v.project.Slug:
+			g.Others = append(g.Others, v.projectHealth(p))
+		default:
+			if err := g.queues(v, p); err != nil {
+				return err
+			}
 		}
 	}
-	if len(g.Cards) == 0 && v.project.Slug != "" {
+	if err := errors.Join(g.archive(v, s.Archive), g.rooms(v)); err != nil {
+		return err
+	}
+	if len(g.Health)+len(g.Cards)+len(g.Others) == 0 && v.project.Slug != "" {
 		g.Doors = v.doors()
 	}
 	return nil
 }
 
-func (g *goingOn) queues(v *visit) error {
-	if v.project.Slug == "" {
-		return nil
-	}
-	var workers []struct{ State string }
-	if err := v.getIfAllowed(v.api("workers"), &workers); err != nil {
-		return err
-	}
-	if len(workers) == 0 && v.may(http.MethodGet, v.api("agents")) {
+func (g *goingOn) queues(v *visit, p shape.ProjectSummary) error {
+	if p.Workers != nil && *p.Workers == (shape.WorkerSummary{}) && v.may(http.MethodGet, v.api("agents")) {
 		var agents []shape.Agent
-		if err := v.get(v.api("agents"), &agents); err != nil || len(agents) == 0 {
+		if err := v.get(v.api("agents"), &agents); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.State != "unknown" }) {
+		if len(agents) > 0 && !slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.State != "unknown" }) {
 			g.Unstarted = &agents[0]
 			return nil
 		}
 	}
-	if err := g.tasks(v); err != nil {
+	h := v.projectHealth(p)
+	if err := h.addTrend(v); err != nil {
 		return err
 	}
-	if known := len(workers); known > 0 {
-		online := slices.DeleteFunc(workers, func(w struct{ State string }) bool { return w.State != "online" })
-		g.Cards = append(g.Cards, nowCard{ID: "workers", Label: "Workers online", URL: v.projectURL("workers"), Value: number(len(online)),
-			Meaning: "of " + number(known) + " known"})
-	}
+	g.Health = slices.DeleteFunc(h.Cards(), func(c nowCard) bool { return c.ID == "" })
 	return g.nextRun(v)
-}
-
-func (g *goingOn) tasks(v *visit) error {
-	var t *shape.Trend
-	q := shape.TrendQuery{TrendRange: shape.TrendRange{Last: "1h", Step: "1m"}}
-	if err := v.getIfAllowed(apiQuery(v.api("trends"), q), &t); err != nil || t == nil {
-		return err
-	}
-	points, period := t.Total.Points, "in the last hour"
-	if t.CountedSince != nil {
-		period = "since the upgrade"
-	}
-	failed := nowCard{ID: "failed", Label: "Tasks failed", URL: query(v.projectURL("tasks"), "state", "failure", "since", "1h"),
-		Value: number(t.Total.Failed), Meaning: period, Spark: new(sparkOf("Failed tasks by minute", points.Failed, points.Failed))}
-	if t.Total.Failed > 0 {
-		failed.Tone = "bad"
-	}
-	g.Cards = append(g.Cards, nowCard{ID: "tasks", Label: "Tasks finished", URL: query(v.projectURL("tasks"), "since", "1h"),
-		Value: number(t.Total.Finished), Meaning: period, Spark: new(sparkOf("Finished tasks by minute", points.Finished, points.Failed))},
-		failed)
-	return nil
 }
 
 func (g *goingOn) nextRun(v *visit) error {
@@ -104,26 +90,25 @@ func (g *goingOn) nextRun(v *visit) error {
 	return nil
 }
 
-func (g *goingOn) archive(v *visit) error {
-	if !v.c.Archive {
+func (g *goingOn) archive(v *visit, a *shape.ArchiveSummary) error {
+	if a == nil || a.Daemons == 0 {
 		return nil
 	}
-	var daemons []struct{}
-	if err := v.getIfAllowed("/daemons", &daemons); err != nil || len(daemons) == 0 {
-		return err
-	}
 	g.Archives = true
+	daemons := nowCard{ID: "daemons", Label: "Archive daemons", URL: v.url("daemons"), Value: number(a.DaemonsOnline) + " online"}
+	if offline := a.Daemons - a.DaemonsOnline; offline > 0 {
+		daemons.Alarm = number(offline) + " offline"
+	}
 	var jobs shape.Page[shape.Job]
 	q := shape.JobsQuery{Open: true, Limit: pageRows}
 	if err := v.get(apiQuery("/jobs", q), &jobs); err != nil {
 		return err
 	}
-	card := nowCard{ID: "jobs", Label: "Open archive jobs", URL: query(v.url("jobs"), "open", true), Value: number(len(jobs.Items)),
-		Meaning: jobsPace(jobs.Items)}
-	if jobs.NextCursor != nil {
-		card.Value += "+"
+	card := nowCard{ID: "jobs", Label: "Open archive jobs", URL: query(v.url("jobs"), "open", true), Value: number(a.OpenJobs)}
+	if jobs.NextCursor == nil { // the running jobs may be on any page
+		card.Meaning = jobsPace(jobs.Items)
 	}
-	g.Cards = append(g.Cards, card)
+	g.Cards = append(g.Cards, daemons, card)
 	return nil
 }
 

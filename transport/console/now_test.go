@@ -27,7 +27,7 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	admin := signedIn(t, s, "admin")
-	admin.get("/").shows("Nothing needs attention.", "signalbox agents create web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Activity")
+	admin.get("/").shows("Nothing needs attention.", "signalbox agents create web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Throughput")
 	signedIn(t, s, "viewer").get("/").shows("Watch a task queue").lacks("Connect a worker")
 	admin.get("/p/default/waiting").shows("Nothing is pending.")
 	admin.get("/p/default/commands").shows("No commands yet")
@@ -48,9 +48,9 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	operator := signedIn(t, s, "operator")
 	now := operator.get("/").shows("things need attention.", "billing.charge fails with ConnectionError", "37 failures", hostile+" fails", "Resolve Ignore Retry 37 tasks…",
 		"1 scheduled run waits for an online rq agent", "1 command waits", "has no worker",
-		"review-bot is not listening in releases", "Tasks finished", "Next scheduled run").lacks("build-bot")
-	if text := now.text(); strings.LastIndex(text, "failing ") > strings.Index(text, "waiting ") {
-		t.Errorf("what waits comes before what fails: %s", text)
+		"review-bot is not listening in releases", "Throughput", "Next scheduled run").lacks("build-bot")
+	if text := now.text(); strings.Index(text, "has no worker") > strings.Index(text, " fails with ") {
+		t.Errorf("a failure group comes before an outage: %s", text)
 	}
 	signedIn(t, s, "viewer").get("/").shows("billing.charge fails", "See why").lacks("Retry", "Resolve", "Ignore")
 
@@ -60,7 +60,7 @@ func TestNowLeadsToTheReasons(t *testing.T) {
 	operator.get(message.target("/messages/")).shows("Other agents in the room review-bot waiting")
 	operator.get(operator.get("/p/default/fires?status=acked_success").target("/fires/")).shows("The task succeeded.")
 
-	operator.post(now.target("/resolve"), "from", console.Prefix+"/").shows("Undo", "billing.charge fails").lacks(hostile + " fails")
+	operator.post(now.target("/resolve"), "from", console.Prefix+"/").shows("Undo", hostile+" fails").lacks("billing.charge fails")
 
 	// Neither person has a project, and only Ben is in the room.
 	stranger(t, s).post("/in", "email", sample.BenEmail, "password", sample.Password).

@@ -151,10 +151,15 @@ func (v *visit) renderAnswer(p *page) ([]byte, error) {
 	if err != nil || v.scripted {
 		return content, err
 	}
-	f := frame{page: p, Body: template.HTML(content), Nav: v.navigation(), Notice: v.c.recent.visit(v.session, v.project.Slug),
+	use := v.usage()
+	f := frame{page: p, Body: template.HTML(content), Nav: v.navigation(use), Notice: v.c.recent.visit(v.session, v.project.Slug),
 		Here: withQuery(v.here(), v.URL.Query()), RequestID: uuid.NewString(), Project: v.project.Slug, Now: v.c.Clock.Now().UnixMilli()}
 	if p.Live && v.Method == http.MethodGet {
-		f.Digest, f.Build = live.Digest(content), v.c.build()
+		followed, err := v.withCounts(content, use)
+		if err != nil {
+			return nil, err
+		}
+		f.Digest, f.Build = live.Digest(followed), v.c.build()
 	}
 	var buf bytes.Buffer
 	err = v.c.views().ExecuteTemplate(&buf, "layout.html", f)

@@ -107,13 +107,15 @@ func (s *search) get(path string, out any) {
 }
 
 func (s *search) pages() {
-	nav := s.v.navigation()
+	nav := s.v.navigation(usage{})
 	for _, view := range nav.Views {
 		s.add(s.rank(view.Label), "Saved view", view.Icon, view.Label, view.URL)
 	}
 	links := []link{}
 	for _, section := range nav.Sections {
-		links = append(links, section.Links...)
+		for _, l := range section.Links {
+			links = append(links, l.link)
+		}
 	}
 	for _, l := range append(links, link{Label: "Projects", URL: s.v.url("projects"), Icon: "folder"},
 		link{Label: "Account", URL: s.v.url("account"), Icon: "shield-check"},

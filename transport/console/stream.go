@@ -149,5 +149,9 @@ func (f *followed) visit(rt route, r *http.Request) ([]byte, error) {
 	if p == nil || p.redirect != "" {
 		return nil, errNotLive
 	}
-	return v.render("content", frame{page: p})
+	content, err := v.render("content", frame{page: p})
+	if err != nil {
+		return nil, err
+	}
+	return v.withCounts(content, v.usage())
 }

@@ -66,7 +66,7 @@ func tone(state any) string {
 		"healthy", "ok", "allow", "listening", "submitted", "helped", "safe", "met", "finished":
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
-		"at risk", "held", "manual", "missed", "not sent", "stopped", "corrupt", "incomplete", "unmet", "refused", "left out":
+		"at risk", "held", "manual", "missed", "not sent", "stopped", "corrupt", "incomplete", "unmet", "refused", "left out", "no worker":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
 		"no help", "single", "shared", "unread", "unproven", "needs consent":

@@ -73,7 +73,7 @@ func StartWithHistory(t testing.TB) *Shop {
 	return s
 }
 
-// Fill puts in one kind of data: "empty" is none, "full" is everything, and "hostile" is everything with markup, right-to-left
+// Fill puts in one kind of data: "empty" is none, "full" is everything, "busy" adds FillFailures, and "hostile" is everything with markup, right-to-left
 // text, control characters and great length wherever the server takes them.
 func (s *Shop) Fill(data string) {
 	s.t.Helper()
@@ -81,12 +81,15 @@ func (s *Shop) Fill(data string) {
 	case "empty":
 		s.jumpTo(time.Now())
 		return
-	case "full", "hostile":
+	case "full", "busy", "hostile":
 		s.hostile = data == "hostile"
 	default:
-		s.t.Fatalf("the data must be empty, full or hostile, not %q", data)
+		s.t.Fatalf("the data must be empty, full, busy or hostile, not %q", data)
 	}
 	s.FillTasks()
+	if data == "busy" {
+		s.FillFailures()
+	}
 	s.FillRooms()
 	s.FillArchive()
 }

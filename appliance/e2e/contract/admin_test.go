@@ -35,6 +35,7 @@ func followSlug(w *world, _ string, answer []byte) { w.values["other"] = w.first
 
 var adminRoutes = []route{
 	{request: "GET /attention", query: "project"},
+	{request: "GET /summary", query: "project counts_only"},
 	{request: "POST /backup", body: `{"path":"{dir}/{n}.db"}`, also: []string{`{"path":"/no/such/directory/backup.db"}`}},
 	{request: "POST /backups/verify", body: `{}`, fields: "path", refused: 404},
 	{request: "POST /db/check?quick=true", query: "quick"},

@@ -64,8 +64,12 @@ type Status struct {
 
 	Certificates []Certificate `json:"certificates,omitempty"`
 
-	Attention     []Concern `json:"attention"`
-	MoreAttention bool      `json:"attention_truncated"`
+	Attention     []Concern    `json:"attention"`
+	MoreAttention bool         `json:"attention_truncated"`
+	MoreOutages   bool         `json:"outages_truncated"`
+	Failures      OpenFailures `json:"failure_groups"`
+
+	Projects []ProjectSummary `json:"projects"`
 }
 
 // Concern is something that wants an operator, with the next step.
@@ -83,15 +87,37 @@ type Concern struct {
 	RoomID  *uuid.UUID `json:"room_id"`
 	Detail  *string    `json:"detail"`
 	Count   int64      `json:"count"`
+	Weight  int64      `json:"weight" doc:"Of a failure group: its failures in the last 24 hours"`
 	Since   *Time      `json:"since"`
 	LastAt  *Time      `json:"last_at"`
 	Until   *Time      `json:"until"`
 }
 
-// Attention is what needs a person, the gravest first.
+// Attention is what needs a person: outages, the gravest first, then failure groups by weight.
 type Attention struct {
-	Items     []Concern `json:"items"`
-	Truncated bool      `json:"truncated"`
+	Items       []Concern    `json:"items"`
+	Truncated   bool         `json:"truncated"`
+	MoreOutages bool         `json:"outages_truncated" doc:"More than failure groups was left out"`
+	Failures    OpenFailures `json:"failure_groups"`
+}
+
+// OpenFailures counts all open failure groups, listed or not.
+type OpenFailures struct {
+	Failing       int       `json:"failing"`
+	Recovered     int       `json:"recovered" doc:"Still open, but their task succeeds again"`
+	JustRecovered []Concern `json:"just_recovered" doc:"Up to 20 that recovered in the last hour"`
+}
+
+// SplitConcerns returns the outages and the failure groups, each in their order.
+func SplitConcerns(all []Concern) (outages, failures []Concern) {
+	for _, c := range all {
+		if c.Trigger == "task_failed" {
+			failures = append(failures, c)
+		} else {
+			outages = append(outages, c)
+		}
+	}
+	return outages, failures
 }
 
 // StoreStatus is the database's part of Status.

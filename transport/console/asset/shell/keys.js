@@ -38,7 +38,7 @@ function shortcutFor({key, target, ctrlKey, metaKey, altKey}) {
   if (target.matches('input:not([type=checkbox]), select, textarea')) return key === 'Escape' && (() => target.blur());
   const area = Date.now() < goUntil && areas[key];
   goUntil = 0;
-  return area ? () => $(`#side > a[href$="${area}"]`)?.click() : shortcuts[key];
+  return area ? () => $(`#side a[href$="${area}"]`)?.click() : shortcuts[key];
 }
 
 on('keydown', 'body:not(.bare)', (_, event) => {

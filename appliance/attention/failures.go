@@ -1,0 +1,143 @@
+package attention
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+const (
+	// maxFailures is how many failure groups of one project get a line each.
+	maxFailures = 20
+	// recentFailures is how many of a group's latest failures show how often it fails.
+	recentFailures = 10
+	// recoveryFactor times the usual number of successes between two failures must have followed the last one. A task that goes on
+	// failing at random has such a run after about one failure in a hundred.
+	recoveryFactor = 5
+	// recoveryQuiet keeps a busy task from counting as recovered in a short pause. It is never enough by itself.
+	recoveryQuiet = 5 * time.Minute
+	// recoveryShown is how long a group that has recovered is still listed as such.
+	recoveryShown = time.Hour
+)
+
+// Failures are the open failure groups, which follow the outages in a List.
+type Failures struct {
+	Failing, Recovered int       // counts of all groups, listed or not
+	JustRecovered      []Concern // within recoveryShown
+}
+
+func (c *Concern) isFailure() bool { return c.Kind == notify.TaskFailed }
+
+// heaviest orders failure groups by weight and keeps the first n.
+func heaviest(groups []Concern, n int) []Concern {
+	slices.SortFunc(groups, func(a, b Concern) int {
+		return cmp.Or(cmp.Compare(b.Weight, a.Weight), b.LastAt.Compare(a.LastAt), cmp.Compare(a.Key, b.Key))
+	})
+	return groups[:min(len(groups), n)]
+}
+
+// failures weighs every open group before it cuts the list. A project has at most agent.failure_groups of them.
+func (v survey) failures() error {
+	groups, err := selectOpenFailures(v.tx, v.project.No)
+	if err != nil || len(groups) == 0 {
+		return err
+	}
+	weights, err := trend.FailuresOfDay(v.tx, v.project.No)
+	if err != nil {
+		return err
+	}
+	oldest := slices.MinFunc(groups, func(a, b openFailure) int { return a.recentFrom.Compare(b.recentFrom) })
+	successes, err := trend.ReadSuccesses(v.tx, v.project.No, oldest.recentFrom)
+	if err != nil {
+		return err
+	}
+	var failing []Concern
+	all := &v.list.Failures
+	for _, g := range groups {
+		r, err := g.recovery(successes, v.tx.Now())
+		if err != nil {
+			return err
+		}
+		c := g.concern(weights[g.id])
+		if !r.recovered {
+			failing = append(failing, c)
+			continue
+		}
+		if all.Recovered++; r.recent {
+			c.Level, c.Title = Recovered, g.task+" has recovered"
+			if g.class != "" {
+				c.Title += " from " + g.class
+			}
+			c.Detail = "succeeded " + human.Plural(r.successes, "time", "times") + " since it last failed"
+			all.JustRecovered = append(all.JustRecovered, v.inProject(c))
+		}
+	}
+	all.Failing += len(failing)
+	for _, c := range heaviest(failing, maxFailures) {
+		v.add(c)
+	}
+	return nil
+}
+
+// recovery is what a task's successes say about one of its failure groups.
+type recovery struct {
+	recovered bool
+	recent    bool  // it had not recovered recoveryShown ago
+	successes int64 // since the last failure
+}
+
+// successCounter is *trend.Successes.
+type successCounter interface {
+	Between(task string, from, until time.Time) (int64, error)
+}
+
+// recovery asks for more successes than chance explains: a task that fails for one order in ten succeeds after most of its failures.
+func (g openFailure) recovery(s successCounter, now time.Time) (r recovery, err error) {
+	if g.fingerprint == failure.CatchAll || now.Sub(g.lastAt) < recoveryQuiet {
+		return r, nil
+	}
+	if r.successes, err = s.Between(g.task, g.lastAt, now.Add(trend.Kept)); err != nil || r.successes == 0 {
+		return r, err
+	}
+	needed := int64(1)
+	if g.recent > 1 {
+		between, err := s.Between(g.task, g.recentFrom, g.lastAt)
+		if err != nil {
+			return r, err
+		}
+		needed = max(1, recoveryFactor*between/(g.recent-1))
+	}
+	if r.recovered = r.successes >= needed; !r.recovered {
+		return r, nil
+	}
+	then := now.Add(-recoveryShown)
+	before, err := s.Between(g.task, g.lastAt, then)
+	r.recent = before < needed || then.Sub(g.lastAt) < recoveryQuiet
+	return r, err
+}
+
+func (g openFailure) concern(weight int64) Concern {
+	c := Concern{Key: string(notify.TaskFailed) + "-" + g.id.String(), Kind: notify.TaskFailed, Level: Failing, Of: "failure", ID: g.id,
+		Name: g.task, Title: g.task + " fails", Detail: human.Plural(g.failures, "failure", "failures"),
+		Next: "signalbox failures show " + g.id.String(), Count: g.failures, Weight: weight, Since: g.firstAt, LastAt: g.lastAt}
+	if g.fingerprint == failure.CatchAll {
+		c.Name, c.Title = "", "tasks fail in more ways than the project has failure groups"
+	} else if g.class != "" {
+		c.Title += " with " + g.class
+	}
+	if g.frame != "" {
+		c.Detail += " at " + g.frame
+	}
+	if g.reopened > 0 {
+		c.Detail += ", regressed " + human.Plural(g.reopened, "time", "times")
+		if !g.byPerson {
+			c.Since = g.stateAt
+		}
+	}
+	return c
+}

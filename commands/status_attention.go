@@ -1,0 +1,83 @@
+package commands
+
+import (
+	"fmt"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/shape"
+)
+
+// shownFailures is how many failure groups the status prints, as the console's Overview does.
+const shownFailures = 5
+
+// statusTable prints a table after an empty line, unless it has no rows.
+func (o *options) statusTable(rows [][]string, header ...string) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	o.out.text("")
+	return o.out.table(header, rows)
+}
+
+func (o *options) showHealth(projects []shape.ProjectSummary) error {
+	var rows [][]string
+	for _, p := range projects {
+		if !p.InUse {
+			continue
+		}
+		var workers, queues, waiting, finished, rate string
+		if w := p.Workers; w != nil {
+			if workers = fmt.Sprintf("%d online", w.Online); w.Offline > 0 {
+				workers += fmt.Sprintf(", %d offline", w.Offline)
+			}
+		}
+		if q := p.Queues; q != nil {
+			if queues = fmt.Sprint(q.Total); q.Unserved != nil && *q.Unserved > 0 {
+				queues += fmt.Sprintf(", %d without a worker", *q.Unserved)
+			}
+			switch {
+			case q.WithDepth == 0:
+			case q.WithDepth < q.Total:
+				waiting = fmt.Sprintf("at least %d", q.Waiting)
+			default:
+				waiting = fmt.Sprint(q.Waiting)
+			}
+		}
+		if t := p.LastHour; t != nil {
+			if finished = fmt.Sprint(t.Finished); t.Finished > 0 {
+				rate = shape.Percent(*t.FailureRate())
+			}
+		}
+		rows = append(rows, []string{p.Slug, dash(workers), dash(queues), dash(waiting), dash(finished), dash(rate)})
+	}
+	return o.statusTable(rows, "PROJECT", "WORKERS", "QUEUES", "WAITING", "FINISHED (1H)", "FAILURE RATE")
+}
+
+func (o *options) showOutages(s shape.Status, outages []shape.Concern) error {
+	var rows [][]string
+	for _, c := range outages {
+		rows = append(rows, []string{c.Title, dash(truncate.FitRunes(text(c.Name), 40)), dash(o.out.when(c.Since)), c.Next})
+	}
+	// An older server does not count failure groups, and does not say which part it has cut.
+	if s.MoreOutages || s.MoreAttention && s.Failures.Failing == 0 {
+		rows = append(rows, []string{"and more", "-", "-", "signalbox workers; signalbox jobs list"})
+	}
+	return o.statusTable(rows, "NEEDS ATTENTION", "NAME", "SINCE", "NEXT")
+}
+
+func (o *options) showFailing(all shape.OpenFailures, failing []shape.Concern) error {
+	var rows [][]string
+	add := func(groups []shape.Concern, total int, one, many string) {
+		groups = groups[:min(len(groups), shownFailures)]
+		for _, c := range groups {
+			rows = append(rows, []string{c.Title, fmt.Sprint(c.Weight), fmt.Sprint(c.Count), dash(o.out.when(c.LastAt)), c.Next})
+		}
+		if total > len(groups) {
+			rows = append(rows, []string{human.Plural(total-len(groups), one, many), "-", "-", "-", "signalbox failures list"})
+		}
+	}
+	add(failing, max(all.Failing, len(failing)), "more group is failing", "more groups are failing")
+	add(all.JustRecovered, all.Recovered, "other open group has recovered", "other open groups have recovered")
+	return o.statusTable(rows, "FAILURE GROUP", "LAST 24H", "TOTAL", "LAST FAILED", "NEXT")
+}
