@@ -2,6 +2,7 @@ package console
 
 import (
 	"maps"
+	"net/http"
 	"strconv"
 
 	"signalbox/transport/api/bind"
@@ -18,6 +19,18 @@ func eachPage[T any](v *visit, path string, filter any, found func([]T) bool) er
 		}
 		cursor = *p.NextCursor
 	}
+}
+
+// allIfAllowed reads every row of a paged route, or none if the visitor may not.
+func allIfAllowed[T any](v *visit, path string, filter any) (rows []T, err error) {
+	if !v.may(http.MethodGet, path) {
+		return nil, nil
+	}
+	err = eachPage(v, path, filter, func(page []T) bool {
+		rows = append(rows, page...)
+		return false
+	})
+	return rows, err
 }
 
 // cutLabel says in a picker's label that it offers only the first choices.

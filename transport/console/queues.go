@@ -31,13 +31,20 @@ type queuesData struct {
 	Reserved, Scheduled                bool // some queue has the figure
 }
 
+func (v *visit) allQueues() ([]shape.Queue, error) {
+	return allIfAllowed[shape.Queue](v, v.api("queues"), shape.FleetQuery{Paged: true})
+}
+
 func queuesPage(v *visit) (*page, error) {
-	var queues []shape.Queue
-	if err := v.get(v.api("queues"), &queues); err != nil {
+	if err := v.need(http.MethodGet, v.api("queues")); err != nil {
 		return nil, err
 	}
-	var workers []shape.Worker
-	if err := v.getIfAllowed(v.api("workers"), &workers); err != nil {
+	queues, err := v.allQueues()
+	if err != nil {
+		return nil, err
+	}
+	workers, err := allIfAllowed[shape.Worker](v, v.api("workers"), shape.WorkersQuery{Departed: new(false), FleetQuery: shape.FleetQuery{Paged: true}})
+	if err != nil {
 		return nil, err
 	}
 	d := queuesData{MayPurge: v.may(http.MethodPost, v.api("commands", "purge-queue")), MaySetBroker: v.may(http.MethodPost, v.api("brokers"))}
@@ -115,7 +122,7 @@ func queueConsumers(workers []shape.Worker) (consumers map[queueKey]int, complet
 // purgeQueueForm sends the depth that the visitor saw, not the latest: the agent then refuses to delete more than was confirmed.
 func purgeQueueForm(v *visit) (*form, error) {
 	var queues []shape.Queue
-	if err := v.get(v.api("queues"), &queues); err != nil {
+	if err := v.get(apiQuery(v.api("queues"), shape.FleetQuery{Search: v.PathValue("id")}), &queues); err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(queues, func(q shape.Queue) bool { return q.ID == v.PathValue("id") })

@@ -151,12 +151,14 @@ func (view *tasksView) lead(failed int) string {
 func (v *visit) taskFilters() (filters, error) {
 	var names []string
 	var queues, workers []shape.Named
-	err := cmp.Or(v.get(v.api("task-names"), &names), v.getIfAllowed(v.api("queues"), &queues), v.getIfAllowed(v.api("workers"), &workers))
+	some := shape.PageQuery{Limit: pageRows} // the fields take any text
+	err := cmp.Or(v.get(v.api("task-names"), &names), v.getIfAllowed(apiQuery(v.api("queues"), some), &queues),
+		v.getIfAllowed(apiQuery(v.api("workers"), some), &workers))
 	if err != nil {
 		return filters{}, err
 	}
 	suggest := func(rows []shape.Named) (out []option) {
-		for _, row := range rows[:min(len(rows), pageRows)] {
+		for _, row := range rows {
 			out = append(out, option{Value: row.Name})
 		}
 		return out

@@ -44,8 +44,7 @@ type queueKey struct{ engine, name string }
 
 // backlogs are the queues in which tasks are known to wait.
 func (v *visit) backlogs() (map[queueKey]bool, error) {
-	var queues []shape.Queue
-	err := v.getIfAllowed(v.api("queues"), &queues)
+	queues, err := v.allQueues()
 	waiting := map[queueKey]bool{}
 	for _, q := range queues {
 		waiting[queueKey{q.Engine, q.Name}] = q.PendingCount != nil && *q.PendingCount > 0
