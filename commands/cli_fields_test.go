@@ -95,7 +95,8 @@ var ownOf = map[string][]string{
 	"jobs restore":                        {"daemon", "open"},
 	"jobs evict":                          {"daemon", "state"}, // it looks for the transfer
 	"jobs preview evict":                  {"daemon", "state"},
-	"copies scrub":                        {"wait"}, // for the inventories that --all begins with
+	"copies scrub":                        {"wait"},    // for the inventories that --all begins with
+	"tasks count":                         {"partial"}, // it adds up the parts
 	"roomagents keys mint":                {"kind"},
 	"people password":                     {"password"}, // asked for, or read from stdin
 	"notifications channels enable":       {"is_enabled"},

@@ -149,9 +149,9 @@ func checkOfferedCommands(t *testing.T, pages []*browser.Page) {
 func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 	values := map[string]string{"since": "2h", "until": "1h", "priority": "low", "agent": "build-bot", "agent_id": "web-1", "room": "releases",
 		"schedule_id": "sync-stock", "channel_id": "pager", "daemon": "nas", "operation": "evict", "outcome": "deny", "action": "retry_task",
-		"verdict": "single", "step": "10m", "by": "task", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8]}
+		"verdict": "single", "step": "10m", "by": "queue", "sort": "failed", "limit": "5", "person_id": sample.BenEmail, "failure": l.ids("failures")[0][:8]}
 	if p.path == "trends" {
-		args = append(args, "--by=task") // which --name needs
+		args = append(args, "--by=queue", "--name=mail") // which --engine needs
 	}
 	for _, f := range p.filters {
 		if f.name == "" {
@@ -159,7 +159,7 @@ func (l *linked) checkFilters(p *webPage, cmd *cobra.Command, args []string) {
 		}
 		value := cmp.Or(values[f.name], "true")
 		if choice, ok := cmd.Flag(f.flag).Value.(*oneOf); ok {
-			value = choice.words[0]
+			value = choice.words[len(choice.words)-1] // the first may be the default, which a page leaves out
 		}
 		link := l.cli(Stdio{}, append(args, "--"+f.flag+"="+value, "--web")...)
 		_, offered, _ := strings.Cut(l.open(link), `id="cli"`)

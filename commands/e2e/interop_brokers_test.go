@@ -197,6 +197,7 @@ func TestInteropBrokerRabbitMQ(t *testing.T) {
 	r.says(commands.ExitOK, "AMQP cannot list them", "brokers set --url %s/typo;%[1]s/shop", url)
 	r.says(commands.ExitOK, "may not read them: ghost.", "brokers set --queue ghost --queue mail --queue pdf")
 	r.awaitQueues("celery", "mail 5 - - 0, pdf 1 - - 0")
+	r.awaitOutput("queue pdf has no worker", "status") // although no agent has ever connected
 	r.expectNotStored("s3cret", "body-of-a-message")
 
 	conn := testkit.Must(amqp.Dial("amqp://app:app@" + address + "/shop"))

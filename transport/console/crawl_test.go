@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/config"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/console"
 )
 
@@ -27,6 +28,9 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			}))
 			shop := sample.Open(t, s.URL(), s.Config.DataDir)
 			shop.Fill(c.data)
+			if c.data != "empty" {
+				shop.Call("POST", "/projects/default/brokers", shape.SetBroker{Engine: "rq", URL: "unix://" + s.Config.DataDir + "/absent.sock"}, nil)
+			}
 			var all []*browser.Page
 			roles := browser.Roles(shop)
 			// Who sees what shows in the full shop. For each change, the others are toured by who sees most and who sees least.

@@ -162,6 +162,18 @@ func TestWorkerPagesFoldTheDeparted(t *testing.T) {
 	viewer.get("/").shows("zeta is offline", "View worker")
 }
 
+func TestQueuesPageCountsEveryQueue(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.Stop()
+	s.Write(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5001)
+		INSERT INTO queues (id, project_no, engine, name, pending_count, last_seen_at, created_at)
+		SELECT randomblob(16), 1, 'rq', format('q-%04d', i), 1, ?1, ?1 FROM n`, s.Now().UnixMicro())
+	s.Restart()
+	admin := signedIn(t, s, "admin")
+	admin.get("/p/default/queues?name=q-5001").shows("5,001 tasks waiting in 5,001 queues", "q-5001")
+}
+
 func TestQueuePages(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)

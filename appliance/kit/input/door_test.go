@@ -30,7 +30,7 @@ var ownReaders = map[string][]string{
 	"keeps what older versions stored working": {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":  {"transport/rsync:environment"},
 	"copies a binary into an image":            {"commands/release/image:newImage"},
-	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient",
+	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
