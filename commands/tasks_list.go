@@ -30,7 +30,7 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
 	fs.StringVar(&f.text.Search, "search", "", "only tasks whose id or name contains this")
-	fs.StringVar(&f.text.Contains, "contains", "", "only tasks whose arguments or result contain this")
+	fs.StringVar(&f.text.Containing, "containing", "", "only tasks whose arguments or result contain this")
 	fs.StringVar(&f.text.Queue, "queue", "", "only this queue")
 	fs.StringVar(&f.text.Worker, "worker", "", "only this worker")
 	fs.StringVar(&f.text.Priority, "priority", "", "only this priority: critical, high, normal, low")
@@ -69,7 +69,7 @@ func newTasksListCommand(opts *options) *cobra.Command {
 		Use:   "list",
 		Short: "List tasks, newest or slowest first",
 		Example: `  signalbox tasks list --state failure --since 1h
-  signalbox tasks list --contains ada@example.com
+  signalbox tasks list --containing ada@example.com
   signalbox tasks list --sort slowest --since 6h
   signalbox tasks list --queue mail --limit 500 --json`,
 		RunE: runList(opts, listing[shape.Task]{

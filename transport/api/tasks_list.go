@@ -15,7 +15,7 @@ import (
 const exportRanks = 50000
 
 func taskFilter(q shape.TaskFilter) task.Filter {
-	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Contains: q.Contains, Queue: q.Queue,
+	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
 		Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID()}
 }
 

@@ -28,7 +28,7 @@ func taskRoutes() []route {
 }
 
 // taskFilterNames are the same in the URL, in the API's query, in a bulk retry and on the command line.
-var taskFilterNames = []string{"state", "search", "contains", "name", "queue", "worker", "priority", "failure", "since", "until"}
+var taskFilterNames = []string{"state", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until"}
 
 type tasksView struct {
 	Filters  filters
@@ -165,7 +165,7 @@ func (v *visit) taskFilters() (filters, error) {
 	}
 	fields := []field{
 		{Name: "search", Label: "Search", Kind: "search", Placeholder: "Name or ID"},
-		{Name: "contains", Label: "Args or result", Kind: "search", Placeholder: "Any text"},
+		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any text"},
 		oneOf("state", "State", task.Failure, task.Lost, task.Success, task.Started, task.Received, task.Retry, task.Revoked, task.Pending),
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},

@@ -43,8 +43,8 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.get(tasksAt+"/celery/gone").shows("It is lost: its worker web@vm was restarted", "acks_late")
 	r.get(tasksAt + "/celery/gone/retry").shows("acks_late")
 	r.get("/p/default/bulk-retries/new?state=lost&task=runs").is(http.StatusUnprocessableEntity, "cannot be retried")
-	r.get("/p/default/bulk-retries/new?state=lost&contains=8").shows("Nothing to retry")
-	r.confirm(r.get("/p/default/bulk-retries/new?state=lost&contains=7").shows("Retry 1 task?", "acks_late"))
+	r.get("/p/default/bulk-retries/new?state=lost&containing=8").shows("Nothing to retry")
+	r.confirm(r.get("/p/default/bulk-retries/new?state=lost&containing=7").shows("Retry 1 task?", "acks_late"))
 	r.answer(`"gone"`, "again", "")
 	r.get("/").lacks("was lost")
 	r.get(tasksAt + "?state=lost").shows("gone · Retried by operator")
@@ -64,9 +64,9 @@ func TestSearchTotalsOrderAndExportOfTasks(t *testing.T) {
 		t.Error("a long name cannot break between its words")
 	}
 	for text, want := range map[string]string{`5"`: "größe", "100%": "größe", `"user":7`: "größe", "FERTIG ✓": "größe", "Jörg": "invoices"} {
-		r.get(tasksAt+"?contains="+url.QueryEscape(text)).shows("1 matching task", "All 1", want)
+		r.get(tasksAt+"?containing="+url.QueryEscape(text)).shows("1 matching task", "All 1", want)
 	}
-	r.get(tasksAt + "?contains=1_0").shows("No tasks match")
+	r.get(tasksAt + "?containing=1_0").shows("No tasks match")
 	r.get(tasksAt+"?sort=slowest").shows("slowest first", "--since 24h --sort slowest")
 	if got := r.get("/p/default/task-export?format=csv&bom=true&fields=name&sort=slowest&since=1h").html; got != "\ufeffname\nshop.reports.monthly_invoices\ngröße.prüfen\n" {
 		t.Errorf("export: %q", got)

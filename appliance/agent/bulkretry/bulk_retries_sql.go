@@ -16,7 +16,7 @@ import (
 func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 	q := store.Where{}
 	task.MatchTasks(&q, projectNo, task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until,
-		Worker: f.Worker, Search: f.Search, Contains: f.Contains, Priority: f.Priority, Failure: f.Failure})
+		Worker: f.Worker, Search: f.Search, Containing: f.Containing, Priority: f.Priority, Failure: f.Failure})
 	if !f.UpdatedBefore.IsZero() {
 		q.And("t.updated_at < ?", f.UpdatedBefore)
 	}

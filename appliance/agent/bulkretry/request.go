@@ -24,18 +24,18 @@ const (
 
 // Filter chooses tasks. Zero fields do not filter.
 type Filter struct {
-	TaskIDs  []string // whole ids inside their engines
-	Engine   string
-	State    string
-	Queue    string
-	Name     string
-	Worker   string
-	Priority string
-	Search   string    // part of the name or of the task id
-	Contains string    // part of the arguments or of the result
-	Failure  uuid.UUID // a group of failures
-	Since    time.Time // first heard of at or after
-	Until    time.Time // first heard of before; in a request the zero time is the moment of the start
+	TaskIDs    []string // whole ids inside their engines
+	Engine     string
+	State      string
+	Queue      string
+	Name       string
+	Worker     string
+	Priority   string
+	Search     string    // part of the name or of the task id
+	Containing string    // part of the arguments or of the result
+	Failure    uuid.UUID // a group of failures
+	Since      time.Time // first heard of at or after
+	Until      time.Time // first heard of before; in a request the zero time is the moment of the start
 	// UpdatedBefore set to the moment of a count keeps out the tasks that were known then and have failed since.
 	UpdatedBefore time.Time
 }
@@ -159,7 +159,7 @@ func (r *Request) filter(v rawjson.Value) error {
 	for key, m := range v.EachMember() {
 		name := string(key)
 		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name,
-			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "contains": &f.Contains, "failure": &failure}[name]
+			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "containing": &f.Containing, "failure": &failure}[name]
 		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until, "updated_before": &f.UpdatedBefore}[name]
 		switch {
 		case name != "task_ids" && !known && !isTime:
@@ -194,7 +194,7 @@ func (r *Request) filter(v rawjson.Value) error {
 	slices.Sort(r.RejectedKeys)
 	if !some {
 		return fault.Field("filter", "must hold at least one of task_ids, engine, state, status, queue, name, since, until, "+
-			"worker, priority, search, contains, failure")
+			"worker, priority, search, containing, failure")
 	}
 	return f.settle(state, status, failure)
 }
@@ -257,7 +257,7 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 			text(name, rawjson.FormatTime(at))
 		}
 	}
-	text(`"contains":`, f.Contains)
+	text(`"containing":`, f.Containing)
 	text(`"engine":`, f.Engine)
 	if f.Failure != uuid.Nil {
 		text(`"failure":`, f.Failure.String())

@@ -44,17 +44,17 @@ type EventFilter struct {
 
 // Filter narrows a list of tasks. Zero fields do not filter.
 type Filter struct {
-	ID       uuid.UUID // this task alone
-	State    string    // or Lost
-	Priority string
-	Name     string
-	Search   string // part of the name or of the task id, ASCII letters without regard to case
-	Contains string // the same for arguments and result, as JSON text
-	Queue    string
-	Worker   string
-	Failure  uuid.UUID // it failed in this group of failures, and is failed still
-	Since    time.Time // row created at or after
-	Until    time.Time // row created before
+	ID         uuid.UUID // this task alone
+	State      string    // or Lost
+	Priority   string
+	Name       string
+	Search     string // part of the name or of the task id, ASCII letters without regard to case
+	Containing string // the same for arguments and result, as JSON text
+	Queue      string
+	Worker     string
+	Failure    uuid.UUID // it failed in this group of failures, and is failed still
+	Since      time.Time // row created at or after
+	Until      time.Time // row created before
 }
 
 func (f *Filter) check() error {

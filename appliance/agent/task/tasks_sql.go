@@ -159,12 +159,12 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 			q.And(`(`+part+`)`, like, like)
 		}
 	}
-	if f.Contains != "" {
+	if f.Containing != "" {
 		var conds []string
 		var likes []any
-		for _, text := range jsonSpellings(f.Contains) {
+		for _, text := range jsonSpellings(f.Containing) {
 			like := "%" + likeEscaper.Replace(text) + "%"
-			conds, likes = append(conds, sqlContains), append(likes, like, like, like)
+			conds, likes = append(conds, sqlContaining), append(likes, like, like, like)
 		}
 		q.And(`(`+strings.Join(conds, " OR ")+`)`, likes...)
 	}
@@ -176,7 +176,7 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 	}
 }
 
-const sqlContains = `t.args LIKE ? ESCAPE '\' OR t.kwargs LIKE ? ESCAPE '\' OR t.result LIKE ? ESCAPE '\'`
+const sqlContaining = `t.args LIKE ? ESCAPE '\' OR t.kwargs LIKE ? ESCAPE '\' OR t.result LIKE ? ESCAPE '\'`
 
 var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
 

@@ -146,7 +146,7 @@ type BulkRetryFilter struct {
 	Worker        string    `json:"worker,omitzero" limit:"min=1,max=500"`
 	Priority      string    `json:"priority,omitzero" limit:"enum=critical|high|normal|low"`
 	Search        string    `json:"search,omitzero" limit:"min=1,max=500" doc:"Part of the name or task id"`
-	Contains      string    `json:"contains,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
+	Containing    string    `json:"containing,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
 	Failure       UUID      `json:"failure,omitzero" doc:"Id of a failure group"`
 	UpdatedBefore Timestamp `json:"updated_before,omitzero" doc:"Set to the time of a dry run to skip tasks that have failed since"`
 }

@@ -47,16 +47,16 @@ type ExportQuery struct {
 
 // TaskFilter selects tasks (agents H.5).
 type TaskFilter struct {
-	State    string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|lost" doc:"lost selects the started tasks that have lost_at"`
-	Priority string    `json:"priority" check:"enum=critical|high|normal|low"`
-	Name     string    `json:"name" check:"min=1,max=500"`
-	Search   string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
-	Contains string    `json:"contains" check:"min=1,max=500" doc:"Part of the arguments or result"`
-	Queue    string    `json:"queue" check:"min=1,max=200"`
-	Worker   string    `json:"worker" check:"min=1,max=200"`
-	Since    Timestamp `json:"since"`
-	Until    Timestamp `json:"until"`
-	Failure  UUID      `json:"failure" doc:"Id of a failure group"`
+	State      string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|lost" doc:"lost selects the started tasks that have lost_at"`
+	Priority   string    `json:"priority" check:"enum=critical|high|normal|low"`
+	Name       string    `json:"name" check:"min=1,max=500"`
+	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
+	Containing string    `json:"containing" check:"min=1,max=500" doc:"Part of the arguments or result"`
+	Queue      string    `json:"queue" check:"min=1,max=200"`
+	Worker     string    `json:"worker" check:"min=1,max=200"`
+	Since      Timestamp `json:"since"`
+	Until      Timestamp `json:"until"`
+	Failure    UUID      `json:"failure" doc:"Id of a failure group"`
 }
 
 // TaskCountsQuery selects the tasks to count.
