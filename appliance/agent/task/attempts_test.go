@@ -257,3 +257,27 @@ func TestATaskThatRetriesForEverKeepsItsCountAndASmallRow(t *testing.T) {
 	f.want("listed", fmt.Sprint(len(list), list[0].Number, list[len(list)-1].Number), "100 151 250")
 	f.want("row", f.text(`SELECT retry_count || ' ' || (length(history) < 10000) FROM tasks`), "250 1")
 }
+
+// Celery announces no receipt of an expired task. Only its own worker knows its name, and reports that with the end.
+func TestAnyReportNamesATaskWithoutAName(t *testing.T) {
+	t.Parallel()
+	const unnamed, named = `{"task_name":"<unknown:t>","worker":"w"}`, `{"task_name":"job"}`
+	for name, c := range map[string]struct {
+		first, second string
+		delay         time.Duration
+	}{
+		"in a copy of the same second": {unnamed, named, time.Millisecond},
+		"in a later copy":              {unnamed, named, time.Minute},
+		"before a copy without it":     {named, unnamed, time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t)
+			f.clock.Advance(10 * time.Minute)
+			f.send(&reporter{name: "one"}, []string{event("task.revoked", "t", 0, c.first)})
+			f.send(&reporter{name: "other"}, []string{event("task.revoked", "t", c.delay, c.second)})
+			f.want("name", f.text(`SELECT name FROM tasks`), "job")
+			f.want("attempts", f.attempts("t"), "revoked: w revoked")
+		})
+	}
+}

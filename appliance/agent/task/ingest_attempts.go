@@ -75,6 +75,10 @@ func (w *ingest) project(row *taskRow, ev *ingestEvent) {
 		row.task, set = ProjectTask(row.task, ev.task, w.now)
 		row.set |= set
 	}
+	// Also by a copy: a task that expires has no receipt, and only one report of its end has its name.
+	if t := &row.task; isTaskName(ev.task.Name, t.TaskID) && !isTaskName(t.Name, t.TaskID) {
+		t.Name, row.set = ev.task.Name, row.set|FieldReceived|FieldHistory
+	}
 }
 
 // follow takes from the history what the projection cannot know from one event.
