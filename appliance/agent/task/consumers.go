@@ -76,7 +76,7 @@ func surveyQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, unkn
 		return nil, nil, err
 	}
 	// A worker that lists no queues is entered under the empty name: it may consume any queue of its engine.
-	served, left := map[rowKey]bool{}, map[rowKey]time.Time{}
+	served, left := map[rowKey]time.Time{}, map[rowKey]time.Time{} // when the newest worker appeared, and when the last one left
 	for _, w := range workers {
 		if len(w.Queues) == 0 {
 			w.Queues = []string{""}
@@ -84,7 +84,7 @@ func surveyQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, unkn
 		for _, name := range w.Queues {
 			key := rowKey{w.Engine, name}
 			if w.State == "online" || w.reconnecting() {
-				served[key] = true
+				served[key] = later(served[key], w.CreatedAt)
 			} else {
 				left[key] = later(left[key], *cmp.Or(w.OfflineSince, &w.CreatedAt))
 			}
@@ -96,7 +96,11 @@ func surveyQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, unkn
 		if q.PendingCount != nil {
 			wanted = *q.PendingCount > 0
 		}
-		consumed := served[key] || served[anyQueue]
+		consumed := !served[key].IsZero() || !served[anyQueue].IsZero()
+		// Tasks that pile up after the queue's own worker has left weigh more than an older worker that might consume them.
+		if served[key].IsZero() && q.PendingCount != nil && left[key].After(served[anyQueue]) {
+			consumed = false
+		}
 		if q.ConsumerCount != nil { // the broker also sees workers without an agent
 			consumed = *q.ConsumerCount > 0
 		} else if !observed {
@@ -104,7 +108,7 @@ func surveyQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, unkn
 			continue
 		}
 		if wanted && !consumed {
-			lost := later(left[key], left[anyQueue])
+			lost := cmp.Or(left[key], left[anyQueue])
 			found = append(found, UnservedQueue{q, later(lost, q.CreatedAt), !lost.IsZero()})
 		}
 	}

@@ -18,6 +18,7 @@ func TestExplainTaskAndUnservedQueues(t *testing.T) {
 	)
 	const (
 		deep      = `UPDATE queues SET pending_count = 7`
+		ownGone   = `UPDATE workers SET queues = '["mail"]', state = 'offline', offline_since = `
 		agentGone = `UPDATE agents SET state = 'offline', offline_since = 1`
 	)
 	for name, c := range map[string]struct {
@@ -39,6 +40,10 @@ func TestExplainTaskAndUnservedQueues(t *testing.T) {
 			"consumer", "queue mail", true},
 		"nameless workers": {[]string{received, event("task.started", "other", 0, `{"queue":"mail"}`)}, []string{deep}, "backlog", "7 tasks", false},
 		"queues untold":    {[]string{received, worker}, []string{deep}, "backlog", "7 tasks", false},
+		"own worker gone, beside one without an agent": {[]string{received, worker, event("task.started", "third", 0, `{"worker":"plain"}`)},
+			[]string{deep, ownGone + `created_at + 1 WHERE name = 'w'`}, "backlog", "7 tasks", true},
+		"own worker gone, and a new one has no queues yet": {[]string{received, worker, event("task.started", "third", 0, `{"worker":"new"}`)},
+			[]string{deep, ownGone + `created_at - 1 WHERE name = 'w'`}, "backlog", "7 tasks", false},
 		"busy": {[]string{received, worker}, []string{`UPDATE workers SET queues = '["mail"]', concurrency = 2, active_tasks = 2`},
 			"backlog", "was busy", false},
 		"broker down": {[]string{received, worker}, []string{`INSERT INTO broker_reports SELECT agent_no, 'celery', '', 'is down', 1, 1, 0 FROM agents`,
