@@ -69,7 +69,7 @@ func newTasksListCommand(opts *options) *cobra.Command {
 		Use:   "list",
 		Short: "List tasks, newest or slowest first",
 		Example: `  signalbox tasks list --state failure --since 1h
-  signalbox tasks list --containing ada@example.com
+  signalbox tasks list --containing order-4711
   signalbox tasks list --sort slowest --since 6h
   signalbox tasks list --queue mail --limit 500 --json`,
 		RunE: runList(opts, listing[shape.Task]{

@@ -43,14 +43,14 @@ func (v *visit) projectHealth(p shape.ProjectSummary) projectHealth {
 
 // queuesCard never shows an unknown depth as an empty queue.
 func queuesCard(q shape.QueueSummary) nowCard {
-	c := nowCard{ID: "queues", Label: "Queues", Value: number(q.Waiting) + " waiting", Meaning: "in " + count(q.Total, "queue")}
+	c := nowCard{ID: "queues", Label: "Queues", Value: number(q.Waiting) + " waiting", Meaning: "across " + count(q.Total, "queue")}
 	switch {
 	case q.Total == 0:
 		c.Value, c.Meaning = absent, "none seen yet"
 	case q.WithDepth == 0:
 		c.Value, c.Meaning = count(q.Total, "queue"), "depth unknown"
 	case q.WithDepth < q.Total:
-		c.Meaning = "in " + count(q.WithDepth, "queue") + ", " + number(q.Total-q.WithDepth) + " unknown"
+		c.Meaning = "across " + count(q.WithDepth, "queue") + ", " + number(q.Total-q.WithDepth) + " unknown"
 	}
 	if q.Unserved != nil && *q.Unserved > 0 {
 		c.Alarm = number(q.Unserved) + " without a worker"

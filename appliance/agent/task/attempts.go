@@ -124,23 +124,24 @@ func (h *history) attempts() []Attempt {
 	}
 	list := make([]Attempt, len(pairs))
 	for i, p := range pairs {
-		list[i] = attemptOf(h.dropped.ends+i+1, p.start, p.end)
+		list[i] = h.attemptOf(h.dropped.ends+i+1, p.start, p.end)
 	}
 	return list
 }
 
-func attemptOf(number int, start, end *step) Attempt {
+func (h *history) attemptOf(number int, start, end *step) Attempt {
 	a := Attempt{Number: number, State: Started}
 	date := func(r *report) *time.Time { return new(time.UnixMicro(r.at).UTC()) }
 	if start != nil {
-		a.Worker, a.StartedAt = start.worker, date(&start.reports[0])
+		a.Worker, a.StartedAt = start.worker, date(h.dating(start))
 	}
 	if end == nil {
 		return a
 	}
-	a.Worker, a.State, a.FinishedAt = cmp.Or(end.worker, a.Worker), taskStateOf(stepEvents[end.kind-1]), date(&end.reports[0])
+	ended := h.dating(end)
+	a.Worker, a.State, a.FinishedAt = cmp.Or(end.worker, a.Worker), taskStateOf(stepEvents[end.kind-1]), date(ended)
 	if start != nil { // both times from one clock, where that is possible
-		a.StartedAt = date(cmp.Or(start.reportOf(end.reports[0].process), &start.reports[0]))
+		a.StartedAt = date(cmp.Or(start.reportOf(ended.process), h.dating(start)))
 	}
 	if end.runtimeMS >= 0 {
 		a.RuntimeMS = &end.runtimeMS

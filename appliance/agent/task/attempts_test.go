@@ -281,3 +281,24 @@ func TestAnyReportNamesATaskWithoutAName(t *testing.T) {
 		})
 	}
 }
+
+func TestWrongClockMisdatesNoOtherWorkersTask(t *testing.T) {
+	t.Parallel()
+	for _, skew := range []time.Duration{-30 * time.Second, 30 * time.Second} {
+		f, owner, other := newFleet(t), &reporter{name: "owner"}, &reporter{name: "other", skew: skew}
+		f.clock.Advance(time.Minute)
+		owner.hear("received", "t", "owner", time.Second)
+		for i, want := range []string{"2", "2 3"} {
+			for _, p := range []*reporter{other, owner} {
+				p.hear([]string{"started", "failed"}[i], "t", "owner", time.Duration(2+i)*time.Second)
+				f.send(p, p.buffer)
+				p.buffer = nil
+			}
+			got := f.text(`SELECT concat_ws(' ', (started_at - ?1) / 1000000, (finished_at - ?1) / 1000000) FROM tasks`, ingestStart.UnixMicro())
+			a := testkit.Must(f.records.RelatedTo(t.Context(), 1, "celery", "t")).Attempts.List[0]
+			if got != want || a.StartedAt.Sub(ingestStart) != 2*time.Second || i == 1 && a.FinishedAt.Sub(ingestStart) != 3*time.Second {
+				t.Errorf("skew %v: the task's seconds are %s, want %s; its attempt is %v to %v", skew, got, want, a.StartedAt, a.FinishedAt)
+			}
+		}
+	}
+}

@@ -137,6 +137,16 @@ func (h *history) last(fits func(*step) bool) *step {
 	return nil
 }
 
+// dating is the report that gives a step its time: that of the last worker to take the task, if it has made one. Otherwise one worker
+// with a wrong clock would misdate the tasks of all others.
+func (h *history) dating(s *step) *report {
+	owner := h.last(func(r *step) bool { return r.kind == stepReceived && s.reportOf(r.reports[0].process) != nil })
+	if owner == nil {
+		return &s.reports[0]
+	}
+	return s.reportOf(owner.reports[0].process)
+}
+
 // knows reports whether the event is a replay.
 func (h *history) knows(event uint32) bool {
 	return h.last(func(s *step) bool {

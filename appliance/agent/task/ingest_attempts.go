@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -89,21 +90,42 @@ func (row *taskRow) follow(e effect, ev *ingestEvent) {
 		if e.located && s == start {
 			t.WorkerName, row.set = &ev.wrk, row.set|FieldStarted
 		}
+		if r := h.dating(s); r.process == ev.sighting.process {
+			row.redate(s, r, start)
+		}
 		return
 	}
 	if hasCopies(t.Engine) {
 		if ev.task.Order = Outdated; h.isCurrent(s) {
 			ev.task.Order = Current
 		}
-		// The start as this process dated it, so that the difference to the end is the run time.
-		if s.kind.terminal() && start != nil {
-			if own := start.reportOf(ev.sighting.process); own != nil && own != &start.reports[0] {
-				t.StartedAt, row.set = new(time.UnixMicro(own.at).UTC()), row.set|FieldStarted
-			}
+		if s.kind.terminal() {
+			row.dateStart(start, ev.sighting.process)
 		}
 	}
 	if s.kind.ends() {
 		s.pending, s.runtimeMS = ev, runtimeMS(t, ev)
+	}
+}
+
+// redate gives the task the time of a copy, if the step is its last start or end.
+func (row *taskRow) redate(s *step, r *report, start *step) {
+	t := &row.task
+	if s.kind.terminal() && t.FinishedAt != nil && slices.ContainsFunc(s.reports, func(o report) bool { return o.at == t.FinishedAt.UnixMicro() }) {
+		t.FinishedAt, row.set = new(time.UnixMicro(r.at).UTC()), row.set|FieldFinished
+		row.dateStart(start, r.process)
+	} else if s == start && !Terminal(t.State) {
+		row.dateStart(start, r.process)
+	}
+}
+
+// dateStart takes the start's time from the process that dates the end, so that their difference is the run time.
+func (row *taskRow) dateStart(start *step, process uint32) {
+	if start == nil {
+		return
+	}
+	if own, t := start.reportOf(process), &row.task; own != nil && (t.StartedAt == nil || t.StartedAt.UnixMicro() != own.at) {
+		t.StartedAt, row.set = new(time.UnixMicro(own.at).UTC()), row.set|FieldStarted
 	}
 }
 
