@@ -168,7 +168,7 @@ func (o *options) showCommand(ctx context.Context, s *scope, c record[shape.Comm
 		[2]string{"issued", o.out.when(&v.IssuedAt)}, [2]string{"dispatched", o.out.when(v.DispatchedAt)},
 		[2]string{"completed", o.out.when(v.CompletedAt)}, [2]string{"times out", timeoutText(o, v)},
 		[2]string{"payload", string(v.Payload)}, [2]string{"result", jsonText(v.Result)}, [2]string{"error", text(v.Error)},
-		[2]string{"rule", text(v.RuleName)}, [2]string{"caveat", v.Caveat})
+		[2]string{"rule", text(v.RuleName)}, [2]string{"caveat", v.Caveat}, [2]string{"warning", v.Warning})
 }
 
 // timeoutText is shown only while the deadline still matters.

@@ -39,6 +39,8 @@ func TestNoListIsCutInSilence(t *testing.T) {
 		SELECT unhex(printf('%08x%024x', i, 0)), 1, 'job ' || i, '{}', 90, ?1, ?1 FROM n`, now)
 	s.Write(upTo(21)+`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at)
 		SELECT randomblob(16), randomblob(16), schedule_no, project_no, 'trigger', 'delivered', ?1, ?1 FROM n, schedules`, now)
+	s.Write(upTo(1000)+`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at, acked_at, finished_at)
+		SELECT randomblob(16), randomblob(16), schedule_no, project_no, 'trigger', 'acked_success', ?1, ?1, ?1, ?1 FROM n, schedules`, now+1)
 	s.Restart()
 
 	for _, c := range []struct {

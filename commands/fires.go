@@ -66,7 +66,7 @@ func newFiresListCommand(opts *options) *cobra.Command {
 			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR", "OUTCOME"},
 			row: func(r shape.Fire) []string {
 				return []string{shortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.out.when(&r.ScheduledFor),
-					dash(latencyText(r.LatencyMS)), dash(truncate.FitRunes(text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)), dash(text(r.TaskState))}
+					dash(latencyText(r.LatencyMS)), dash(truncate.FitRunes(text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)), dash(runOutcome(r.TaskState, r.TaskLost))}
 			},
 		}),
 	}
@@ -120,7 +120,7 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 				[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
 				[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
 				[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
-				[2]string{"command", text(v.CommandID)}, [2]string{"task", text(v.TaskID)}, [2]string{"outcome", text(v.TaskState)},
+				[2]string{"command", text(v.CommandID)}, [2]string{"task", text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
 				[2]string{"error", strings.TrimSpace(text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(text(v.ErrorCode)))})
 		},
 	}
@@ -225,4 +225,12 @@ what its buffered runs are waiting for.`,
 			return nil
 		},
 	}
+}
+
+// runOutcome is the state of a scheduled run's task, as the list of tasks writes it.
+func runOutcome(state *string, lost bool) string {
+	if lost {
+		return text(state) + " (lost)"
+	}
+	return text(state)
 }

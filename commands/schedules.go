@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -67,7 +70,7 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 			row: func(v shape.Schedule) []string {
 				return []string{v.Name, scheduleState(&v), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
 					opts.out.when(cmp.Or(v.NextRunAt, v.ExpectedBy)), opts.out.when(v.LastRunAt), itoa(v.SkippedSlots24h), shortID(v.ID),
-					dash(text(v.LastTaskState)), v.Scheduler}
+					dash(runOutcome(v.LastTaskState, v.LastTaskLost)), v.Scheduler}
 			},
 		}),
 	}
@@ -132,23 +135,24 @@ func newSchedulesShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-// lookedFires is how many of the newest fires are searched for those that have not ended.
-const lookedFires = 1000
-
 // openFires are the fires that have not ended, newest first.
 func (s *scope) openFires(ctx context.Context, id string) ([]record[shape.Fire], error) {
-	var all []record[shape.Fire]
-	if err := s.get(ctx, s.path("schedules", id, "fires"), bind.Values(shape.ScheduleFiresQuery{Limit: lookedFires}), &all); err != nil {
-		return nil, err
-	}
 	open := []record[shape.Fire]{}
-	for _, f := range all {
-		switch f.V.Status {
-		case "acked_success", "acked_failed", "failed", "buffer_expired":
-		default:
-			open = append(open, f)
+	at := map[string]int{} // a fire that moves on between two requests is in both responses
+	for _, status := range slices.DeleteFunc(slices.Clone(fire.Statuses()), fire.Status.Finished) {
+		fires, _, err := list[shape.Fire](ctx, s, s.path("fires"), bind.Values(shape.FiresQuery{ScheduleID: shape.UUID(id), Status: string(status)}), math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range fires {
+			if i, seen := at[f.V.ID]; seen {
+				open[i] = f
+			} else {
+				at[f.V.ID], open = len(open), append(open, f)
+			}
 		}
 	}
+	slices.SortStableFunc(open, func(a, b record[shape.Fire]) int { return b.V.FiredAt.Std().Compare(a.V.FiredAt.Std()) })
 	return open, nil
 }
 
@@ -174,7 +178,7 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 		[2]string{"reported by agent", text(v.ReportedBy)},
 		[2]string{"external id", text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", text(v.SourceHash)},
 		[2]string{"next run", o.out.when(v.NextRunAt)}, [2]string{"expected by", expected}, [2]string{"last run", o.out.when(v.LastRunAt)},
-		[2]string{"outcome", text(v.LastTaskState)}, [2]string{"runs", itoa(v.TotalRuns)},
+		[2]string{"outcome", runOutcome(v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
 		[2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"updated", o.out.when(&v.UpdatedAt)}); err != nil {
 		return err

@@ -115,9 +115,6 @@ func (o *options) showTask(t shape.Task, related shape.TaskRelated, events []rec
 		runtime = itoa(*t.RuntimeMS) + " ms"
 	}
 	state, tags, retryOf := taskState(t), "", ""
-	if related.Expired != nil && *related.Expired {
-		state += " (expired)"
-	}
 	if text := jsonText(t.Tags); text != "[]" {
 		tags = text
 	}

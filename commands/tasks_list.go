@@ -100,6 +100,8 @@ func taskState(t shape.Task) string {
 	switch {
 	case t.LostAt != nil:
 		return t.State + " (lost)"
+	case t.Expired:
+		return t.State + " (expired)"
 	case t.WorkerOffline:
 		return t.State + " (worker offline)"
 	}
@@ -212,7 +214,7 @@ func newTasksExportCommand(opts *options) *cobra.Command {
 	f.add(cmd)
 	f.addSort(cmd)
 	cmd.Flags().Var(&oneOf{into: &export.Format, words: []string{"csv", "json", "xlsx"}}, "format", "csv, json or xlsx")
-	cmd.Flags().StringVar(&export.Fields, "fields", "", "columns, separated by commas (default: all but lost_at, lost_reason and worker_offline)")
+	cmd.Flags().StringVar(&export.Fields, "fields", "", "columns, separated by commas (default: all but lost_at, lost_reason, worker_offline and expired)")
 	cmd.Flags().BoolVar(&export.BOM, "bom", false, "begin a CSV file with a byte order mark, which Excel needs to read UTF-8")
 	return cmd
 }

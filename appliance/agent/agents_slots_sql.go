@@ -9,12 +9,12 @@ import (
 )
 
 const selectSlots = `SELECT w.id, a.id, p.id, nullif(w.worker_id, ''), w.role, w.framework, w.pid, w.started_at, w.state,
-	w.last_seen_at, w.last_connect_at, w.created_at, w.updated_at
+	w.last_seen_at, w.last_connect_at, w.created_at, w.updated_at, w.agent_worker_no
 	FROM agent_workers w JOIN agents a ON a.agent_no = w.agent_no JOIN projects p ON p.project_no = a.project_no`
 
 // agentSlots returns the worker slots of one agent, or of every live agent of the project when agentNo is 0: at most
 // limit of them, those online first and then the latest connected.
-func agentSlots(tx store.Reader, projectNo, agentNo int64, limit int) ([]AgentWorker, error) {
+func agentSlots(tx store.Reader, projectNo, agentNo int64, after SlotKey, limit int) ([]AgentWorker, error) {
 	query, key := selectSlots+` WHERE a.project_no = ? AND a.revoked_at IS NULL`, projectNo
 	if agentNo != 0 {
 		query, key = selectSlots+` WHERE w.agent_no = ?`, agentNo
@@ -22,12 +22,14 @@ func agentSlots(tx store.Reader, projectNo, agentNo int64, limit int) ([]AgentWo
 	return store.List(tx, func(row *store.Row) (w AgentWorker, err error) {
 		var started time.Time
 		if err := row.Scan(&w.ID, &w.AgentID, &w.ProjectID, &w.WorkerID, &w.Role, &w.Framework, &w.PID, &started,
-			&w.State, &w.LastSeenAt, &w.LastConnectAt, &w.CreatedAt, &w.UpdatedAt); err != nil {
+			&w.State, &w.LastSeenAt, &w.LastConnectAt, &w.CreatedAt, &w.UpdatedAt, &w.no); err != nil {
 			return w, err
 		}
 		w.StartedAt = store.TimeOrNil(started)
 		return w, nil
-	}, query+` ORDER BY w.state = 'online' DESC, w.last_connect_at DESC, w.agent_worker_no DESC LIMIT ?`, key, limit)
+	}, query+` AND (? OR (w.state = 'online', w.last_connect_at, w.agent_worker_no) < (?, ?, ?))
+		ORDER BY w.state = 'online' DESC, w.last_connect_at DESC, w.agent_worker_no DESC LIMIT ?`,
+		key, after.No == 0, after.Online, after.ConnectedAt, after.No, limit)
 }
 
 // SetSlotOnline inserts or updates the worker slot of a hello. id is used when the slot is new.

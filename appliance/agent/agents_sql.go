@@ -187,23 +187,9 @@ func RevokeAgent(tx *store.Tx, agentNo int64) (bool, error) {
 
 // setAgentOnline stores a hello of a live agent of an active project and reports whether there is one.
 func setAgentOnline(tx *store.Tx, agentNo int64, h Hello) (bool, error) {
-	engines, err := access.JSONList(h.Engines)
-	if err != nil {
-		return false, err
-	}
-	schedulers, err := access.JSONList(h.Schedulers)
-	if err != nil {
-		return false, err
-	}
 	features, err := access.JSONList(h.RuntimeFeatures)
 	if err != nil {
 		return false, err
-	}
-	caps := "{}"
-	if h.Capabilities != nil {
-		if caps, err = store.JSONText(h.Capabilities); err != nil {
-			return false, err
-		}
 	}
 	host := "{}"
 	if len(h.Host) > 0 {
@@ -211,10 +197,32 @@ func setAgentOnline(tx *store.Tx, agentNo int64, h Hello) (bool, error) {
 	}
 	now := tx.Now()
 	res, err := tx.Exec(`UPDATE agents SET state = 'online', offline_since = NULL, last_connect_at = ?, last_seen_at = ?,
-		protocol_version = ?, framework_adapter = ?, engine_adapters = ?, scheduler_adapters = ?, capabilities = ?,
-		host = ?, agent_version = ?, runtime_features = ?, updated_at = ? WHERE agent_no = ?`+inActiveProject,
-		now, now, h.ProtocolVersion, h.Framework, engines, schedulers, caps, host, h.AgentVersion, features, now, agentNo)
-	return res.RowsAffected() > 0, err
+		protocol_version = ?, framework_adapter = ?, host = ?, agent_version = ?, runtime_features = ?, updated_at = ?
+		WHERE agent_no = ?`+inActiveProject, now, now, h.ProtocolVersion, h.Framework, host, h.AgentVersion, features, now, agentNo)
+	if err != nil || res.RowsAffected() == 0 {
+		return false, err
+	}
+	return true, setInventory(tx, agentNo, Inventory{h.Engines, h.Schedulers, h.Capabilities})
+}
+
+func setInventory(tx *store.Tx, agentNo int64, i Inventory) error {
+	engines, err := access.JSONList(i.Engines)
+	if err != nil {
+		return err
+	}
+	schedulers, err := access.JSONList(i.Schedulers)
+	if err != nil {
+		return err
+	}
+	caps := "{}"
+	if i.Capabilities != nil {
+		if caps, err = store.JSONText(i.Capabilities); err != nil {
+			return err
+		}
+	}
+	_, err = tx.Exec(`UPDATE agents SET engine_adapters = ?, scheduler_adapters = ?, capabilities = ?, updated_at = ? WHERE agent_no = ?`,
+		engines, schedulers, caps, tx.Now(), agentNo)
+	return err
 }
 
 // setAgentOffline ends an agent's presence unless its last connection is another than that of connectedAt.
@@ -259,11 +267,11 @@ func setSilentOffline(tx *store.Tx, before time.Time, limit int) (int, error) {
 	return int(res.RowsAffected()), err
 }
 
-// agentLosses returns what the agent says it lost, the most recently changed first.
 func agentLosses(tx store.Reader, agentNo int64, limit int) ([]AgentLoss, error) {
 	return store.All(tx, func(row *store.Row) (l AgentLoss, err error) {
-		err = row.Scan(&l.BufferID, &l.RuntimeID, &l.FirstAt, &l.UpdatedAt, &l.Payload)
+		err = row.Scan(&l.BufferID, &l.RuntimeID, &l.FirstAt, &l.UpdatedAt, &l.Payload, &l.Any)
 		return l, err
-	}, `SELECT buffer_id, runtime_id, first_at, updated_at, payload FROM telemetry_losses WHERE agent_no = ?
-		ORDER BY updated_at DESC LIMIT ?`, agentNo, limit)
+	}, `SELECT buffer_id, runtime_id, first_at, updated_at, payload,
+		EXISTS (SELECT 1 FROM json_tree(payload) WHERE type = 'integer' AND atom > 0) AS lost FROM telemetry_losses WHERE agent_no = ?
+		ORDER BY lost DESC, updated_at DESC LIMIT ?`, agentNo, limit)
 }

@@ -27,6 +27,7 @@ type AgentLoss struct {
 	BufferID, RuntimeID string
 	FirstAt, UpdatedAt  time.Time
 	Payload             []byte // JSON object of the figures
+	Any                 bool   // a figure is above zero
 }
 
 // AgentSample is one stored agent_status frame (agents D.3).

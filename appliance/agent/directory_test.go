@@ -253,7 +253,7 @@ func TestMintAndRevoke(t *testing.T) {
 	if a := b.agent(p); a.State != agent.Offline || a.RevokedAt == nil {
 		t.Errorf("revoked %+v", a)
 	}
-	slots, err := b.AgentWorkers(ctx, b.shop.No, m.Agent.ID)
+	slots, err := b.AgentWorkers(ctx, b.shop.No, m.Agent.ID, agent.SlotKey{}, 100)
 	if err != nil || len(slots) != 1 || slots[0].State != agent.Offline {
 		t.Errorf("slots %+v, %v", slots, err)
 	}

@@ -121,4 +121,17 @@ type AgentWorker struct {
 	LastConnectAt time.Time
 	CreatedAt     time.Time
 	UpdatedAt     time.Time
+	no            int64
+}
+
+// SlotKey is the position of a slot in a list. The zero value is the beginning.
+type SlotKey struct {
+	Online      bool
+	ConnectedAt int64 // Unix microseconds
+	No          int64
+}
+
+// Key is the slot's position.
+func (w *AgentWorker) Key() SlotKey {
+	return SlotKey{w.State == Online, w.LastConnectAt.UnixMicro(), w.no}
 }

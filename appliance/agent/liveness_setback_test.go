@@ -65,7 +65,7 @@ func TestSocketThatEndsAfterTheClockWasSetBack(t *testing.T) {
 	if err := b.WorkerOffline(ctx, p, true, old, agent.EndConnectionLost); err != nil {
 		t.Fatal(err)
 	}
-	slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID)
+	slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID, agent.SlotKey{}, 100)
 	if err != nil || len(slots) != 1 || slots[0].State != agent.Online || b.agent(p).State != agent.Online {
 		t.Fatalf("the newer connection was ended: %+v, %v", slots, err)
 	}

@@ -38,7 +38,7 @@ func TestHelloStoresInventoryAndSlot(t *testing.T) {
 		!a.LastSeenAt.Equal(at) || !a.LastConnectAt.Equal(at) || !at.Equal(dirStart.Add(time.Minute)) {
 		t.Errorf("agent %+v at %s", a, at)
 	}
-	slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID)
+	slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID, agent.SlotKey{}, 100)
 	if err != nil || len(slots) != 1 {
 		t.Fatalf("%d slots, %v", len(slots), err)
 	}
@@ -55,7 +55,7 @@ func TestHelloStoresInventoryAndSlot(t *testing.T) {
 		len(a.RuntimeFeatures) != 0 || !a.ReportedInventory() {
 		t.Errorf("agent %+v", a)
 	}
-	slots, err = b.AgentWorkers(ctx, b.shop.No, uuid.Nil) // of the whole project
+	slots, err = b.AgentWorkers(ctx, b.shop.No, uuid.Nil, agent.SlotKey{}, 100) // of the whole project
 	if err != nil || len(slots) != 2 || slots[0].WorkerID != nil || slots[0].Role != nil || slots[0].StartedAt != nil ||
 		slots[1].ID != w.ID {
 		t.Errorf("slots %+v, %v", slots, err)
@@ -98,7 +98,7 @@ func TestWorkerOffline(t *testing.T) {
 			if got := b.agent(p).State; got != tc.agent {
 				t.Errorf("agent %s", got)
 			}
-			slots, err := b.AgentWorkers(t.Context(), b.shop.No, p.AgentID)
+			slots, err := b.AgentWorkers(t.Context(), b.shop.No, p.AgentID, agent.SlotKey{}, 100)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -253,7 +253,7 @@ func TestSlotsAreResetAndPruned(t *testing.T) {
 	if n, err := b.PruneWorkers(ctx); n != 1 || err != nil {
 		t.Fatalf("%d, %v", n, err)
 	}
-	if slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID); err != nil || len(slots) != 1 || *slots[0].WorkerID != "w2" {
+	if slots, err := b.AgentWorkers(ctx, b.shop.No, p.AgentID, agent.SlotKey{}, 100); err != nil || len(slots) != 1 || *slots[0].WorkerID != "w2" {
 		t.Errorf("%+v, %v", slots, err)
 	}
 }

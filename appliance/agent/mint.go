@@ -142,12 +142,9 @@ func (d *Directory) CountAgents(ctx context.Context) (AgentCounts, error) {
 	return c, err
 }
 
-// maxSlots bounds one list of worker slots. An agent has at most 64 connected ones; the rest are old.
-const maxSlots = 1000
-
-// AgentWorkers returns the worker slots of one agent, or of all live agents of the project for uuid.Nil, the latest
-// connected first and at most 1,000 (agents B.5).
-func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentWorker, error) {
+// AgentWorkers returns a page of the worker slots of one agent, or of all live agents of the project for uuid.Nil: those online
+// first, then the latest connected (agents B.5).
+func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.UUID, after SlotKey, limit int) ([]AgentWorker, error) {
 	var out []AgentWorker
 	err := d.st.View(ctx, func(tx store.Reader) error {
 		var no int64
@@ -159,7 +156,7 @@ func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.U
 			no = a.No
 		}
 		var err error
-		out, err = agentSlots(tx, projectNo, no, maxSlots)
+		out, err = agentSlots(tx, projectNo, no, after, limit)
 		return err
 	})
 	return out, err
@@ -188,12 +185,10 @@ func ofAgent[T any](ctx context.Context, d *Directory, projectNo int64, id uuid.
 	return out, err
 }
 
-// maxLosses bounds AgentLosses: an agent has a buffer a process, and each run of it figures of its own.
-const maxLosses = 100
-
-// AgentLosses returns what the agent says it lost, the most recently changed first.
-func (d *Directory) AgentLosses(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentLoss, error) {
+// AgentLosses returns what the agent says it lost, the most recently changed first. Every run of a process reports figures, so
+// those that are all zero come last.
+func (d *Directory) AgentLosses(ctx context.Context, projectNo int64, id uuid.UUID, limit int) ([]AgentLoss, error) {
 	return ofAgent(ctx, d, projectNo, id, func(tx store.Reader, agentNo int64) ([]AgentLoss, error) {
-		return agentLosses(tx, agentNo, maxLosses)
+		return agentLosses(tx, agentNo, limit)
 	})
 }

@@ -120,14 +120,16 @@ func TestRetryGoesToASessionThatStatesTheContract(t *testing.T) {
 	if got := command(t, able); got.ID != retry.ID {
 		t.Errorf("got %s", got.Action)
 	}
-	// The session without the contract is the newest again, and its hello says what the agent reports.
+	// A session without the contract is the newest again.
 	again := dial(t, s.With(m, func(c *agentclient.Config) {
 		c.WorkerID, c.Engines = "w3", []string{"celery"}
 		c.Capabilities = map[string][]string{"celery": {"retry_task", "cancel_task"}}
 	}))
 	settle(t, again)
-	if status, body := s.Admin("POST", "/projects/default/commands/retry-task", withAgent(m, retryFields("celery"))); status != 422 {
-		t.Errorf("answered %d %s", status, body)
+	next := retryFields("celery")
+	next["task_id"] = "t-2"
+	if issued, got := s.Issue(m, "retry-task", next), command(t, able); got.ID != issued.ID {
+		t.Errorf("got %s", got.Action)
 	}
 	cancelled := s.Issue(m, "cancel-task", cancelFields("t"))
 	if got := command(t, again); got.ID != cancelled.ID {

@@ -22,7 +22,10 @@ func TestHelloOfADepartedProcessKeepsNoCommandFromTheWorker(t *testing.T) {
 	const path = "/projects/default/commands/rate-limit"
 	body := map[string]any{"agent_id": one.ID, "task_name": "mail", "rate": "1/m"}
 	send(t, script, batchID(), []byte(`{"events":[]}`))
-	s.Do("POST", path, body, http.StatusUnprocessableEntity, nil) // the script would get it
+	s.Do("POST", path, body, http.StatusAccepted, nil)
+	if c := command(t, worker); c.Action != "rate_limit" {
+		t.Errorf("beside the script, the worker got %s", c.Action)
+	}
 
 	script.Abort()
 	s.Eventually("the script to be gone", func() bool { return s.Count(`SELECT count(*) FROM agent_workers WHERE state = 'online'`) == 1 })

@@ -34,7 +34,7 @@ func TestInteropWorkerLiveness(t *testing.T) {
 	r.startRedis()
 	r.startWorker()
 	r.awaitOnline()
-	r.submitWork("rq", "first", "--queue interop") // the RQ worker's only job, which gives it a name
+	r.submitWork("rq", "first", "--queue interop") // a job gives the RQ worker its name
 	celery := map[string]*daemon{}
 	for name, queue := range map[string]string{"killed": "alone", "paused": "shared", "stopped": "shared", "survivor": "shared"} {
 		celery[name] = r.startDaemon(name, filepath.Join(filepath.Dir(r.tools.python), "celery"), r.agentEnv(r.agent, name),
@@ -59,6 +59,7 @@ func TestInteropWorkerLiveness(t *testing.T) {
 	}
 	r.startDriver()
 	await("each worker has its connection", "online online online online online")
+	r.submitWork("rq", "second", "--queue interop") // although Celery workers have connected since
 	r.says(commands.ExitOK, `"code":"early_ack"`, "workers show survivor@vm")
 	r.says(commands.ExitOK, `"app.add"`, "workers show survivor@vm")
 

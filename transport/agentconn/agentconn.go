@@ -25,6 +25,8 @@ type Directory interface {
 	// MarkOnline stores a hello: agent online, inventory, worker slot online, in one commit, and returns the connect time
 	// it wrote. Unauthenticated when the agent was revoked meanwhile.
 	MarkOnline(ctx context.Context, p agent.Peer, h agent.Hello) (connectedAt time.Time, err error)
+	// SyncInventory stores what the agent's connections offer; connected reports false when there is none.
+	SyncInventory(ctx context.Context, p agent.Peer, connected func() (agent.Inventory, bool)) error
 	// CheckAlive returns Unauthenticated for a revoked agent and ProjectInactive for an archived project.
 	CheckAlive(ctx context.Context, agentNo int64) error
 	// WorkerOffline ends a worker slot; last says that the agent has no session left.

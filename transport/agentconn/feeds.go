@@ -166,8 +166,8 @@ func (a *feed) pause(d time.Duration) bool {
 	}
 }
 
-// look offers what waits to the sessions, the newest first; an older one gets only the retries whose contract it states
-// and no newer one does. A session that is closing takes nothing: the next newest stands in for it. It returns the
+// look offers what waits to the sessions, the newest first; an older one gets only the commands that it can carry out
+// and no newer one can. A session that is closing takes nothing: the next newest stands in for it. It returns the
 // pause before another look when one is due without a hint, else 0.
 func (a *feed) look() (retry time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
@@ -182,18 +182,20 @@ func (a *feed) look() (retry time.Duration) {
 	}
 	proofs := a.proofs.Load()
 	outranked := func() bool { return a.proofs.Load() != proofs }
-	var served *wsConn          // the first
-	stated := map[string]bool{} // engines whose contract a served session states
+	var served *wsConn             // the first
+	stated := map[string]bool{}    // engines whose contract a served session states
+	met := map[command.Need]bool{} // by a served session
 	for _, c := range a.feeds.ws.slots.newestFirst(a.id) {
 		news := slices.DeleteFunc(slices.Clone(c.retryEngines), func(engine string) bool { return stated[engine] })
-		if served != nil && len(news) == 0 || c.closing() {
+		needs := slices.DeleteFunc(slices.Clone(c.serves), func(n command.Need) bool { return met[n] })
+		if served != nil && len(news)+len(needs) == 0 || c.closing() {
 			continue
 		}
 		if !c.proven.Load() { // its proof kicks this feed again
 			a.expel()
 			continue
 		}
-		welcome, err := a.offer(ctx, c, command.ClaimRequest{Limit: claimBatch, RetryEngines: news, OnlyRetries: served != nil, Outranked: outranked})
+		welcome, err := a.offer(ctx, c, command.ClaimRequest{Limit: claimBatch, RetryEngines: news, Serves: needs, Outranked: outranked})
 		switch {
 		case errors.Is(err, errBacklog):
 			return backlogRetry
@@ -215,10 +217,13 @@ func (a *feed) look() (retry time.Duration) {
 		for _, engine := range c.retryEngines {
 			stated[engine] = true
 		}
+		for _, n := range needs {
+			met[n] = true
+		}
 	}
 	if served != nil {
 		a.parked, a.unpark = served, a.feeds.ws.commands.Park(served.peer,
-			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Stop: served.session.Context().Done(), Outranked: outranked})
+			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Serves: served.serves, Stop: served.session.Context().Done(), Outranked: outranked})
 	}
 	return 0
 }

@@ -49,6 +49,10 @@ func (o *oneAgent) Authenticate(context.Context, string) (agent.Identity, error)
 	return o.identity, nil
 }
 
+func (o *oneAgent) SyncInventory(context.Context, agent.Peer, func() (agent.Inventory, bool)) error {
+	return nil
+}
+
 func (o *oneAgent) MarkOnline(context.Context, agent.Peer, agent.Hello) (time.Time, error) {
 	o.mu.Lock()
 	o.hellos++

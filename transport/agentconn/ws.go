@@ -3,6 +3,7 @@ package agentconn
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -168,7 +169,12 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 	w.checkSkew(id, hello)
 	sessionID := uuid.New()
 	conn := newWSConn(w, s, id, hello, sessionID)
-	if conn.connectedAt, err = w.directory.MarkOnline(ctx, conn.peer, domainHello(hello)); err != nil {
+	// The hello is stored with what the other connections offer, so that their engines are not missing for a moment.
+	stored := domainHello(hello)
+	others := slices.DeleteFunc(w.slots.newestFirst(id.Agent.ID), func(c *wsConn) bool { return c.peer.Worker == conn.peer.Worker })
+	all := inventoryOf(slices.Insert(others, 0, conn))
+	stored.Engines, stored.Schedulers, stored.Capabilities = all.Engines, all.Schedulers, all.Capabilities
+	if conn.connectedAt, err = w.directory.MarkOnline(ctx, conn.peer, stored); err != nil {
 		return nil, closeFor(err)
 	}
 	conn.rowAt = conn.connectedAt
@@ -221,6 +227,7 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 	if replaced != nil {
 		replaced.session.Close(session.Replaced)
 	}
+	w.syncInventory(conn.peer)
 	if err := conn.session.Send(ack); err != nil {
 		w.leave(conn, agent.EndConnectionLost)
 		return err
@@ -258,6 +265,29 @@ func (w *WebSocket) offline(conn *wsConn, last bool, why agent.EndReason) {
 	defer cancel()
 	if err := w.directory.WorkerOffline(ctx, conn.peer, last, conn.rowAt, why); err != nil {
 		w.log.Warn().Err(err).Str(fieldAgent, conn.peer.AgentID.String()).Msg("worker disconnect not recorded")
+	}
+	if why != agent.EndServerRestart { // all connections are about to close, and their processes will be back
+		w.syncInventory(conn.peer)
+	}
+}
+
+// inventoryOf is what the connections offer together.
+func inventoryOf(newestFirst []*wsConn) (all agent.Inventory) {
+	for _, c := range slices.Backward(newestFirst) {
+		all = all.With(c.adapters)
+	}
+	return all
+}
+
+func (w *WebSocket) syncInventory(p agent.Peer) {
+	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
+	defer cancel()
+	err := w.directory.SyncInventory(ctx, p, func() (agent.Inventory, bool) {
+		conns := w.slots.newestFirst(p.AgentID)
+		return inventoryOf(conns), len(conns) > 0
+	})
+	if err != nil {
+		w.log.Warn().Err(err).Str(fieldAgent, p.AgentID.String()).Msg("agent inventory not recorded")
 	}
 }
 

@@ -39,7 +39,8 @@ type wsConn struct {
 	role         string
 	verified     bool // a frame has verified; only the reader uses it
 	retryEngines []string
-	adapters     *command.Adapters
+	adapters     agent.Inventory
+	serves       []command.Need
 	epoch        int64 // of its scheduler adapters' activation
 	verifier     *agentwire.Verifier
 	connectedAt  time.Time
@@ -78,7 +79,8 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 		}
 	}
 	slices.Sort(c.retryEngines)
-	c.adapters = &command.Adapters{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
+	c.adapters = agent.Inventory{Engines: h.Engines, Schedulers: h.Schedulers, Capabilities: h.Capabilities}
+	c.serves = command.Serves(c.adapters)
 	c.epoch = w.epochs.next(w.clock.Now().UnixMicro())
 	b := binding(w.opts.ProjectSecret, id, c.peer.Session)
 	c.verifier, c.signer = agentwire.NewVerifier(b), agentwire.NewSigner(b)
@@ -100,7 +102,7 @@ func (c *wsConn) closing() bool { return c.session.Reason() != session.None }
 func (c *wsConn) info() command.SessionInfo {
 	return command.SessionInfo{Transport: agent.WebSocket, Session: c.peer.Session, Worker: c.peer.Worker, WorkerRole: c.role,
 		Remote: c.session.Peer(), ConnectedAt: c.connectedAt, LastFrameAt: time.Unix(0, c.lastFrame.Load()).UTC(),
-		RetryEngines: c.retryEngines, Adapters: c.adapters}
+		RetryEngines: c.retryEngines, Serves: c.serves}
 }
 
 // OnMessage verifies one frame and queues it (agents B.6). A full queue stops the reading, and with it the

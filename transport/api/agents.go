@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
@@ -25,8 +27,10 @@ func agentRoutes() []route {
 			about: "Get an agent's signing secret. It is derived from the current master secret. The request is audited."},
 		route{at: "GET " + base + "/{id:uuid}/health", id: "getAgentHealth", op: noInput[[]shape.AgentSample]((*API).agentHealth),
 			about: "List an agent's latest 100 health samples, newest first."},
-		route{at: "GET /projects/{slug}/agent-workers", id: "listAgentWorkers", op: noInput[[]shape.WorkerSlot]((*API).listSlots),
-			about: "List the processes of all agents."},
+		route{at: "GET /projects/{slug}/agent-workers", id: "listAgentWorkers",
+			op: withQuery[shape.SlotsQuery, written[[]shape.WorkerSlot]]((*API).listSlots), forms: []content{asJSON[shape.Page[shape.WorkerSlot]]()},
+			about: "List the processes of all agents, those online first. Without `paged`, the response is an array of at most 1,000 rows, " +
+				"and a `Link` header leads to any further ones."},
 	)
 }
 
@@ -106,11 +110,11 @@ func (a *API) getAgent(c *call) (out shape.AgentDetail, err error) {
 	if err != nil {
 		return out, err
 	}
-	slots, err := a.Directory.AgentWorkers(c.Context(), c.project.No, id)
+	slots, err := a.Directory.AgentWorkers(c.Context(), c.project.No, id, agent.SlotKey{}, maxSlots+1)
 	if err != nil {
 		return out, err
 	}
-	losses, err := a.Directory.AgentLosses(c.Context(), c.project.No, id)
+	losses, err := a.Directory.AgentLosses(c.Context(), c.project.No, id, shape.MaxTelemetryLosses+1)
 	if err != nil {
 		return out, err
 	}
@@ -121,8 +125,10 @@ func (a *API) getAgent(c *call) (out shape.AgentDetail, err error) {
 	sessions := a.Presence.Sessions(id)
 	refusals := command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions)
 	return shape.AgentDetail{Agent: a.showAgent(&g), Sessions: each(sessions, showSession),
-		Workers: each(slots, showSlot), RuntimeFeatures: texts(g.RuntimeFeatures), TelemetryLoss: each(losses, showLoss),
-		DeclaredEngines: texts(declared.Engines), Notes: texts(append(refusals, notes...)), Refusals: texts(refusals)}, nil
+		Workers: each(slots[:min(len(slots), maxSlots)], showSlot), MoreWorkers: len(slots) > maxSlots, RuntimeFeatures: texts(g.RuntimeFeatures),
+		TelemetryLoss:     each(losses[:min(len(losses), shape.MaxTelemetryLosses)], showLoss),
+		MoreTelemetryLoss: len(losses) > shape.MaxTelemetryLosses && losses[shape.MaxTelemetryLosses].Any,
+		DeclaredEngines:   texts(declared.Engines), Notes: texts(append(refusals, notes...)), Refusals: texts(refusals)}, nil
 }
 
 func showSample(s *agent.AgentSample) shape.AgentSample {
@@ -134,7 +140,24 @@ func (a *API) agentHealth(c *call) ([]shape.AgentSample, error) {
 	return each(samples, showSample), err
 }
 
-func (a *API) listSlots(c *call) ([]shape.WorkerSlot, error) {
-	slots, err := a.Directory.AgentWorkers(c.Context(), c.project.No, uuid.Nil)
-	return each(slots, showSlot), err
+// maxSlots is the length of a list of worker slots that is not asked for in pages.
+const maxSlots = 1000
+
+func (a *API) listSlots(c *call, q shape.SlotsQuery) (out written[[]shape.WorkerSlot], err error) {
+	limit := cmp.Or(q.Limit, maxSlots)
+	if q.Paged {
+		limit = a.pageOf(q.PageQuery).Limit
+	}
+	rows, next, err := readAfter(c, q.Cursor, limit, func(after agent.SlotKey, limit int) ([]agent.AgentWorker, error) {
+		return a.Directory.AgentWorkers(c.Context(), c.project.No, uuid.Nil, after, limit)
+	}, (*agent.AgentWorker).Key)
+	if err != nil {
+		return out, err
+	}
+	if items := each(rows, showSlot); q.Paged {
+		c.respond(shape.Page[shape.WorkerSlot]{Items: items, NextCursor: next})
+	} else {
+		c.respond(items)
+	}
+	return out, nil
 }

@@ -51,7 +51,7 @@ func (c columns) onRequest(name string) columns {
 }
 
 var (
-	taskColumns  = columnsOf(shape.Task{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline")
+	taskColumns  = columnsOf(shape.Task{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 

@@ -91,7 +91,8 @@ func showTask(t *task.Task) shape.Task {
 		ETA: maybe(t.ETA), ReceivedAt: maybe(t.ReceivedAt), StartedAt: maybe(t.StartedAt),
 		FinishedAt: maybe(t.FinishedAt), RuntimeMS: t.RuntimeMS, WorkerName: t.WorkerName,
 		ParentTaskID: t.ParentTaskID, RootTaskID: t.RootTaskID, Tags: raw(t.Tags), CreatedAt: shape.Time(t.CreatedAt),
-		UpdatedAt: shape.Time(t.UpdatedAt), LostAt: maybe(optional.Of(t.LostAt)), LostReason: optional.Of(t.LostReason), WorkerOffline: t.WorkerOffline}
+		UpdatedAt: shape.Time(t.UpdatedAt), LostAt: maybe(optional.Of(t.LostAt)), LostReason: optional.Of(t.LostReason), WorkerOffline: t.WorkerOffline,
+		Expired: t.Expired}
 	if out.Tags == nil {
 		out.Tags = json.RawMessage("[]")
 	}

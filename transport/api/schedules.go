@@ -108,7 +108,7 @@ func showSchedule(s *schedule.Shown) shape.Schedule {
 		TotalRuns: s.TotalRuns, ExternalID: s.ExternalID, CatchUp: string(s.CatchUp), Source: s.Source, SourceHash: s.SourceHash,
 		ConsecutiveFailures: s.ConsecutiveFailures, SkippedSlots24h: s.SkippedSlots24h, DisabledReason: s.DisabledReason,
 		CreatedAt: shape.Time(s.CreatedAt), UpdatedAt: shape.Time(s.UpdatedAt), DayRule: string(s.DayRule),
-		ReportedBy: maybeID(s.ReportedBy), LastTaskState: s.LastTaskState, OverdueSince: maybe(s.OverdueAt)}
+		ReportedBy: maybeID(s.ReportedBy), LastTaskState: s.LastTaskState, LastTaskLost: s.LastTaskLost, OverdueSince: maybe(s.OverdueAt)}
 	if !s.Ours() {
 		out.ExpectedBy = maybe(s.DueAt)
 	}

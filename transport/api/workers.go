@@ -22,11 +22,19 @@ func readFleet[R any](a *API, c *call, q shape.FleetQuery, read func(task.FleetQ
 	if q.Paged {
 		limit = a.pageOf(q.PageQuery).Limit
 	}
-	f := task.FleetQuery{Engine: q.Engine, Name: q.Name, Search: q.Search, Limit: limit + 1}
-	if text, err := base64.RawURLEncoding.DecodeString(q.Cursor); err != nil || json.Unmarshal(text, &f.After) != nil {
-		f.After = task.FleetKey{} // a malformed cursor is the first page (agents H.3)
+	return readAfter(c, q.Cursor, limit, func(after task.FleetKey, limit int) ([]R, error) {
+		return read(task.FleetQuery{Engine: q.Engine, Name: q.Name, Search: q.Search, After: after, Limit: limit})
+	}, key)
+}
+
+// readAfter reads a page of a list whose cursor is a row's key, and announces the next page in a Link header.
+func readAfter[R, K any](c *call, from string, limit int, read func(after K, limit int) ([]R, error), key func(*R) K) (
+	rows []R, next *string, err error) {
+	var after K
+	if text, err := base64.RawURLEncoding.DecodeString(from); err != nil || json.Unmarshal(text, &after) != nil {
+		after = *new(K) // a malformed cursor is the first page (agents H.3)
 	}
-	if rows, err = read(f); err != nil || len(rows) <= limit {
+	if rows, err = read(after, limit+1); err != nil || len(rows) <= limit {
 		return rows, nil, err
 	}
 	text, err := json.Marshal(key(&rows[limit-1]))

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
@@ -63,5 +65,39 @@ func TestAnOldJobStillAllowsAnEviction(t *testing.T) {
 	r.get(content.path + "/give-up").shows("Evict the copy on nas")
 	if n := strings.Count(r.get("/daemons/"+r.nas.ID.String()).text(), "An open alert"); n != 101 {
 		t.Errorf("the daemon's page has %d of 101 alerts", n)
+	}
+}
+
+func TestAgentWithManyProcesses(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	r.disconnect()
+	r.s.Stop()
+	now := r.s.Now().UnixMicro()
+	r.s.Write(`DELETE FROM agent_workers`)
+	r.s.Write(upTo(1002)+`INSERT INTO agent_workers (id, agent_no, worker_id, framework, state, last_seen_at, last_connect_at, created_at, updated_at)
+		SELECT randomblob(16), 1, i, 'bare', 'offline', ?1, ?1 - i / 3, ?1, ?1 FROM n`, now)
+	// Every process reports figures, and the newest have lost nothing.
+	r.s.Write(upTo(201)+`INSERT INTO telemetry_losses (agent_no, buffer_id, runtime_id, payload, first_at, updated_at)
+		SELECT 1, i, i, json_object('adapter_events', json_object('celery', iif(i > 100, 7, 0))), ?1, ?1 - i FROM n`, now)
+	r.s.Restart()
+
+	id := uuid.MustParse(r.s.Text(`SELECT hex(id) FROM agents WHERE agent_no = 1`)).String()
+	r.get("/p/default/agents/"+id).shows("7 events lost", "Only the latest 100").lacks("None reported")
+	var detail map[string]any
+	if r.s.Do(http.MethodGet, "/projects/default/agents/"+id, nil, http.StatusOK, &detail); detail["more_workers"] != true {
+		t.Error("the agent's list of processes is cut in silence")
+	}
+	seen := map[string]bool{}
+	for cursor := new(""); cursor != nil; {
+		var page shape.Page[shape.WorkerSlot]
+		r.s.Do(http.MethodGet, "/projects/default/agent-workers?paged=true&limit=500&cursor="+*cursor, nil, http.StatusOK, &page)
+		for _, slot := range page.Items {
+			seen[slot.ID] = true
+		}
+		cursor = page.NextCursor
+	}
+	if len(seen) != 1002 {
+		t.Errorf("the pages hold %d processes", len(seen))
 	}
 }

@@ -23,6 +23,8 @@ type scheduleRun struct{ shape.Fire }
 
 func (r scheduleRun) State() runState {
 	switch {
+	case r.TaskLost:
+		return runState{Word: task.Lost}
 	case r.TaskState != nil:
 		return runState{Word: cmp.Or(taskOutcomes[*r.TaskState], *r.TaskState)}
 	case r.Held:

@@ -54,10 +54,10 @@ func (s scheduleRow) State() string {
 	return "enabled"
 }
 
-// lastTaskFailed reports whether the newest of its tasks that has ended is a failure.
+// lastTaskFailed reports whether the newest of its tasks that has ended is a failure or lost.
 func (s scheduleRow) lastTaskFailed() bool {
-	i := slices.IndexFunc(s.Runs, func(r scheduleRun) bool { return r.TaskState != nil && task.Terminal(*r.TaskState) })
-	return i >= 0 && *s.Runs[i].TaskState == task.Failure
+	i := slices.IndexFunc(s.Runs, func(r scheduleRun) bool { return r.TaskLost || r.TaskState != nil && task.Terminal(*r.TaskState) })
+	return i >= 0 && (s.Runs[i].TaskLost || *s.Runs[i].TaskState == task.Failure)
 }
 
 // Timing is the expression, with a word for its kind where it needs one.

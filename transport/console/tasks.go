@@ -103,7 +103,7 @@ func tasksPage(v *visit) (*page, error) {
 }
 
 func (v *visit) taskRow(t shape.TaskBrief) taskRow {
-	state := shownState(t.State, t.LostAt)
+	state := shownState(t.State, t.LostAt, t.Expired)
 	row := taskRow{ID: t.ID, URL: v.projectURL("tasks", t.Engine, t.TaskID), Name: breakable(clip(80, t.Name)), Short: short(t.TaskID),
 		State: state, Tone: tone(state), Queue: clip(24, t.Queue), Worker: clip(24, t.WorkerName), Runtime: millis(t.RuntimeMS),
 		Exception: plain(t.Exception), Arguments: readable(t.Arguments), Note: retryLabel(t.Retry), At: instant(cmp.Or(t.ReceivedAt, &t.CreatedAt))}
@@ -116,9 +116,12 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 }
 
 // shownState is the word on a task's badge.
-func shownState(state string, lostAt *shape.Time) string {
-	if lostAt != nil {
+func shownState(state string, lostAt *shape.Time, expired bool) string {
+	switch {
+	case lostAt != nil:
 		return task.Lost
+	case expired:
+		return "expired"
 	}
 	return state
 }

@@ -48,6 +48,15 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.answer(`"gone"`, "again", "")
 	r.get("/").lacks("was lost")
 	r.get(tasksAt + "?state=lost").shows("gone · Retried by operator")
+
+	r.s.Do(http.MethodPost, "/projects/default/schedules", map[string]any{"name": "nightly", "engine": "celery", "task_name": "shop.export",
+		"kind": "cron", "expression": "0 3 1 1 *"}, http.StatusCreated, nil)
+	r.disconnect()
+	r.s.Stop()
+	r.s.Write(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at, acked_at, finished_at, task_id)
+		SELECT randomblob(16), randomblob(16), schedule_no, 1, 'trigger', 'acked_success', ?1, ?1, ?1, ?1, 'gone' FROM schedules`, r.s.Now().UnixMicro())
+	r.s.Restart()
+	r.get("/p/default/fires").shows("lost").lacks("running")
 }
 
 func TestSearchTotalsOrderAndExportOfTasks(t *testing.T) {

@@ -17,12 +17,6 @@ var enginePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 // byReference lists the engines whose agents find the original arguments of a retried task themselves.
 var byReference = []string{"celery", "rq", "dramatiq"}
 
-// Adapters is what one hello offers.
-type Adapters struct {
-	Engines, Schedulers []string
-	Capabilities        map[string][]string
-}
-
 // admit applies the checks of agents E.5 that look at the agent and the payload, in their order. An inventory
 // that was never reported is unknown and admits everything; the agent checks such commands itself.
 func admit(a *Agent, spec *ActionSpec, payload rawjson.Value) error {
@@ -72,12 +66,19 @@ func admitEngine(spec *ActionSpec, payload rawjson.Value) (engine, path string, 
 	return engine, path, nil
 }
 
-// Offers compares an action with the agent's last hello. adapter is the scheduler for an action that is ForScheduler, and
+// Offers compares an action with the agent's inventory. adapter is the scheduler for an action that is ForScheduler, and
 // otherwise the engine, where "" stands for any. An agent that never sent a hello is given the benefit of the doubt.
 // The error is Invalid, and tells in its text and in the detail "offered" what the agent has instead.
 func (a *Agent) Offers(spec *ActionSpec, adapter string) error {
+	if !a.ReportedInventory() {
+		return nil
+	}
+	return a.offers(spec, adapter)
+}
+
+func (a *Agent) offers(spec *ActionSpec, adapter string) error {
 	switch {
-	case !a.ReportedInventory(), adapter == "" && spec.Capability == "":
+	case adapter == "" && spec.Capability == "":
 		return nil
 	case spec.ForScheduler:
 		return a.offersBy(spec, "scheduler", adapter, a.Schedulers)

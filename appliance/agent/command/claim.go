@@ -15,7 +15,8 @@ import (
 type ClaimRequest struct {
 	Limit        int      // most commands
 	RetryEngines []string // engines whose retry contract it states; nil withholds the retry family
-	OnlyRetries  bool     // a newer session takes all else
+	Serves       []Need   // what it takes outside the retry family; nil: anything
+	leaves       []string // see enginesOfOthers
 	// Redispatch also hands over again what was possibly lost (agents F.6): long-poll only.
 	Redispatch bool
 	// Stop, when closed, ends the claiming: a session that is no longer valid takes nothing more. nil never stops.
@@ -64,6 +65,7 @@ func (c *Commands) ClaimPending(ctx context.Context, p agent.Peer, r ClaimReques
 	if r.Limit <= 0 || c.flight.quiet {
 		return res, nil
 	}
+	c.route(p, &r)
 	for range claimRounds {
 		rows, err := c.deliverable(ctx, p, r, &res)
 		if err != nil || len(rows) == 0 || res.Revoked || res.Archived {
@@ -95,7 +97,7 @@ func (c *Commands) deliverable(ctx context.Context, p agent.Peer, r ClaimRequest
 			return err
 		}
 		now := tx.Now()
-		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, OnlyRetries: r.OnlyRetries, Limit: r.Limit, Redispatch: r.Redispatch,
+		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, Serves: r.Serves, Leaves: r.leaves, Limit: r.Limit, Redispatch: r.Redispatch,
 			SentAfter: now.Add(-c.opts.RedispatchWindow), SentUpTo: now.Add(-c.opts.RedispatchMinInterval)}
 		if rows, err = selectDeliverable(tx, q); err != nil || len(rows) > 0 || !r.Redispatch {
 			return err

@@ -58,6 +58,7 @@ type Command struct {
 	Timeout        time.Duration // from the issue, and again from the claim, to TimeoutAt; 0: the setting
 	SourceIP       *string
 	OnHold         bool // it was open at a restore, and nobody has chosen to run it
+	OfLostTask     bool // it retries a task that is lost now
 }
 
 // DeliveryOutcome is how one attempt to hand a command over stands or ended.

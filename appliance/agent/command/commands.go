@@ -27,9 +27,9 @@ type SessionInfo struct {
 	Remote       string
 	ConnectedAt  time.Time
 	LastFrameAt  time.Time
-	RetryEngines []string  // engines whose retry contract it states
-	Polling      bool      // long-poll: a claiming poll is parked right now
-	Adapters     *Adapters // of its hello; nil for long-poll
+	RetryEngines []string // engines whose retry contract it states
+	Polling      bool     // long-poll: a claiming poll is parked right now
+	Serves       []Need   // by its hello; nil for long-poll
 }
 
 // Presence tells which sessions an agent has at this moment. It must not block.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
@@ -14,7 +13,16 @@ const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent
 	` + task.SQLIssuerName + `, c.action,
 	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
-	coalesce(c.timeout_seconds, 0), c.on_hold, ` + task.SQLRuleName
+	coalesce(c.timeout_seconds, 0), c.on_hold, ` + task.SQLRuleName + `, ` + sqlOfLostTask
+
+const sqlOfLostTask = `iif(c.action = 'retry_task', EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = c.project_no AND t.engine = c.retry_engine
+	AND t.task_id = substr(c.target_id, length(c.retry_engine) + 2) AND ` + task.SQLLost + `), 0)`
+
+// retriesLostTask reads Command.OfLostTask.
+func retriesLostTask(tx store.Reader, commandNo int64) (lost bool, err error) {
+	err = tx.QueryRow(`SELECT `+sqlOfLostTask+` FROM commands c WHERE c.command_no = ?`, commandNo).Scan(&lost)
+	return lost, err
+}
 
 const fromCommands = ` FROM commands c JOIN projects p ON p.project_no = c.project_no
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
@@ -63,7 +71,7 @@ func (r *commandRow) dest() []any {
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
 		&c.TargetType, &c.TargetID, &c.Payload, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
 		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds,
-		&c.OnHold, &c.RuleName}
+		&c.OnHold, &c.RuleName, &c.OfLostTask}
 }
 
 func (r *commandRow) command() Command {
@@ -118,24 +126,33 @@ func countCommands(tx store.Reader) (n Counts, err error) {
 	return n, err
 }
 
+var (
+	// SQLite cannot read JSON that is nested very deeply, and such a payload must not stop all deliveries.
+	sqlAdapter = `coalesce(iif(json_valid(payload), payload ->> iif(action IN ` + sqlList(schedulerActions) + `, 'scheduler', 'engine'), NULL), '')`
+	sqlNeed    = `action || ' ' || ` + sqlAdapter
+	sqlServed  = ` AND iif(retry_engine IS NOT NULL, retry_engine IN (SELECT value FROM json_each(?, '$.retries')),
+		` + sqlAdapter + ` NOT IN (SELECT value FROM json_each(?, '$.leaves'))
+		AND (? OR ` + sqlNeed + ` IN (SELECT value FROM json_each(?, '$.serves'))))
+		ORDER BY issued_at, command_no LIMIT ?`
+)
+
 // selectDeliverable lists what a session may try to claim: the children of bulk retries, then the others, each in the
 // order of issue. Rows past their deadline are the sweep's.
 func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error) {
-	engines, err := access.JSONList(q.RetryEngines)
+	session, err := store.JSONText(map[string]any{"retries": append([]string{}, q.RetryEngines...), "serves": q.Serves,
+		"leaves": append([]string{}, q.Leaves...)})
 	if err != nil {
 		return nil, err
 	}
-	const served = ` AND (retry_engine IS NULL AND NOT ? OR retry_engine IN (SELECT value FROM json_each(?)))
-		ORDER BY issued_at, command_no LIMIT ?`
 	out, err := queryDeliverable(tx, nil, `SELECT command_no, status FROM commands WHERE agent_no = ? AND parent_no IS NOT NULL
-		AND status = 'pending' AND NOT on_hold AND timeout_at >= ?`+served, q.AgentNo, tx.Now(), q.OnlyRetries, engines, q.Limit)
+		AND status = 'pending' AND NOT on_hold AND timeout_at >= ?`+sqlServed, q.AgentNo, tx.Now(), session, session, q.Serves == nil, session, q.Limit)
 	if err != nil || len(out) == q.Limit {
 		return out, err
 	}
 	return queryDeliverable(tx, out, `SELECT command_no, status FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
 		AND parent_no IS NULL AND timeout_at >= ?
-		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND action IN `+redeliverable+`))`+served,
-		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, q.OnlyRetries, engines, q.Limit-len(out))
+		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND action IN `+redeliverable+`))`+sqlServed,
+		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, session, session, q.Serves == nil, session, q.Limit-len(out))
 }
 
 // pendingBeside reports whether another command waits for the agent.

@@ -39,6 +39,7 @@ type draft struct {
 	doc        *rawjson.Doc // the request's payload
 	targetType string
 	targetID   *string
+	engine     string // inferred from the target, where the payload names none
 
 	// derived are payload fields that we filled in from what we know now: a repeat of the request may meet other values.
 	derived      []string
@@ -135,6 +136,9 @@ func (c *Commands) normalise(tx store.Reader, d *draft, target *Agent) ([]byte, 
 		if f.Default != "" && root.Get(f.Name).IsAbsent() {
 			set[f.Name] = []byte(f.Default)
 		}
+	}
+	if d.engine != "" {
+		set["engine"], d.derived = rawjson.AppendString(nil, d.engine), []string{"engine"}
 	}
 	drop := ""
 	switch d.spec.Name {

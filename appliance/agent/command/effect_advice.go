@@ -99,3 +99,11 @@ func (c Command) enqueueCaveat(result rawjson.Value) string {
 	}
 	return ""
 }
+
+// Warning is the risk that the command carries; "" is none.
+func (c Command) Warning() string {
+	if c.OfLostTask {
+		return task.LostRetryWarning
+	}
+	return ""
+}

@@ -223,6 +223,13 @@ func (e *explanation) judge(s SessionInfo) (eligible bool, reason string) {
 		}
 		return false, "its hello did not state " + retryByReference + " for " + engine
 	}
+	request := ClaimRequest{RetryEngines: s.RetryEngines, Serves: s.Serves}
+	if s.Transport == agent.LongPoll {
+		request.leaves = enginesOfOthers(s.RetryEngines, e.sessions)
+	}
+	if !request.takes(&e.cmd) {
+		return false, "it does not offer " + e.needText()
+	}
 	if e.cmd.Status == Dispatched {
 		return e.judgeRedispatch(s)
 	}
@@ -284,4 +291,11 @@ func (e *explanation) missing() string {
 		return "an eligible session"
 	}
 	return "a result"
+}
+
+func (e *explanation) needText() string {
+	if adapter := e.cmd.need().adapter(); adapter != "" {
+		return e.cmd.Action + " for " + adapter
+	}
+	return e.cmd.Action
 }

@@ -58,6 +58,9 @@ func (e *explanation) whyPending() (waits, summary string) {
 		}
 	}
 	engine := e.cmd.RetryEngine
+	if engine == "" {
+		return WaitsForEngine, fmt.Sprintf("It is waiting for a process of agent %s that offers %s.", a.Name, e.needText())
+	}
 	if a.ReportedInventory() && !slices.Contains(a.Engines, engine) {
 		return WaitsForEngine, fmt.Sprintf("It is waiting for agent %s to run the engine %s, which it does not report any more.", a.Name, engine)
 	}

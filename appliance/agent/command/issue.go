@@ -131,26 +131,10 @@ func (c *Commands) admitted(tx *store.Tx, d *draft) (Agent, error) {
 	if err != nil {
 		return Agent{}, notFoundAs(err, "agent not found")
 	}
-	err = admit(&target, d.spec, d.doc.Root())
-	if err != nil && c.receiverAdmits(target, d) {
-		return target, nil
+	if err := admit(&target, d.spec, d.doc.Root()); err != nil {
+		return target, err
 	}
-	return target, err
-}
-
-// receiverAdmits asks the hello of the session that would get the command, because the agent's last hello may be that of a
-// process that has left. For a command that names an engine, agents E.5 lets the last hello alone decide.
-func (c *Commands) receiverAdmits(a Agent, d *draft) bool {
-	if engine, _, _ := admitEngine(d.spec, d.doc.Root()); engine != "" {
-		return false
-	}
-	for _, s := range c.presence.Sessions(a.ID) { // sockets come newest first
-		if h := s.Adapters; h != nil {
-			a.Engines, a.Schedulers, a.Capabilities = h.Engines, h.Schedulers, h.Capabilities
-			return admit(&a, d.spec, d.doc.Root()) == nil
-		}
-	}
-	return false
+	return target, d.inferEngine(tx, &target)
 }
 
 // notFoundAs gives NotFound the words for strangers and leaves other errors alone.
@@ -194,6 +178,11 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: optional.Of(p.SourceIP)}
 	if cmd.No, err = insertCommand(tx, cmd); err != nil {
 		return Issued{}, err
+	}
+	if cmd.RetryEngine != "" {
+		if cmd.OfLostTask, err = retriesLostTask(tx, cmd.No); err != nil {
+			return Issued{}, err
+		}
 	}
 	if err := c.auditIssue(tx, p, d, cmd); err != nil {
 		return Issued{}, err

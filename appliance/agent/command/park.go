@@ -26,6 +26,7 @@ type waiter struct {
 // The session calls leave, once, when its wait ends for whatever reason, and must deliver what that returns as it does
 // the claims of ClaimPending. leave waits for a commit that is under way.
 func (c *Commands) Park(p agent.Peer, r ClaimRequest) (leave func() []Claimed) {
+	c.route(p, &r)
 	s := &waiter{peer: p, request: r, settled: make(chan struct{})}
 	c.parked.add(s)
 	return func() []Claimed {
@@ -88,7 +89,7 @@ func (h *handOver) claim(tx *store.Tx, cmd Command) error {
 	}
 	h.to = h.commands.parked.take(cmd.AgentNo, func(s *waiter) bool {
 		r := &s.request
-		return r.Limit > 0 && !r.stopped() && (cmd.RetryEngine == "" || slices.Contains(r.RetryEngines, cmd.RetryEngine))
+		return r.Limit > 0 && !r.stopped() && r.takes(&cmd)
 	})
 	if h.to == nil {
 		return nil

@@ -100,7 +100,7 @@ func TestOlderSessionTakesOnlyRetries(t *testing.T) {
 	r := newCommandRig(t)
 	r.issue("cancel_task", cancelPayload)
 	retry := r.issue("retry_task", `{"engine":"celery","task_id":"t","override_args":[],"override_kwargs":{}}`)
-	got, err := r.cmds.ClaimPending(t.Context(), r.peer(agent.WebSocket), command.ClaimRequest{Limit: 9, RetryEngines: []string{"celery"}, OnlyRetries: true})
+	got, err := r.cmds.ClaimPending(t.Context(), r.peer(agent.WebSocket), command.ClaimRequest{Limit: 9, RetryEngines: []string{"celery"}, Serves: []command.Need{}})
 	if err != nil || len(got.Claimed) != 1 || got.Claimed[0].Command.ID != retry.ID {
 		t.Errorf("%+v, %v", got, err)
 	}

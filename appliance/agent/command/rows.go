@@ -98,7 +98,8 @@ type StreamBounds struct {
 type Deliverable struct {
 	AgentNo      int64
 	RetryEngines []string // engines whose retry contract the session states
-	OnlyRetries  bool
+	Serves       []Need   // nil: any
+	Leaves       []string // engines whose commands other sessions take
 	Limit        int
 	// Redispatch includes dispatched rows of redeliverable actions whose last hand-over lies in [SentAfter, SentUpTo].
 	Redispatch          bool

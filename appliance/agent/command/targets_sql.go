@@ -65,3 +65,12 @@ func commandsAwaitingRestart(tx store.Reader, projectNo int64, worker string) ([
 	return store.Column[int64](tx, `SELECT command_no FROM commands INDEXED BY commands_deadline WHERE `+OpenCommands+`
 		AND action = 'restart_worker' AND result IS NOT NULL AND project_no = ? AND target_id = ?`, projectNo, worker)
 }
+
+// enginesOfTarget lists the engines that have a worker or a queue of the name; none for other kinds of target.
+func enginesOfTarget(tx store.Reader, projectNo int64, targetType, name string) ([]string, error) {
+	table := map[string]string{"worker": "workers", "queue": "queues"}[targetType]
+	if table == "" {
+		return nil, nil
+	}
+	return store.Column[string](tx, `SELECT engine FROM `+table+` WHERE project_no = ? AND name = ? ORDER BY engine`, projectNo, name)
+}

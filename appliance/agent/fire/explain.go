@@ -272,6 +272,9 @@ func (e *explanation) settled() Explanation {
 
 // outcome says what became of the run's task.
 func (f *Fire) outcome() string {
+	if f.TaskLost {
+		return "Task " + *f.TaskID + " is lost: it started, but its worker no longer runs it."
+	}
 	switch state := optional.Value(f.TaskState); state {
 	case "":
 		return "There is no report on task " + *f.TaskID + " from a worker."

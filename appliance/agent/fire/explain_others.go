@@ -140,6 +140,8 @@ func tally(fires []Fire) string {
 		switch state := optional.Value(fires[i].TaskState); {
 		case fires[i].OnHold:
 			counts[held]++
+		case fires[i].TaskLost:
+			counts[task.Lost]++
 		case state == task.Success:
 			counts[succeeded]++
 		case state == task.Failure:
@@ -149,7 +151,7 @@ func tally(fires []Fire) string {
 		}
 	}
 	var parts []string
-	for _, s := range slices.Concat([]Status{held}, Statuses(), []Status{succeeded, failed}) {
+	for _, s := range slices.Concat([]Status{held}, Statuses(), []Status{succeeded, failed, task.Lost}) {
 		if n := counts[s]; n > 0 {
 			parts = append(parts, itoa(n)+" "+string(s))
 		}

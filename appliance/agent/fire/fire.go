@@ -41,6 +41,7 @@ type Fire struct {
 	TaskID       *string // of the task that was submitted; nil: not known
 	// TaskState and TaskError are that task's; nil until a worker has reported it, and after its retention.
 	TaskState, TaskError *string
+	TaskLost             bool
 }
 
 // Foreign reports whether another scheduler sent the task, so that the run is known only from its worker's report.

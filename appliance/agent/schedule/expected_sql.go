@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -62,8 +63,8 @@ func CountRun(tx *store.Tx, no int64, at time.Time) error {
 }
 
 // lastTaskState is the state of the task of a schedule's newest run; nil when no worker has reported that task.
-func lastTaskState(tx store.Reader, s *Schedule) (state *string, err error) {
-	err = tx.QueryRow(`SELECT (SELECT state FROM tasks WHERE project_no = ? AND engine = ? AND task_id =
-		(SELECT task_id FROM fires WHERE schedule_no = ? ORDER BY fired_at DESC, fire_no DESC LIMIT 1))`, s.ProjectNo, s.Engine, s.No).Scan(&state)
-	return state, err
+func lastTaskState(tx store.Reader, s *Schedule) (state *string, lost bool, err error) {
+	err = tx.QueryRow(`SELECT state, `+task.SQLLost+` FROM tasks t WHERE project_no = ? AND engine = ? AND task_id =
+		(SELECT task_id FROM fires WHERE schedule_no = ? ORDER BY fired_at DESC, fire_no DESC LIMIT 1)`, s.ProjectNo, s.Engine, s.No).Scan(&state, &lost)
+	return state, lost, store.NoRowIsZero(err)
 }

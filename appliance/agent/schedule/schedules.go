@@ -70,8 +70,9 @@ func NewSchedules(st store.Lane, starter Starter, issuer Issuer, log command.Aud
 // Shown is a schedule with what is counted for it.
 type Shown struct {
 	Schedule
-	SkippedSlots24h int64     // slots passed over in the last 24 hours
-	LastTaskState   *string   // of its newest run; nil: no worker has reported that
+	SkippedSlots24h int64   // slots passed over in the last 24 hours
+	LastTaskState   *string // of its newest run; nil: no worker has reported that
+	LastTaskLost    bool
 	At              time.Time // when it was read
 	// Asked is the command that a call has just sent to the schedule's own scheduler, for Await; nil: none.
 	Asked *uuid.UUID
@@ -146,8 +147,8 @@ func show(tx store.Reader, row Schedule) (Shown, error) {
 	if err != nil {
 		return Shown{}, err
 	}
-	state, err := lastTaskState(tx, &row)
-	return Shown{Schedule: row, SkippedSlots24h: n, LastTaskState: state, At: tx.Now()}, err
+	state, lost, err := lastTaskState(tx, &row)
+	return Shown{Schedule: row, SkippedSlots24h: n, LastTaskState: state, LastTaskLost: lost, At: tx.Now()}, err
 }
 
 // record audits a change that a principal made.

@@ -35,6 +35,7 @@ type Brief struct {
 	StartedAt  *time.Time
 	CreatedAt  time.Time
 	Retry      *RetryCommand // of a failed or lost task: see LatestRetry
+	Expired    bool          // see Task
 	Running
 }
 

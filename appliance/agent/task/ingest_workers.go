@@ -1,6 +1,8 @@
 package task
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
@@ -24,13 +26,16 @@ func (w *ingest) touch(ev *ingestEvent) {
 	key := rowKey{ev.Engine, ev.wrk}
 	t, ok := w.workers[key]
 	if !ok || !ev.at.Before(t.At) {
-		t = WorkerTouch{Engine: ev.Engine, Name: ev.wrk, State: "online", At: ev.at, TaskNo: ev.TaskNo, start: t.start}
+		t = WorkerTouch{Engine: ev.Engine, Name: ev.wrk, State: "online", At: ev.at, TaskNo: ev.TaskNo, start: t.start, jobQueues: t.jobQueues}
 		if ev.Kind == kindWorkerOffline {
 			t.State = "offline"
 		}
 	}
 	if ev.Engine == "rq" && ev.Kind == kindStarted {
 		t.start = ev
+		if ev.queue != "" && !slices.Contains(t.jobQueues, ev.queue) {
+			t.jobQueues = append(t.jobQueues, ev.queue)
+		}
 	}
 	w.workers[key] = t
 }
@@ -45,6 +50,11 @@ func (w *ingest) flushWorkers() error {
 				return err
 			}
 			w.touched = append(w.touched, n)
+		}
+		for _, queue := range t.jobQueues {
+			if err := addJobQueue(w.tx, project, key.name, queue); err != nil {
+				return err
+			}
 		}
 		if t.start != nil && w.g.peer.Worker != "" {
 			if err := bindByStart(w.tx, w.g.peer, t.start); err != nil {

@@ -43,3 +43,11 @@ func bindByStart(tx *store.Tx, p agent.Peer, start *ingestEvent) error {
 	_, err := tx.Exec(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, start.TaskNo, start.No, tx.Now())
 	return err
 }
+
+// addJobQueue records that an RQ worker took a job from the queue, for the first 100 queues.
+func addJobQueue(tx *store.Tx, projectNo int64, worker, queue string) error {
+	_, err := tx.Exec(`UPDATE workers SET metadata = json_insert(metadata, '$.job_queues', json('[]'), '$.job_queues[#]', ?3)
+WHERE project_no = ?1 AND engine = 'rq' AND name = ?2 AND coalesce(json_array_length(metadata, '$.job_queues'), 0) < 100
+AND ?3 NOT IN (SELECT value FROM json_each(metadata, '$.job_queues'))`, projectNo, worker, queue)
+	return err
+}

@@ -223,10 +223,42 @@ func TestRQWorkerIsBoundByItsJobs(t *testing.T) {
 	second.says("rq", "task.started", "job", "first") // requeued, with the name of its former worker
 	g.wantStates("starts that prove nothing", "first offline connection_lost")
 	g.pass(2*time.Minute, second)
-	g.wantAlerts("a new process has taken its place", "")
+	g.wantAlerts("no worker has taken its place", "first connection_lost")
 	second.says("rq", "task.started", "fresh", "second")
 	second.end(agent.EndShutdown)
 	g.wantStates("bound in turn", "first offline connection_lost | second offline shutdown")
+}
+
+func TestRQWorkerIsReplacedOnlyByAWorkerOfItsQueues(t *testing.T) {
+	for name, c := range map[string]struct {
+		queues []string // of the new process's jobs
+		alerts string
+	}{
+		"a process that runs no job": {nil, "old connection_lost"},
+		"a worker of another queue":  {[]string{"reports"}, "old connection_lost"},
+		"a worker of one of the two": {[]string{"mail"}, "old connection_lost"},
+		"a worker of both":           {[]string{"high", "reports", "mail", "high"}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newFleetRig(t)
+			run := func(pid int, worker string, queues ...string) *process {
+				p := g.start(pid)
+				var starts []string
+				for i, queue := range queues {
+					e := event("task.started", fmt.Sprint(worker, i), g.clock.Now().Sub(ingestStart), fmt.Sprintf(`{"worker":%q,"queue":%q}`, worker, queue))
+					starts = append(starts, strings.Replace(e, `"celery"`, `"rq"`, 1))
+				}
+				p.send(batch(t, starts...))
+				return p
+			}
+			old := run(1, "old", "mail", "high")
+			g.pass(10*time.Second, old)
+			old.end(agent.EndConnectionLost)
+			g.pass(10 * time.Second)
+			g.pass(2*time.Minute, run(2, "new", c.queues...))
+			g.wantAlerts("after the grace", c.alerts)
+		})
+	}
 }
 
 func TestAlertsWaitOutRestarts(t *testing.T) {

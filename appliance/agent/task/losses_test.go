@@ -20,7 +20,7 @@ func TestAgentLossesShowsTheNewestFigures(t *testing.T) {
 	master := access.SecretSet{Current: secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))}
 	d := agent.NewDirectory(g.db, master, audit.New(master.AuditKeys()), g.hub,
 		agent.DirectoryOptions{})
-	losses := must[[]agent.AgentLoss](t)(d.AgentLosses(ctx, g.peer.ProjectNo, g.peer.AgentID))
+	losses := must[[]agent.AgentLoss](t)(d.AgentLosses(ctx, g.peer.ProjectNo, g.peer.AgentID, 10))
 	if len(losses) != 1 || losses[0].BufferID != "b" || losses[0].RuntimeID != "r" || !losses[0].FirstAt.Equal(ingestStart) {
 		t.Fatalf("losses %+v", losses)
 	}

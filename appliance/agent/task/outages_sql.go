@@ -15,15 +15,17 @@ func DownWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 	return slices.DeleteFunc(workers, func(w Worker) bool { return !w.Down() }), err
 }
 
-// A successor appears after the worker's end. Without a closed socket that is known only to a heartbeat's interval. An RQ worker has
-// no name until its first job, so there any new process of the same agent and role counts.
+// A successor appears after the worker's end. Without a closed socket that is known only to a heartbeat's interval. An RQ worker
+// reports no queues, so those of its jobs are compared.
 const sqlSuccessorSlots = `SELECT n.agent_worker_no FROM
 (SELECT *, iif(offline_reason = 'connection_lost', offline_since, last_heartbeat + 10000000) AS ended_at FROM workers WHERE id = ?) w
 CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
-CROSS JOIN agent_workers n ON n.agent_no = s.agent_no LEFT JOIN workers o ON o.slot_no = n.agent_worker_no
+CROSS JOIN agent_workers n ON n.agent_no = s.agent_no CROSS JOIN workers o ON o.slot_no = n.agent_worker_no
 WHERE n.state = 'online' AND n.created_at > w.ended_at
-AND iif(o.worker_no IS NULL, w.engine = 'rq' AND n.role IS s.role, o.engine = w.engine AND o.created_at > w.ended_at
-	AND NOT EXISTS (SELECT value FROM json_each(w.queues) EXCEPT SELECT value FROM json_each(o.queues)))
+AND o.engine = w.engine AND o.created_at > w.ended_at
+AND NOT EXISTS (SELECT value FROM json_each(w.queues) EXCEPT SELECT value FROM json_each(o.queues))
+AND iif(w.engine = 'rq', NOT EXISTS (SELECT value FROM json_each(w.metadata, '$.job_queues')
+	EXCEPT SELECT value FROM json_each(o.metadata, '$.job_queues')), 1)
 AND NOT EXISTS (SELECT 1 FROM workers r WHERE r.project_no = w.project_no AND r.replaced_by = n.agent_worker_no)
 ORDER BY n.agent_worker_no`
 

@@ -55,6 +55,7 @@ type Task struct {
 	PriorityReported bool
 
 	history []byte // encoded; only ingest sets it
+	Expired bool   // it was revoked because its time had passed
 	Running
 }
 

@@ -60,7 +60,8 @@ type WorkerTouch struct {
 	At     time.Time
 	TaskNo int64 // of the event; 0: none
 
-	start *ingestEvent // the latest task.started of an RQ worker
+	start     *ingestEvent // the latest task.started of an RQ worker
+	jobQueues []string     // of all its starts
 }
 
 // Head is what the projection has to know of a stored task.

@@ -125,7 +125,7 @@ func relinkEvents(tx *store.Tx, from, to int64) error {
 
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
 t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
-t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `
+t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + sqlIsExpired + `
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
 // MatchTasks adds the conditions of a filter.
@@ -273,7 +273,7 @@ func scanTask(row *store.Row) (t Task, err error) {
 	var eta, received, started, finished sql.NullInt64
 	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
-		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.WorkerOffline)
+		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.WorkerOffline, &t.Expired)
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),
 		optionalTime(finished)
 	return t, err

@@ -86,6 +86,7 @@ var queueRoutes = []route{
 	{request: "GET /projects/{slug}/events", query: "engine task_id kind agent_id since partial pin cursor limit"},
 	{request: "GET /projects/{slug}/workers", query: "state queue departed engine name search paged cursor limit"},
 	{request: "GET /projects/{slug}/queues", query: "engine name search paged cursor limit"},
+	{request: "GET /projects/{slug}/agent-workers", query: "paged cursor limit"},
 	{request: "GET /projects/{slug}/events/stream?follow=false", query: "cursor follow engine task_id kind agent_id since"},
 	{request: "GET /projects/{slug}/tasks",
 		query: "state priority name search contains queue worker since until failure engine sort format fields bom brief partial pin cursor limit",

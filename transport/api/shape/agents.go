@@ -44,6 +44,18 @@ type AgentDetail struct {
 	DeclaredEngines []string        `json:"declared_engines"`
 	Notes           []string        `json:"notes" doc:"Why it is refused, and why it gets no scheduled runs"`
 	Refusals        []string        `json:"refusals" doc:"The notes on why it is refused"`
+
+	MoreWorkers       bool `json:"more_workers,omitempty" doc:"workers is cut at 1,000; agent-workers lists all"`
+	MoreTelemetryLoss bool `json:"more_telemetry_loss,omitempty" doc:"telemetry_loss is cut at 100, and there are older losses"`
+}
+
+// MaxTelemetryLosses is the most that an AgentDetail lists.
+const MaxTelemetryLosses = 100
+
+// SlotsQuery selects a page of worker slots.
+type SlotsQuery struct {
+	Paged bool `json:"paged" doc:"Return a page instead of an array"`
+	PageQuery
 }
 
 // TelemetryLoss is what an agent says it lost of one buffer and run.

@@ -113,6 +113,7 @@ type Command struct {
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed"`
+	Warning      string          `json:"warning,omitempty" doc:"On the retry of a task that is lost: it may run twice"`
 }
 
 // Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.

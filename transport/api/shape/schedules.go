@@ -29,6 +29,7 @@ type Fire struct {
 	Sent         bool    `json:"sent,omitempty" doc:"It failed after it was sent to an agent, so it may have run"`
 	TaskID       *string `json:"task_id" doc:"The task that it submitted"`
 	TaskState    *string `json:"task_state" doc:"How the run went: that task's state. Null without a report from a worker"`
+	TaskLost     bool    `json:"task_lost,omitempty" doc:"That task is lost; its state stays started"`
 	TaskError    *string `json:"task_error" doc:"The beginning of that task's exception; needs tasks:read"`
 }
 
@@ -119,6 +120,7 @@ type Schedule struct {
 	UpdatedAt           Time            `json:"updated_at"`
 	ReportedBy          *string         `json:"reported_by" doc:"The agent that reports it. Such a schedule is read-only"`
 	LastTaskState       *string         `json:"last_task_state" doc:"The task_state of its newest run"`
+	LastTaskLost        bool            `json:"last_task_lost,omitempty" doc:"The task_lost of its newest run"`
 	ExpectedBy          *Time           `json:"expected_by" doc:"When another scheduler should have sent the next run"`
 	OverdueSince        *Time           `json:"overdue_since" doc:"Set while its runs have stopped coming"`
 }

@@ -118,6 +118,7 @@ type Task struct {
 	LostAt        *Time   `json:"lost_at" doc:"Set while the task is lost; its state stays started"`
 	LostReason    *string `json:"lost_reason" doc:"worker_restarted or not_active"`
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
+	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
 }
 
 // TaskCounts are totals by state.
@@ -148,6 +149,7 @@ type TaskBrief struct {
 	LostAt        *Time   `json:"lost_at" doc:"Set while the task is lost; its state stays started"`
 	LostReason    *string `json:"lost_reason" doc:"worker_restarted or not_active"`
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
+	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
 }
 
 // TaskRetry is a command to run a task again, with the task that it made.
