@@ -2,6 +2,7 @@ package task
 
 import (
 	"slices"
+	"time"
 )
 
 // A task's history is what happened to it, each thing once: receipts, starts and ends. An attempt is a start with its end.
@@ -137,14 +138,18 @@ func (h *history) last(fits func(*step) bool) *step {
 	return nil
 }
 
-// dating is the report that gives a step its time: that of the last worker to take the task, if it has made one. Otherwise one worker
-// with a wrong clock would misdate the tasks of all others.
+// dating is the report that gives a step its time: the counted one, unless the worker that took the task disagrees by more than a
+// second. Otherwise one worker with a wrong clock would misdate the tasks of all others.
 func (h *history) dating(s *step) *report {
+	counted := &s.reports[0]
 	owner := h.last(func(r *step) bool { return r.kind == stepReceived && s.reportOf(r.reports[0].process) != nil })
-	if owner == nil {
-		return &s.reports[0]
+	if owner == nil || counted.process == soleReporter {
+		return counted
 	}
-	return s.reportOf(owner.reports[0].process)
+	if own := s.reportOf(owner.reports[0].process); time.UnixMicro(own.at).Sub(time.UnixMicro(counted.at)).Abs() > time.Second {
+		return own
+	}
+	return counted
 }
 
 // knows reports whether the event is a replay.

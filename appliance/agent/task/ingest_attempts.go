@@ -90,7 +90,7 @@ func (row *taskRow) follow(e effect, ev *ingestEvent) {
 		if e.located && s == start {
 			t.WorkerName, row.set = &ev.wrk, row.set|FieldStarted
 		}
-		if r := h.dating(s); r.process == ev.sighting.process {
+		if r := h.dating(s); r != &s.reports[0] && r.process == ev.sighting.process {
 			row.redate(s, r, start)
 		}
 		return
