@@ -230,5 +230,5 @@ func fencedBlock(t *testing.T, page, text string) string {
 
 // withoutFigures leaves what is the same in every run.
 func withoutFigures(output string) string {
-	return strings.Join(strings.Fields(regexp.MustCompile(`celery:\S+|\d+`).ReplaceAllString(output, "")), " ")
+	return strings.Join(strings.Fields(regexp.MustCompile(`celery:\S+|[\d.]+ m?s\b|\d+`).ReplaceAllString(output, "")), " ")
 }
