@@ -302,3 +302,30 @@ func TestWrongClockMisdatesNoOtherWorkersTask(t *testing.T) {
 		}
 	}
 }
+
+// A worker that was killed during an outage of the server leaves a buffer, which a running neighbour sends as its own minutes later.
+func TestBuffersThatARunningProcessTakesOverAreCopies(t *testing.T) {
+	t.Parallel()
+	f, heir := newFleet(t), &reporter{name: "heir"}
+	f.clock.Advance(10 * time.Minute)
+	dead := []*reporter{{name: "dead"}, {name: "dead too"}}
+	for i, p := range append(dead, heir) {
+		at := time.Duration(3-i) * 400 * time.Millisecond
+		for _, run := range [][2]string{{"once", "started failed"}, {"twice", "started retried started failed"}, {"last", "started failed"}} {
+			for kind := range strings.FieldsSeq(run[1]) {
+				if p == heir && kind == "started" {
+					p.hear("received", run[0], "w", at)
+				}
+				p.hear(kind, run[0], "w", at)
+				at += time.Second
+			}
+		}
+	}
+	for _, p := range []*reporter{heir, dead[0], dead[1]} {
+		f.send(heir, p.buffer)
+	}
+	f.want("once", f.attempts("once"), "failure: w failure")
+	f.want("twice", f.attempts("twice"), "failure: w retry, w failure")
+	f.want("last", f.attempts("last"), "failure: w failure")
+	f.want("failures", fmt.Sprint(f.failures), "map[last:1 once:1 twice:1]")
+}

@@ -99,6 +99,7 @@ type eventDecoder struct {
 	name    []byte
 
 	process     uint32
+	newest      int64         // see streams
 	clockOffset time.Duration // from the peer's clock to ours: an agent dates a frame when it sends it
 }
 

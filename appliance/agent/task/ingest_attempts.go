@@ -48,6 +48,9 @@ func (d *eventDecoder) sight(ev *ingestEvent, id uuid.UUID) {
 		s.since, s.sinceIsWeak = p.SessionStartedAt.UnixMicro(), true
 		s.backlog = s.heard < s.since
 	}
+	if s.kind != stepReceived && s.worker != "" && !ev.TimeReplaced {
+		d.checkOrder(s)
+	}
 }
 
 // verdict is what an event turned out to be, once its task's history had seen it.

@@ -148,6 +148,7 @@ type Router struct {
 	trends    bool
 	redact    *Redactor
 	status    statusLimiter
+	streams   streams
 	notes     touchNotes
 	hints     taskHints
 	taskID    timeOrderedIDs
@@ -187,6 +188,7 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 	for from := 0; from < len(frames); {
 		g := group{peer: p}
 		next := from
+		dec.newest = r.streams.get(dec.process)
 		for events := 0; next < len(frames); next++ {
 			n := countEvents(&frames[next])
 			if next > from && events+n > maxGroupEvents {
@@ -201,6 +203,9 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 				out[i] = agent.Outcome{Verdict: agent.Revoked, Archived: g.standing.Archived && !g.standing.Revoked}
 			}
 			return out
+		}
+		if !g.isRefusedForNow() {
+			r.streams.set(dec.process, dec.newest)
 		}
 		for i := range g.frames {
 			out[from+i] = g.frames[i].out

@@ -1,6 +1,8 @@
 package task
 
 import (
+	"slices"
+
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
@@ -14,6 +16,10 @@ type group struct {
 }
 
 func (g *group) revoked() bool { return g.standing.Revoked || g.standing.Archived }
+
+func (g *group) isRefusedForNow() bool {
+	return slices.ContainsFunc(g.frames, func(pf preparedFrame) bool { return pf.out.Verdict == agent.Transient })
+}
 
 func (g *group) writes() bool {
 	for i := range g.frames {
@@ -135,6 +141,9 @@ func (r *Router) prepareEvents(dec *eventDecoder, pf *preparedFrame) {
 	pf.out.Received = list.Len()
 	if dec.clockOffset = 0; !pf.frame.At.IsZero() {
 		dec.clockOffset = dec.now.Sub(pf.frame.At)
+		if pf.frame.At.UnixMicro() < dec.newest { // its clock was set back
+			dec.newest = 0
+		}
 	}
 	pf.events = make([]ingestEvent, 0, min(list.Len(), maxEventBatch))
 	for i, v := range list.Each() {

@@ -1,0 +1,38 @@
+package task
+
+import "sync"
+
+// maxStreams bounds the processes whose place in time is remembered.
+const maxStreams = 1 << 14
+
+// streams remembers when each Celery process heard the newest start or end that it has reported. A process reports these in the order
+// in which it heard them, so an older one is a replay, or comes from the buffer of a dead process that it has taken over.
+// Only stored frames count, because a refused one comes again. Safe for concurrent use.
+type streams struct {
+	mu     sync.Mutex
+	newest map[uint32]int64 // in microseconds on the process's clock
+}
+
+func (s *streams) get(process uint32) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest[process]
+}
+
+func (s *streams) set(process uint32, at int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest == nil || len(s.newest) >= maxStreams {
+		s.newest = map[uint32]int64{}
+	}
+	s.newest[process] = at
+}
+
+// checkOrder gives a sighting that is out of its sender's order to another process: the sender has heard the same step itself.
+func (d *eventDecoder) checkOrder(s *sighting) {
+	if s.at >= d.newest {
+		d.newest = s.at
+		return
+	}
+	s.process, s.backlog = max(^d.process, formerReporter+1), true
+}
