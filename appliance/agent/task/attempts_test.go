@@ -303,6 +303,26 @@ func TestWrongClockMisdatesNoOtherWorkersTask(t *testing.T) {
 	}
 }
 
+func TestAttemptsAreDatedByTheBetterClock(t *testing.T) {
+	t.Parallel()
+	for name, receivers := range map[string]int{"both workers took the task": 2, "no receipt has come": 0} {
+		f, slow, right := newFleet(t), &reporter{name: "slow", skew: -30 * time.Second}, &reporter{name: "right"}
+		f.clock.Advance(time.Minute)
+		for _, p := range []*reporter{right, slow}[:receivers] {
+			p.hear("received", "t", "", time.Second)
+			f.send(p, p.buffer)
+		}
+		for _, p := range []*reporter{slow, right} {
+			p.hear("started", "t", "right", 2*time.Second)
+			p.hear("retried", "t", "right", 3*time.Second)
+			f.send(p, p.buffer)
+		}
+		a := testkit.Must(f.records.RelatedTo(t.Context(), 1, "celery", "t")).Attempts.List[0]
+		f.want(name, fmt.Sprint(a.StartedAt.Sub(ingestStart), " ", a.FinishedAt.Sub(ingestStart), " ",
+			f.text(`SELECT CAST((started_at - ?) / 1000000 AS TEXT) FROM tasks`, ingestStart.UnixMicro())), "2s 3s 2")
+	}
+}
+
 // A worker that was killed during an outage of the server leaves a buffer, which a running neighbour sends as its own minutes later.
 func TestBuffersThatARunningProcessTakesOverAreCopies(t *testing.T) {
 	t.Parallel()

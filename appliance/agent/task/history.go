@@ -138,18 +138,26 @@ func (h *history) last(fits func(*step) bool) *step {
 	return nil
 }
 
-// dating is the report that gives a step its time: the counted one, unless the worker that took the task disagrees by more than a
-// second. Otherwise one worker with a wrong clock would misdate the tasks of all others.
+// dating is the report that gives a step its time, so that one worker with a wrong clock does not misdate the tasks of all others.
+// The workers that took the task come first, and then the clock nearest to the server's. The counted report stays if it is within a
+// second of that.
 func (h *history) dating(s *step) *report {
+	apart := func(a, b int64) int64 { return max(a-b, b-a) }
+	took := func(r *report) bool {
+		return h.last(func(s *step) bool { return s.kind == stepReceived && s.reportOf(r.process) != nil }) != nil
+	}
 	counted := &s.reports[0]
-	owner := h.last(func(r *step) bool { return r.kind == stepReceived && s.reportOf(r.reports[0].process) != nil })
-	if owner == nil || counted.process == soleReporter {
+	best := counted
+	for i := 1; i < len(s.reports) && counted.process != soleReporter; i++ {
+		r := &s.reports[i]
+		if a, b := took(r), took(best); a && !b || a == b && apart(r.at, s.heard) < apart(best.at, s.heard) {
+			best = r
+		}
+	}
+	if apart(best.at, counted.at) <= time.Second.Microseconds() {
 		return counted
 	}
-	if own := s.reportOf(owner.reports[0].process); time.UnixMicro(own.at).Sub(time.UnixMicro(counted.at)).Abs() > time.Second {
-		return own
-	}
-	return counted
+	return best
 }
 
 // knows reports whether the event is a replay.

@@ -93,9 +93,7 @@ func (row *taskRow) follow(e effect, ev *ingestEvent) {
 		if e.located && s == start {
 			t.WorkerName, row.set = &ev.wrk, row.set|FieldStarted
 		}
-		if r := h.dating(s); r != &s.reports[0] && r.process == ev.sighting.process {
-			row.redate(s, r, start)
-		}
+		row.redate(s, start)
 		return
 	}
 	if hasCopies(t.Engine) {
@@ -111,10 +109,10 @@ func (row *taskRow) follow(e effect, ev *ingestEvent) {
 	}
 }
 
-// redate gives the task the time of a copy, if the step is its last start or end.
-func (row *taskRow) redate(s *step, r *report, start *step) {
-	t := &row.task
-	if s.kind.terminal() && t.FinishedAt != nil && slices.ContainsFunc(s.reports, func(o report) bool { return o.at == t.FinishedAt.UnixMicro() }) {
+// redate lets a copy correct the time of the task, if the step is its last start or end.
+func (row *taskRow) redate(s, start *step) {
+	t, r := &row.task, row.log.dating(s)
+	if s.kind.terminal() && t.FinishedAt != nil && slices.ContainsFunc(s.reports, func(o report) bool { return o.at != r.at && o.at == t.FinishedAt.UnixMicro() }) {
 		t.FinishedAt, row.set = new(time.UnixMicro(r.at).UTC()), row.set|FieldFinished
 		row.dateStart(start, r.process)
 	} else if s == start && !Terminal(t.State) {
