@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/usercache"
 )
 
 // releasedBinary is the binary of a release, built once into the user's cache.
@@ -20,7 +22,7 @@ func releasedBinary(t *testing.T, commit string) string {
 	if err := haveFirstRelease(); err != nil {
 		t.Skipf("NOT TESTED: all that needs release %s in this test: %v", commit, err)
 	}
-	dir, err := inUserCache("binary-"+commit, func(dir string) error {
+	dir, err := usercache.Dir("binary-"+commit, func(dir string) error {
 		source := t.TempDir()
 		onHost(t, "git", "-C", "../..", "archive", "--output", source+"/source.tar", commit)
 		onHost(t, "tar", "-C", source, "-xf", source+"/source.tar")

@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/usercache"
 )
 
 // TestInteropPackage builds the deb and has it live in throw-away roots.
@@ -183,7 +185,7 @@ func firstReleasePacked(t *testing.T, manual string) string {
 	t.Helper()
 	binary := releasedBinary(t, firstReleaseCommit)
 	packing := onHost(t, "sh", "-ec", "cd ../..; find deploy Makefile -type f -exec sha256sum {} + | sort | sha256sum")
-	dir, err := inUserCache("deb-"+firstReleaseCommit+"-"+packing[:16], func(dir string) error {
+	dir, err := usercache.Dir("deb-"+firstReleaseCommit+"-"+packing[:16], func(dir string) error {
 		dist := t.TempDir()
 		old := dist + "/signalbox-linux-" + runtime.GOARCH
 		onHost(t, "install", binary, old)
@@ -207,7 +209,7 @@ func exampleWheels(t *testing.T) string {
 		t.Fatal("the script has no pip install: ", err)
 	}
 	name := fmt.Sprintf("wheels-%x", sha256.Sum256([]byte(onHost(t, "/usr/bin/python3", "--version")+string(wanted[1]))))
-	dir, err := inUserCache(name[:24], func(dir string) error {
+	dir, err := usercache.Dir(name[:24], func(dir string) error {
 		onHost(t, "sh", "-ec", `/usr/bin/python3 -m venv "$0"; "$0/bin/pip" wheel --quiet --wheel-dir "$1" `+string(wanted[1]), t.TempDir(), dir)
 		return nil
 	})

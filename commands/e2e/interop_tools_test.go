@@ -13,18 +13,17 @@ import (
 	"crypto/x509/pkix"
 	"encoding/hex"
 	"encoding/pem"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math/big"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/usercache"
 )
 
 // tools is what all interop tests share.
@@ -80,7 +79,7 @@ func virtualEnvironment(requirements string) (string, error) {
 		return "", fmt.Errorf("%s: %w\n%s", base, err, version)
 	}
 	sum := sha256.Sum256(append(content, version...))
-	dir, err := inUserCache(hex.EncodeToString(sum[:8]), func(dir string) error {
+	dir, err := usercache.Dir(hex.EncodeToString(sum[:8]), func(dir string) error {
 		if out, err := runProgram(ctx, os.Environ(), base, "-m", "venv", dir); err != nil {
 			return fmt.Errorf("make a virtual environment (Debian: install python3-venv): %w\n%s", err, out)
 		}
@@ -92,38 +91,6 @@ func virtualEnvironment(requirements string) (string, error) {
 		return nil
 	})
 	return filepath.Join(dir, "bin", "python"), err
-}
-
-// inUserCache returns a directory of the user's cache, which fill has filled in this run or an earlier one. A lock file lets
-// test processes share it.
-func inUserCache(name string, fill func(dir string) error) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = os.TempDir()
-	}
-	dir := filepath.Join(cache, "signalbox-interop", name)
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
-		return "", err
-	}
-	lock, err := os.OpenFile(dir+".lock", os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return "", err
-	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return "", fmt.Errorf("lock %s: %w", lock.Name(), err)
-	}
-	complete := filepath.Join(dir, "complete")
-	if _, err := os.Stat(complete); !errors.Is(err, fs.ErrNotExist) {
-		return dir, err
-	}
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
-		return "", err
-	}
-	if err := fill(dir); err != nil {
-		return "", err
-	}
-	return dir, os.WriteFile(complete, nil, 0o600)
 }
 
 // newCertificate makes an authority and a certificate of 127.0.0.1 that it signed. It sets r.caFile.

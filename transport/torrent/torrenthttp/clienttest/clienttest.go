@@ -41,6 +41,8 @@ type Options struct {
 	AutoManage bool
 	// Container makes a mock see Local as Client, and nothing else.
 	Container client.Mapping
+	// Suite is the Debian suite that the real program is taken from.
+	Suite string
 	// Prefix is a command that the real program is run under, such as "ip netns exec X".
 	Prefix []string
 	// Forward is for a real program in another network namespace: it is to pass the listener's connections on to the same
@@ -57,6 +59,8 @@ type Program struct {
 	Driver                 client.Driver
 	// Mock is nil for the real program.
 	Mock *Mocked
+
+	restart func(t testing.TB, meanwhile func())
 }
 
 const (

@@ -40,25 +40,38 @@ func Real(t testing.TB, kind string, o Options) *Program {
 		p.TorrentsDir = filepath.Join(profile, "torrents")
 		args = transmissionProfile(t, profile, port, o)
 	}
-	args = slices.Concat(o.Prefix, args)
-	log, err := os.Create(filepath.Join(profile, "output"))
-	must(t, err)
-	defer log.Close()
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "HOME="+profile, "LC_ALL=C.UTF-8"), log, log
-	must(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
+	command, env := program(t, o.Suite, args[0])
+	args = slices.Concat(o.Prefix, command, args[1:])
 	p.Driver = p.NewDriver(t, password)
-	if !p.eventually(func() bool {
-		about, failed := p.Driver.About(t.Context())
-		p.Version, err = about.Version, failed
-		return err == nil
-	}) {
-		output, _ := os.ReadFile(log.Name())
-		t.Fatalf("%s does not answer: %v\n%s", kind, err, output)
+	var cmd *exec.Cmd
+	kill := func() {
+		if cmd != nil && cmd.Process != nil {
+			_ = cmd.Process.Kill()
+			_ = cmd.Wait()
+		}
+	}
+	t.Cleanup(kill)
+	start := func(t testing.TB) {
+		log, err := os.Create(filepath.Join(profile, "output"))
+		must(t, err)
+		defer log.Close()
+		cmd = exec.Command(args[0], args[1:]...)
+		cmd.Env, cmd.Stdout, cmd.Stderr = slices.Concat(os.Environ(), env, []string{"HOME=" + profile, "LC_ALL=C.UTF-8"}), log, log
+		must(t, cmd.Start())
+		if !p.eventually(func() bool {
+			about, failed := p.Driver.About(t.Context())
+			p.Version, err = about.Version, failed
+			return err == nil
+		}) {
+			output, _ := os.ReadFile(log.Name())
+			t.Fatalf("%s does not answer: %v\n%s", kind, err, output)
+		}
+	}
+	start(t)
+	p.restart = func(t testing.TB, meanwhile func()) {
+		kill()
+		meanwhile()
+		start(t)
 	}
 	return p
 }
