@@ -34,7 +34,7 @@ func TestInteropDoors(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(media, "holiday.mkv"), []byte("two weeks at the sea"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	client := clienttest.Real(t, clienttest.Transmission, clienttest.Options{})
+	client := clienttest.Real(t, clienttest.Transmission, clienttest.Options{Suite: clienttest.Debian13})
 	concert := []byte("two hours of song")
 	if err := os.WriteFile(filepath.Join(client.Downloads, "concert.mkv"), concert, 0o600); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@
 //
 // Below .archive-control/client of a content root: a note while a torrent is being added or held still, and the torrent file
 // where the client cannot give it back. In a job's trash: all that RestoreEntry needs. And for a moment, once for each mapped
-// directory, a file that the client must find.
+// directory, a probe that the client must find.
 package client
 
 import (

@@ -91,6 +91,20 @@ func TestWithoutTheClientsTorrentFilesOnlyWhatArrivedCanLeave(t *testing.T) {
 	}
 }
 
+func TestFreeSpaceFindsDirectories(t *testing.T) {
+	eachMock(t, "transmission", freeSpaceFindsDirectories)
+}
+
+func freeSpaceFindsDirectories(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	r.lay("")
+	for name, want := range map[string]bool{"show": true, "show/a": r.p.Version < "4.1", "missing": false, "show/a/below": false} {
+		if seen, err := r.p.Driver.Sees(t.Context(), r.dir+"/"+name); err != nil || seen != want {
+			t.Errorf("%s: %v, %v", name, seen, err)
+		}
+	}
+}
+
 func TestFreeSpaceUnderAQuotaProvesNoPath(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, mock("transmission 3.00"), clienttest.Options{})
@@ -114,7 +128,7 @@ func TestProbesOfKilledProcessesAreSweptWhenOld(t *testing.T) {
 	wantFinding(t, r.Diagnose(t.Context()), client.TopicReach, client.Failure, "torrents/delete")
 	r.p.Mock.Fail(nil)
 	file := r.dir + "/.archive-control-probe-left"
-	must(t, os.WriteFile(file, nil, 0o644))
+	must(t, os.WriteFile(file, nil, 0o644), os.Mkdir(file+".d", 0o755))
 	r.Diagnose(t.Context())
 	left, err := r.p.Driver.List(t.Context())
 	if _, gone := os.Stat(file); err != nil || gone != nil || len(left) != 1 || len(r.list().Resources) != 0 {
@@ -122,7 +136,9 @@ func TestProbesOfKilledProcessesAreSweptWhenOld(t *testing.T) {
 	}
 	r.with(func(o *client.Options) { o.Clock = tomorrow{o.Clock} }).Diagnose(t.Context())
 	r.wantEmptyClient()
-	if _, err := os.Stat(file); err == nil {
-		t.Error("the file stays")
+	for _, name := range []string{file, file + ".d"} {
+		if _, err := os.Stat(name); err == nil {
+			t.Errorf("%s stays", name)
+		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// probePrefix begins the name of the file that proves a path. It cannot lie in the control directory, which the client's
-	// user may not enter.
+	// probePrefix begins the name of the file or directory that proves a path. It cannot lie in the control directory, which the
+	// client's user may not enter.
 	probePrefix = pathrule.ControlDir + "-probe-"
 	// probeLife is the age from which a probe is taken for what a killed process left. A younger one may be that of a
 	// "daemon check" that runs beside the daemon.
@@ -63,7 +63,12 @@ func (b *Backend) provePath(ctx context.Context, a *About, clientDir string) err
 	if err := disk.WriteNew(root.Dir, path.Join(at.Dir, name), []byte(name), 0o644); err != nil {
 		return unwritable{err}
 	}
-	seen, err := b.o.Driver.Sees(ctx, path.Join(top, name))
+	// Transmission 4.1 can only be asked about a directory.
+	defer root.Dir.Rmdir(path.Join(at.Dir, name+".d"))
+	if err := root.Dir.Mkdir(path.Join(at.Dir, name+".d"), 0o755); err != nil {
+		return unwritable{err}
+	}
+	seen, err := b.o.Driver.Sees(ctx, path.Join(top, name+".d"))
 	if errors.Is(err, errors.ErrUnsupported) {
 		seen, err = b.findsTorrent(ctx, top, name)
 	}
@@ -119,7 +124,7 @@ func (b *Backend) sweepProbes(ctx context.Context, root *beneath.Root, dir strin
 	old := b.o.Clock.Now().Add(-probeLife)
 	var left []string
 	_ = root.ReadDir(dir, func(e beneath.Entry) error { // if it cannot be read, the proof will say so
-		if e.Type == 0 && strings.HasPrefix(e.Name, probePrefix) {
+		if (e.Type == 0 || e.Type.IsDir()) && strings.HasPrefix(e.Name, probePrefix) {
 			if st, err := root.Lstat(path.Join(dir, e.Name)); err == nil && st.Mtime().Before(old) {
 				left = append(left, path.Join(dir, e.Name))
 			}
@@ -138,7 +143,9 @@ func (b *Backend) sweepProbes(ctx context.Context, root *beneath.Root, dir strin
 		}
 	}
 	for _, name := range left {
-		_ = root.Unlink(name) // it is in nobody's way
+		if root.Unlink(name) != nil {
+			_ = root.Rmdir(name) // one that stays is in nobody's way
+		}
 	}
 	return nil
 }

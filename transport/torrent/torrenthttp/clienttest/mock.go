@@ -17,7 +17,7 @@ import (
 
 // Versions are those that Mock knows. It also knows "qbittorrent 4.3.9" and "transmission 2.94", which are too old.
 var Versions = []string{"qbittorrent 4.4.5", "qbittorrent 4.5.2", "qbittorrent 4.6.7", "qbittorrent 5.0.4", "qbittorrent 5.1.0",
-	"qbittorrent 5.2.3", "qbittorrent 5.3.0", "transmission 3.00", "transmission 4.0.6", "transmission 4.1.4"}
+	"qbittorrent 5.2.3", "qbittorrent 5.3.0", "transmission 3.00", "transmission 4.0.6", "transmission 4.1.0-beta.2", "transmission 4.1.4"}
 
 // Mocked is a client as its documents and trials describe it, with what it does to files: it believes without looking, moves
 // over what is there, renames what is incomplete and writes into it. It moves on when it is asked about a torrent, not by time.
@@ -70,6 +70,8 @@ type held struct {
 	steps  []func()
 	busy   string
 	hidden bool
+	// loseUnsaved is what a kill does to it; nil if all is saved.
+	loseUnsaved func()
 }
 
 // Mock starts a mock of one of Versions.

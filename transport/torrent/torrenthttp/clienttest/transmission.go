@@ -16,7 +16,7 @@ import (
 
 const sessionHeader = "X-Transmission-Session-Id"
 
-var rpcVersions = map[string]int{"2.94": 15, "3.00": 16, "4.0.6": 17, "4.1.4": 19}
+var rpcVersions = map[string]int{"2.94": 15, "3.00": 16, "4.0.6": 17, "4.1.0-beta.2": 18, "4.1.4": 19}
 
 type rpcArguments struct {
 	IDs, Fields, Labels            []string
@@ -80,9 +80,13 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 		}
 		return ""
 	case "free-space":
-		if _, err := os.Stat(m.local(a.Path)); err == nil || m.quota {
+		answer["size-bytes"] = -1
+		switch info, err := os.Stat(m.local(a.Path)); {
+		case err == nil && !info.IsDir() && m.from("4.1"):
+			return "Not a directory"
+		case err == nil || m.quota:
 			answer["size-bytes"] = 1 << 30
-		} else if answer["size-bytes"] = -1; m.from("4") {
+		case m.version != "4.1.0-beta.2":
 			return "No such file or directory"
 		}
 		return ""
@@ -121,6 +125,7 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 	case "torrent-stop":
 		change = func(h *held) {
 			if h.running {
+				h.loseUnsaved = nil
 				h.steps = append(h.steps, func() {}, func() { h.running = false })
 			}
 		}
@@ -217,6 +222,15 @@ func (m *Mocked) addTransmission(a *rpcArguments, answer map[string]any) string 
 	}
 	if !a.Paused {
 		h.steps = append(h.steps, func() { m.start(h) })
+	}
+	dir, unwanted := h.dir, slices.Clone(h.unwanted)
+	h.loseUnsaved = func() { // 4 saves a torrent when it is added, 3.00 only its file
+		h.dir, h.unwanted, h.labels, h.settings, h.running = dir, slices.Clone(unwanted), a.Labels, map[string]any{}, !a.Paused
+		if !m.from("4") {
+			h.dir, h.running, h.steps, h.busy = m.seen(m.o.Downloads), true, nil, ""
+			clear(h.unwanted)
+			clear(h.have)
+		}
 	}
 	m.keep(h)
 	m.queue = append(m.queue, h)
