@@ -36,9 +36,11 @@ type (
 
 	// TargetChecked answers CheckTarget. Without a Code the target holds the content, complete and as it was last read; a
 	// retryable one means that it could not tell. Unwanted: the policy that asked for the evict no longer does.
+	// Reread: the copy is complete but not as it was read, so only a new reading can tell.
 	TargetChecked struct {
 		Code     pb.ErrorCode
 		Unwanted bool
+		Reread   bool
 	}
 	// TargetDisconnected: the socket of the target has closed. It counts as online for a while yet.
 	TargetDisconnected struct{}

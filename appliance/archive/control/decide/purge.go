@@ -35,7 +35,7 @@ func (c *change) targetChecked(e TargetChecked) error {
 		c.conflict(source, codeCancelled)
 	case archive.Retryable(e.Code):
 		c.wait(waitBackoff, e.Code)
-	case !c.job.VerifyFresh && c.job.Failures > 0:
+	case e.Reread, !c.job.VerifyFresh && c.job.Failures > 0:
 		c.execute(target, verify)
 	case e.Code == codeNone:
 		c.execute(source, purge)

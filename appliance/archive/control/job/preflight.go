@@ -26,6 +26,9 @@ type Preflight interface {
 	CheckKept(ctx context.Context, target Peer, def *pb.JobDefinition, revision string) (*pb.ErrorDetail, error)
 }
 
+// DetailReread is set in a detail of CheckKept about a copy that may well be whole, such as one that its torrent client has moved.
+const DetailReread = "reread"
+
 // Check is the job that a fresh preflight is for.
 type Check struct {
 	JobNo     int64

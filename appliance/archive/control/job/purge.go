@@ -83,12 +83,15 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 		return err
 	}
 	var ev decide.TargetChecked
-	switch lost := found != nil && !archive.Retryable(found.GetCode()); {
+	reread := found.GetDetails()[DetailReread] != ""
+	switch lost := found != nil && !archive.Retryable(found.GetCode()) && !reread; {
 	case lost:
 	case hold.Permanent:
 		found, ev.Unwanted = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_CANCELLED, Message: "the trash is not purged: " + hold.Why}, true
 	case hold.Why != "":
 		found = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: hold.Why}
+	case reread:
+		ev.Reread = true
 	case found == nil:
 		if held, err := jt.holdUnchecked(); held || err != nil {
 			return err

@@ -33,6 +33,8 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 		return noLongerKept(&peer), nil
 	case d != nil || err != nil:
 		return d, err
+	case tree.Header.GetBackendState() == pb.BackendState_BACKEND_STATE_MOVING:
+		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "", fmt.Sprintf("the torrent client of daemon %s is moving the files", peer.Name)), nil
 	}
 	if def.GetTree() != nil && tree.plain() {
 		// The indices are the source's. That this fingerprint holds every released file was proven before the job began.
@@ -46,7 +48,7 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	if d == nil {
 		return p.stillAsRead(ctx, &peer, kept.GetResourceId(), tree)
 	}
-	if d.GetDetails()["path"] != "" {
+	if d.GetDetails()["path"] != "" || d.GetDetails()[job.DetailReread] != "" {
 		return d, nil
 	}
 	if was != nil {
@@ -125,10 +127,15 @@ func stillKept(daemon string, tree *Tree, id *pb.ResourceIdentity, requested arc
 		}
 	}
 	found := tree.Header.GetResource().GetIdentity()
-	if !archive.IdentityMatch(id, found) || archive.IdentityConflict(id, found) || revision != "" && revision != tree.Revision {
-		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified", daemon))
+	same := archive.IdentityMatch(id, found) && !archive.IdentityConflict(id, found)
+	if same && (revision == "" || revision == tree.Revision) {
+		return nil
 	}
-	return nil
+	if same && tree.Header.GetTorrent() != nil { // its revision also covers the place and the mtimes; the pieces decide
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the files at daemon %s were moved or touched since they were "+
+			"verified, and are read again", daemon), job.DetailReread, "true")
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified", daemon))
 }
 
 // keptDirectories is the digest of the copy's directories if an eviction gives up empty ones: no fingerprint covers those.

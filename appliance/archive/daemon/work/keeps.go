@@ -44,6 +44,9 @@ func (w *Worker) writeKept(ctx context.Context, job *daemon.Job, root *beneath.R
 		return err
 	}
 	dir := layout.WorkDir(job.ID.String())
+	if e, ok := known[dir]; ok && e.RootID != rootID { // the copy was moved to another root since
+		_ = w.removeTrees(ctx, job, dir, pb.JobStep_JOB_STEP_VERIFY) // the old root may be gone
+	}
 	_, there, err := found(root, dir)
 	if err != nil {
 		return err
