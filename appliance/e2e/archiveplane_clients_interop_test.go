@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"testing"
 
 	"signalbox/appliance/archive/backend"
@@ -15,15 +16,21 @@ import (
 // qBittorrent to Transmission and back.
 func TestInteropTorrentMovesBetweenRealClients(t *testing.T) {
 	t.Parallel()
+	for _, suite := range clienttest.Suites() {
+		torrentMovesBetweenRealClients(t, suite)
+	}
+}
+
+func torrentMovesBetweenRealClients(t *testing.T, suite string) {
 	for name, unwanted := range map[string][]int{"whole": nil, "selection": {1}} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(cmp.Or(suite, "installed")+"/"+name, func(t *testing.T) {
 			t.Parallel()
 			r := newClientRig(t)
 			q := r.holder("q", func(m *machine) *clienttest.Program {
-				return clienttest.Real(t, clienttest.QBittorrent, clienttest.Options{Downloads: m.Path("content", "")})
+				return clienttest.Real(t, clienttest.QBittorrent, clienttest.Options{Downloads: m.Path("content", ""), Suite: suite})
 			})
 			tr := r.holder("tr", func(m *machine) *clienttest.Program {
-				return clienttest.Real(t, clienttest.Transmission, clienttest.Options{Downloads: m.Path("content", "")})
+				return clienttest.Real(t, clienttest.Transmission, clienttest.Options{Downloads: m.Path("content", ""), Suite: suite})
 			})
 			r.startAll()
 			state := torrentState{Name: name, Category: "films", Labels: []string{"keep", "zäh"}, PartialSelection: unwanted != nil,
@@ -40,5 +47,29 @@ func TestInteropTorrentMovesBetweenRealClients(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func eachReal(t *testing.T, kind string, suites []string, test func(*testing.T, clientStarter)) {
+	for _, suite := range suites {
+		t.Run(kind+"/"+cmp.Or(suite, "installed"), func(t *testing.T) {
+			t.Parallel()
+			test(t, func(t *testing.T, o clienttest.Options) *clienttest.Program {
+				o.Suite = suite
+				return clienttest.Real(t, kind, o)
+			})
+		})
+	}
+}
+
+func TestInteropJobOutlivesAKilledClient(t *testing.T) {
+	t.Parallel()
+	eachReal(t, clienttest.Transmission, clienttest.Suites(), jobOutlivesAKilledClient)
+}
+
+func TestInteropSetLocationDuringTheRetention(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{clienttest.QBittorrent, clienttest.Transmission} {
+		eachReal(t, kind, clienttest.Suites()[1:], setLocationDuringTheRetention)
 	}
 }

@@ -206,6 +206,13 @@ type Unadder interface {
 	UndoAdd(ctx context.Context, resourceID, job string) ([]Trashed, error)
 }
 
+// Forgetful is a Backend whose client may lose, when it is killed, what AddStopped has arranged.
+type Forgetful interface {
+	// DropForgotten removes such an entry without its files, so that it can be added again. It leaves one that a user has changed.
+	// finished tells that AddStopped has returned. record is called before the removal. The addition needs no torrent file.
+	DropForgotten(ctx context.Context, resourceID string, a Addition, finished bool, record func() error) (dropped bool, err error)
+}
+
 // Seeder is a Backend whose torrents may reach files through symbolic links.
 type Seeder interface {
 	// Seeding lists the torrents other than except that hold bytes of one of the files, which are named below the content root.

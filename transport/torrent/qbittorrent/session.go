@@ -1,4 +1,4 @@
-// Package qbittorrent drives qBittorrent 4.4 to 5.3 through its Web API v2.
+// Package qbittorrent drives qBittorrent 4.4 and later through its Web API v2.
 package qbittorrent
 
 import (

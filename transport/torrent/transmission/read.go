@@ -47,7 +47,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 		return client.About{}, client.Unavailable(client.TopicVersion, "Transmission %s is too old: 3.00 or later is needed", version)
 	}
 	d.version4.Store(s.RPC >= rpc4)
-	a := client.About{Name: d.peer.Name, Untried: s.RPC > rpcNewest, Suffix: ".part", DownloadDir: s.DownloadDir,
+	a := client.About{Name: d.peer.Name, Untried: s.RPC > rpcNewest, Suffix: ".part", DownloadDir: s.DownloadDir, SavesLate: true,
 		Scripts: client.Scripts(s.RunsAdded, s.RunsDone, s.RunsSeeded),
 		Description: backend.Description{Kind: "transmission", Version: version, SparseUnselected: true, NeedsPadding: true, IncompleteSuffix: ".part",
 			Rereads: archivepb.Reread_REREAD_ONE_PIECE, RereadsPartial: archivepb.Reread_REREAD_ALL,
@@ -72,12 +72,13 @@ type info struct {
 	TotalSize, SizeWhenDone, LeftUntilDone     int64
 	Labels                                     []string
 	AddedDate, SecondsSeeding, UploadedEver    int64
+	DownloadedEver                             int64
 	UploadRatio, SeedRatioLimit, SeedIdleLimit float64
 	SeedRatioMode, SeedIdleMode                int
 }
 
 var infoFields = []string{"hashString", "name", "downloadDir", "torrentFile", "status", "error", "totalSize", "sizeWhenDone", "leftUntilDone", "labels",
-	"addedDate", "secondsSeeding", "uploadedEver", "uploadRatio", "seedRatioLimit", "seedIdleLimit", "seedRatioMode", "seedIdleMode"}
+	"addedDate", "secondsSeeding", "uploadedEver", "downloadedEver", "uploadRatio", "seedRatioLimit", "seedIdleLimit", "seedRatioMode", "seedIdleMode"}
 
 // The modes of a share limit.
 const (
@@ -101,6 +102,7 @@ func (i *info) torrent() client.Torrent {
 	t := client.Torrent{Handle: i.HashString, V1: i.HashString, Name: i.Name, Dir: dir, Top: path.Join(dir, i.Name), File: i.TorrentFile,
 		Bytes: max(i.TotalSize, 0), WantedBytes: max(i.SizeWhenDone, 0), LeftBytes: i.LeftUntilDone,
 		Added: time.Unix(i.AddedDate, 0), Ratio: max(i.UploadRatio, 0), SeedingSeconds: i.SecondsSeeding, UploadedBytes: i.UploadedEver}
+	t.Parked, t.DownloadedBytes = strings.HasSuffix(i.DownloadDir, nowhere), i.DownloadedEver
 	const localError = 3 // the others are of trackers
 	switch {
 	case i.Status == 1 || i.Status == 2:
@@ -192,8 +194,8 @@ func (d *Driver) Files(ctx context.Context, handle string) ([]client.File, error
 // Export implements client.Driver: no call gives a torrent file.
 func (d *Driver) Export(context.Context, string) ([]byte, error) { return nil, errors.ErrUnsupported }
 
-// Sees implements client.Driver by asking for the free space at the file. Under a quota that may be told of any path.
-func (d *Driver) Sees(ctx context.Context, file string) (bool, error) {
+// Sees implements client.Driver by asking for the free space in the directory. Under a quota that may be told of any path.
+func (d *Driver) Sees(ctx context.Context, dir string) (bool, error) {
 	hasSpace := func(name string) (bool, error) {
 		answer := struct {
 			Bytes int64 `json:"size-bytes"`
@@ -204,10 +206,10 @@ func (d *Driver) Sees(ctx context.Context, file string) (bool, error) {
 		}
 		return answer.Bytes >= 0, err
 	}
-	if seen, err := hasSpace(file); err != nil || !seen {
+	if seen, err := hasSpace(dir); err != nil || !seen {
 		return false, err
 	}
-	anything, err := hasSpace(file + "-not")
+	anything, err := hasSpace(dir + "-not")
 	if anything {
 		return false, errors.ErrUnsupported
 	}

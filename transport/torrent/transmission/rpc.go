@@ -1,4 +1,4 @@
-// Package transmission drives Transmission 3.00 to 4.1 through the RPC protocol that all of them speak.
+// Package transmission drives Transmission 3.00 and later through the RPC protocol that all of them speak.
 package transmission
 
 import (

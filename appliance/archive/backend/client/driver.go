@@ -24,7 +24,7 @@ type Driver interface {
 	Files(ctx context.Context, handle string) ([]File, error)
 	// Export returns the torrent file, or errors.ErrUnsupported if it can only be read at Torrent.File.
 	Export(ctx context.Context, handle string) ([]byte, error)
-	// Sees reports whether the client finds a file, or errors.ErrUnsupported if it cannot be asked.
+	// Sees reports whether the client finds a directory, or errors.ErrUnsupported if it cannot be asked.
 	Sees(ctx context.Context, path string) (bool, error)
 
 	// Add hands over a torrent, stopped. It may appear a moment later, and is not finished before Arrange.
@@ -71,6 +71,8 @@ type About struct {
 	Manages bool
 	// ExcludesNames: it deselects files of new torrents by their names.
 	ExcludesNames bool
+	// SavesLate: it saves a torrent's state minutes after a change, so a kill loses the latest changes.
+	SavesLate bool
 	// Scripts say when it runs a program of its user's.
 	Scripts []string
 }
@@ -138,6 +140,8 @@ type Torrent struct {
 	Complete bool
 	// Diverted: a check that finds a wrong piece would move the content to an incomplete folder.
 	Diverted bool
+	// Parked: Add has pointed it away from Dir, and Arrange has not pointed it back.
+	Parked bool
 	// Managed: its place follows its category.
 	Managed bool
 	// Forced: it runs whatever the queue and its share limits say, until it is stopped.
@@ -152,6 +156,8 @@ type Torrent struct {
 	Ratio          float64
 	SeedingSeconds int64
 	UploadedBytes  int64
+	// DownloadedBytes came from peers. Only a client that SavesLate needs to report them.
+	DownloadedBytes int64
 }
 
 // File is what a client says about a file of a torrent.

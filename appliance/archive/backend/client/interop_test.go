@@ -3,11 +3,17 @@
 package client_test
 
 import (
+	"cmp"
+	"strings"
 	"testing"
 
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
+// ran lists the versions whose real programs have passed this suite, as docs/archive-clients.md does.
+var ran = []string{"qbittorrent 4.5.2", "qbittorrent 5.1.0", "qbittorrent 5.3.0", "transmission 3.00", "transmission 4.1.0-beta.2", "transmission 4.1.4"}
+
+// interop runs the same tests against the real programs and their mocks, so that a mock cannot differ in what a test relies on.
 func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starter)) {
 	t.Parallel()
 	for _, tests := range []map[string]func(*testing.T, starter){tests, {
@@ -29,10 +35,20 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"scripts are reported":                   scriptsAreReported,
 	}} {
 		for name, test := range tests {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				test(t, func(t *testing.T, o clienttest.Options) *clienttest.Program { return clienttest.Real(t, kind, o) })
-			})
+			for _, suite := range clienttest.Suites() {
+				t.Run(cmp.Or(suite, "installed")+"/"+name, func(t *testing.T) {
+					t.Parallel()
+					test(t, func(t *testing.T, o clienttest.Options) *clienttest.Program {
+						o.Suite = suite
+						return clienttest.Real(t, kind, o)
+					})
+				})
+			}
+			for _, version := range ran {
+				if strings.HasPrefix(version, kind) {
+					t.Run("mock of "+version+"/"+name, func(t *testing.T) { test(t, mock(version)) })
+				}
+			}
 		}
 	}
 }
@@ -53,5 +69,7 @@ func TestInteropQBittorrent(t *testing.T) {
 
 func TestInteropTransmission(t *testing.T) {
 	interop(t, clienttest.Transmission, map[string]func(*testing.T, starter){"empty file is named": emptyFileIsNamed,
+		"free space finds directories":       freeSpaceFindsDirectories,
+		"forgotten addition is dropped":      forgottenAdditionIsDropped,
 		"group and queue place are restored": groupAndQueuePlaceAreRestored})
 }

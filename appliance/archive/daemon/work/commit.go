@@ -16,6 +16,13 @@ import (
 // commit makes the target's content count (archive 3.2, 3.7): the record first, durable, then what the backend is
 // asked to do, then the evidence. With a record from before it only rolls forward.
 func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
+	return despiteRestart(ctx, w, t, w.commitOnce)
+}
+
+func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
+	if err := w.addAgain(ctx, t.Job); err != nil {
+		return nil, err
+	}
 	want := t.Execute.GetCommit().GetVerifyEvidenceSha256()
 	if t.Job.Record == nil {
 		// First the wait for control, which may be long, then the checks, so that they are fresh when the record is written.
@@ -31,10 +38,12 @@ func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 		id = t.Job.Record.CommitID
 	}
 	w.o.Reached("commit: before the record")
-	if err := t.Commit(ctx, daemon.CommitRecord{CommitID: id, Step: pb.JobStep_JOB_STEP_COMMIT, VerifyEvidenceSHA256: want,
-		Action: []byte(t.Job.Definition.GetPolicies().GetActivation().String())}); err != nil {
+	record := daemon.CommitRecord{CommitID: id, Step: pb.JobStep_JOB_STEP_COMMIT, VerifyEvidenceSHA256: want,
+		Action: []byte(t.Job.Definition.GetPolicies().GetActivation().String())}
+	if err := t.Commit(ctx, record); err != nil {
 		return nil, err
 	}
+	t.Job.Record = &record // a second run only rolls forward
 	w.o.Reached("commit: after the record")
 	resource, err := w.targetResource(ctx, t.Job)
 	if err != nil {

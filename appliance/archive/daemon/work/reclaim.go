@@ -56,7 +56,7 @@ func (w *Worker) restartAdd(ctx context.Context, job *daemon.Job) error {
 // its mtime back if its digest shows that nothing else has changed.
 func (w *Worker) reclaim(ctx context.Context, job *daemon.Job, mtimes bool) error {
 	about, err := w.o.Backend.Describe(ctx)
-	if err != nil || about.AsideDir == "" {
+	if err != nil || !about.Client {
 		return err
 	}
 	root, _, err := w.contentRoot(job)
@@ -88,7 +88,7 @@ func (w *Worker) reclaim(ctx context.Context, job *daemon.Job, mtimes bool) erro
 		}
 	}
 	for dir := range asides {
-		if _, delivered := known[dir]; !delivered {
+		if _, delivered := known[dir]; !delivered && about.AsideDir != "" {
 			_ = root.Rmdir(dir) // if it is there and empty
 		}
 	}

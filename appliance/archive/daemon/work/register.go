@@ -70,7 +70,7 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 	}
 	w.o.Reached("register: effect")
 	e.State, e.Detail = daemon.Published, []byte(id)
-	return id, job.Journal.Put(ctx, e)
+	return id, job.Journal.Put(context.WithoutCancel(ctx), e) // a rollback must know that the entry is the job's
 }
 
 // has reports whether the backend holds the content already: the torrent, or the same place.

@@ -341,6 +341,9 @@ func (w *Worker) lookForEffects(ctx context.Context, job *daemon.Job) error {
 		}
 		return w.noTrash(job)
 	}
+	if _, err := w.dropForgotten(ctx, job); err != nil { // it may run without anybody having started it
+		return err
+	}
 	return w.notStarted(ctx, job)
 }
 

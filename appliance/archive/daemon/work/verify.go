@@ -32,7 +32,7 @@ func (w *Worker) verify(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 	var e *pb.VerifyEvidence
 	var err error
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
-		e, err = w.verifyReceived(ctx, t)
+		e, err = despiteRestart(ctx, w, t, w.verifyReceived)
 	} else {
 		e, err = w.verifyHeld(ctx, t)
 	}
@@ -227,16 +227,8 @@ func unproven(r *verify.Result) bool {
 	return false
 }
 
-// verifyHeld proves content that the backend holds: of ADOPT, and of EVICT at the target.
-func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvidence, error) {
-	resource, err := w.targetResource(ctx, t.Job)
-	if err != nil {
-		return nil, err
-	}
-	tree, err := w.treeOf(ctx, t, resource)
-	if err != nil {
-		return nil, err
-	}
+// verifyTree is verifyHeld for the content where the tree has it.
+func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string, tree *backend.Tree) (*pb.VerifyEvidence, error) {
 	root, err := w.root(tree.Location.RootID, "content root of the resource")
 	if err != nil {
 		return nil, err

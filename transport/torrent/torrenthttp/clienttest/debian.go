@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/appliancetest/usercache"
 )
 
@@ -21,6 +22,11 @@ const (
 	// Newest changes without notice, so it is for release checks only.
 	Newest = "sid"
 )
+
+// Suites are those that interop tests run against.
+func Suites() []string {
+	return sweep.Length([]string{Installed, Debian13}, []string{Installed, Debian13, Newest})
+}
 
 // program returns the command that starts a program of a suite, and what it needs in its environment. Another suite's program
 // is run by that suite's dynamic loader, because it needs a newer C library than the machine's.

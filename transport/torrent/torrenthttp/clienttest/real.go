@@ -60,7 +60,9 @@ func Real(t testing.TB, kind string, o Options) *Program {
 		must(t, cmd.Start())
 		if !p.eventually(func() bool {
 			about, failed := p.Driver.About(t.Context())
-			p.Version, err = about.Version, failed
+			if err = failed; p.Version == "" {
+				p.Version = about.Version
+			}
 			return err == nil
 		}) {
 			output, _ := os.ReadFile(log.Name())
