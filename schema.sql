@@ -787,6 +787,15 @@ CREATE TABLE daemons (
   forgotten_at     INTEGER                  -- by a person; kept for the history and for the generation
 ) STRICT;
 
+CREATE TABLE daemon_invitations (
+  id         BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),
+  code_hash  BLOB    NOT NULL UNIQUE CHECK (length(code_hash) = 32),
+  name       TEXT    NOT NULL,              -- empty until the machine chooses one
+  made_by    TEXT    NOT NULL,              -- the principal on whose permissions the link depends
+  expires_at INTEGER NOT NULL,
+  daemon_id  BLOB    CHECK (length(daemon_id) = 16) -- who redeemed it
+) STRICT;
+
 CREATE TABLE daemon_capabilities (
   daemon_no INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
   name      TEXT    NOT NULL,

@@ -7,6 +7,9 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access/account"
+	"signalbox/appliance/archive/control/invite"
+	"signalbox/appliance/room"
+	"signalbox/store"
 	"signalbox/transport/console"
 	"signalbox/transport/gateway"
 	"signalbox/transport/roomhttp"
@@ -60,6 +63,14 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		runners: []runner{{"reset mails", s.accounts.SendResets}},
 		workers: []worker{{"expired sessions", retentionEvery, s.accounts.Prune}},
 	}, nil
+}
+
+// endLinksOf removes all one-time links of a user who is disabled.
+func endLinksOf(tx *store.Tx, p room.Person) error {
+	if err := account.EndLinksOf(tx, p); err != nil {
+		return err
+	}
+	return invite.EndLinksOf(tx, p.ID, p.No)
 }
 
 // FirstLink makes a link that signs in to the console once. It is "" when the console has an admin, who has a password.

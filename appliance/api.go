@@ -14,6 +14,7 @@ import (
 	"signalbox/transport"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/archivejoin"
 )
 
 // buildAPI makes the operators' REST API over the services of all planes.
@@ -96,6 +97,9 @@ func apiServices(b *base, s *services) api.Services {
 			Batches:   s.archive.batches,
 			Policies:  s.archive.policies,
 			Token:     s.archive.token,
+
+			Invitations: s.archive.invitations,
+			JoinLink:    func(address string) (archivejoin.Link, error) { return b.joinLink(s.certificates, address) },
 		}
 	}
 	return all

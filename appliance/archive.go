@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/invite"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/preflight"
@@ -38,6 +39,8 @@ type archiveControl struct {
 	metrics *archiveMetrics
 	refused *refusal.Book
 	token   secret.Text // of daemons
+
+	invitations *invite.Service
 
 	daemons   *registry.Registry
 	commands  *command.Queue
@@ -99,11 +102,13 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 		Clock:     p.clock,
 		Metrics:   b.registry,
 	})
+	join := p.buildJoin(s.certificates)
 	return plane{
 		routes: func(r router) {
 			daemons := r.behind(b.doors.agents, transport.WriteError)
 			conn.Routes(daemons)
 			relay.Routes(daemons)
+			join.Routes(daemons)
 		},
 		metrics: p.metrics.collectors(),
 		runners: []runner{

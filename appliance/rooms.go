@@ -9,7 +9,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/access/account"
 	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
@@ -102,7 +101,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		Clock:          p.clock,
 		CheapHashes:    p.cheapHashes,
 		OnDelete:       p.forgetRoomAgent,
-		OnDisable:      account.EndLinksOf,
+		OnDisable:      endLinksOf,
 		MayActAs:       mayActAs,
 		Trouble:        p.trouble,
 		RightsChanging: func(tx *store.Tx) { right.Changing(tx, p.hub, access.AccessKey{}) },

@@ -29,7 +29,6 @@ var mayMatchText = map[string]string{
 	"transport/notifysend/mail.go":              "errors of the mail library and of mail servers",
 	"appliance/archive/daemon/steps.go":         "avoids repeating a cause, whatever the wording",
 	"transport/certs/authority.go":              "a file header",
-	"transport/console/doors_archive.go":        "fills in a shell script",
 	"transport/console/pin.go":                  "HTML",
 	"transport/console/views.go":                "names of states",
 	"commands/config.go":                        "names of the types of settings",

@@ -28,14 +28,15 @@ func newDaemonCommand(opts *options) *cobra.Command {
 server ("signalbox serve"). A daemon keeps its own database and needs one configuration file.
 
 "signalbox daemons" shows the daemons that the server knows.`,
-		Example: `  signalbox daemon init --config nas.toml --control wss://box.example/daemon/v2 --name nas --content media=/srv/media
+		Example: `  signalbox daemon join LINK
+  signalbox daemon init --config nas.toml --control wss://box.example/daemon/v2 --name nas --content media=/srv/media
   signalbox daemon check --config nas.toml
   signalbox daemon run --config nas.toml`,
 	}
 	cmd.PersistentFlags().StringVar(&file, "config", "", "configuration file of the daemon (SIGNALBOX_DAEMON_CONFIG)")
 	load := func() (*daemonconfig.Config, error) { return opts.loadDaemonConfig(file) }
-	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonInitCommand(opts, &file), newDaemonCheckCommand(opts, load),
-		newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load))
+	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
+		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load))
 	return cmd
 }
 

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,19 @@ type daemonInit struct {
 	listen                                       daemonconfig.Listen
 	client                                       clientInit
 	ssh                                          sshKeyFlags
+
+	// Set by daemon join.
+	clientID, serverName string
+	unasked              bool                             // the client's folders become roots under the proposed names
+	accept               func(*daemonconfig.Config) error // may refuse the configuration just before it is written
+}
+
+// newDaemon is what daemon init has made.
+type newDaemon struct {
+	config     *daemonconfig.Config
+	file       string
+	made       []string
+	authorized map[string]string // lines for authorized_keys, by key
 }
 
 func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
@@ -56,13 +70,20 @@ missing, and a password that you type goes into a file beside the configuration.
 	}
 	f := cmd.Flags()
 	f.StringVar(&in.control, "control", "", "URL of the Signalbox server: wss://HOST/daemon/v2, or ws:// on loopback")
-	f.StringVar(&in.name, "name", "", "name of this machine; default: its host name")
-	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be copied back only between daemons that are both")
-	f.StringVar(&in.dataDir, "state-dir", "", "directory of the daemon's database; default: the configuration file's name with -state")
 	f.StringVar(&in.tokenFile, "token-file", "daemon.token", "file with the server's token, mode 0600 (daemon.token in the server's data "+
 		"directory)")
 	f.StringVar(&in.pin, "certificate-sha256", "", "pin the server's certificate: 64 hex digits")
 	f.BoolVar(&in.allowPlain, "allow-plain", false, "permit ws:// to another machine: the token crosses the network unencrypted")
+	in.addMachineFlags(cmd)
+	return cmd
+}
+
+// addMachineFlags adds the flags that do not concern the server.
+func (in *daemonInit) addMachineFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&in.name, "name", "", "name of this machine; default: its host name")
+	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be copied back only between daemons that are both")
+	f.StringVar(&in.dataDir, "state-dir", "", "directory of the daemon's database; default: the configuration file's name with -state")
 	f.StringArrayVar(&in.content, "content", nil, "content root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.receive, "receive", nil, "receive root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.outbox, "outbox", nil, "outbox root, [ID=]PATH; may be repeated")
@@ -71,15 +92,15 @@ missing, and a password that you type goes into a file beside the configuration.
 	f.StringArrayVar(&in.listen.Advertise, "advertise", nil, "HOST:PORT to advertise to other daemons; may be repeated; default: this machine's addresses")
 	in.client.add(cmd)
 	in.ssh.add(cmd)
-	return cmd
 }
 
-func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) error {
+// write completes the flags, and creates the daemon's directories and configuration.
+func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemonInit) error {
 	held, err := in.client.backend()
 	if err != nil {
 		return err
 	}
-	setup := &clientSetup{dialog: o.newDialog()}
+	setup := &clientSetup{dialog: o.newDialog(), unasked: in.unasked}
 	defer setup.close()
 	if in.control == "" && held.IsClient() {
 		if in.control, err = setup.ask("URL of the Signalbox server, such as wss://box.example/daemon/v2", ""); err != nil {
@@ -100,8 +121,8 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 	if in.dataDir == "" {
 		in.dataDir = strings.TrimSuffix(file, filepath.Ext(file)) + "-state"
 	}
-	e := daemonconfig.Example{Control: in.control, ClientID: uuid.NewString(), Name: in.name, Role: in.role, TokenFile: in.tokenFile,
-		CertificateSHA256: in.pin, AllowPlain: in.allowPlain, Listen: in.listen}
+	e := daemonconfig.Example{Control: in.control, ClientID: cmp.Or(in.clientID, uuid.NewString()), Name: in.name, Role: in.role, TokenFile: in.tokenFile,
+		CertificateSHA256: in.pin, ServerName: in.serverName, AllowPlain: in.allowPlain, Listen: in.listen}
 	if e.DataDir, err = filepath.Abs(in.dataDir); err != nil {
 		return err
 	}
@@ -167,18 +188,34 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 		}
 		made = append(made, c.Backend.PasswordFile)
 	}
-	if err := writeNew(file, text); err != nil {
+	if in.accept != nil {
+		if err := in.accept(c); err != nil {
+			return err
+		}
+	}
+	*d = newDaemon{config: c, file: file, made: append(made, file), authorized: authorized}
+	return writeNew(file, text)
+}
+
+func (o *options) showSSHKeys(d *newDaemon) {
+	for _, k := range d.config.SSHKeys {
+		o.out.say("ssh key %s: %s", k.Name, rsync.Key(k).Instruction(d.authorized[k.Name]))
+	}
+}
+
+func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) error {
+	var d newDaemon
+	if err := d.write(ctx, o, file, in); err != nil {
 		return err
 	}
+	c, file := d.config, d.file
 	if o.json {
-		return o.out.document(field{"config", file}, field{"client_id", e.ClientID}, field{"made", append(made, file)}, field{"authorized_keys", authorized})
+		return o.out.document(field{"config", file}, field{"client_id", c.ClientID}, field{"made", d.made}, field{"authorized_keys", d.authorized})
 	}
-	for _, path := range append(made, file) {
+	for _, path := range d.made {
 		o.out.say("made %s", path)
 	}
-	for _, k := range c.SSHKeys {
-		o.out.say("ssh key %s: %s", k.Name, rsync.Key(k).Instruction(authorized[k.Name]))
-	}
+	o.showSSHKeys(&d)
 	if _, err := os.Stat(c.TokenFile); err != nil {
 		o.out.say("Put the server's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
 	} else {

@@ -134,6 +134,8 @@ type clientSetup struct {
 	client *daemonhost.Client
 	facts  daemonhost.ClientFacts
 	typed  secret.Text // a password that is in no file yet
+
+	unasked bool // see daemonInit
 }
 
 // complete fills in what the flags have left open. file is the configuration's.

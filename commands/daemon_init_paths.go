@@ -142,7 +142,10 @@ func (s *clientSetup) propose(ctx context.Context) error {
 		if len(named) > 0 || inAnother {
 			continue
 		}
-		id, err := s.ask(fmt.Sprintf("Name of the content root %s (-: leave it out)", dir), s.rootID(dir))
+		id, err := s.rootID(dir), error(nil)
+		if !s.unasked {
+			id, err = s.ask(fmt.Sprintf("Name of the content root %s (-: leave it out)", dir), id)
+		}
 		if err != nil {
 			return err
 		}

@@ -20,11 +20,13 @@ func newDaemonsCommand(opts *options) *cobra.Command {
 		Long: `Manage archive daemons and their alerts.
 
 A daemon is listed once it has registered. It is named by its name, its id or a unique id prefix.`,
-		Example: `  signalbox daemons list
+		Example: `  signalbox daemons invite nas
+  signalbox daemons list
   signalbox daemons show nas
   signalbox daemons alerts list`,
 	}
-	cmd.AddCommand(newDaemonsListCommand(opts), newDaemonsShowCommand(opts), newDaemonsForgetCommand(opts), newDaemonsAlertsCommand(opts))
+	cmd.AddCommand(newDaemonsListCommand(opts), newDaemonsShowCommand(opts), newDaemonsInviteCommand(opts),
+		newDaemonsForgetCommand(opts), newDaemonsAlertsCommand(opts))
 	return cmd
 }
 

@@ -34,7 +34,7 @@ Its items are a batch with the policy's id, so batches pause, order and items wo
   signalbox policies show finished --verdict unmet`,
 	}
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
-		newPoliciesEnableCommand(opts),
+		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts),
 		opts.policyVerb("disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
 		opts.policyVerb("retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
 		opts.policyVerb("forget", "Stop tracking evicted content that has no intact copy left",
@@ -115,12 +115,19 @@ func policyState(p *shape.ArchivePolicy) string {
 }
 
 func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
-	var flags policyFlags
+	var (
+		flags            policyFlags
+		noRoutes, enable bool
+		confirm          confirmation
+	)
 	verb, short, example := "update", "Change a policy and show its dry run; it must be enabled again", " --copies 3"
 	if create {
-		verb, short, example = "create", "Create a policy and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
+		verb, short, example = "create", "Create a policy and the routes that it needs, and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
 	}
 	cmd := opts.policyCommand(verb, short, example, func(ctx context.Context, c *client, name string) error {
+		if enable && !confirm.yes && !opts.stdio.InIsTerminal {
+			return usagef("--enable: without a terminal, confirm with --yes")
+		}
 		var p shape.ArchivePolicy
 		if !create {
 			if err := c.get(ctx, policyPath(name), nil, &p); err != nil {
@@ -137,6 +144,14 @@ func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
 		if err := c.do(ctx, method, path, nil, body, &p); err != nil {
 			return err
 		}
+		if !noRoutes {
+			if err := opts.routePolicy(ctx, c, p.ID); err != nil {
+				return err
+			}
+		}
+		if enable {
+			return opts.enablePolicy(ctx, c, p.Name, &confirm)
+		}
 		if _, err := opts.policyPlan(ctx, c, p.ID, true, shape.PolicyPlanQuery{}, true); err != nil {
 			return err
 		}
@@ -144,6 +159,9 @@ func newPoliciesWriteCommand(opts *options, create bool) *cobra.Command {
 		return nil
 	})
 	flags.add(cmd, opts)
+	cmd.Flags().BoolVar(&noRoutes, "no-routes", false, "do not create the routes that the policy lacks")
+	cmd.Flags().BoolVar(&enable, "enable", false, "after the dry run, ask whether to enable the policy")
+	confirm.add(cmd)
 	if create {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 		_ = cmd.MarkFlagRequired("from")
@@ -198,17 +216,24 @@ func newPoliciesShowCommand(opts *options) *cobra.Command {
 func newPoliciesEnableCommand(opts *options) *cobra.Command {
 	var confirm confirmation
 	cmd := opts.policyCommand("enable", "Show a fresh dry run, then let the policy queue jobs automatically", " --yes", func(ctx context.Context, c *client, name string) error {
-		plan, err := opts.policyPlan(ctx, c, name, true, shape.PolicyPlanQuery{}, !opts.json)
-		if err != nil {
-			return err
-		}
-		if err := confirm.ask(opts, fmt.Sprintf("From now on, and without asking again: %s?", plan.Policy.Text)); err != nil {
-			return err
-		}
-		return opts.changePolicy(ctx, c, plan.Policy.ID, "enable", shape.PolicyRevision{Revision: plan.Policy.Revision})
+		return opts.enablePolicy(ctx, c, name, &confirm)
 	})
 	confirm.add(cmd)
 	return cmd
+}
+
+func (o *options) enablePolicy(ctx context.Context, c *client, name string, confirm *confirmation) error {
+	plan, err := o.policyPlan(ctx, c, name, true, shape.PolicyPlanQuery{}, !o.json)
+	if err != nil {
+		return err
+	}
+	if err := confirm.ask(o, fmt.Sprintf("From now on, and without asking again: %s?", plan.Policy.Text)); err != nil {
+		if !plan.Policy.Enabled {
+			o.out.say("nothing happens until `signalbox policies enable %s`", plan.Policy.Name)
+		}
+		return err
+	}
+	return o.changePolicy(ctx, c, plan.Policy.ID, "enable", shape.PolicyRevision{Revision: plan.Policy.Revision})
 }
 
 // dryRunPatience is how long the server may wait for daemons.

@@ -186,6 +186,9 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 	say("Next, in another terminal:")
 	say("  %s agents create my-agent%s      # prints the settings that a worker connects with", program, dir)
 	say("  %s rooms create plaza%s          # creates a chat room", program, dir)
+	if cfg.Archive.Enabled {
+		say("  %s daemons invite nas%s          # prints the command that adds a machine to the archive", program, dir)
+	}
 	say("  %s status%s", program, dir)
 	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
 	if a.Authority().Serves(url) {

@@ -59,6 +59,8 @@ type TLS struct {
 	CAFile string `toml:"ca_file"`
 	// CertificateSHA256 pins control's certificate: the SHA-256 of its DER form, 64 hex digits.
 	CertificateSHA256 string `toml:"certificate_sha256"`
+	// ServerName is the name that the certificate must have; empty: the host of Control.
+	ServerName string `toml:"server_name"`
 }
 
 // Log is the [log] section.

@@ -9,7 +9,7 @@ import (
 // Example are the values that Render fills into a new file.
 type Example struct {
 	Control, ClientID, Name, Role, DataDir, TokenFile string
-	CAFile, CertificateSHA256                         string
+	CAFile, CertificateSHA256, ServerName             string
 	AllowPlain                                        bool
 	Client                                            Backend // without a kind: a directory
 	Roots                                             []Root
@@ -48,6 +48,8 @@ func Render(e Example) []byte {
 	line("ca_file = %q", e.CAFile)
 	line("# SHA-256 of the server's certificate, 64 hex digits: only that one is then accepted. Empty: not pinned.")
 	line("certificate_sha256 = %q", e.CertificateSHA256)
+	line("# Name that the server's certificate must have. Empty: the host of the URL.")
+	line("server_name = %q", e.ServerName)
 	line("")
 	e.Listen.render(line)
 	line("[log]")

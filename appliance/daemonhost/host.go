@@ -135,7 +135,7 @@ func (h *Host) open(ctx context.Context) error {
 
 func newDialer(c *daemonconfig.Config) (*archiveclient.Dialer, error) {
 	return archiveclient.New(archiveclient.Options{URL: c.Control, AllowPlain: c.AllowPlain, TokenFile: c.TokenFile, CAFile: c.TLS.CAFile,
-		PinSHA256: c.TLS.CertificateSHA256})
+		PinSHA256: c.TLS.CertificateSHA256, ServerName: c.TLS.ServerName})
 }
 
 var roles = map[string]pb.ClientRole{

@@ -3,14 +3,11 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
@@ -43,11 +40,11 @@ func TestInteropDoors(t *testing.T) {
 		[]torrenttest.Entry{{Data: concert}}), clienttest.Torrent{Stopped: true})
 	env := []string{"HOME=" + r.dir, "PATH=" + filepath.Dir(r.server.binary) + ":" + os.Getenv("PATH")}
 	given := map[string]any{"link": link["link"], "media": media, "pictures": os.Getenv("SIGNALBOX_SCREENSHOTS"),
-		"client": map[string]string{"url": client.URL, "downloads": client.Downloads, "user": client.Username, "password": client.Password}}
+		"client": map[string]string{"url": client.URL, "user": client.Username, "password": client.Password}}
 	browser.Run(t, "doors.js", given, browser.Favours{
 		"paste": func(args []string) any { // lines, and what is typed at their prompt
 			// The daemon would listen for other daemons on all addresses of this machine.
-			cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(args[0], "daemon init ", "daemon init --listen off ", 1))
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(args[0], "daemon join ", "daemon join --listen off ", 1))
 			cmd.Env, cmd.Dir, cmd.Stdin = env, r.dir, terminalWith(t, args[1]+"\n")
 			out, err := cmd.CombinedOutput()
 			if err != nil {
@@ -60,26 +57,4 @@ func TestInteropDoors(t *testing.T) {
 			return nil
 		},
 	})
-}
-
-// terminalWith is a terminal at which the text has been typed.
-func terminalWith(t *testing.T, typed string) *os.File {
-	t.Helper()
-	must := func(err error) {
-		if err != nil {
-			t.Fatalf("open a terminal: %v", err)
-		}
-	}
-	keys, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	must(err)
-	t.Cleanup(func() { keys.Close() })
-	must(unix.IoctlSetPointerInt(int(keys.Fd()), unix.TIOCSPTLCK, 0))
-	n, err := unix.IoctlGetUint32(int(keys.Fd()), unix.TIOCGPTN)
-	must(err)
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	must(err)
-	t.Cleanup(func() { terminal.Close() })
-	_, err = keys.WriteString(typed)
-	must(err)
-	return terminal
 }

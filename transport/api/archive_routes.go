@@ -29,6 +29,10 @@ func daemonRoutes() []route {
 		route{at: "POST /daemon-token", id: "showDaemonToken", op: noInput[shape.DaemonToken]((*API).showDaemonToken),
 			role:  access.Admin,
 			about: "Get the token that all daemons authenticate with. Audited."},
+		route{at: "POST /daemon-invitations", id: "inviteDaemon", op: withBody[shape.NewDaemonInvitation, shape.DaemonInvitation]((*API).inviteDaemon),
+			role: access.Admin, status: 201, bodyOptional: true,
+			about: "Invite a machine. The `link` works once within 15 minutes, and hands over the token that all daemons share. It replaces " +
+				"an earlier link of the same name. 409 if a daemon has the name."},
 		route{at: "GET /daemon-refusals", id: "listDaemonRefusals", op: noInput[shape.DaemonRefusals]((*API).listDaemonRefusals),
 			about: "List why unregistered daemons were refused. Covers the last 15 minutes, newest first."},
 		route{at: "POST /daemons/{id:uuid}/inventory", id: "queryInventory",

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/invite"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/preflight"
@@ -18,6 +19,7 @@ import (
 	ways "signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
+	"signalbox/transport/archivejoin"
 )
 
 // ArchiveDaemons knows the daemons; *registry.Registry is one.
@@ -92,6 +94,9 @@ type Archive struct {
 	Batches   *batch.Queue
 	Policies  *policy.Service
 	Token     secret.Text // of daemons
+
+	Invitations *invite.Service
+	JoinLink    func(address string) (archivejoin.Link, error) // without name and code
 }
 
 func (a *API) archiveEnabled() error {

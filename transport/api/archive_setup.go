@@ -6,7 +6,9 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/archivejoin"
 )
 
 // showDaemonToken hands out what a new daemon needs. The audit row comes first: without it the token is not shown.
@@ -30,4 +32,20 @@ func (a *API) listDaemonRefusals(c *call) (out shape.DaemonRefusals, err error) 
 	return shape.DaemonRefusals{Notes: texts(a.Refused.Daemons.ExplainStrangers("A new daemon", func(id uuid.UUID) bool {
 		return slices.ContainsFunc(known, func(d registry.Daemon) bool { return d.ID == id })
 	}))}, nil
+}
+
+func (a *API) inviteDaemon(c *call, in shape.NewDaemonInvitation) (out shape.DaemonInvitation, err error) {
+	link, err := a.Archive.JoinLink(in.Address)
+	if err != nil {
+		return out, err
+	}
+	ctx := a.audited(c, "daemon.invitation.created", "daemon_invitation", map[string]any{"name": in.Name, "address": link.Server})
+	inv, err := a.Archive.Invitations.Create(ctx, in.Name, c.who.ID)
+	if err != nil {
+		return out, err
+	}
+	link.Name, link.Code = in.Name, inv.Code
+	local, err := archivejoin.CheckServer(link.Server)
+	return shape.DaemonInvitation{ID: inv.ID.String(), Name: optional.Of(in.Name), Link: link.Reveal(), LocalOnly: local && len(link.Fallbacks) == 0,
+		ExpiresAt: shape.Time(inv.ExpiresAt)}, err
 }

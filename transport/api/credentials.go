@@ -6,6 +6,7 @@ import "slices"
 var credentialRoutes = []string{
 	"POST /api-keys",
 	"POST /console-links",
+	"POST /daemon-invitations",
 	"POST /daemon-token",
 	"POST /invitations",
 	"POST /people",

@@ -43,6 +43,8 @@ type Options struct {
 	CAFile string
 	// PinSHA256 pins control's certificate: the SHA-256 of its DER form, 64 hex digits. Names and roots do not count then.
 	PinSHA256 string
+	// ServerName is the name that the certificate must have; empty: the host of URL.
+	ServerName string
 	// WriteTimeout bounds one write to the socket; default 30 s.
 	WriteTimeout time.Duration
 }
@@ -85,7 +87,7 @@ func New(o Options) (*Dialer, error) {
 }
 
 func tlsConfig(o Options) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
+	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: o.ServerName}
 	if o.CAFile != "" {
 		text, err := input.ReadPEM(o.CAFile)
 		if err != nil {

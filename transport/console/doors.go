@@ -39,7 +39,7 @@ func (v *visit) doors() (all []door) {
 	if v.c.Archive {
 		add(door{"hard-drive", "Archive your files", "Connect the machines that hold your files, and make verified copies between them.",
 			cli("daemons", "list"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}},
-			"/daemons", daemonTokenRoute, action{Label: "Connect a NAS…", URL: v.url("connect", "daemon")})
+			"/daemons", daemonInviteRoute, action{Label: "Connect a NAS…", URL: v.url("connect", "daemon")})
 	}
 	return all
 }

@@ -3,11 +3,9 @@ package console_test
 import (
 	"encoding/json"
 	"html"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -43,7 +41,7 @@ func TestDoorsStayOpen(t *testing.T) {
 	operator.get("/").lacks("Connect more")
 	operator.get("/connect").shows("Go to daemons").lacks(all...)
 	operator.get("/room-agents/new").is(http.StatusForbidden)
-	operator.post("/connect/daemon", "name", "nas", "holder", "directory", "directory", "/srv", "address", s.URL()).is(http.StatusForbidden)
+	operator.post("/connect/daemon", "name", "nas", "address", s.URL()).is(http.StatusForbidden)
 }
 
 func TestDoorsOfferTheAddressThatTheBrowserUsed(t *testing.T) {
@@ -68,10 +66,10 @@ func TestDoorsOfferTheAddressThatTheBrowserUsed(t *testing.T) {
 		}
 	}
 	worker := admin.post("/p/default/agents/new", "name", "web", "address", "https://nas.lan:7700").lacks("loopback")
-	daemon := admin.post("/connect/daemon", "name", "nas", "holder", "transmission", "directory", "/srv/my films", "address", "https://nas.lan:7700")
+	admin.post("/connect/daemon", "name", "nas", "address", "https://nas.lan:7700").lacks("work only on").
+		copied("https://nas.lan:7700/daemon/v2/join#name=nas,ca=" + s.Appliance().Authority().SHA256)
 	agent := admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", "https://nas.lan:7700")
 	for _, lines := range []string{worker.copied("rq worker"), worker.copied("-A mysite"), worker.copied("docker compose run"),
-		daemon.copied("--control wss://nas.lan:7700/daemon/v2 --content 'media=/srv/my films' --ca-file signalbox-ca.pem --transmission http://127.0.0.1:9091"),
 		agent.copied("NODE_EXTRA_CA_CERTS"), agent.copied("https://nas.lan:7700/mcp --cacert")} {
 		if !strings.Contains(lines, s.Appliance().Authority().PEM) {
 			t.Errorf("the authority is not in\n%s", lines)
@@ -162,10 +160,9 @@ func TestDoorOfTheArchive(t *testing.T) {
 	s := appliancetest.Start(t)
 	admin := signedIn(t, s, "admin")
 	form := func(pairs ...string) seen { // of two values the first counts
-		return admin.post("/connect/daemon", append(pairs, "name", "nas", "holder", "qbittorrent", "directory", "/srv/media", "address", s.URL())...)
+		return admin.post("/connect/daemon", append(pairs, "name", "nas", "address", s.URL())...)
 	}
-	for _, c := range [][3]string{{"name", "a b", "Must be up to 63"}, {"holder", "ftp", "Must be directory"}, {"directory", "media", "absolute path"},
-		{"directory", "/a\nEND\nb", "one line"}, {"directory", "/$(id)", "one line"}, {"client", "http://a:b@127.0.0.1", "without a password"},
+	for _, c := range [][3]string{{"name", "a b", "Must be up to 63"}, {"address", "https://x/$(id)", "Must look like"},
 		{"address", "http://vm.example", "unencrypted"}} {
 		form(c[0], c[1]).is(http.StatusUnprocessableEntity, c[2])
 	}
@@ -175,16 +172,8 @@ func TestDoorOfTheArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	token := strings.TrimSpace(string(file))
-	steps := form().shows("Waiting for nas to connect", "--qbittorrent http://127.0.0.1:8080")
-	if steps.copied(token) != token || strings.Count(steps.html, token) != 1 {
-		t.Error("the token is not shown once, and by itself")
-	}
-	if n := s.Count("SELECT count(*) FROM audit_log WHERE action = 'daemon.token.shown'"); n != 1 {
-		t.Errorf("%d audit rows for one showing of the token", n)
-	}
-
-	checkTokenPrompt(t, steps.copied("read -r token"))
-	checkService(t, steps.copied("systemctl"), form("name", "pi").copied("systemctl"))
+	form().shows("Waiting for nas to connect", "token that all daemons share", "work only on").lacks(token).
+		copied("signalbox daemon join '" + s.URL() + "/daemon/v2/join#name=nas,code=")
 
 	const progress = "/connect/daemon/progress?name=nas"
 	admin.get(progress).shows("No failed connection attempts").lacks(token)
@@ -204,58 +193,5 @@ func TestDoorOfTheArchive(t *testing.T) {
 	s.Eventually("the content is listed", func() bool { return strings.Contains(admin.post(progress).text(), "Its content is listed: holiday") })
 	signedIn(t, s, "viewer").get(progress).shows("nas is online", "a second machine").lacks("refused", "Connect another")
 	admin.get("/connect/daemon/progress").shows("No failed connection attempts")
-	form().is(http.StatusUnprocessableEntity, "has this name already")
-}
-
-// checkTokenPrompt runs the lines that ask for the token. Only a token replaces the one that is saved.
-func checkTokenPrompt(t *testing.T, lines string) {
-	t.Helper()
-	for _, shell := range []string{"sh", "bash"} {
-		if _, err := exec.LookPath(shell); err != nil {
-			continue
-		}
-		home := t.TempDir()
-		for _, c := range []struct {
-			interrupt bool
-			typed     string
-		}{{false, "right"}, {false, ""}, {true, "ls"}} {
-			if c.interrupt && signal.Ignored(os.Interrupt) { // the shell would inherit that, and could not trap it
-				continue
-			}
-			// Without the subshell, so that the end of the process is the end of the prompt.
-			cmd := exec.CommandContext(t.Context(), shell, "-c", strings.Trim(lines, "()"))
-			cmd.Env = []string{"HOME=" + home, "PATH=" + os.Getenv("PATH")}
-			keys, _ := cmd.StdinPipe()
-			screen, _ := cmd.StdoutPipe()
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := io.ReadFull(screen, make([]byte, len("Token: "))); err != nil {
-				t.Fatal(err)
-			}
-			if c.interrupt {
-				_ = cmd.Process.Signal(os.Interrupt)
-			}
-			_, _ = io.WriteString(keys, c.typed+"\n") // it may have gone
-			_ = cmd.Wait()
-			if saved, err := os.ReadFile(filepath.Join(home, "signalbox-daemon", "nas", "daemon.token")); string(saved) != "right\n" {
-				t.Errorf("%s, %+v: the file has %q, %v", shell, c, saved, err)
-			}
-		}
-	}
-}
-
-// checkService runs the lines for the service of one daemon twice, and those of a second one, in a directory that stands for /etc.
-func checkService(t *testing.T, first, second string) {
-	t.Helper()
-	etc := t.TempDir()
-	for _, lines := range []string{first, first, second} {
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", `sudo() { "$@"; }; systemctl() { :; }; `+strings.ReplaceAll(lines, "/etc/", etc+"/"))
-		cmd.Env = []string{"HOME=/home/ada", "PATH=" + os.Getenv("PATH")}
-		out, err := cmd.CombinedOutput()
-		unit, _ := os.ReadFile(etc + "/systemd/system/signalbox-daemon.service.d/user.conf")
-		if (err != nil) != (lines == second) || !strings.Contains(string(unit), `--config "/home/ada/signalbox-daemon/nas/daemon.toml"`) {
-			t.Errorf("%s\n%v: %s\n%s", lines, err, out, unit)
-		}
-	}
+	form().is(http.StatusConflict, "already named nas")
 }

@@ -18,6 +18,7 @@ func policyRoutes() []route {
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
 		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
 		act("/policies/{id}/dry-run", changePolicy("dry-run", "The inventory and the plan were refreshed.")),
+		act("/policies/{id}/routes", policyRoutesAction),
 		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs, and evicts and purges nothing. Running copies finish.")),
 		act("/policies/{id}/retry", changePolicy("retry", "Retrying the failed steps.")),
 	}
@@ -98,6 +99,9 @@ func policyPage(v *visit) (*page, error) {
 	// What a person has cancelled only waits, and is not counted as unmet.
 	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return d.CalledOff }) {
 		remedies = append(remedies, action{Label: "Try again", URL: here + "/retry", Post: true})
+	}
+	if plan.Counts["unmet"] > 0 {
+		remedies = append(remedies, action{Label: "Create missing routes", URL: here + "/routes", Post: true})
 	}
 	if slices.ContainsFunc(plan.Items, lost) {
 		remedies = append(remedies, action{Label: "Forget lost content…", URL: here + "/forget"})

@@ -18,7 +18,7 @@ func policyEditor(v *visit) (*form, error) {
 	}
 	p := shape.ArchivePolicy{Rule: shape.PolicyRule{Copies: 2}}
 	f := &form{Title: "New policy", Cancel: v.url("policies"), Fields: []field{{Name: "name", Label: "Name", Placeholder: "finished", Required: true}},
-		Text: []string{"You see its dry run first. Nothing happens until you enable it."}}
+		Text: []string{"The routes that it needs are created, and you see its dry run. Nothing is copied until you enable it."}}
 	method, at := http.MethodPost, "/archive/policies"
 	if v.PathValue("id") != "" {
 		if err := v.get(v.policyPath(), &p); err != nil {
@@ -44,8 +44,9 @@ func policyEditor(v *visit) (*form, error) {
 			return nil, err
 		}
 		// The policy is saved in any case, and its page then shows the plan by what the daemons told last.
+		routes, _ := v.createPolicyRoutes(p.ID)
 		_ = v.call(http.MethodPost, apiQuery(path("archive", "policies", p.ID, "dry-run"), shape.PolicyPlanQuery{Limit: 1}), nil, nil)
-		return done(v.url("policies", p.ID), "Saved. Review the dry run, then enable the policy."), nil
+		return done(v.url("policies", p.ID), "Saved. "+routes+"Review the dry run, then enable the policy."), nil
 	}
 	return f, nil
 }

@@ -40,6 +40,8 @@ var bodies = fieldTable{
 var formats = fieldTable{
 	{"/rules", "engine", ""},
 	{"/room-agents", "name", "*"},
+	{"/daemon-invitations", "address", "https://localhost/*"},
+	{"/daemon-invitations", "name", "*"},
 	{"/brokers", "url", "redis://{receiver}/0?a=*"},
 	{"", "engine engines.0 filter.engine scheduler slug environment default_scheduler_owner allowed_schedulers.0 alias ssh.host ssh.user", "*"},
 	{"", "rate", "1#"},

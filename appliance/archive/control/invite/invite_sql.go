@@ -1,0 +1,56 @@
+package invite
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+type row struct {
+	id           uuid.UUID
+	name, madeBy string
+}
+
+func insert(tx *store.Tx, r row, hash []byte, expires time.Time) error {
+	_, err := tx.Exec(`INSERT INTO daemon_invitations (id, code_hash, name, made_by, expires_at) VALUES (?, ?, ?, ?, ?)`,
+		r.id, hash, r.name, r.madeBy, expires)
+	return err
+}
+
+// deleteReplaced removes the invitations of the name, and all that have expired.
+func deleteReplaced(tx *store.Tx, name string) error {
+	_, err := tx.Exec(`DELETE FROM daemon_invitations WHERE expires_at <= ? OR name <> '' AND name = ? COLLATE NOCASE`, tx.Now(), name)
+	return err
+}
+
+// EndLinksOf removes the invitations of a user and their keys, so that none works again when the user is enabled again.
+func EndLinksOf(tx *store.Tx, person uuid.UUID, personNo int64) error {
+	_, err := tx.Exec(`DELETE FROM daemon_invitations WHERE made_by = ? OR unhex(made_by, '-') IN (SELECT id FROM api_keys WHERE person_no = ?)`,
+		person.String(), personNo)
+	return err
+}
+
+// selectOpen returns NotFound unless the daemon may redeem the code.
+func selectOpen(tx store.Reader, hash []byte, daemon uuid.UUID) (r row, err error) {
+	err = tx.QueryRow(`SELECT id, name, made_by FROM daemon_invitations WHERE code_hash = ?1 AND expires_at > ?2
+		AND (daemon_id IS NULL OR daemon_id = ?3 AND NOT EXISTS (SELECT 1 FROM daemons WHERE id = ?3))`, hash, tx.Now(), daemon).
+		Scan(&r.id, &r.name, &r.madeBy)
+	return r, err
+}
+
+// selectNames lists the names of other daemons, including those that have redeemed a code and are still being set up.
+func selectNames(tx store.Reader, self uuid.UUID) ([]string, error) {
+	return store.List(tx, func(row *store.Row) (name string, err error) {
+		err = row.Scan(&name)
+		return name, err
+	}, `SELECT name FROM daemons WHERE forgotten_at IS NULL AND id <> ?1
+		UNION ALL SELECT name FROM daemon_invitations WHERE daemon_id <> ?1 AND expires_at > ?2 AND daemon_id NOT IN (SELECT id FROM daemons)`,
+		self, tx.Now())
+}
+
+func claim(tx *store.Tx, id uuid.UUID, m Machine) error {
+	_, err := tx.Exec(`UPDATE daemon_invitations SET daemon_id = ?, name = ? WHERE id = ?`, m.ID, m.Name, id)
+	return err
+}

@@ -1,0 +1,74 @@
+package api
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive/control/batch"
+	ways "signalbox/appliance/archive/control/route"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/shape"
+)
+
+// probePatience is how long one request waits for the probes of all its routes.
+const probePatience = 30 * time.Second
+
+func (a *API) createPolicyRoutes(c *call, _ shape.NoFields) (out shape.PolicyRoutes, err error) {
+	t, err := a.Archive.Policies.Targets(c.Context(), c.PathValue("id"))
+	if err != nil {
+		return out, err
+	}
+	out = shape.PolicyRoutes{Routes: make([]shape.PolicyRoute, len(t.Daemons)), Undecided: t.Undecided}
+	ids := make([]uuid.UUID, len(t.Daemons))
+	for i, target := range t.Daemons {
+		r := &out.Routes[i]
+		r.Source, r.Target = *showMachine(t.Source), *showMachine(target)
+		ids[i], r.Created, err = a.ensureRoute(c, t.Source, target)
+		if fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict) { // one unfit daemon must not keep the others from their routes
+			r.Error = optional.Of(fault.Message(err))
+		} else if err != nil {
+			return out, err
+		}
+	}
+	deadline := a.opts.Clock.Elapsed() + probePatience
+	for i, id := range ids {
+		if id == uuid.Nil {
+			continue
+		}
+		detail, err := a.routeDetail(c, id.String(), deadline-a.opts.Clock.Elapsed())
+		if err != nil {
+			return out, err
+		}
+		out.Routes[i].Route = &detail.Route
+	}
+	return out, nil
+}
+
+// ensureRoute returns a route between the daemons, a ready one if possible. It creates one only where there is none: a second
+// would bypass the kind and the limits that a user chose for the first.
+func (a *API) ensureRoute(c *call, source, target *batch.Machine) (id uuid.UUID, created bool, err error) {
+	a.routing.Lock()
+	defer a.routing.Unlock()
+	all, err := a.Archive.Routes.List(c.Context(), false)
+	taken := map[string]bool{}
+	for _, r := range all {
+		if taken[r.Name] = true; r.Source.Ref.No == source.No && r.Target.Ref.No == target.No && (id == uuid.Nil || r.Verdict.Ready) {
+			id = r.ID
+		}
+	}
+	if err != nil || id != uuid.Nil {
+		return id, false, err
+	}
+	stem := "auto-" + truncate.Bytes(source.Name, 50) + "-to-" + truncate.Bytes(target.Name, 50)
+	n := ways.New{Name: stem, Source: source.ID, Target: target.ID}
+	for i := 2; taken[n.Name]; i++ {
+		n.Name = fmt.Sprintf("%s-%d", stem, i)
+	}
+	a.Archive.learnRoots(c.Context(), n)
+	id, err = a.Archive.Routes.Create(a.audited(c, "route.create", "route", map[string]any{"name": n.Name, "policy": c.PathValue("id")}), n)
+	return id, err == nil, err
+}
