@@ -499,7 +499,8 @@ func hostile(t *testing.T, f Fixture) {
 	before := list(t, f).Token
 	for _, path := range []string{"../x", "a/../../x", "/etc/x"} {
 		info := map[string]any{"name": "n", "piece length": 16384, "pieces": make([]byte, 20),
-			"files": []any{map[string]any{"length": 1, "path": []any{path}}}}
+			"files": []any{map[string]any{"length": 1, "path": []any{"a"}},
+				map[string]any{"length": 0, "attr": "l", "path": []any{"link"}, "symlink path": []any{path}}}}
 		raw := torrenttest.Encode(map[string]any{"announce": torrenttest.Announce, "info": info})
 		_, err := f.Backend.AddStopped(t.Context(), backend.Addition{Metainfo: raw, Location: backend.Location{RootID: f.RootID}})
 		wantCode(t, path, err, archivepb.ErrorCode_ERROR_CODE_PATH_UNSAFE)

@@ -147,7 +147,7 @@ func TestBadTorrentFilesAndSidecarsAreRefusedByName(t *testing.T) {
 	d := setup(t, nil)
 	for name, data := range map[string]string{
 		"junk.torrent": "junk", "empty.torrent": "", "hostile.torrent": "d8:announce19:http://x/passkey123" + string(torrenttest.Encode(map[string]any{"info": map[string]any{
-			"name": "..", "piece length": 16384, "length": 1, "pieces": make([]byte, 20)}}))[1:],
+			"name": "..", "piece length": 16384, "length": -1, "pieces": make([]byte, 20)}}))[1:],
 		"fine.torrent": string(makeTorrent("fine", 1)), "fine.torrent.json": `{"relative_dir":"../up"}`,
 		"more.torrent": string(makeTorrent("more", 2)), "more.torrent.json": `{"unknown":1}`,
 		"root.torrent": string(makeTorrent("root", 3)), "root.torrent.json": `{"root_id":"elsewhere"}`,

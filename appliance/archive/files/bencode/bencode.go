@@ -1,8 +1,9 @@
 // Package bencode reads bencoded data of strangers: strictly, in one pass, without copying and within limits.
 //
 // Strict means: integers and string lengths have one spelling (no sign but a leading minus, no leading zero, no minus
-// zero), dictionary keys are strings in strictly ascending byte order, and nothing follows the value. Two readers of
-// the same bytes can therefore not see different content, and an infohash names one content only.
+// zero), dictionary keys are strings and none is repeated, and nothing follows the value. Two readers of the same bytes
+// can therefore not see different content, and an infohash names one content only. Keys may be out of order, as in some
+// torrents that clients seed.
 //
 // Errors give an offset and a rule and never quote the input: a torrent file carries announce URLs, which are secrets
 // (archive 8.7).
@@ -11,6 +12,7 @@ package bencode
 import (
 	"bytes"
 	"fmt"
+	"slices"
 )
 
 // Kind is the type of a value.
@@ -69,6 +71,9 @@ type Decoder struct {
 	entries int
 	lim     Limits
 	err     error
+	keys    [][]byte // of the dictionaries that are open
+	// Unsorted reports that a dictionary read so far had its keys out of order.
+	Unsorted bool
 }
 
 // NewDecoder reads data, which must not change while slices returned by the decoder are in use.
@@ -211,10 +216,8 @@ func (d *Decoder) Dict(value func(key []byte) error) error {
 	if err := d.want(Dict, "a dictionary is expected"); err != nil {
 		return err
 	}
-	var last []byte
-	first := true
-	return d.container(func() error {
-		at := d.pos
+	start, first, sorted := d.pos, len(d.keys), true
+	err := d.container(func() error {
 		if err := d.want(String, "a dictionary key is not a string"); err != nil {
 			return err
 		}
@@ -222,17 +225,21 @@ func (d *Decoder) Dict(value func(key []byte) error) error {
 		if err != nil {
 			return err
 		}
-		if !first {
-			switch bytes.Compare(last, key) {
-			case 0:
-				return d.fail(at, "a dictionary key is repeated")
-			case 1:
-				return d.fail(at, "dictionary keys are not in order")
-			}
-		}
-		first, last = false, key
+		sorted = sorted && (len(d.keys) == first || bytes.Compare(d.keys[len(d.keys)-1], key) < 0)
+		d.keys = append(d.keys, key)
 		return d.visit(func() error { return value(key) })
 	})
+	keys := d.keys[first:]
+	d.keys = d.keys[:first]
+	if err != nil || sorted {
+		return err
+	}
+	d.Unsorted = true
+	slices.SortFunc(keys, bytes.Compare)
+	if len(slices.CompactFunc(keys, bytes.Equal)) < len(keys) {
+		return d.fail(start, "a dictionary key is repeated")
+	}
+	return nil
 }
 
 // container walks to the closing mark and calls item at each element.

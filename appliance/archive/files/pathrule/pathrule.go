@@ -1,7 +1,7 @@
 // Package pathrule holds the rules for names that come from strangers: torrents, manifests and job definitions
 // (archive 7.4). It touches no file system.
 //
-// A path is relative, separated by "/", and named byte for byte as in the torrent: nothing here changes a name. Check is
+// A path is relative, separated by "/". Nothing here changes a name. Check is
 // the syntax that holds everywhere; CheckTarget and Conflicts ask whether one file system can hold the names.
 // Plain trees have names that no torrent may have: Spell writes them as text, and CheckSpelled is their syntax.
 package pathrule

@@ -2,19 +2,23 @@ package torrent
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/archive/files/pathrule"
 )
 
 // build holds the parts of the info dictionary against each other.
 func (r *rawInfo) build(layers map[[32]byte][]byte) (*Metainfo, error) {
-	m := &Metainfo{Name: r.name, Private: r.private, PieceBytes: r.pieceBytes}
-	if r.nameUTF8 != "" {
-		m.Name = r.nameUTF8
-	}
+	name := cmp.Or(r.nameUTF8, r.name)
+	m := &Metainfo{Name: safeTop(name), Private: r.private, PieceBytes: r.pieceBytes}
+	replaced := func(f rawFile) bool { return f.replaced }
+	m.NamesReplaced = m.Name != name || slices.ContainsFunc(r.files, replaced) || slices.ContainsFunc(r.tree, replaced)
+	numberClashes(r.files)
+	numberClashes(r.tree)
 	if err := r.checkShape(m); err != nil {
 		return nil, err
 	}
@@ -43,16 +47,16 @@ func (r *rawInfo) build(layers map[[32]byte][]byte) (*Metainfo, error) {
 			return nil, unsupported("the torrent has %d bytes of piece hashes, its files need %d", len(r.hashes), want)
 		}
 		m.hashes = bytes.Clone(r.hashes)
+		if m.NamesReplaced {
+			r.nest(m, name)
+		}
 	}
 	return m, nil
 }
 
 func (r *rawInfo) checkShape(m *Metainfo) error {
-	if !r.hasName || m.Name == "" {
+	if !r.hasName {
 		return unsupported("the torrent has no name")
-	}
-	if err := checkComponent("", []byte(m.Name)); err != nil {
-		return err
 	}
 	switch r.version {
 	case 1:
@@ -107,8 +111,9 @@ func (r *rawInfo) list(m *Metainfo) ([]File, error) {
 // leaves returns the v2 entries with the paths they have on disk. A tree of one file with the torrent's own name is a
 // torrent of one file.
 func (r *rawInfo) leaves(m *Metainfo) ([]File, bool, error) {
-	if len(r.tree) == 1 && r.tree[0].path == m.Name && !r.tree[0].symlink {
+	if len(r.tree) == 1 && safeTop(r.tree[0].path) == m.Name && !strings.Contains(r.tree[0].path, "/") && !r.tree[0].symlink {
 		file, err := r.tree[0].file()
+		file.Path = m.Name
 		return []File{file}, false, err
 	}
 	files, err := within(m.Name, r.tree)

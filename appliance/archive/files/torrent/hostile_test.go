@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/fault"
@@ -31,7 +32,6 @@ func leaf() dict { return dict{"": dict{"length": 1, "pieces root": make([]byte,
 
 func TestHostilePaths(t *testing.T) {
 	t.Parallel()
-	long := strings.Repeat("x", 256)
 	deep := make([]any, 3000)
 	for i := range deep {
 		deep[i] = "d"
@@ -41,25 +41,7 @@ func TestHostilePaths(t *testing.T) {
 		top  dict
 	}
 	cases := map[string]c{
-		"parent":            {"PATH_UNSAFE", v1With(entry("..", "etc"))},
-		"parent inside":     {"PATH_UNSAFE", v1With(entry("a", "..", "b"))},
-		"dot":               {"PATH_UNSAFE", v1With(entry(".", "b"))},
-		"empty component":   {"PATH_UNSAFE", v1With(entry("a", "", "b"))},
-		"absolute":          {"PATH_UNSAFE", v1With(entry("/etc/passwd"))},
-		"slash inside":      {"PATH_UNSAFE", v1With(entry("a/../../b"))},
-		"backslash":         {"PATH_UNSAFE", v1With(entry(`..\b`))},
-		"NUL":               {"PATH_UNSAFE", v1With(entry("a\x00b"))},
-		"newline":           {"PATH_UNSAFE", v1With(entry("a\nb"))},
-		"escape":            {"PATH_UNSAFE", v1With(entry("a\x1b[2J"))},
-		"not UTF-8":         {"PATH_UNSAFE", v1With(entry("a\xff"))},
-		"256 bytes":         {"PATH_UNSAFE", v1With(entry(long))},
 		"4097 bytes":        {"PATH_UNSAFE", v1With(entry(deep...))},
-		"utf-8 variant":     {"PATH_UNSAFE", v1With(dict{"length": 1, "path": []any{"a"}, "path.utf-8": []any{"..", "a"}})},
-		"padding parent":    {"PATH_UNSAFE", v1With(dict{"length": 1, "attr": "p", "path": []any{"..", "a"}})},
-		"name parent":       {"PATH_UNSAFE", dict{"info": dict{"name": "..", "piece length": 16384, "pieces": make([]byte, 20), "length": 1}}},
-		"name slash":        {"PATH_UNSAFE", dict{"info": dict{"name": "a/b", "piece length": 16384, "pieces": make([]byte, 20), "length": 1}}},
-		"name reserved":     {"PATH_UNSAFE", dict{"info": dict{"name": ".archive-control", "piece length": 16384, "pieces": make([]byte, 20), "length": 1}}},
-		"name utf-8":        {"PATH_UNSAFE", dict{"info": dict{"name": "a", "name.utf-8": "..", "piece length": 16384, "pieces": make([]byte, 20), "length": 1}}},
 		"same name twice":   {"PATH_CONFLICT", v1With(entry("a"), entry("a"))},
 		"file below file":   {"PATH_CONFLICT", v1With(entry("a"), entry("a", "b"))},
 		"file above file":   {"PATH_CONFLICT", v1With(entry("a", "b"), entry("a"))},
@@ -70,9 +52,6 @@ func TestHostilePaths(t *testing.T) {
 		"link with bytes":   {"UNSUPPORTED_FORMAT", v1With(dict{"length": 1, "attr": "l", "path": []any{"a"}, "symlink path": []any{"b"}})},
 		"link no target":    {"UNSUPPORTED_FORMAT", v1With(dict{"length": 0, "attr": "l", "path": []any{"a"}}, entry("b"))},
 		"link and padding":  {"UNSUPPORTED_FORMAT", v1With(dict{"length": 0, "attr": "lp", "path": []any{"a"}, "symlink path": []any{"b"}})},
-		"v2 parent":         {"PATH_UNSAFE", v2With(dict{"..": dict{"a": leaf()}})},
-		"v2 slash":          {"PATH_UNSAFE", v2With(dict{"a": dict{"b/../../c": leaf()}})},
-		"v2 NUL":            {"PATH_UNSAFE", v2With(dict{"a\x00": leaf(), "b": leaf()})},
 		"v2 link out":       {"PATH_UNSAFE", v2With(dict{"a": leaf(), "b": dict{"": dict{"length": 0, "attr": "l", "symlink path": []any{"..", "x"}}}})},
 		"v2 file and dir":   {"UNSUPPORTED_FORMAT", v2With(dict{"a": dict{"": leaf()[""], "b": leaf()}})},
 		"v2 empty dir":      {"UNSUPPORTED_FORMAT", v2With(dict{"a": dict{}, "b": leaf()})},
@@ -120,7 +99,6 @@ func TestHostileShapes(t *testing.T) {
 	}{
 		"no info":             {"UNSUPPORTED_FORMAT", dict{"announce": torrenttest.Announce}},
 		"no name":             {"UNSUPPORTED_FORMAT", in(func(d dict) { delete(d, "name") })},
-		"empty name":          {"UNSUPPORTED_FORMAT", in(func(d dict) { d["name"] = "" })},
 		"piece length 0":      {"UNSUPPORTED_FORMAT", in(func(d dict) { d["piece length"] = 0 })},
 		"piece length -1":     {"UNSUPPORTED_FORMAT", in(func(d dict) { d["piece length"] = -1 })},
 		"piece length huge":   {"UNSUPPORTED_FORMAT", in(func(d dict) { d["piece length"] = int64(math.MaxInt64 / 2) })},
@@ -290,10 +268,8 @@ func FuzzParse(f *testing.F) {
 		}
 		var total int64
 		for i, file := range m.Files {
-			for _, c := range strings.Split(file.Path, "/") {
-				if c == "" || c == "." || c == ".." {
-					t.Fatalf("path %q", file.Path)
-				}
+			if err := pathrule.Check(file.Path); err != nil || !strings.HasPrefix(file.Path+"/", m.Name+"/") {
+				t.Fatalf("path %q: %v", file.Path, err)
 			}
 			if file.Bytes < 0 || (file.Kind == torrent.Symlink) != (file.Target != "") {
 				t.Fatalf("file %+v", file)

@@ -1,6 +1,7 @@
 // Package torrent reads torrent files (v1, v2 and hybrid) and checks content against their piece hashes.
 //
-// It is strict where leniency could hurt: a path that leaves the torrent's own directory, two files of one name, a file
+// Unsafe names are replaced, so that every path stays in the torrent's own directory. Beyond that it is strict where leniency
+// could hurt: a link that leaves that directory, two files of one name, a file
 // below another file, sizes that do not add up, a hybrid whose two file lists differ and a piece layer that does not
 // lead to its file's root are all refused with the file's name (archive 7.4, 9 row 28). It never looks at
 // announce URLs: they are secrets (archive 8.7), are not kept, and no error quotes the input except for the path it is about.
@@ -38,10 +39,12 @@ const (
 // File is one entry of the torrent's own file list.
 type File struct {
 	// Path is relative to the save directory and "/"-separated: "<name>/<path>" in a torrent of several files,
-	// "<name>" in a torrent of one. Bytes are as named by the torrent. Padding entries may share a path.
-	Path  string
-	Kind  Kind
-	Bytes int64
+	// "<name>" in a torrent of one. It always passes pathrule.Check. Padding entries may share a path.
+	Path string
+	// Nested is the path for a client that needs another number of folders than Path has; usually "".
+	Nested string
+	Kind   Kind
+	Bytes  int64
 	// Offset is the place of the first byte in the piece space.
 	Offset     int64
 	Executable bool
@@ -74,6 +77,10 @@ type Metainfo struct {
 	Aligned bool
 	// TotalBytes counts every entry, padding included.
 	TotalBytes int64
+	// NamesReplaced: the name or a path is not the torrent's own, so a client must be told where the files are.
+	NamesReplaced bool
+	// Unsorted: the info dictionary has keys out of order.
+	Unsorted bool
 
 	hashes []byte // v1 piece hashes, 20 bytes each
 }
@@ -111,16 +118,18 @@ func Parse(data []byte) (*Metainfo, error) {
 	d := bencode.NewDecoder(data, bencode.Limits{Bytes: MaxMetainfoBytes, Depth: maxDepth})
 	var info *rawInfo
 	var infoBytes []byte
+	var unsorted bool
 	var layers map[[32]byte][]byte
 	err := d.Dict(func(key []byte) error {
 		switch string(key) {
 		case "info":
 			from := d.Offset()
+			d.Unsorted = false // what came before is no part of the infohash
 			var err error
 			if info, err = readInfo(d); err != nil {
 				return err
 			}
-			infoBytes = d.Slice(from, d.Offset())
+			infoBytes, unsorted = d.Slice(from, d.Offset()), d.Unsorted
 		case "piece layers":
 			var err error
 			layers, err = readLayers(d)
@@ -141,6 +150,7 @@ func Parse(data []byte) (*Metainfo, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.Unsorted = unsorted
 	if m.HasV1 {
 		m.InfoV1 = sha1.Sum(infoBytes)
 	}

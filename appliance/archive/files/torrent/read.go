@@ -1,7 +1,8 @@
 package torrent
 
 import (
-	"bytes"
+	"cmp"
+	"strconv"
 	"strings"
 
 	"signalbox/appliance/archive/files/bencode"
@@ -29,6 +30,8 @@ type rawInfo struct {
 // rawFile is an entry of the v1 file list or a leaf of the v2 file tree.
 type rawFile struct {
 	path      string // components joined by "/"
+	replaced  bool   // path is not spelled as in the torrent
+	original  string // of a replaced path in the v1 list
 	length    int64
 	hasLength bool
 	padding   bool
@@ -66,7 +69,7 @@ func readInfo(d *bencode.Decoder) (*rawInfo, error) {
 		case "attr":
 			err = r.single.readAttr(d)
 		case "symlink path":
-			r.single.target, err = components(d)
+			r.single.target, err = linkTarget(d)
 		case "files":
 			r.hasFiles = true
 			err = d.List(func() error {
@@ -82,7 +85,7 @@ func readInfo(d *bencode.Decoder) (*rawInfo, error) {
 			})
 		case "file tree":
 			r.hasTree = true
-			err = r.readTree(d, "")
+			err = r.readTree(d)
 		}
 		return err
 	})
@@ -94,42 +97,44 @@ func text(d *bencode.Decoder) (string, error) {
 	return string(b), err
 }
 
-// components reads a list of path components. A component that holds a "/" or is empty is refused here, for the joined
-// path would not show it.
-func components(d *bencode.Decoder) (string, error) {
-	var b strings.Builder
-	at, n := d.Offset(), 0
+// readPath reads a list of path components.
+func (f *rawFile) readPath(d *bencode.Decoder) error {
+	var safe, original []byte
+	at := d.Offset()
+	f.replaced, f.original = false, ""
 	err := d.List(func() error {
 		c, err := d.Bytes()
 		if err != nil {
 			return err
 		}
-		if n++; n > 1 {
-			b.WriteByte('/')
+		if len(original)+len(c) > pathrule.MaxPath {
+			return unsafePath("PATH_UNSAFE", string(safe), "the path is longer than 4096 bytes")
 		}
-		if b.Len()+len(c) > pathrule.MaxPath {
-			return unsafePath("PATH_UNSAFE", b.String(), "the path is longer than 4096 bytes")
+		name := safeName(string(c))
+		if name != "" && len(safe) > 0 {
+			safe = append(safe, '/')
 		}
-		if err := checkComponent(b.String(), c); err != nil {
-			return err
-		}
-		b.Write(c)
+		safe, original = append(safe, name...), append(append(original, '/'), c...)
+		f.replaced = f.replaced || name == "" || name != string(c)
 		return nil
 	})
-	if err == nil && n == 0 {
+	if err == nil && original == nil {
 		err = d.Fail(at, "a path has no components")
 	}
-	return b.String(), err
+	if f.path = cmp.Or(string(safe), "_"); f.replaced {
+		f.original = string(original)
+	}
+	return err
 }
 
-func checkComponent(dir string, c []byte) error {
-	switch {
-	case len(c) == 0:
-		return unsafePath("PATH_UNSAFE", dir, "a path component is empty")
-	case bytes.IndexByte(c, '/') >= 0:
-		return unsafePath("PATH_UNSAFE", dir+string(c), `a path component holds a "/"`)
+// linkTarget reads where a symbolic link leads. A replacement would have it lead to another file.
+func linkTarget(d *bencode.Decoder) (string, error) {
+	var target rawFile
+	err := target.readPath(d)
+	if err == nil && target.replaced {
+		err = unsafePath("PATH_UNSAFE", target.path, "a symbolic link leads to it by an unsafe path")
 	}
-	return nil
+	return target.path, err
 }
 
 func (f *rawFile) readAttr(d *bencode.Decoder) error {
@@ -150,75 +155,76 @@ func (f *rawFile) readAttr(d *bencode.Decoder) error {
 }
 
 func readListFile(d *bencode.Decoder) (f rawFile, err error) {
-	at := d.Offset()
+	at, better := d.Offset(), false
 	err = d.Dict(func(key []byte) (err error) {
 		switch string(key) {
 		case "length":
 			f.hasLength = true
 			f.length, err = d.Int()
-		case "path":
-			f.path, err = components(d)
-		case "path.utf-8": // comes after "path" and is the better spelling of it
-			f.path, err = components(d)
+		case "path", "path.utf-8": // the second is the better spelling of the first
+			if !better {
+				err = f.readPath(d)
+				better = string(key) != "path"
+			}
 		case "attr":
 			err = f.readAttr(d)
 		case "symlink path":
-			f.target, err = components(d)
+			f.target, err = linkTarget(d)
 		}
 		return err
 	})
+	// BitComet marks padding by its name alone, and qBittorrent neither lists nor stores those files.
+	f.padding = f.padding || !f.symlink && strings.HasPrefix(f.path[strings.LastIndexByte(f.path, '/')+1:], "_____padding_file_")
+	if f.padding && f.path == "" {
+		f.path = ".pad/" + strconv.FormatInt(f.length, 10)
+	}
 	if err == nil && f.path == "" {
 		err = d.Fail(at, "a file has no path")
 	}
 	return f, err
 }
 
-// readTree reads a directory of the v2 file tree. A leaf is the dictionary under the empty key.
-func (r *rawInfo) readTree(d *bencode.Decoder, dir string) error {
+// readTree reads the v2 file tree. A leaf is the dictionary under the empty key.
+func (r *rawInfo) readTree(d *bencode.Decoder) error {
 	return d.Dict(func(key []byte) error {
-		if err := checkComponent(dir, key); err != nil {
-			return err
+		if len(key) == 0 {
+			return unsafePath("PATH_UNSAFE", "", "a path component is empty")
 		}
-		path := string(key)
-		if dir != "" {
-			path = dir + "/" + path
-		}
-		if len(path) > pathrule.MaxPath {
-			return unsafePath("PATH_UNSAFE", path, "the path is longer than 4096 bytes")
-		}
-		return r.readNode(d, path)
+		return r.readNode(d, rawFile{}, key)
 	})
 }
 
-// readNode reads what stands under a name: either one empty key with a file's properties, or a directory.
-func (r *rawInfo) readNode(d *bencode.Decoder, path string) error {
+// readNode reads what stands under a name in the directory f: either one empty key with a file's properties, or a directory.
+func (r *rawInfo) readNode(d *bencode.Decoder, f rawFile, name []byte) error {
+	safe := safeName(string(name))
+	if safe != "" && f.path != "" {
+		f.path += "/"
+	}
+	f.path, f.replaced = f.path+safe, f.replaced || safe != string(name)
+	if len(f.path) > pathrule.MaxPath {
+		return unsafePath("PATH_UNSAFE", f.path, "the path is longer than 4096 bytes")
+	}
 	at, leaf, children := d.Offset(), false, 0
 	err := d.Dict(func(key []byte) error {
 		if len(key) == 0 {
 			leaf = true
-			return r.readLeaf(d, path)
+			return r.readLeaf(d, f)
 		}
 		children++
-		if leaf {
-			return d.Fail(at, "a name in the file tree is both a file and a directory")
-		}
-		if err := checkComponent(path, key); err != nil {
-			return err
-		}
-		child := path + "/" + string(key)
-		if len(child) > pathrule.MaxPath {
-			return unsafePath("PATH_UNSAFE", child, "the path is longer than 4096 bytes")
-		}
-		return r.readNode(d, child)
+		return r.readNode(d, f, key)
 	})
-	if err == nil && !leaf && children == 0 {
+	switch {
+	case err != nil:
+	case leaf && children > 0:
+		err = d.Fail(at, "a name in the file tree is both a file and a directory")
+	case !leaf && children == 0:
 		err = d.Fail(at, "a directory in the file tree is empty")
 	}
 	return err
 }
 
-func (r *rawInfo) readLeaf(d *bencode.Decoder, path string) error {
-	f := rawFile{path: path}
+func (r *rawInfo) readLeaf(d *bencode.Decoder, f rawFile) error {
+	f.path = cmp.Or(f.path, "_")
 	at := d.Offset()
 	err := d.Dict(func(key []byte) (err error) {
 		switch string(key) {
@@ -238,7 +244,7 @@ func (r *rawInfo) readLeaf(d *bencode.Decoder, path string) error {
 		case "attr":
 			err = f.readAttr(d)
 		case "symlink path":
-			f.target, err = components(d)
+			f.target, err = linkTarget(d)
 		}
 		return err
 	})
