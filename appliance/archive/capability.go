@@ -38,13 +38,16 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
-	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState,
+	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
+
+// CapRepairInPlace gates the hard links of findings, and repairs that reach them.
+const CapRepairInPlace = "content.repair_in_place"
 
 // CapSourceCheck says that RELEASE and PURGE prove the source's files to be those that were copied.
 const CapSourceCheck = "resource.source_check"

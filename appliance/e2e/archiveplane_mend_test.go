@@ -62,5 +62,6 @@ func TestMendReplacesAFileThatOnlyGotALink(t *testing.T) {
 	p := r.mendPreview(r.scrubFindsRot(r.to))
 	r.link(r.to, "library")
 	r.await(r.startJob(p).ID, "completed")
+	r.hasBytes(r.to.Path("", "library"), r.pack.entries[2].Data)
 	r.intact(r.to, r.pack)
 }

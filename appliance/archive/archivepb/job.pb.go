@@ -284,7 +284,10 @@ type Refresh struct {
 	Retired *IndexSet `protobuf:"bytes,4,opt,name=retired,proto3" json:"retired,omitempty"`
 	// Makes the job a mend: these rotten files are what is retired, and the copy may be a torrent's, without a shape_revision.
 	// At most 200; only for clients that announce content.scrub.
-	Mends         []*FileFinding `protobuf:"bytes,5,rep,name=mends,proto3" json:"mends,omitempty"`
+	Mends []*FileFinding `protobuf:"bytes,5,rep,name=mends,proto3" json:"mends,omitempty"`
+	// Of a mend: the retired files whose inodes COMMIT overwrites if other names or resources use them. Only with
+	// content.repair_in_place.
+	InPlace       *IndexSet `protobuf:"bytes,6,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +353,13 @@ func (x *Refresh) GetRetired() *IndexSet {
 func (x *Refresh) GetMends() []*FileFinding {
 	if x != nil {
 		return x.Mends
+	}
+	return nil
+}
+
+func (x *Refresh) GetInPlace() *IndexSet {
+	if x != nil {
+		return x.InPlace
 	}
 	return nil
 }
@@ -2354,14 +2364,15 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
 	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefresh\x126\n" +
-	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xf3\x01\n" +
+	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xac\x02\n" +
 	"\aRefresh\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12%\n" +
 	"\x0eshape_revision\x18\x03 \x01(\tR\rshapeRevision\x126\n" +
 	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretired\x125\n" +
-	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mendsJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
+	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mends\x127\n" +
+	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlaceJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
@@ -2622,60 +2633,61 @@ var file_archive_control_v1_job_proto_depIdxs = []int32{
 	2,  // 9: archive_control.v1.TreePlan.refresh:type_name -> archive_control.v1.Refresh
 	4,  // 10: archive_control.v1.Refresh.retired:type_name -> archive_control.v1.IndexSet
 	28, // 11: archive_control.v1.Refresh.mends:type_name -> archive_control.v1.FileFinding
-	16, // 12: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
-	29, // 13: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
-	5,  // 14: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
-	4,  // 15: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
-	30, // 16: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	31, // 17: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
-	32, // 18: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	33, // 19: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	34, // 20: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	35, // 21: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	36, // 22: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	36, // 23: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	37, // 24: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	38, // 25: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	29, // 26: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	39, // 27: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	40, // 28: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	41, // 29: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	42, // 30: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	43, // 31: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	44, // 32: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
-	11, // 33: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	27, // 34: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
-	12, // 35: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
-	13, // 36: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
-	14, // 37: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
-	15, // 38: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
-	16, // 39: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
-	17, // 40: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
-	18, // 41: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	19, // 42: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
-	23, // 43: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	24, // 44: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	34, // 45: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	32, // 46: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	27, // 47: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	26, // 48: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	27, // 49: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	45, // 50: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	27, // 51: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	46, // 52: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	9,  // 53: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	21, // 54: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	11, // 55: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	22, // 56: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	44, // 57: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	47, // 58: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	48, // 59: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	41, // 60: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	4,  // 12: archive_control.v1.Refresh.in_place:type_name -> archive_control.v1.IndexSet
+	16, // 13: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
+	29, // 14: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
+	5,  // 15: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
+	4,  // 16: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
+	30, // 17: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
+	31, // 18: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
+	32, // 19: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	33, // 20: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	34, // 21: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	35, // 22: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	36, // 23: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	36, // 24: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	37, // 25: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	38, // 26: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	29, // 27: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	39, // 28: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	40, // 29: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	41, // 30: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	42, // 31: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	43, // 32: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	44, // 33: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	11, // 34: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
+	27, // 35: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	12, // 36: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
+	13, // 37: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
+	14, // 38: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
+	15, // 39: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
+	16, // 40: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
+	17, // 41: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
+	18, // 42: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
+	19, // 43: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	23, // 44: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	24, // 45: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	34, // 46: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	32, // 47: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	27, // 48: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	26, // 49: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	27, // 50: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	45, // 51: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	27, // 52: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	46, // 53: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	9,  // 54: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	21, // 55: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	11, // 56: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	22, // 57: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	44, // 58: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	47, // 59: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	48, // 60: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	41, // 61: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }

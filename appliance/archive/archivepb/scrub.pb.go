@@ -381,7 +381,12 @@ type FileFinding struct {
 	// 64 bytes long. A mend replaces no other version. Only with content.read_state.
 	FoundState string `protobuf:"bytes,34,opt,name=found_state,json=foundState,proto3" json:"found_state,omitempty"`
 	// Beside found_state, the digest of the damaged bytes if the scrub took one.
-	FoundSha256   string `protobuf:"bytes,35,opt,name=found_sha256,json=foundSha256,proto3" json:"found_sha256,omitempty"`
+	FoundSha256 string `protobuf:"bytes,35,opt,name=found_sha256,json=foundSha256,proto3" json:"found_sha256,omitempty"`
+	// Absolute paths of other names of a rotten file, spelled; at most 10 of at most 1024 bytes. This and the next field are only in
+	// reports, and only with content.repair_in_place.
+	Links []string `protobuf:"bytes,36,rep,name=links,proto3" json:"links,omitempty"`
+	// The client could overwrite the rotten file and set its mtime.
+	Writable      bool `protobuf:"varint,37,opt,name=writable,proto3" json:"writable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +454,20 @@ func (x *FileFinding) GetFoundSha256() string {
 		return x.FoundSha256
 	}
 	return ""
+}
+
+func (x *FileFinding) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *FileFinding) GetWritable() bool {
+	if x != nil {
+		return x.Writable
+	}
+	return false
 }
 
 // Hardware tells what the content roots lie on.
@@ -684,14 +703,16 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\bfindings\x18\n" +
 	" \x03(\v2\x1f.archive_control.v1.FileFindingR\bfindings\x12\x18\n" +
 	"\aproblem\x18\v \x01(\tR\aproblem\x12*\n" +
-	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\a\"\xba\x01\n" +
+	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\a\"\xec\x01\n" +
 	"\vFileFinding\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.archive_control.v1.FindingKindR\x04kind\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\tR\x06sha256\x12\x1f\n" +
 	"\vfound_state\x18\" \x01(\tR\n" +
 	"foundState\x12!\n" +
-	"\ffound_sha256\x18# \x01(\tR\vfoundSha256J\x06\b\x84\a\x10\xe8\a\"\x8e\x01\n" +
+	"\ffound_sha256\x18# \x01(\tR\vfoundSha256\x12\x14\n" +
+	"\x05links\x18$ \x03(\tR\x05links\x12\x1a\n" +
+	"\bwritable\x18% \x01(\bR\bwritableJ\x06\b\x84\a\x10\xe8\a\"\x8e\x01\n" +
 	"\bHardware\x12\x1f\n" +
 	"\vboot_sha256\x18\x01 \x01(\tR\n" +
 	"bootSha256\x12%\n" +

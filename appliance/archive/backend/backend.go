@@ -95,6 +95,8 @@ type Description struct {
 	IncompleteSuffix string
 	// AsideDir names the directory beside a file that it may move the file to while it takes a torrent; empty: it moves none.
 	AsideDir string
+	// NestsNames: files must be stored under torrent.File.Nested where they have one.
+	NestsNames bool
 	// NoHybrid and NoV2Only name the torrents that it refuses.
 	NoHybrid, NoV2Only bool
 	// NoSeedingTimeLimit and NoIdleLimit name the share limits that it cannot hold.
@@ -158,6 +160,9 @@ type Tree struct {
 	Others FileList
 	// Odd is why a peer without archive.CapTree cannot be told of this tree; nil if it can.
 	Odd error
+	// FinalPath gives the path below the content root that a complete file has, by its place in Files; nil: the entry's own, below
+	// Location.Dir.
+	FinalPath func(i int) string
 	// Digest gives the SHA-256 that a file had when the backend read it, by its place in Files; nil: it keeps none.
 	Digest func(i int) (sum [32]byte, known bool)
 }

@@ -43,6 +43,11 @@ func (s *session) fit(m proto.Message) {
 			m.ReadState, m.ChangedPath, m.ChangeId, m.NewestMtime = 0, "", 0, nil
 		}
 	case *pb.CopyReport:
+		if !s.accepts(archive.CapRepairInPlace) {
+			for _, f := range m.Findings {
+				f.Links, f.Writable = nil, false
+			}
+		}
 		if !s.accepts(archive.CapReadState) {
 			m.SettledChangeId = 0
 			for _, f := range m.Findings {

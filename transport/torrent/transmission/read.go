@@ -53,8 +53,9 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 			Rereads: archivepb.Reread_REREAD_ONE_PIECE, RereadsPartial: archivepb.Reread_REREAD_ALL,
 			NoHybrid: s.RPC < rpc4, NoV2Only: true, NoSeedingTimeLimit: true, CategoryAsLabel: true}}
 	if s.RPC < rpc4 {
-		a.Rereads = archivepb.Reread_REREAD_ALL
+		a.Rereads, a.SortsKeys = archivepb.Reread_REREAD_ALL, true
 	}
+	a.NestsNames = s.RPC >= rpc4
 	a.Renames = s.RPC >= rpc4 && (s.Renames == nil || *s.Renames)
 	if s.ConfigDir != "" {
 		a.TorrentsDir = path.Join(s.ConfigDir, "torrents")

@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -14,6 +16,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -165,6 +168,9 @@ func (b *Backend) plan(ctx context.Context, raw []byte, m *torrent.Metainfo, e e
 		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s %s cannot hold %q, a hybrid torrent", a.Name, a.Version, shown(m.Name))
 	case !m.HasV1 && a.NoV2Only:
 		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s cannot hold %q, a torrent of version 2", a.Name, shown(m.Name))
+	case m.Unsorted && a.SortsKeys:
+		return nil, backend.Fail("UNSUPPORTED_FORMAT", "%s %s would give %q another infohash, because the keys of its torrent file are out of order; "+
+			"copy it to qBittorrent or to a directory", a.Name, a.Version, shown(m.Name))
 	case slices.ContainsFunc(e.Labels, func(l string) bool { return strings.Contains(l, ",") }):
 		return nil, backend.Fail("INVALID_ARGUMENT", "labels: %s cannot hold one with a comma", a.Name)
 	}
@@ -176,6 +182,8 @@ func (b *Backend) plan(ctx context.Context, raw []byte, m *torrent.Metainfo, e e
 		f := &v.files[i]
 		if name, renamed := e.Names[i]; renamed {
 			f.name = name
+		} else if a.NestsNames {
+			f.name = cmp.Or(m.Files[i].Nested, f.name)
 		}
 		if _, out := slices.BinarySearch(e.Unselected, i); out {
 			f.selected = false
@@ -225,7 +233,7 @@ func (v *view) addition(dir string, s Settings) Add {
 		suffixed = suffixed || f.selected && f.alias != ""
 	}
 	switch {
-	case v.incomplete() >= 0 || !padded || !own && !a.Flat:
+	case v.incomplete() >= 0 || !padded || !own && !a.Flat || v.m.NamesReplaced:
 		a.Reading = Blind
 	case len(a.Unwanted) > 0 || suffixed:
 		a.Reading = Checked
@@ -314,17 +322,17 @@ func (b *Backend) changes(ctx context.Context, v *view, a Add) (c Changes, err e
 		}
 	}
 	for k, i := range v.listed() {
-		from, to := list[k].Path, v.files[i].name
+		from, to := pathrule.Spell(list[k].Path), v.files[i].name
 		if from == to || v.m.Files[i].Kind == torrent.Padding {
 			continue
 		}
 		for _, name := range []string{from, from + v.about.Suffix} { // the client would move it over the content
-			if _, err := v.root.Lstat(path.Join(v.at.Dir, name)); !beneath.IsNotFound(err) {
+			if _, err := v.root.Lstat(path.Join(v.at.Dir, name)); !beneath.IsNotFound(err) && !errors.Is(err, syscall.ENAMETOOLONG) {
 				return c, backend.Fail("PATH_CONFLICT", "%s cannot rename %s to %s while another file has the old name; move that away",
 					v.about.Name, shown(from), shown(to)).With("path", shown(name))
 			}
 		}
-		c.Renames = append(c.Renames, Rename{from, to})
+		c.Renames = append(c.Renames, Rename{list[k].Path, pathrule.Raw(to)})
 	}
 	return c, nil
 }

@@ -59,6 +59,8 @@ type About struct {
 	UnwantedDir string
 	// Renames: a check gives Suffix to the files that it finds incomplete. PutsAside: it moves unselected ones into UnwantedDir.
 	Renames, PutsAside bool
+	// SortsKeys: it encodes a torrent file anew before it computes the infohash.
+	SortsKeys bool
 
 	DownloadDir string
 	// TorrentsDir is its folder of torrent files, if it tells.

@@ -71,7 +71,8 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	b.memory.looked(v, h.ContentRevision, b.o.Clock.Now())
 	v.raw = nil
 	return &backend.Tree{Header: h, Location: v.at, Files: fileList{v, h.ContentRevision}, Others: dirs,
-		Digest: func(i int) ([32]byte, bool) { return v.files[i].digest, v.files[i].digest != [32]byte{} }}, nil
+		FinalPath: func(i int) string { return path.Join(v.at.Dir, v.files[i].name) },
+		Digest:    func(i int) ([32]byte, bool) { return v.files[i].digest, v.files[i].digest != [32]byte{} }}, nil
 }
 
 // tops are the names in the save directory that the files are, or lie below.

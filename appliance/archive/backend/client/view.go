@@ -37,7 +37,7 @@ type view struct {
 
 // file is one entry of a view.
 type file struct {
-	name     string // the client's
+	name     string // the client's, spelled
 	alias    string // the name on disk, if it is another one while the file is incomplete
 	selected bool
 	claimed  int64 // complete bytes by the client's word
@@ -107,23 +107,26 @@ func (b *Backend) describe(ctx context.Context, t Torrent) (*view, error) {
 		return nil, err
 	}
 	for k, i := range v.listed() {
-		if m.Files[i].Kind == torrent.Padding {
-			continue
+		f := &v.files[i]
+		if m.Files[i].Kind != torrent.Padding {
+			f.selected, f.claimed = list[k].Wanted, max(list[k].Completed, 0)
 		}
-		if err := checkName(at, list[k].Path); err != nil {
+		// Transmission seeds the other files of a torrent beside an unselected one whose name is too long to exist.
+		name := pathrule.Spell(list[k].Path)
+		if err := checkName(at, name); err == nil {
+			f.name = name
+		} else if f.selected {
 			return nil, err
 		}
-		f := &v.files[i]
-		f.name, f.selected, f.claimed = list[k].Path, list[k].Wanted, max(list[k].Completed, 0)
 	}
 	return v, nil
 }
 
 func checkName(at backend.Location, name string) error {
-	if err := pathrule.Check(name); err != nil {
+	if err := pathrule.CheckSpelled(name); err != nil {
 		return err
 	}
-	return pathrule.Check(path.Join(at.Dir, name))
+	return pathrule.CheckSpelled(path.Join(at.Dir, name))
 }
 
 // listed gives for each place in the client's list of files the index in the torrent. Names cannot tell: they may be changed.

@@ -20,6 +20,11 @@ type comparison struct {
 	again   map[uint32]string
 	gone    []*File          // of the copy, in a refresh
 	retired archive.IndexSet // of the copy: what is gone or changed
+
+	// Of a repair: the files whose inodes may be overwritten, the room for the backups of those with hard links, and the links' fate.
+	inPlace      archive.IndexSet
+	backupBytes  uint64
+	linkWarnings term.Sentences
 }
 
 // standing is the plain tree at the destination of a plain tree; nil: there is none, or no digests to compare it by.

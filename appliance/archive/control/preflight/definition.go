@@ -46,7 +46,10 @@ func draft(f *Facts) *pb.JobDefinition {
 		def.Baseline.BackendHasResource, def.Baseline.TargetContentRevision = true, c.tree.Revision
 		if f.Refresh {
 			def.Tree.Refresh = &pb.Refresh{ResourceId: c.tree.Header.GetResource().GetResourceId(), ContentRevision: c.tree.Revision,
-				ShapeRevision: c.tree.Header.GetShapeRevision(), Retired: c.retired.Message(), Mends: f.mends()}
+				ShapeRevision: c.tree.Header.GetShapeRevision(), Retired: c.retired.Message(), Mends: f.mendsToSend()}
+			if !c.inPlace.Empty() {
+				def.Tree.Refresh.InPlace = c.inPlace.Message()
+			}
 		}
 	}
 	return def
@@ -55,6 +58,9 @@ func draft(f *Facts) *pb.JobDefinition {
 // required are the capabilities that both sides must have when they are assigned.
 func required(f *Facts) []string {
 	both, _, _ := needed(f)
+	if f.compared != nil && !f.compared.inPlace.Empty() {
+		both = append(both, archive.CapRepairInPlace)
+	}
 	if f.Operation == transfer {
 		mode, gaps, _ := f.partfile()
 		switch {

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
@@ -80,6 +82,16 @@ func (f *Facts) mends() []*pb.FileFinding {
 	return archive.RottenFiles(f.TargetReport)
 }
 
+// mendsToSend leaves out what only reports carry, for the source may be too old to read it.
+func (f *Facts) mendsToSend() (list []*pb.FileFinding) {
+	for _, r := range f.mends() {
+		r = proto.CloneOf(r)
+		r.Links, r.Writable = nil, false
+		list = append(list, r)
+	}
+	return list
+}
+
 // toMend fetches the rotten copy, which decides the files and the destination. Of a plain tree only the rotten files are
 // requested, so that what its owner has changed stays. A torrent is requested as it is selected: pieces span its files.
 func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
@@ -153,6 +165,7 @@ func (f *Facts) mendComparison() *comparison {
 		}
 	}
 	c.present, c.retired = archive.Indices(present...), archive.Indices(retired...)
+	f.planLinks(c)
 	return c
 }
 

@@ -155,6 +155,9 @@ func (f *Facts) targetNeeds() []Need {
 	if !content.GetProfile().GetSupportsHardlink() {
 		second.Bytes += f.bytesOf(f.linked(), content)
 	}
+	if f.compared != nil {
+		second.Bytes += f.compared.backupBytes
+	}
 	if !sameFilesystem(receive, content) {
 		return []Need{first, second}
 	}

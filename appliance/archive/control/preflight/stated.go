@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -32,6 +33,9 @@ func planDigest(f *Facts) string {
 		if r.GetFoundState() != "" { // a scrub after the preview may have found another version
 			fmt.Fprintln(h, cmp.Or(r.GetFoundSha256(), r.GetFoundState()))
 		}
+	}
+	if c := f.compared; c != nil && !c.inPlace.Empty() {
+		fmt.Fprintln(h, "in place", slices.Collect(c.inPlace.All()))
 	}
 	if f.Operation == transfer {
 		fmt.Fprintln(h, f.linked().Empty() || f.profile().GetSupportsHardlink())

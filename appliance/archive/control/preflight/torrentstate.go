@@ -260,6 +260,9 @@ func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.Targe
 // stateWarnings are for a transfer.
 func (f *Facts) stateWarnings() (out term.Sentences) {
 	add := out.Addf
+	if f.compared != nil {
+		out = append(out, f.compared.linkWarnings...)
+	}
 	if f.Mend != "" && f.TargetTree != nil {
 		if shared := f.TargetTree.Header.GetSharedWith(); len(shared) > 0 {
 			add("repairs_shared_files", "other torrents of daemon %s use files of this copy, %s for one: the corrupt ones are replaced for them too",

@@ -43,6 +43,7 @@ func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	case errors.Is(err, errReplaced):
 		return nil
 	case err == nil:
+		p.findLinks(reading)
 		if err = p.noteFindings(); err == nil {
 			p.conclude()
 			err = p.save(ended)
@@ -193,12 +194,13 @@ func (p *pass) found(f *file, kind pb.FindingKind) {
 	}
 	p.note(f, kind)
 	p.Place.Spoilt = true
+	x := p.Findings[f.Path]
+	x.Writable = kind == pb.FindingKind_FINDING_KIND_ROTTEN && p.writable(f)
 	// The revision of a plain tree covers its bytes; that of a torrent only sizes and mtimes.
 	if b := f.Began; archive.IsRot(kind) && !p.plain() && b.Size > 0 {
-		x := p.Findings[f.Path]
 		x.FoundState = daemon.FileState(beneath.Stat{Size: b.Size, MtimeNS: b.Mtime, Ino: uint64(b.Inode), CtimeNS: b.Ctime})
-		p.Findings[f.Path] = x
 	}
+	p.Findings[f.Path] = x
 }
 
 // progressed is called whenever the place is one to go on from.

@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -50,6 +51,9 @@ type finding struct {
 	// FoundState and FoundSHA256 name the damaged version of a torrent's file, as in pb.FileFinding.
 	FoundState  string `json:"found_state,omitempty"`
 	FoundSHA256 string `json:"found_sha256,omitempty"`
+	// Links and Writable are as in pb.FileFinding.
+	Links    []string `json:"links,omitempty"`
+	Writable bool     `json:"writable,omitempty"`
 	// Earlier: the scrub that has begun has not found it again so far.
 	Earlier bool `json:"earlier,omitempty"`
 }
@@ -118,8 +122,14 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 	if err != nil {
 		return err
 	}
-	mended := c.rotten()
+	mended, found := c.rotten(), maps.Clone(c.Findings)
 	unread, err := c.follow(root, tree, proven)
+	if err != nil {
+		return err
+	}
+	others, err := s.repairedToo(ctx, id, root, slices.DeleteFunc(slices.Clone(c.files), func(f file) bool {
+		return !archive.IsRot(found[f.Path].Kind) || archive.IsRot(c.Findings[f.Path].Kind)
+	}))
 	if err != nil {
 		return err
 	}
@@ -129,6 +139,12 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 	return s.o.Store.Update(ctx, "scrub.committed", func(tx *store.Tx) error {
 		if err := putCommitted(tx, c, unread == 0); err != nil {
 			return err
+		}
+		for _, other := range others {
+			if err := cmp.Or(putCommitted(tx, other, false), want(tx, other.id, atOnce)); err != nil {
+				return err
+			}
+			s.changed(tx, other.id)
 		}
 		s.changed(tx, id)
 		tx.Hint(func() { s.reconsider(func() {}) })

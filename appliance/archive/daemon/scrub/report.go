@@ -157,7 +157,8 @@ func (c *record) report(client string) *pb.CopyReport {
 		}
 		if size < findingBytes && len(r.Findings) < valid.MaxFindings {
 			x := c.Findings[path]
-			f := &pb.FileFinding{Path: path, Kind: x.Kind, Sha256: x.SHA256, FoundState: x.FoundState, FoundSha256: x.FoundSHA256}
+			f := &pb.FileFinding{Path: path, Kind: x.Kind, Sha256: x.SHA256, FoundState: x.FoundState, FoundSha256: x.FoundSHA256,
+				Links: x.Links, Writable: x.Writable}
 			if size += sizeOf(f); size < findingBytes && valid.Message(f) == nil {
 				r.Findings = append(r.Findings, f)
 			}

@@ -30,6 +30,19 @@ func selectFiles(tx store.Reader, id string) (files []file, err error) {
 	return files, err
 }
 
+// selectSuspects reads the other records that have findings or are being scrubbed, with their files.
+func selectSuspects(tx store.Reader, except string) ([]*record, error) {
+	ids, err := store.Column[string](tx, `SELECT resource_id FROM copies
+		WHERE resource_id <> ? AND (state -> 'findings' IS NOT NULL OR state -> 'place' IS NOT NULL)`, except)
+	list := make([]*record, len(ids))
+	for i := 0; i < len(ids) && err == nil; i++ {
+		if list[i], err = selectRecord(tx, ids[i]); err == nil {
+			list[i].files, err = selectFiles(tx, ids[i])
+		}
+	}
+	return list, err
+}
+
 func selectIDs(tx store.Reader) ([]string, error) {
 	return store.Column[string](tx, `SELECT resource_id FROM copies`)
 }

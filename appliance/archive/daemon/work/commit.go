@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/torrent"
 )
 
 // commit makes the target's content count (archive 3.2, 3.7): the record first, durable, then what the backend is
@@ -45,6 +46,9 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	}
 	t.Job.Record = &record // a second run only rolls forward
 	w.o.Reached("commit: after the record")
+	if err := w.repairInPlace(ctx, t); err != nil {
+		return nil, err
+	}
 	resource, err := w.targetResource(ctx, t.Job)
 	if err != nil {
 		return nil, err
@@ -120,7 +124,26 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 	if t.Job.Definition.GetPolicies().GetActivation() == pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
 		return nil
 	}
+	if w.o.StartsWhole && tree.Header.GetMetainfoAvailable() {
+		if err := w.hasOwnNames(ctx, resource); err != nil {
+			return err
+		}
+	}
 	return w.mayStart(t.Job, tree)
+}
+
+// hasOwnNames refuses to hand a torrent to a client that watches a folder if that client cannot know the names of its files.
+func (w *Worker) hasOwnNames(ctx context.Context, resource string) error {
+	raw, err := w.o.Backend.Metainfo(ctx, resource)
+	if err != nil {
+		return err
+	}
+	m, err := torrent.Parse(raw)
+	if err != nil || !m.NamesReplaced {
+		return err
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "unsafe file names of the torrent were replaced, so the client that watches library_dir "+
+		"would download those files; create the job again with the activation LEAVE_STOPPED")
 }
 
 // mayStart refuses to start what the backend could not run without fetching something (archive 3.3):

@@ -43,7 +43,8 @@ type build struct {
 	t        *daemon.Task
 	job      *daemon.Job
 	manifest *pb.TransferManifest
-	from     *beneath.Root // receive root
+	final    func(file string) string // see finalNames
+	from     *beneath.Root            // receive root
 	fromID   string
 	jobDir   string // of the job, below the receive root
 	to       *beneath.Root
@@ -121,6 +122,9 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 	if err != nil {
 		return nil, err
 	}
+	if m.final, err = w.finalNames(ctx, t.Job, m.manifest, meta); err != nil {
+		return nil, err
+	}
 	if err := m.covered(meta); err != nil {
 		return nil, err
 	}
@@ -129,7 +133,7 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING {
 			continue
 		}
-		to := &target{file: f, final: finalName(t.Job, f.GetPath()), built: path.Join(m.work, f.GetPath()), entry: files[int64(f.GetIndex())]}
+		to := &target{file: f, final: m.final(f.GetPath()), built: path.Join(m.work, f.GetPath()), entry: files[int64(f.GetIndex())]}
 		if max(len(to.final), len(to.built)) > maxPath {
 			return nil, failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("the name of file %d is too long below this destination: %d bytes "+
 				"with its work area, at most %d can be used", f.GetIndex(), max(len(to.final), len(to.built)), maxPath), "path", f.GetPath())

@@ -58,10 +58,11 @@ func (m *build) publish(ctx context.Context) error {
 	return m.flush()
 }
 
-// publishWhole renames a top-level directory. It reports false where there is none to rename: for a single file, for a
-// directory that exists, and on a file system that cannot promise not to replace one.
+// publishWhole renames a top-level directory. It reports false where there is none to rename: for a single or a renamed
+// file, for a directory that exists, and on a file system that cannot promise not to replace one.
 func (m *build) publishWhole(ctx context.Context, name string, files []*target) (bool, error) {
-	if len(files) == 1 && files[0].file.GetPath() == name {
+	renamed := func(f *target) bool { return f.final != finalName(m.job, f.file.GetPath()) }
+	if len(files) == 1 && files[0].file.GetPath() == name || slices.ContainsFunc(files, renamed) {
 		return false, nil
 	}
 	final, built := finalName(m.job, name), path.Join(m.work, name)

@@ -87,7 +87,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := 0; list != nil && i < list.Len(); i++ {
 			f := list.Entry(i)
-			name := finalName(m.job, f.GetPath())
+			name := m.final(f.GetPath())
 			if retired.Contains(f.GetIndex()) {
 				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {
 					return err

@@ -16,7 +16,7 @@ import (
 )
 
 // refresh writes the definition of a refresh of t, and brings its payload to the target.
-func (r *rig) refresh(present, retired []string) {
+func (r *rig) refresh(present, retired []string, changes ...func(*pb.Refresh)) {
 	r.t.Helper()
 	r.start()
 	r.transfer("t")
@@ -37,6 +37,9 @@ func (r *rig) refresh(present, retired []string) {
 	r.def.Baseline.Present = indices(r.tree(r.src, r.resource), present)
 	r.def.Tree.Refresh = &pb.Refresh{ResourceId: id, ContentRevision: tree.Header.GetContentRevision(),
 		ShapeRevision: tree.Header.GetShapeRevision(), Retired: indices(tree, retired)}
+	for _, change := range changes {
+		change(r.def.Tree.Refresh)
+	}
 	r.steps(plan(r.def)[:2]...)
 }
 

@@ -44,7 +44,7 @@ type sampleOf struct {
 
 // proveShape checks that every directory and link is there, and that what the job made has its mode, owner and time. The times
 // of directories are no part of it: any program that puts a thumbnail beside a new file changes them.
-func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.Root, m *pb.TransferManifest) error {
+func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.Root, m *pb.TransferManifest, final func(string) string) error {
 	if job.Definition.GetTree() == nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.
 	}
 	adopted := map[uint32]bool{} // link groups whose inode was there before the job
 	for _, f := range m.GetFiles() {
-		if f.GetLinkGroup() != 0 && !p.made(finalName(job, f.GetPath())) {
+		if f.GetLinkGroup() != 0 && !p.made(final(f.GetPath())) {
 			adopted[f.GetLinkGroup()] = true
 		}
 	}
@@ -66,7 +66,7 @@ func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := p.file(f, adopted[f.GetLinkGroup()]); err != nil {
+		if err := p.file(final(f.GetPath()), f, adopted[f.GetLinkGroup()]); err != nil {
 			return err
 		}
 	}
@@ -115,11 +115,11 @@ func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirecto
 	return nil
 }
 
-func (p *shapeProof) file(f *pb.ManifestFile, adopted bool) error {
+func (p *shapeProof) file(name string, f *pb.ManifestFile, adopted bool) error {
 	if f.GetAction() == pb.DeltaAction_DELTA_ACTION_OMIT || f.GetKind() == pb.FileKind_FILE_KIND_PADDING {
 		return nil
 	}
-	name, check := finalName(p.job, f.GetPath()), p.regular
+	check := p.regular
 	if f.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
 		check = p.symlink
 	}
@@ -219,7 +219,7 @@ func (w *Worker) stillInShape(ctx context.Context, job *daemon.Job, manifestSHA2
 	if err != nil {
 		return err
 	}
-	_, got, err := w.transferred(ctx, receive, job, manifestSHA256)
+	dir, got, err := w.transferred(ctx, receive, job, manifestSHA256)
 	if err != nil {
 		return err
 	}
@@ -227,5 +227,13 @@ func (w *Worker) stillInShape(ctx context.Context, job *daemon.Job, manifestSHA2
 	if err != nil {
 		return err
 	}
-	return w.proveShape(ctx, job, to, got.Manifest)
+	_, meta, err := readMetainfo(receive, dir, got.Manifest)
+	if err != nil {
+		return err
+	}
+	final, err := w.finalNames(ctx, job, got.Manifest, meta)
+	if err != nil {
+		return err
+	}
+	return w.proveShape(ctx, job, to, got.Manifest, final)
 }

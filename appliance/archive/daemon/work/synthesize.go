@@ -52,7 +52,7 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 		f := &meta.Files[i]
 		name := f.Path + suffix
 		if byName[name] == nil { // padding may share a name
-			byName[name] = &target{final: finalName(m.job, name), built: path.Join(m.work, name), file: &pb.ManifestFile{Index: uint32(i), Path: name,
+			byName[name] = &target{final: m.final(f.Path) + suffix, built: path.Join(m.work, name), file: &pb.ManifestFile{Index: uint32(i), Path: name,
 				Kind: pb.FileKind_FILE_KIND_REGULAR, Action: pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, Ownership: like.GetOwnership(),
 				Mtime: cmp.Or(like.GetMtime(), timestamppb.New(m.w.o.Clock.Now()))}}
 			list = append(list, byName[name])
@@ -61,8 +61,12 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 		t.file.LogicalBytes = max(t.file.LogicalBytes, uint64(f.Bytes))
 		return t
 	}
+	brought := map[uint32]bool{} // an older source sends BitComet's padding as files
+	for _, f := range m.files {
+		brought[f.file.GetIndex()] = true
+	}
 	for i := range meta.Files {
-		if meta.Files[i].Kind == torrent.Padding && about.NeedsPadding {
+		if meta.Files[i].Kind == torrent.Padding && about.NeedsPadding && !brought[uint32(i)] {
 			file(i, "")
 		}
 	}
@@ -80,7 +84,7 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 				continue
 			}
 			suffix := about.IncompleteSuffix
-			if _, there, err := found(m.to, finalName(m.job, meta.Files[p.File].Path)); err != nil {
+			if _, there, err := found(m.to, m.final(meta.Files[p.File].Path)); err != nil {
 				return nil, err
 			} else if there { // a client would take this one
 				suffix = ""

@@ -64,11 +64,15 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err := w.restartAdd(ctx, t.Job); err != nil {
 		return nil, err
 	}
-	stood, err := w.awaitAge(ctx, t.Job, to, got.Manifest)
+	final, err := w.finalNames(ctx, t.Job, got.Manifest, meta)
 	if err != nil {
 		return nil, err
 	}
-	content, name := manifestContent(t.Job, got.Manifest, meta)
+	stood, err := w.awaitAge(ctx, final, to, got.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	content, name := manifestContent(t.Job, got.Manifest, meta, final)
 	result, err := w.read(ctx, t, content, opener{to, name})
 	if err != nil {
 		return nil, explained(err, got.Manifest)
@@ -82,7 +86,7 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 			return nil, err
 		}
 	}
-	if err := w.proveShape(ctx, t.Job, to, got.Manifest); err != nil {
+	if err := w.proveShape(ctx, t.Job, to, got.Manifest, final); err != nil {
 		return nil, explained(err, got.Manifest)
 	}
 	w.o.Reached("verify: read")
@@ -115,14 +119,14 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 // awaitAge lets the tick of the file system's clock pass in which MATERIALIZE has touched the files. The backend cannot take
 // over a reading that began within it, and would read the file again, or the whole torrent. The keys that it returns tell no
 // age, and were seen a whole tick ago.
-func (w *Worker) awaitAge(ctx context.Context, job *daemon.Job, root *beneath.Root, m *pb.TransferManifest) (map[hashcache.Key]bool, error) {
+func (w *Worker) awaitAge(ctx context.Context, final func(string) string, root *beneath.Root, m *pb.TransferManifest) (map[hashcache.Key]bool, error) {
 	var young []hashcache.Key
 	for _, f := range m.GetFiles() {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
 		// Of an error the reading tells.
-		if st, err := root.Lstat(finalName(job, f.GetPath())); err == nil && disk.Youth(hashcache.KeyOf(st), w.o.Clock.Now()) > 0 {
+		if st, err := root.Lstat(final(f.GetPath())); err == nil && disk.Youth(hashcache.KeyOf(st), w.o.Clock.Now()) > 0 {
 			young = append(young, hashcache.KeyOf(st))
 		}
 	}
@@ -366,14 +370,14 @@ func readMetainfo(r *beneath.Root, dir string, m *pb.TransferManifest) ([]byte, 
 }
 
 // manifestContent is what VERIFY reads, and where each file stands.
-func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Metainfo) (verify.Content, func(int) string) {
+func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Metainfo, final func(string) string) (verify.Content, func(int) string) {
 	if meta == nil {
 		var c verify.Content
 		for _, f := range m.GetFiles() {
 			c.Files = append(c.Files, verify.Entry{Path: f.GetPath(), Bytes: int64(f.GetLogicalBytes()), Symlink: f.GetKind() == pb.FileKind_FILE_KIND_SYMLINK})
 		}
 		c.Want = func(i int) ([32]byte, bool) { return wanted(m.GetFiles()[i]) }
-		return c, func(i int) string { return finalName(job, m.GetFiles()[i].GetPath()) }
+		return c, func(i int) string { return final(m.GetFiles()[i].GetPath()) }
 	}
 	byIndex := map[int]*pb.ManifestFile{}
 	for _, f := range m.GetFiles() {
@@ -381,7 +385,7 @@ func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Meta
 	}
 	set, _ := archive.ReadIndexSet("requested", job.Definition.GetRequested()) // read before, by whoever accepted the job
 	return verify.Content{Torrent: meta, Selected: func(i int) bool { return set.Contains(uint32(i)) },
-		Want: func(i int) ([32]byte, bool) { return wanted(byIndex[i]) }}, func(i int) string { return finalName(job, meta.Files[i].Path) }
+		Want: func(i int) ([32]byte, bool) { return wanted(byIndex[i]) }}, func(i int) string { return final(meta.Files[i].Path) }
 }
 
 func wanted(f *pb.ManifestFile) (digest [32]byte, known bool) {

@@ -3,7 +3,7 @@
 //
 // Every effect on the disk is journaled before and after (archive 7.6). A step that is called again goes on from the journal: a
 // name that stands where an entry says, as the inode that it says, is ours; a name without an entry is somebody else's,
-// and is never changed or removed. Nothing is ever replaced.
+// and is never changed or removed. Only a repair overwrites a file, after it has saved its bytes.
 package work
 
 import (

@@ -6,6 +6,7 @@ import pb "signalbox/appliance/archive/archivepb"
 const (
 	MaxReports  = 200
 	MaxFindings = 200
+	MaxLinks    = 10
 	MaxDrives   = 64
 	MaxDiskName = 64
 	// MaxScrubAge is the longest time between two readings that control may ask for.
@@ -47,6 +48,8 @@ func (c *checker) fileFinding(m *pb.FileFinding) {
 	c.hashOrEmpty("sha256", m.Sha256)
 	c.size("found_state", m.FoundState, 0, 64)
 	c.hashOrEmpty("found_sha256", m.FoundSha256)
+	c.must(len(m.Links) <= MaxLinks, "links", "must have at most "+itoa(MaxLinks)+" elements")
+	c.sizes("links", m.Links, 1, MaxDetailValue)
 }
 
 func (c *checker) hardware(m *pb.Hardware) {

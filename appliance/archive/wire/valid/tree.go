@@ -46,6 +46,7 @@ func (c *checker) refresh(m *pb.Refresh) {
 	}
 	c.findings("mends", m.Mends)
 	optional(c, "retired", m.Retired, (*checker).indices)
+	optional(c, "in_place", m.InPlace, (*checker).indices)
 }
 
 func (c *checker) manifestDirectory(m *pb.ManifestDirectory) {

@@ -17,7 +17,7 @@ func treeSamples() map[string]proto.Message {
 	tree.ShapeRevision, tree.DeletedAtLimit = validtest.Hash(2), true
 	refresh := validtest.Definition()
 	refresh.Tree = &pb.TreePlan{SourceShapeRevision: validtest.Hash(2), AllDirectories: true, KeptDirectoriesSha256: validtest.Hash(5),
-		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested,
+		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested, InPlace: refresh.Requested,
 			Mends: []*pb.FileFinding{validtest.Finding()}}}
 	manifest := validtest.Manifest()
 	manifest.Torrent = nil

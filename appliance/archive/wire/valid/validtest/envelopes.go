@@ -198,7 +198,7 @@ func Envelopes() map[string]*pb.Envelope {
 // Finding is a rotten file.
 func Finding() *pb.FileFinding {
 	return &pb.FileFinding{Path: "films/a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: Hash(24), FoundState: "0123456789abcdef",
-		FoundSha256: Hash(25)}
+		FoundSha256: Hash(25), Links: []string{"/library/a"}, Writable: true}
 }
 
 // Manifest is a manifest with files of every kind.

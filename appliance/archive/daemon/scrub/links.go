@@ -1,0 +1,139 @@
+package scrub
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/wire/valid"
+	"signalbox/store"
+)
+
+// maxSearched bounds the names that one search for hard links looks at.
+const maxSearched = 1_000_000
+
+// writable reports whether a repair could overwrite the file and set its mtime, which only the owner and root may.
+func (p *pass) writable(f *file) bool {
+	file, err := p.root.OpenWrite(f.Disk)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // nothing was written
+	st, err := file.Stat()
+	return err == nil && (os.Geteuid() == 0 || os.Geteuid() == int(st.UID))
+}
+
+// findLinks adds the other names of corrupt files to their findings. A library usually lies beside the client's folder, so the
+// search widens from the copy's directory to the top of its file system, and ends when every name is found. It opens no file.
+func (p *pass) findLinks(ctx context.Context) {
+	base, err := filepath.EvalSymlinks(p.root.Dir())
+	if err != nil {
+		return
+	}
+	s := linkSearch{names: map[uint64][]string{}, budget: maxSearched}
+	corrupt := map[*file]uint64{}
+	for i := range p.files {
+		f := &p.files[i]
+		if !archive.IsRot(p.Findings[f.Path].Kind) {
+			continue
+		}
+		if st, err := p.root.Lstat(f.Disk); err == nil && st.Nlink > 1 {
+			if corrupt[f], s.device = st.Ino, st.Dev; s.names[st.Ino] == nil {
+				s.names[st.Ino], s.missing = []string{}, s.missing+int(st.Nlink)
+			}
+		}
+	}
+	for dir, done := filepath.Join(base, pathrule.Raw(p.Dir)), ""; dir != done && s.search(ctx, dir, done); {
+		dir, done = filepath.Dir(dir), dir
+	}
+	for f, inode := range corrupt {
+		x, own := p.Findings[f.Path], pathrule.Spell(base)+"/"+f.Disk
+		x.Links = slices.DeleteFunc(slices.Clone(s.names[inode]), func(name string) bool { return name == own || len(name) > valid.MaxDetailValue })
+		x.Links = x.Links[:min(len(x.Links), valid.MaxLinks)]
+		p.Findings[f.Path] = x
+	}
+}
+
+type linkSearch struct {
+	device          uint64
+	names           map[uint64][]string // by inode
+	missing, budget int
+}
+
+// search walks a directory without the one that is done, and reports whether its parent is worth searching.
+func (s *linkSearch) search(ctx context.Context, dir, done string) (goOn bool) {
+	_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
+		if s.budget--; s.missing <= 0 || s.budget < 0 || ctx.Err() != nil {
+			goOn = false
+			return fs.SkipAll
+		}
+		if err != nil {
+			return nil // what cannot be read is counted in the preview, and not named
+		}
+		info, err := e.Info()
+		if err != nil {
+			return nil
+		}
+		st := info.Sys().(*syscall.Stat_t)
+		here := uint64(st.Dev) == s.device
+		goOn = goOn || here
+		if e.IsDir() && (!here || name == done) {
+			return fs.SkipDir
+		}
+		if here && e.Type().IsRegular() && s.names[st.Ino] != nil {
+			s.names[st.Ino], s.missing = append(s.names[st.Ino], pathrule.Spell(name)), s.missing-1
+		}
+		return nil
+	})
+	return goOn
+}
+
+// repairedToo finds the other copies that use a file which a job has repaired, by the same path or a hard link. Their findings end
+// where the digest shows the file to be right. The rest is for the scrub that follows, which must not go on from corrupt bytes.
+func (s *Scrubber) repairedToo(ctx context.Context, id string, root *beneath.Root, repaired []file) (others []*record, err error) {
+	byInode := map[[2]uint64]file{}
+	for _, f := range repaired {
+		if st, err := root.Lstat(f.Disk); err == nil {
+			byInode[[2]uint64{st.Dev, st.Ino}] = f
+		}
+	}
+	if len(byInode) == 0 {
+		return nil, nil
+	}
+	var suspects []*record
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		suspects, err = selectSuspects(tx, id)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	for _, c := range suspects {
+		root, err := s.o.Roots.Root(c.Root)
+		if err != nil {
+			continue // its findings stay
+		}
+		shares := false
+		for i := range c.files {
+			f := &c.files[i]
+			st, err := root.Lstat(f.Disk)
+			good, same := byInode[[2]uint64{st.Dev, st.Ino}]
+			if err != nil || !same {
+				continue
+			}
+			if shares = true; f.SHA256 != "" && f.SHA256 == good.SHA256 {
+				f.Mtime = good.Mtime
+				delete(c.Findings, f.Path)
+			}
+		}
+		if shares {
+			c.Place, others = nil, append(others, c)
+		}
+	}
+	return others, nil
+}
