@@ -2,10 +2,10 @@ package work_test
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
@@ -16,8 +16,7 @@ func TestReplacedNamesReachADirectoryButNoWatchFolder(t *testing.T) {
 		r.torrent(torrenttest.Options{Version: torrenttest.Hybrid, Name: "Q: x"}, entries())
 		must(t, os.Rename(r.src.at("content", "Q: x"), r.src.at("content", "Q_ x")))
 		if watched {
-			r.dst.paths["library"] = filepath.Join(r.dst.dir, "library")
-			must(t, os.MkdirAll(r.dst.paths["library"], 0o755))
+			r.dst.options = func(o *work.Options) { o.StartsWhole = true }
 		}
 		r.start()
 		r.transfer("Q_ x")
