@@ -1067,6 +1067,7 @@ CREATE TABLE archive_reservations (
 
 CREATE UNIQUE INDEX archive_reservations_active ON archive_reservations (daemon_no, kind, name) WHERE released_at IS NULL;
 CREATE INDEX archive_reservations_by_job ON archive_reservations (job_no);
+CREATE INDEX archive_reservations_by_destination ON archive_reservations (name) WHERE kind = 'destination';
 
 -- Every change of a job, in order: its story, and the log that watchers resume from.
 CREATE TABLE archive_timeline (

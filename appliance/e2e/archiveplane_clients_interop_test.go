@@ -73,3 +73,15 @@ func TestInteropSetLocationDuringTheRetention(t *testing.T) {
 		eachReal(t, kind, clienttest.Suites()[1:], setLocationDuringTheRetention)
 	}
 }
+
+// TestInteropGroupMovesBetweenRealClients moves torrents of the same paths, and one with hard links to them.
+func TestInteropGroupMovesBetweenRealClients(t *testing.T) {
+	t.Parallel()
+	r := newClientRig(t)
+	holder := func(name, kind string) *holder {
+		return r.holder(name, func(m *machine) *clienttest.Program {
+			return clienttest.Real(t, kind, clienttest.Options{Downloads: m.Path("content", "")})
+		})
+	}
+	seedGroup(r, holder("from", clienttest.QBittorrent), holder("to", clienttest.Transmission)).moveByBatch()
+}

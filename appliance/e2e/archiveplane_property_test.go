@@ -30,6 +30,7 @@ const (
 // fail, targets lose content, sources are edited at any moment and jobs are cancelled at any step or restored; in every third
 // run a daemon's database is also deleted or replaced by an older copy. Then there is peace. Whatever a user finished writing
 // before the last check must be in some copy, and every job must come to its end with each effect brought about once.
+// Three of the contents share their file, see keepsTheGroup.
 // TestEditAtAnyMomentOfAnEvictSurvives in daemon/work shows the first of these for the work on real files.
 //
 // ARCHIVE_PROPERTY_SEED sets the first seed, ARCHIVE_PROPERTY_RUNS how many follow.

@@ -269,6 +269,7 @@ func (s *propSteps) bringAbout(ctx context.Context, p *propJob, step pb.JobStep)
 	if err := s.w.handleEdits(p, step); err != nil {
 		return err
 	}
+	s.w.keepsTheGroup(p, step, propTampered(s.d))
 	p.stands[step] = s.d.id
 	p.times[step]++
 	s.w.changes++
@@ -426,7 +427,7 @@ func (v *propInventory) ContentTree(_ context.Context, name string, _ backend.Tr
 		return nil, backend.Fail("NOT_FOUND", "there is no resource %q", name)
 	}
 	v.w.show(name)
-	return &backend.Tree{Header: &pb.ContentTree{Resource: propResource(v.d.id, name), ContentRevision: propRevision(name),
+	return &backend.Tree{Header: &pb.ContentTree{Resource: propResource(v.d.id, name), ContentRevision: propRevision(name), SharedWith: v.sharers(name),
 		BackendState: pb.BackendState_BACKEND_STATE_NOT_MANAGED,
 		Totals:       &pb.ContentTotals{Logical: 1, Selected: 1, CompletedSelected: 1, Allocated: 1, FileCount: 1}},
 		Location: backend.Location{RootID: propContent}, Files: propFiles(name)}, nil

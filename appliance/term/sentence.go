@@ -63,6 +63,7 @@ const (
 const (
 	CodeByDigests = "by_digests"
 	CodeLeftOut   = "left_out"
+	CodeGroup     = "shares_files"
 )
 
 // Plain is a sentence without marked parts.

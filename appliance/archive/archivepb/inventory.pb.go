@@ -377,8 +377,10 @@ type ContentTree struct {
 	ShapeRevision string `protobuf:"bytes,13,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
 	// The torrent client will delete the files when the torrent reaches its share limit; only with backend.limit_deletion.
 	DeletedAtLimit bool `protobuf:"varint,34,opt,name=deleted_at_limit,json=deletedAtLimit,proto3" json:"deleted_at_limit,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Absent unless the files of a torrent are shared with other torrents or a trash; only with content.groups.
+	Group         *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ContentTree) Reset() {
@@ -509,6 +511,86 @@ func (x *ContentTree) GetDeletedAtLimit() bool {
 	return false
 }
 
+func (x *ContentTree) GetGroup() *FileGroup {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+// FileGroup says who else has the files of a torrent.
+type FileGroup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Torrents that have some of the files, under the same names or as hard links; at most 100.
+	Members []*GroupMember `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// How many there are.
+	MemberCount uint32 `protobuf:"varint,2,opt,name=member_count,json=memberCount,proto3" json:"member_count,omitempty"`
+	// The resources of shared_with that are no members: they are no torrents, lack files, or use symbolic links.
+	Outsiders []string `protobuf:"bytes,3,rep,name=outsiders,proto3" json:"outsiders,omitempty"`
+	// Files with several names, all of which belong to this torrent, a member or a trash.
+	LinkedInside  *IndexSet `protobuf:"bytes,4,opt,name=linked_inside,json=linkedInside,proto3" json:"linked_inside,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileGroup) Reset() {
+	*x = FileGroup{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileGroup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileGroup) ProtoMessage() {}
+
+func (x *FileGroup) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileGroup.ProtoReflect.Descriptor instead.
+func (*FileGroup) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *FileGroup) GetMembers() []*GroupMember {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *FileGroup) GetMemberCount() uint32 {
+	if x != nil {
+		return x.MemberCount
+	}
+	return 0
+}
+
+func (x *FileGroup) GetOutsiders() []string {
+	if x != nil {
+		return x.Outsiders
+	}
+	return nil
+}
+
+func (x *FileGroup) GetLinkedInside() *IndexSet {
+	if x != nil {
+		return x.LinkedInside
+	}
+	return nil
+}
+
 // TorrentFacts are facts of a torrent file.
 type TorrentFacts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -534,7 +616,7 @@ type TorrentFacts struct {
 
 func (x *TorrentFacts) Reset() {
 	*x = TorrentFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +628,7 @@ func (x *TorrentFacts) String() string {
 func (*TorrentFacts) ProtoMessage() {}
 
 func (x *TorrentFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +641,7 @@ func (x *TorrentFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TorrentFacts.ProtoReflect.Descriptor instead.
 func (*TorrentFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TorrentFacts) GetMetaVersion() uint32 {
@@ -637,7 +719,7 @@ type PartfileFacts struct {
 
 func (x *PartfileFacts) Reset() {
 	*x = PartfileFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +731,7 @@ func (x *PartfileFacts) String() string {
 func (*PartfileFacts) ProtoMessage() {}
 
 func (x *PartfileFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +744,7 @@ func (x *PartfileFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartfileFacts.ProtoReflect.Descriptor instead.
 func (*PartfileFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PartfileFacts) GetPresent() bool {
@@ -721,7 +803,7 @@ type ContentTotals struct {
 
 func (x *ContentTotals) Reset() {
 	*x = ContentTotals{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +815,7 @@ func (x *ContentTotals) String() string {
 func (*ContentTotals) ProtoMessage() {}
 
 func (x *ContentTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +828,7 @@ func (x *ContentTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTotals.ProtoReflect.Descriptor instead.
 func (*ContentTotals) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ContentTotals) GetLogical() uint64 {
@@ -840,14 +922,16 @@ type ResourceSummary struct {
 	// Names the difference while read_state is TOUCHED or CHANGED.
 	ChangeId uint64 `protobuf:"varint,32,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
 	// The latest time at which one of the files was written; absent if that is not known.
-	NewestMtime   *timestamppb.Timestamp `protobuf:"bytes,33,opt,name=newest_mtime,json=newestMtime,proto3" json:"newest_mtime,omitempty"`
+	NewestMtime *timestamppb.Timestamp `protobuf:"bytes,33,opt,name=newest_mtime,json=newestMtime,proto3" json:"newest_mtime,omitempty"`
+	// Up to 100 torrents that shared a file with this one when the disk was last scanned; only with content.groups.
+	GroupMembers  []string `protobuf:"bytes,45,rep,name=group_members,json=groupMembers,proto3" json:"group_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResourceSummary) Reset() {
 	*x = ResourceSummary{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +943,7 @@ func (x *ResourceSummary) String() string {
 func (*ResourceSummary) ProtoMessage() {}
 
 func (x *ResourceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +956,7 @@ func (x *ResourceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSummary.ProtoReflect.Descriptor instead.
 func (*ResourceSummary) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResourceSummary) GetResource() *ResourceRef {
@@ -1036,6 +1120,13 @@ func (x *ResourceSummary) GetNewestMtime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *ResourceSummary) GetGroupMembers() []string {
+	if x != nil {
+		return x.GroupMembers
+	}
+	return nil
+}
+
 // SeedingFacts are what a torrent client has counted of a torrent.
 type SeedingFacts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1051,7 +1142,7 @@ type SeedingFacts struct {
 
 func (x *SeedingFacts) Reset() {
 	*x = SeedingFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1154,7 @@ func (x *SeedingFacts) String() string {
 func (*SeedingFacts) ProtoMessage() {}
 
 func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1167,7 @@ func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedingFacts.ProtoReflect.Descriptor instead.
 func (*SeedingFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SeedingFacts) GetRatio() float64 {
@@ -1140,7 +1231,7 @@ type BackendTraits struct {
 
 func (x *BackendTraits) Reset() {
 	*x = BackendTraits{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1152,7 +1243,7 @@ func (x *BackendTraits) String() string {
 func (*BackendTraits) ProtoMessage() {}
 
 func (x *BackendTraits) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1165,7 +1256,7 @@ func (x *BackendTraits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTraits.ProtoReflect.Descriptor instead.
 func (*BackendTraits) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackendTraits) GetKind() string {
@@ -1304,7 +1395,7 @@ type StorageEntry struct {
 
 func (x *StorageEntry) Reset() {
 	*x = StorageEntry{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1407,7 @@ func (x *StorageEntry) String() string {
 func (*StorageEntry) ProtoMessage() {}
 
 func (x *StorageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1420,7 @@ func (x *StorageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageEntry.ProtoReflect.Descriptor instead.
 func (*StorageEntry) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StorageEntry) GetRootId() string {
@@ -1434,7 +1525,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1537,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1550,7 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Publishing) GetFileMode() uint32 {
@@ -1545,7 +1636,7 @@ type InventoryQuery struct {
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1648,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1661,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -1655,7 +1746,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1758,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1771,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -1758,7 +1849,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1861,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1874,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -1960,7 +2051,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2063,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2076,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -2021,7 +2112,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2033,7 +2124,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2046,7 +2137,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -2095,7 +2186,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2198,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2211,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -2145,7 +2236,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +2248,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +2261,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -2205,7 +2296,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2217,7 +2308,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2230,7 +2321,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -2251,7 +2342,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2354,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2367,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -2297,7 +2388,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2400,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2413,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -2336,7 +2427,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf0\x06\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf0\x06\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -2371,7 +2462,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tlink_text\x18\x17 \x01(\tR\blinkText\x12\x1d\n" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
-	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\xc4\x05\n" +
+	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\xf9\x05\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -2388,7 +2479,13 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x12files_beside_count\x18\v \x01(\rR\x10filesBesideCount\x12!\n" +
 	"\ftouched_last\x18\f \x01(\tR\vtouchedLast\x12%\n" +
 	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevision\x12(\n" +
-	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimitJ\x06\b\x84\a\x10\xe8\a\"\x95\x02\n" +
+	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimit\x123\n" +
+	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05groupJ\x06\b\x84\a\x10\xe8\a\"\xd2\x01\n" +
+	"\tFileGroup\x129\n" +
+	"\amembers\x18\x01 \x03(\v2\x1f.archive_control.v1.GroupMemberR\amembers\x12!\n" +
+	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x12\x1c\n" +
+	"\toutsiders\x18\x03 \x03(\tR\toutsiders\x12A\n" +
+	"\rlinked_inside\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\flinkedInsideJ\x06\b\x84\a\x10\xe8\a\"\x95\x02\n" +
 	"\fTorrentFacts\x12!\n" +
 	"\fmeta_version\x18\x01 \x01(\rR\vmetaVersion\x12\x1f\n" +
 	"\vpiece_bytes\x18\x02 \x01(\x04R\n" +
@@ -2417,7 +2514,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\x8b\b\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xb0\b\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -2445,7 +2542,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"read_state\x18\x1e \x01(\x0e2\x1d.archive_control.v1.ReadStateR\treadState\x12!\n" +
 	"\fchanged_path\x18\x1f \x01(\tR\vchangedPath\x12\x1b\n" +
 	"\tchange_id\x18  \x01(\x04R\bchangeId\x12=\n" +
-	"\fnewest_mtime\x18! \x01(\v2\x1a.google.protobuf.TimestampR\vnewestMtimeJ\x06\b\x84\a\x10\xe8\a\"m\n" +
+	"\fnewest_mtime\x18! \x01(\v2\x1a.google.protobuf.TimestampR\vnewestMtime\x12#\n" +
+	"\rgroup_members\x18- \x03(\tR\fgroupMembersJ\x06\b\x84\a\x10\xe8\a\"m\n" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
@@ -2581,95 +2679,101 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(ReadState)(0),                // 0: archive_control.v1.ReadState
 	(*FileEntry)(nil),             // 1: archive_control.v1.FileEntry
 	(*ContentTree)(nil),           // 2: archive_control.v1.ContentTree
-	(*TorrentFacts)(nil),          // 3: archive_control.v1.TorrentFacts
-	(*PartfileFacts)(nil),         // 4: archive_control.v1.PartfileFacts
-	(*ContentTotals)(nil),         // 5: archive_control.v1.ContentTotals
-	(*ResourceSummary)(nil),       // 6: archive_control.v1.ResourceSummary
-	(*SeedingFacts)(nil),          // 7: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 8: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 9: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 10: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 11: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 12: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 13: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 14: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 15: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 16: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 17: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 18: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 19: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 20: archive_control.v1.StorageList
-	(FileKind)(0),                 // 21: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 23: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 24: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 25: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 26: archive_control.v1.BackendState
-	(*ShareLimits)(nil),           // 27: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 28: archive_control.v1.Reread
-	(RootKind)(0),                 // 29: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 30: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 31: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 32: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 33: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 34: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 35: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 36: archive_control.v1.RouteSnapshot
+	(*FileGroup)(nil),             // 3: archive_control.v1.FileGroup
+	(*TorrentFacts)(nil),          // 4: archive_control.v1.TorrentFacts
+	(*PartfileFacts)(nil),         // 5: archive_control.v1.PartfileFacts
+	(*ContentTotals)(nil),         // 6: archive_control.v1.ContentTotals
+	(*ResourceSummary)(nil),       // 7: archive_control.v1.ResourceSummary
+	(*SeedingFacts)(nil),          // 8: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 9: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 10: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 11: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 12: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 13: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 14: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 15: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 16: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 17: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 18: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 19: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 20: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 21: archive_control.v1.StorageList
+	(FileKind)(0),                 // 22: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 24: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 25: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 26: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 27: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 28: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 29: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 30: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 31: archive_control.v1.Reread
+	(RootKind)(0),                 // 32: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 33: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 34: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 35: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 36: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 37: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 38: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 39: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	21, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	22, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	23, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	24, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	25, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	3,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	22, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	23, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	24, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	25, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	26, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	4,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	1,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	4,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	5,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	26, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	25, // 10: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	26, // 11: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	22, // 12: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	27, // 13: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	7,  // 14: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	0,  // 15: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	22, // 16: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
-	28, // 17: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	28, // 18: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	29, // 19: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	30, // 20: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	31, // 21: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	10, // 22: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	8,  // 23: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	32, // 24: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	33, // 25: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	12, // 26: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	26, // 27: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	34, // 28: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	31, // 29: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	14, // 30: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	16, // 31: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	17, // 32: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	18, // 33: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	19, // 34: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	20, // 35: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	15, // 36: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	6,  // 37: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	2,  // 38: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	1,  // 39: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	35, // 40: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	36, // 41: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	9,  // 42: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	5,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	6,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	27, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	3,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
+	28, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	29, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	26, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	27, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	23, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	30, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	8,  // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	0,  // 18: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	23, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	31, // 20: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	31, // 21: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	32, // 22: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	33, // 23: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	34, // 24: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	11, // 25: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	9,  // 26: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	35, // 27: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	36, // 28: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	13, // 29: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	27, // 30: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	37, // 31: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	34, // 32: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	15, // 33: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	17, // 34: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	18, // 35: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	19, // 36: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	20, // 37: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	21, // 38: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	16, // 39: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	7,  // 40: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	2,  // 41: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	1,  // 42: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	38, // 43: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	39, // 44: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	10, // 45: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -2679,8 +2783,9 @@ func file_archive_control_v1_inventory_proto_init() {
 	}
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
+	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[12].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[13].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -2693,7 +2798,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

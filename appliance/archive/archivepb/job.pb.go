@@ -373,8 +373,11 @@ type EvictionBasis struct {
 	MaxVerifyAge *durationpb.Duration `protobuf:"bytes,2,opt,name=max_verify_age,json=maxVerifyAge,proto3" json:"max_verify_age,omitempty"`
 	// Release files that other names share.
 	AllowLibraryLinks bool `protobuf:"varint,3,opt,name=allow_library_links,json=allowLibraryLinks,proto3" json:"allow_library_links,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Release a member of a group: files that another member uses stay in place, and the trash gets a hard link to them. Only
+	// for a source that announces content.groups.
+	Group         bool `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EvictionBasis) Reset() {
@@ -424,6 +427,13 @@ func (x *EvictionBasis) GetMaxVerifyAge() *durationpb.Duration {
 func (x *EvictionBasis) GetAllowLibraryLinks() bool {
 	if x != nil {
 		return x.AllowLibraryLinks
+	}
+	return false
+}
+
+func (x *EvictionBasis) GetGroup() bool {
+	if x != nil {
+		return x.Group
 	}
 	return false
 }
@@ -542,8 +552,13 @@ type TargetBaseline struct {
 	BackendHasResource bool `protobuf:"varint,4,opt,name=backend_has_resource,json=backendHasResource,proto3" json:"backend_has_resource,omitempty"`
 	// The destination's file system.
 	FilesystemProfile *FilesystemProfile `protobuf:"bytes,5,opt,name=filesystem_profile,json=filesystemProfile,proto3" json:"filesystem_profile,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The other members of the torrent's group at the source. This and the next field are set only when all participants announce
+	// content.groups.
+	Group []*GroupMember `protobuf:"bytes,6,rep,name=group,proto3" json:"group,omitempty"`
+	// Torrents of the target that hold files of present. Such a file is linked unless it has its final name already.
+	HeldBy        []*GroupMember `protobuf:"bytes,7,rep,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TargetBaseline) Reset() {
@@ -611,6 +626,148 @@ func (x *TargetBaseline) GetFilesystemProfile() *FilesystemProfile {
 	return nil
 }
 
+func (x *TargetBaseline) GetGroup() []*GroupMember {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+func (x *TargetBaseline) GetHeldBy() []*GroupMember {
+	if x != nil {
+		return x.HeldBy
+	}
+	return nil
+}
+
+// GroupMember is another torrent that has some of a torrent's files.
+type GroupMember struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required.
+	ResourceId string `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
+	// For people, at most 1024 bytes.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The complete files that both have. The list may be cut short.
+	Files         []*SharedFiles `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupMember) Reset() {
+	*x = GroupMember{}
+	mi := &file_archive_control_v1_job_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupMember) ProtoMessage() {}
+
+func (x *GroupMember) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_job_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
+func (*GroupMember) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *GroupMember) GetResourceId() string {
+	if x != nil {
+		return x.ResourceId
+	}
+	return ""
+}
+
+func (x *GroupMember) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupMember) GetFiles() []*SharedFiles {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// SharedFiles are consecutive files that two torrents have in common.
+type SharedFiles struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the first one.
+	First uint32 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	// Its index in the member.
+	MemberFirst uint32 `protobuf:"varint,2,opt,name=member_first,json=memberFirst,proto3" json:"member_first,omitempty"`
+	// At least 1.
+	Count         uint32 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedFiles) Reset() {
+	*x = SharedFiles{}
+	mi := &file_archive_control_v1_job_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedFiles) ProtoMessage() {}
+
+func (x *SharedFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_job_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedFiles.ProtoReflect.Descriptor instead.
+func (*SharedFiles) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SharedFiles) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *SharedFiles) GetMemberFirst() uint32 {
+	if x != nil {
+		return x.MemberFirst
+	}
+	return 0
+}
+
+func (x *SharedFiles) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // Destination is where content goes at the target.
 type Destination struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -634,7 +791,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[7]
+	mi := &file_archive_control_v1_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +803,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[7]
+	mi := &file_archive_control_v1_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +816,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Destination) GetContentRootId() string {
@@ -742,7 +899,7 @@ type JobPolicies struct {
 
 func (x *JobPolicies) Reset() {
 	*x = JobPolicies{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[8]
+	mi := &file_archive_control_v1_job_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +911,7 @@ func (x *JobPolicies) String() string {
 func (*JobPolicies) ProtoMessage() {}
 
 func (x *JobPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[8]
+	mi := &file_archive_control_v1_job_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +924,7 @@ func (x *JobPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPolicies.ProtoReflect.Descriptor instead.
 func (*JobPolicies) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JobPolicies) GetVerifyLevel() VerifyLevel {
@@ -883,7 +1040,7 @@ type JobEvent struct {
 
 func (x *JobEvent) Reset() {
 	*x = JobEvent{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[9]
+	mi := &file_archive_control_v1_job_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +1052,7 @@ func (x *JobEvent) String() string {
 func (*JobEvent) ProtoMessage() {}
 
 func (x *JobEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[9]
+	mi := &file_archive_control_v1_job_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +1065,7 @@ func (x *JobEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEvent.ProtoReflect.Descriptor instead.
 func (*JobEvent) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JobEvent) GetEventId() string {
@@ -1019,7 +1176,7 @@ type JobEventAck struct {
 
 func (x *JobEventAck) Reset() {
 	*x = JobEventAck{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[10]
+	mi := &file_archive_control_v1_job_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1188,7 @@ func (x *JobEventAck) String() string {
 func (*JobEventAck) ProtoMessage() {}
 
 func (x *JobEventAck) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[10]
+	mi := &file_archive_control_v1_job_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1201,7 @@ func (x *JobEventAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEventAck.ProtoReflect.Descriptor instead.
 func (*JobEventAck) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JobEventAck) GetJobId() string {
@@ -1097,7 +1254,7 @@ type StepEvidence struct {
 
 func (x *StepEvidence) Reset() {
 	*x = StepEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[11]
+	mi := &file_archive_control_v1_job_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1266,7 @@ func (x *StepEvidence) String() string {
 func (*StepEvidence) ProtoMessage() {}
 
 func (x *StepEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[11]
+	mi := &file_archive_control_v1_job_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1279,7 @@ func (x *StepEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepEvidence.ProtoReflect.Descriptor instead.
 func (*StepEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StepEvidence) GetEvidence() isStepEvidence_Evidence {
@@ -1289,7 +1446,7 @@ type StageEvidence struct {
 
 func (x *StageEvidence) Reset() {
 	*x = StageEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[12]
+	mi := &file_archive_control_v1_job_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1458,7 @@ func (x *StageEvidence) String() string {
 func (*StageEvidence) ProtoMessage() {}
 
 func (x *StageEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[12]
+	mi := &file_archive_control_v1_job_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1471,7 @@ func (x *StageEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageEvidence.ProtoReflect.Descriptor instead.
 func (*StageEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StageEvidence) GetJobDir() string {
@@ -1394,7 +1551,7 @@ type TransferEvidence struct {
 
 func (x *TransferEvidence) Reset() {
 	*x = TransferEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[13]
+	mi := &file_archive_control_v1_job_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1563,7 @@ func (x *TransferEvidence) String() string {
 func (*TransferEvidence) ProtoMessage() {}
 
 func (x *TransferEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[13]
+	mi := &file_archive_control_v1_job_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1576,7 @@ func (x *TransferEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferEvidence.ProtoReflect.Descriptor instead.
 func (*TransferEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferEvidence) GetJobDir() string {
@@ -1493,7 +1650,7 @@ type MaterializeEvidence struct {
 
 func (x *MaterializeEvidence) Reset() {
 	*x = MaterializeEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[14]
+	mi := &file_archive_control_v1_job_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1662,7 @@ func (x *MaterializeEvidence) String() string {
 func (*MaterializeEvidence) ProtoMessage() {}
 
 func (x *MaterializeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[14]
+	mi := &file_archive_control_v1_job_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1675,7 @@ func (x *MaterializeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaterializeEvidence.ProtoReflect.Descriptor instead.
 func (*MaterializeEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MaterializeEvidence) GetProvenanceSha256() string {
@@ -1620,7 +1777,7 @@ type VerifyEvidence struct {
 
 func (x *VerifyEvidence) Reset() {
 	*x = VerifyEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[15]
+	mi := &file_archive_control_v1_job_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1789,7 @@ func (x *VerifyEvidence) String() string {
 func (*VerifyEvidence) ProtoMessage() {}
 
 func (x *VerifyEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[15]
+	mi := &file_archive_control_v1_job_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1802,7 @@ func (x *VerifyEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyEvidence.ProtoReflect.Descriptor instead.
 func (*VerifyEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VerifyEvidence) GetLevel() VerifyLevel {
@@ -1743,7 +1900,7 @@ type CommitEvidence struct {
 
 func (x *CommitEvidence) Reset() {
 	*x = CommitEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[16]
+	mi := &file_archive_control_v1_job_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1912,7 @@ func (x *CommitEvidence) String() string {
 func (*CommitEvidence) ProtoMessage() {}
 
 func (x *CommitEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[16]
+	mi := &file_archive_control_v1_job_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +1925,7 @@ func (x *CommitEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitEvidence.ProtoReflect.Descriptor instead.
 func (*CommitEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CommitEvidence) GetCommitId() string {
@@ -1846,7 +2003,7 @@ type ReleaseEvidence struct {
 
 func (x *ReleaseEvidence) Reset() {
 	*x = ReleaseEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	mi := &file_archive_control_v1_job_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +2015,7 @@ func (x *ReleaseEvidence) String() string {
 func (*ReleaseEvidence) ProtoMessage() {}
 
 func (x *ReleaseEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[17]
+	mi := &file_archive_control_v1_job_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +2028,7 @@ func (x *ReleaseEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseEvidence.ProtoReflect.Descriptor instead.
 func (*ReleaseEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseEvidence) GetReleasedResourceId() string {
@@ -1924,7 +2081,7 @@ type PurgeEvidence struct {
 
 func (x *PurgeEvidence) Reset() {
 	*x = PurgeEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[18]
+	mi := &file_archive_control_v1_job_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2093,7 @@ func (x *PurgeEvidence) String() string {
 func (*PurgeEvidence) ProtoMessage() {}
 
 func (x *PurgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[18]
+	mi := &file_archive_control_v1_job_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2106,7 @@ func (x *PurgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeEvidence.ProtoReflect.Descriptor instead.
 func (*PurgeEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PurgeEvidence) GetEntriesRemoved() uint32 {
@@ -1988,7 +2145,7 @@ type RestoreEvidence struct {
 
 func (x *RestoreEvidence) Reset() {
 	*x = RestoreEvidence{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[19]
+	mi := &file_archive_control_v1_job_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2157,7 @@ func (x *RestoreEvidence) String() string {
 func (*RestoreEvidence) ProtoMessage() {}
 
 func (x *RestoreEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[19]
+	mi := &file_archive_control_v1_job_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2170,7 @@ func (x *RestoreEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreEvidence.ProtoReflect.Descriptor instead.
 func (*RestoreEvidence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RestoreEvidence) GetFiles() uint32 {
@@ -2068,7 +2225,7 @@ type JobSnapshot struct {
 
 func (x *JobSnapshot) Reset() {
 	*x = JobSnapshot{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[20]
+	mi := &file_archive_control_v1_job_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2237,7 @@ func (x *JobSnapshot) String() string {
 func (*JobSnapshot) ProtoMessage() {}
 
 func (x *JobSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[20]
+	mi := &file_archive_control_v1_job_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2250,7 @@ func (x *JobSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSnapshot.ProtoReflect.Descriptor instead.
 func (*JobSnapshot) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobSnapshot) GetCommandId() string {
@@ -2192,7 +2349,7 @@ type CommandRecord struct {
 
 func (x *CommandRecord) Reset() {
 	*x = CommandRecord{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[21]
+	mi := &file_archive_control_v1_job_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2361,7 @@ func (x *CommandRecord) String() string {
 func (*CommandRecord) ProtoMessage() {}
 
 func (x *CommandRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[21]
+	mi := &file_archive_control_v1_job_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2374,7 @@ func (x *CommandRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandRecord.ProtoReflect.Descriptor instead.
 func (*CommandRecord) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CommandRecord) GetCommandId() string {
@@ -2274,7 +2431,7 @@ type JournalSummary struct {
 
 func (x *JournalSummary) Reset() {
 	*x = JournalSummary{}
-	mi := &file_archive_control_v1_job_proto_msgTypes[22]
+	mi := &file_archive_control_v1_job_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2443,7 @@ func (x *JournalSummary) String() string {
 func (*JournalSummary) ProtoMessage() {}
 
 func (x *JournalSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_job_proto_msgTypes[22]
+	mi := &file_archive_control_v1_job_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2456,7 @@ func (x *JournalSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalSummary.ProtoReflect.Descriptor instead.
 func (*JournalSummary) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_job_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JournalSummary) GetIntents() uint32 {
@@ -2372,24 +2529,36 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x0eshape_revision\x18\x03 \x01(\tR\rshapeRevision\x126\n" +
 	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretired\x125\n" +
 	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mends\x127\n" +
-	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlaceJ\x06\b\x84\a\x10\xe8\a\"\xd1\x01\n" +
+	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlaceJ\x06\b\x84\a\x10\xe8\a\"\xe7\x01\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
-	"\x13allow_library_links\x18\x03 \x01(\bR\x11allowLibraryLinksJ\x06\b\x84\a\x10\xe8\a\"J\n" +
+	"\x13allow_library_links\x18\x03 \x01(\bR\x11allowLibraryLinks\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\bR\x05groupJ\x06\b\x84\a\x10\xe8\a\"J\n" +
 	"\bIndexSet\x126\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1e.archive_control.v1.IndexRangeR\x06rangesJ\x06\b\x84\a\x10\xe8\a\">\n" +
 	"\n" +
 	"IndexRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\rR\x04lastJ\x06\b\x84\a\x10\xe8\a\"\xaf\x02\n" +
+	"\x04last\x18\x02 \x01(\rR\x04lastJ\x06\b\x84\a\x10\xe8\a\"\xa0\x03\n" +
 	"\x0eTargetBaseline\x126\n" +
 	"\x17target_content_revision\x18\x01 \x01(\tR\x15targetContentRevision\x126\n" +
 	"\apresent\x18\x02 \x01(\v2\x1c.archive_control.v1.IndexSetR\apresent\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x03 \x01(\x04R\tfreeBytes\x120\n" +
 	"\x14backend_has_resource\x18\x04 \x01(\bR\x12backendHasResource\x12T\n" +
-	"\x12filesystem_profile\x18\x05 \x01(\v2%.archive_control.v1.FilesystemProfileR\x11filesystemProfileJ\x06\b\x84\a\x10\xe8\a\"\x9b\x02\n" +
+	"\x12filesystem_profile\x18\x05 \x01(\v2%.archive_control.v1.FilesystemProfileR\x11filesystemProfile\x125\n" +
+	"\x05group\x18\x06 \x03(\v2\x1f.archive_control.v1.GroupMemberR\x05group\x128\n" +
+	"\aheld_by\x18\a \x03(\v2\x1f.archive_control.v1.GroupMemberR\x06heldByJ\x06\b\x84\a\x10\xe8\a\"\x81\x01\n" +
+	"\vGroupMember\x12\x1f\n" +
+	"\vresource_id\x18\x01 \x01(\tR\n" +
+	"resourceId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x125\n" +
+	"\x05files\x18\x03 \x03(\v2\x1f.archive_control.v1.SharedFilesR\x05filesJ\x06\b\x84\a\x10\xe8\a\"d\n" +
+	"\vSharedFiles\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12!\n" +
+	"\fmember_first\x18\x02 \x01(\rR\vmemberFirst\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05countJ\x06\b\x84\a\x10\xe8\a\"\x9b\x02\n" +
 	"\vDestination\x12&\n" +
 	"\x0fcontent_root_id\x18\x01 \x01(\tR\rcontentRootId\x12!\n" +
 	"\frelative_dir\x18\x02 \x01(\tR\vrelativeDir\x12\x1a\n" +
@@ -2568,7 +2737,7 @@ func file_archive_control_v1_job_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_job_proto_rawDescData
 }
 
-var file_archive_control_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_archive_control_v1_job_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_archive_control_v1_job_proto_goTypes = []any{
 	(*JobDefinition)(nil),         // 0: archive_control.v1.JobDefinition
 	(*TreePlan)(nil),              // 1: archive_control.v1.TreePlan
@@ -2577,117 +2746,122 @@ var file_archive_control_v1_job_proto_goTypes = []any{
 	(*IndexSet)(nil),              // 4: archive_control.v1.IndexSet
 	(*IndexRange)(nil),            // 5: archive_control.v1.IndexRange
 	(*TargetBaseline)(nil),        // 6: archive_control.v1.TargetBaseline
-	(*Destination)(nil),           // 7: archive_control.v1.Destination
-	(*JobPolicies)(nil),           // 8: archive_control.v1.JobPolicies
-	(*JobEvent)(nil),              // 9: archive_control.v1.JobEvent
-	(*JobEventAck)(nil),           // 10: archive_control.v1.JobEventAck
-	(*StepEvidence)(nil),          // 11: archive_control.v1.StepEvidence
-	(*StageEvidence)(nil),         // 12: archive_control.v1.StageEvidence
-	(*TransferEvidence)(nil),      // 13: archive_control.v1.TransferEvidence
-	(*MaterializeEvidence)(nil),   // 14: archive_control.v1.MaterializeEvidence
-	(*VerifyEvidence)(nil),        // 15: archive_control.v1.VerifyEvidence
-	(*CommitEvidence)(nil),        // 16: archive_control.v1.CommitEvidence
-	(*ReleaseEvidence)(nil),       // 17: archive_control.v1.ReleaseEvidence
-	(*PurgeEvidence)(nil),         // 18: archive_control.v1.PurgeEvidence
-	(*RestoreEvidence)(nil),       // 19: archive_control.v1.RestoreEvidence
-	(*JobSnapshot)(nil),           // 20: archive_control.v1.JobSnapshot
-	(*CommandRecord)(nil),         // 21: archive_control.v1.CommandRecord
-	(*JournalSummary)(nil),        // 22: archive_control.v1.JournalSummary
-	nil,                           // 23: archive_control.v1.StageEvidence.MethodsEntry
-	nil,                           // 24: archive_control.v1.MaterializeEvidence.MethodsEntry
-	(JobOperation)(0),             // 25: archive_control.v1.JobOperation
-	(*ResourceRef)(nil),           // 26: archive_control.v1.ResourceRef
-	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
-	(*FileFinding)(nil),           // 28: archive_control.v1.FileFinding
-	(*durationpb.Duration)(nil),   // 29: google.protobuf.Duration
-	(*FilesystemProfile)(nil),     // 30: archive_control.v1.FilesystemProfile
-	(*ShareLimits)(nil),           // 31: archive_control.v1.ShareLimits
-	(VerifyLevel)(0),              // 32: archive_control.v1.VerifyLevel
-	(SparsePolicy)(0),             // 33: archive_control.v1.SparsePolicy
-	(PartfileMode)(0),             // 34: archive_control.v1.PartfileMode
-	(ConflictPolicy)(0),           // 35: archive_control.v1.ConflictPolicy
-	(MaterializeMethod)(0),        // 36: archive_control.v1.MaterializeMethod
-	(QuiescePolicy)(0),            // 37: archive_control.v1.QuiescePolicy
-	(ActivationPolicy)(0),         // 38: archive_control.v1.ActivationPolicy
-	(CleanupPolicy)(0),            // 39: archive_control.v1.CleanupPolicy
-	(JobEventKind)(0),             // 40: archive_control.v1.JobEventKind
-	(JobStep)(0),                  // 41: archive_control.v1.JobStep
-	(JobState)(0),                 // 42: archive_control.v1.JobState
-	(*Progress)(nil),              // 43: archive_control.v1.Progress
-	(*ErrorDetail)(nil),           // 44: archive_control.v1.ErrorDetail
-	(BackendState)(0),             // 45: archive_control.v1.BackendState
-	(*JobCursor)(nil),             // 46: archive_control.v1.JobCursor
-	(AckStatus)(0),                // 47: archive_control.v1.AckStatus
-	(LeaseState)(0),               // 48: archive_control.v1.LeaseState
+	(*GroupMember)(nil),           // 7: archive_control.v1.GroupMember
+	(*SharedFiles)(nil),           // 8: archive_control.v1.SharedFiles
+	(*Destination)(nil),           // 9: archive_control.v1.Destination
+	(*JobPolicies)(nil),           // 10: archive_control.v1.JobPolicies
+	(*JobEvent)(nil),              // 11: archive_control.v1.JobEvent
+	(*JobEventAck)(nil),           // 12: archive_control.v1.JobEventAck
+	(*StepEvidence)(nil),          // 13: archive_control.v1.StepEvidence
+	(*StageEvidence)(nil),         // 14: archive_control.v1.StageEvidence
+	(*TransferEvidence)(nil),      // 15: archive_control.v1.TransferEvidence
+	(*MaterializeEvidence)(nil),   // 16: archive_control.v1.MaterializeEvidence
+	(*VerifyEvidence)(nil),        // 17: archive_control.v1.VerifyEvidence
+	(*CommitEvidence)(nil),        // 18: archive_control.v1.CommitEvidence
+	(*ReleaseEvidence)(nil),       // 19: archive_control.v1.ReleaseEvidence
+	(*PurgeEvidence)(nil),         // 20: archive_control.v1.PurgeEvidence
+	(*RestoreEvidence)(nil),       // 21: archive_control.v1.RestoreEvidence
+	(*JobSnapshot)(nil),           // 22: archive_control.v1.JobSnapshot
+	(*CommandRecord)(nil),         // 23: archive_control.v1.CommandRecord
+	(*JournalSummary)(nil),        // 24: archive_control.v1.JournalSummary
+	nil,                           // 25: archive_control.v1.StageEvidence.MethodsEntry
+	nil,                           // 26: archive_control.v1.MaterializeEvidence.MethodsEntry
+	(JobOperation)(0),             // 27: archive_control.v1.JobOperation
+	(*ResourceRef)(nil),           // 28: archive_control.v1.ResourceRef
+	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(*FileFinding)(nil),           // 30: archive_control.v1.FileFinding
+	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
+	(*FilesystemProfile)(nil),     // 32: archive_control.v1.FilesystemProfile
+	(*ShareLimits)(nil),           // 33: archive_control.v1.ShareLimits
+	(VerifyLevel)(0),              // 34: archive_control.v1.VerifyLevel
+	(SparsePolicy)(0),             // 35: archive_control.v1.SparsePolicy
+	(PartfileMode)(0),             // 36: archive_control.v1.PartfileMode
+	(ConflictPolicy)(0),           // 37: archive_control.v1.ConflictPolicy
+	(MaterializeMethod)(0),        // 38: archive_control.v1.MaterializeMethod
+	(QuiescePolicy)(0),            // 39: archive_control.v1.QuiescePolicy
+	(ActivationPolicy)(0),         // 40: archive_control.v1.ActivationPolicy
+	(CleanupPolicy)(0),            // 41: archive_control.v1.CleanupPolicy
+	(JobEventKind)(0),             // 42: archive_control.v1.JobEventKind
+	(JobStep)(0),                  // 43: archive_control.v1.JobStep
+	(JobState)(0),                 // 44: archive_control.v1.JobState
+	(*Progress)(nil),              // 45: archive_control.v1.Progress
+	(*ErrorDetail)(nil),           // 46: archive_control.v1.ErrorDetail
+	(BackendState)(0),             // 47: archive_control.v1.BackendState
+	(*JobCursor)(nil),             // 48: archive_control.v1.JobCursor
+	(AckStatus)(0),                // 49: archive_control.v1.AckStatus
+	(LeaseState)(0),               // 50: archive_control.v1.LeaseState
 }
 var file_archive_control_v1_job_proto_depIdxs = []int32{
-	25, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
-	26, // 1: archive_control.v1.JobDefinition.source:type_name -> archive_control.v1.ResourceRef
+	27, // 0: archive_control.v1.JobDefinition.operation:type_name -> archive_control.v1.JobOperation
+	28, // 1: archive_control.v1.JobDefinition.source:type_name -> archive_control.v1.ResourceRef
 	4,  // 2: archive_control.v1.JobDefinition.requested:type_name -> archive_control.v1.IndexSet
 	6,  // 3: archive_control.v1.JobDefinition.baseline:type_name -> archive_control.v1.TargetBaseline
-	7,  // 4: archive_control.v1.JobDefinition.destination:type_name -> archive_control.v1.Destination
-	8,  // 5: archive_control.v1.JobDefinition.policies:type_name -> archive_control.v1.JobPolicies
-	27, // 6: archive_control.v1.JobDefinition.created_at:type_name -> google.protobuf.Timestamp
+	9,  // 4: archive_control.v1.JobDefinition.destination:type_name -> archive_control.v1.Destination
+	10, // 5: archive_control.v1.JobDefinition.policies:type_name -> archive_control.v1.JobPolicies
+	29, // 6: archive_control.v1.JobDefinition.created_at:type_name -> google.protobuf.Timestamp
 	3,  // 7: archive_control.v1.JobDefinition.eviction:type_name -> archive_control.v1.EvictionBasis
 	1,  // 8: archive_control.v1.JobDefinition.tree:type_name -> archive_control.v1.TreePlan
 	2,  // 9: archive_control.v1.TreePlan.refresh:type_name -> archive_control.v1.Refresh
 	4,  // 10: archive_control.v1.Refresh.retired:type_name -> archive_control.v1.IndexSet
-	28, // 11: archive_control.v1.Refresh.mends:type_name -> archive_control.v1.FileFinding
+	30, // 11: archive_control.v1.Refresh.mends:type_name -> archive_control.v1.FileFinding
 	4,  // 12: archive_control.v1.Refresh.in_place:type_name -> archive_control.v1.IndexSet
-	16, // 13: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
-	29, // 14: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
+	18, // 13: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
+	31, // 14: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
 	5,  // 15: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
 	4,  // 16: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
-	30, // 17: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	31, // 18: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
-	32, // 19: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	33, // 20: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	34, // 21: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	35, // 22: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	36, // 23: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	36, // 24: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	37, // 25: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	38, // 26: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	29, // 27: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	39, // 28: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	40, // 29: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	41, // 30: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	42, // 31: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	43, // 32: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	44, // 33: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
-	11, // 34: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	27, // 35: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
-	12, // 36: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
-	13, // 37: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
-	14, // 38: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
-	15, // 39: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
-	16, // 40: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
-	17, // 41: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
-	18, // 42: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	19, // 43: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
-	23, // 44: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	24, // 45: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	34, // 46: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	32, // 47: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	27, // 48: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	26, // 49: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	27, // 50: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	45, // 51: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	27, // 52: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	46, // 53: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	9,  // 54: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	21, // 55: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	11, // 56: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	22, // 57: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	44, // 58: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	47, // 59: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	48, // 60: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	41, // 61: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	32, // 17: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
+	7,  // 18: archive_control.v1.TargetBaseline.group:type_name -> archive_control.v1.GroupMember
+	7,  // 19: archive_control.v1.TargetBaseline.held_by:type_name -> archive_control.v1.GroupMember
+	8,  // 20: archive_control.v1.GroupMember.files:type_name -> archive_control.v1.SharedFiles
+	33, // 21: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
+	34, // 22: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	35, // 23: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	36, // 24: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	37, // 25: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	38, // 26: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	38, // 27: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	39, // 28: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	40, // 29: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	31, // 30: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	41, // 31: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	42, // 32: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	43, // 33: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	44, // 34: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	45, // 35: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	46, // 36: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	13, // 37: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
+	29, // 38: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	14, // 39: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
+	15, // 40: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
+	16, // 41: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
+	17, // 42: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
+	18, // 43: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
+	19, // 44: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
+	20, // 45: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
+	21, // 46: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	25, // 47: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	26, // 48: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	36, // 49: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	34, // 50: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	29, // 51: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	28, // 52: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	29, // 53: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	47, // 54: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	29, // 55: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	48, // 56: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	11, // 57: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	23, // 58: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	13, // 59: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	24, // 60: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	46, // 61: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	49, // 62: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	50, // 63: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	43, // 64: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }
@@ -2698,7 +2872,7 @@ func file_archive_control_v1_job_proto_init() {
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_scrub_proto_init()
-	file_archive_control_v1_job_proto_msgTypes[11].OneofWrappers = []any{
+	file_archive_control_v1_job_proto_msgTypes[13].OneofWrappers = []any{
 		(*StepEvidence_Stage)(nil),
 		(*StepEvidence_Transfer)(nil),
 		(*StepEvidence_Materialize)(nil),
@@ -2714,7 +2888,7 @@ func file_archive_control_v1_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_job_proto_rawDesc), len(file_archive_control_v1_job_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -46,7 +47,8 @@ func (d *Daemon) unstaging(ctx context.Context, resourceID string) (job uuid.UUI
 			if err != nil {
 				return err
 			}
-			if row.Role == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE && row.Definition.GetSource().GetResourceId() == resourceID && !d.failing(id) {
+			staged := row.Definition.GetSource().GetResourceId() == resourceID || archive.FindMember(row.Definition.GetBaseline().GetGroup(), resourceID) != nil
+			if row.Role == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE && staged && !d.failing(id) {
 				job = id
 			}
 		}

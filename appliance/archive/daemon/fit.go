@@ -39,6 +39,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapLimitAction) {
 			m.ShareLimits = backend.LimitsOf(m.ShareLimits).Numbers().Message()
 		}
+		if !s.accepts(archive.CapGroups) {
+			m.GroupMembers = nil
+		}
 		if !s.accepts(archive.CapReadState) {
 			m.ReadState, m.ChangedPath, m.ChangeId, m.NewestMtime = 0, "", 0, nil
 		}
@@ -71,6 +74,9 @@ func (s *session) fit(m proto.Message) {
 			m.Backend.DeletingCategories, m.Backend.KeepingCategories = nil, nil
 		}
 	case *pb.ContentTree:
+		if m != nil && !s.accepts(archive.CapGroups) {
+			m.Group = nil
+		}
 		if m != nil && !s.accepts(archive.CapLimitDeletion) {
 			m.DeletedAtLimit = false
 		}

@@ -32,6 +32,12 @@ type Doubter interface {
 	Doubt(ctx context.Context, list []*pb.ResourceSummary, routine bool) error
 }
 
+// Grouper is Steps that can release and link the files which torrents share.
+type Grouper interface {
+	// Group says who else has the files of a tree; nil if nobody has.
+	Group(ctx context.Context, tree *backend.Tree) (*pb.FileGroup, error)
+}
+
 // answerQuery starts the answer to an accepted InventoryQuery or RequestJobSnapshot, once on this connection.
 func (s *session) answerQuery(c *pb.Command) {
 	query, snapshot := c.GetInventoryQuery(), c.GetRequestJobSnapshot()
@@ -316,6 +322,11 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (li
 	}
 	header := proto.CloneOf(tree.Header)
 	header.Resource.ClientId = d.machine.ClientID
+	if g, ok := d.o.Steps.(Grouper); ok {
+		if header.Group, err = g.Group(ctx, tree); err != nil {
+			return listing{}, err
+		}
+	}
 	files := tree.Files.Len()
 	l := listing{n: files, header: header, entry: func(i int) proto.Message {
 		if i < files {

@@ -60,6 +60,7 @@ type Backend struct {
 	probing  disk.KeyLock // by the client's directory
 	listing  disk.KeyLock // has one key
 	memory   memory
+	files    fileIndex
 
 	mu      sync.Mutex
 	about   *About               // as last told

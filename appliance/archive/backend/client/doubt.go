@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"hash/maphash"
 	"strings"
@@ -28,14 +27,17 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, 
 	for i := range torrents {
 		byID[torrents[i].id()] = &torrents[i]
 	}
+	if err := b.nameMembers(ctx, list, torrents, byID); err != nil {
+		return err
+	}
 	for i, m := range list {
 		t := byID[m.Resource.ResourceId]
 		if t == nil || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
 			continue // its files are watched, or it claims nothing
 		}
 		own, err := b.ownFiles(ctx, t, m, routine)
-		if ctx.Err() != nil || backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
-			return cmp.Or(context.Cause(ctx), err)
+		if err := fatal(ctx, err); err != nil {
+			return err
 		}
 		m = proto.CloneOf(m)
 		if list[i] = m; err != nil {

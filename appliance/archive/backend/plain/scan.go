@@ -295,6 +295,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	memo := b.memo
 	b.mu.Unlock()
 	fresh := map[string]summary{}
+	owners, files := backend.Owners{}, map[string][]backend.FileKey{}
 	ix, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
 		if r.torrent == nil && (beneath.IsNotFound(err) || r.top() == "lost+found" && len(s.files) == 0) {
 			return nil // gone since the root was read, or the file system's own
@@ -303,7 +304,8 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 		if err != nil {
 			return err
 		}
-		fresh[r.id] = sum
+		fresh[r.id], files[r.id] = sum, s.fileKeys()
+		owners.Add(r.id, files[r.id])
 		if sum.odd {
 			out.Odd[r.id] = true
 		}
@@ -316,6 +318,9 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	sort.Slice(out.Resources, func(i, j int) bool {
 		return out.Resources[i].GetResource().GetResourceId() < out.Resources[j].GetResource().GetResourceId()
 	})
+	for id, sum := range fresh {
+		sum.message.GroupMembers = owners.Members(files[id], id)
+	}
 	out.Former = b.remember(fresh)
 	h := sha256.New()
 	var n [8]byte

@@ -19,6 +19,7 @@ type Agreed struct {
 	TargetRev string           `json:"target_revision,omitempty"`
 	Files     uint64           `json:"files,omitempty"`
 	Carried   uint64           `json:"carried,omitempty"` // bytes
+	Saved     uint64           `json:"saved,omitempty"`   // of Carried: what earlier members of its group will have brought
 	Trashed   uint64           `json:"trashed,omitempty"` // bytes of old versions
 	LeftOut   uint64           `json:"left_out,omitempty"`
 	Dropped   int              `json:"dropped,omitempty"` // pieces
@@ -53,7 +54,7 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 		return "more would be left out"
 	}
 	for i, code := range fresh.WarningCodes {
-		if !term.HasWarning(a.Warnings, a.WarningCodes, code) {
+		if code != term.CodeGroup && !term.HasWarning(a.Warnings, a.WarningCodes, code) { // a new member loses nothing by the job
 			return "there is a new warning: " + fresh.Warnings[i]
 		}
 	}
@@ -158,7 +159,7 @@ func sum(items []Item, queued map[string]uint64) Sums {
 		if it.State != Queued {
 			continue
 		}
-		s.Files, s.Carried, s.Trashed = s.Files+a.Files, s.Carried+a.Carried, s.Trashed+a.Trashed
+		s.Files, s.Carried, s.Trashed = s.Files+a.Files, s.Carried+a.Carried-a.Saved, s.Trashed+a.Trashed
 		for i, code := range term.WarningCodes(a.Warnings, a.WarningCodes) {
 			s.Warnings = remark(s.Warnings, code, it.Name, a.Warnings[i], code)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"path"
 	"slices"
 
 	"github.com/google/uuid"
@@ -35,6 +34,8 @@ type previewer struct {
 	source, target *Machine // target is nil for an eviction that names none
 	board          *board
 	commits        Commits
+	items          map[string]*Item      // by resource
+	resources      []*pb.ResourceSummary // of the source; read when a group needs them
 }
 
 func (q *Queue) beginPreview(ctx context.Context, b Batch) {
@@ -83,15 +84,34 @@ func (p *previewer) run(ctx context.Context) error {
 			return err
 		}
 	}
+	var due []*Item
+	p.items = make(map[string]*Item, len(items))
 	for i := range items {
-		if it := &items[i]; it.State == Unchecked {
-			if err := p.check(ctx, it); err != nil {
-				return err
-			}
-			if err := p.update(ctx, "check", func(tx *store.Tx) error { _, err := updateItem(tx, it, Unchecked); return err }); err != nil {
-				return err
-			}
+		due, p.items[items[i].Request.ResourceID] = append(due, &items[i]), &items[i]
+	}
+	for i := 0; i < len(due); i++ {
+		it := due[i]
+		if it.State != Unchecked {
+			continue
 		}
+		group, err := p.check(ctx, it)
+		if err != nil {
+			return err
+		}
+		more, err := p.restOfGroup(ctx, it, group)
+		if err != nil {
+			return err
+		}
+		if err := p.update(ctx, "check", func(tx *store.Tx) error {
+			current, err := updateItem(tx, it, Unchecked)
+			for i := 0; current && err == nil && i < len(more); i++ {
+				err = insertItem(tx, more[i])
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+		due = append(due, more...)
 	}
 	return nil
 }
@@ -160,9 +180,13 @@ func (p *previewer) item(c choice, claims map[string]string) Item {
 	}
 	if req.Operation == transferJob {
 		req.Destination = Destination(r, req.Destination, p.wish.Dir)
-		place := "/" + path.Join(req.Destination.GetRelativeDir(), it.Name)
+		place := placeOf(&it)
 		if other, taken := claims[place]; taken {
-			return refuse("path_conflict", "another item of this batch goes to the same place: %s", other)
+			// For a torrent its preflight decides: the other item may have the very same files.
+			it.Detail = "another item of this batch goes to the same place: " + other
+			if id := r.GetResource().GetIdentity(); id.GetInfohashV1()+id.GetInfohashV2() == "" {
+				return refuse("path_conflict", "%s", it.Detail)
+			}
 		}
 		keys = append(keys, place)
 	}
@@ -187,8 +211,9 @@ func Destination(r *pb.ResourceSummary, asked *pb.Destination, dir *string) *pb.
 	return d
 }
 
-// check runs the preflight of an item. Its error ends the whole preview: with a daemon gone, the sums would be no sums.
-func (p *previewer) check(ctx context.Context, it *Item) error {
+// check runs the preflight of an item, and returns the other members of its group. Its error ends the whole preview: with a daemon
+// gone, the sums would be no sums.
+func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMember, error) {
 	req := &it.Request
 	basis := req.Parent
 	if req.Operation == transferJob {
@@ -204,9 +229,12 @@ func (p *previewer) check(ctx context.Context, it *Item) error {
 	now, changes := p.o.Clock.Now(), v.Summary.Refresh
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case v.Error.GetDetails()["check"] == "1" && p.target != nil:
-		return fault.New(fault.Unavailable, "%s", v.Error.GetMessage())
+		return nil, fault.New(fault.Unavailable, "%s", v.Error.GetMessage())
+	case it.Detail != "" && req.Operation == transferJob && !preflight.NothingToCarry(v.Error) && !p.sharesPlace(it, &v):
+		it.end(Refused, it.Detail, now)
+		it.Agreed.Code = "path_conflict"
 	case preflight.NothingToCarry(v.Error) && !req.EvictAfter:
 		it.end(Skipped, atTarget, now)
 	case v.Error != nil:
@@ -215,14 +243,15 @@ func (p *previewer) check(ctx context.Context, it *Item) error {
 	case changes != nil && *changes == preflight.RefreshSummary{} && v.Summary.LeftOut == 0 && !req.EvictAfter:
 		it.end(Skipped, "the copy is up to date", now)
 	default:
-		it.State, it.Agreed, it.Bytes = Queued, agreedOf(&v), v.Summary.RequestedBytes
-		for _, n := range v.Summary.Needs {
+		it.State, it.Detail, it.Agreed, it.Bytes = Queued, "", agreedOf(&v), v.Summary.RequestedBytes
+		p.discount(&it.Agreed, &v)
+		for _, n := range it.Agreed.Needs {
 			if root, stays, _ := lasting(n, it.Agreed.Carried); stays > 0 {
 				it.Root, it.RootBytes = root, stays
 			}
 		}
 	}
-	return nil
+	return v.Summary.Group, nil
 }
 
 func (p *previewer) try(ctx context.Context, it *Item) (preflight.Preview, error) {

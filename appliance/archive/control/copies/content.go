@@ -64,8 +64,16 @@ type Pair struct {
 	Bytes, Disk Sharing
 }
 
+// Member is a torrent that shares files with a copy, at the same daemon.
+type Member struct {
+	Content *Content
+	Copy    *Copy
+}
+
 // Copy is one resource of one daemon.
 type Copy struct {
+	Members []Member // filled in by policies
+
 	DaemonNo   int64
 	DaemonID   uuid.UUID
 	Daemon     string

@@ -37,11 +37,13 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			return err
 		}
 		if j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
-			whole := j.def.GetTree().GetRefresh() == nil && j.present() == 0
+			// Files that a member of the group had brought were not copied by this job, but read on both sides like the others.
+			fromMembers := len(j.def.GetBaseline().GetHeldBy()) > 0
+			whole := j.def.GetTree().GetRefresh() == nil && j.present() == 0 && !fromMembers
 			if err := putOrigin(tx, at, source, j.linked(), whole); err != nil {
 				return err
 			}
-			if whole {
+			if whole || fromMembers {
 				if err := putSent(tx, source, j.reading(made)); err != nil {
 					return err
 				}

@@ -110,6 +110,8 @@ type Origin struct {
 	Batch  uuid.UUID `json:"batch,omitzero"`
 	Policy uuid.UUID `json:"policy,omitzero"`
 	Reason string    `json:"reason,omitempty"` // a sentence without its full stop
+	// Groups says that the policy was confirmed for torrents that share files, and may evict those.
+	Groups bool `json:"groups,omitempty"`
 }
 
 // requestJSON is the stored form of a Request.

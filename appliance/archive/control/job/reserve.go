@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
@@ -49,6 +50,10 @@ func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation
 			name = strings.ToLower(name)
 		}
 		add(targetNo, reserveDestination, name)
+	}
+	for _, m := range def.GetBaseline().GetGroup() {
+		add(targetNo, reserveDestination, archive.GroupReservation(def.GetSource().GetResourceId()))
+		add(targetNo, reserveDestination, archive.GroupReservation(m.GetResourceId()))
 	}
 	return out
 }

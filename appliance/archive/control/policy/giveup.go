@@ -80,6 +80,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if obstacle != (outcome{}) {
 		return obstacle
 	}
+	if o, waits := pl.awaitGroup(source); waits {
+		return o
+	}
 	if pl.machines[source.DaemonNo].Unchecked {
 		return problemf("the source is not evicted: daemon %s is too old to check that its files are still those that were copied; upgrade it, "+
 			"or evict by hand", source.Daemon)

@@ -198,7 +198,9 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
 	if old := pl.occupant(target.No, place); old == c {
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
-	} else if old != nil {
+	} else if old == nil || mayShare(c, from, old) {
+		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))
+	} else {
 		// Only an earlier copy of this very resource is built on, and not one that a policy keeps for its own sake.
 		kept := slices.ContainsFunc(pl.policies, func(q *Policy) bool { return pl.covers(q, old) })
 		if kept || pl.commits.Basis(from.DaemonNo, from.Summary.GetResource(), target.No) == nil {

@@ -85,6 +85,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.contents, err = copies.Load(tx, w.now, 0); err != nil {
 			return err
 		}
+		linkGroups(w.contents, w.contents)
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}

@@ -77,10 +77,11 @@ type planner struct {
 	p        *Policy
 	others   []Place
 	promised map[spot]uint64 // by the steps so far; the path is the id of a root
+	bringing map[spot]bool   // likewise; the path is the key of the content
 }
 
 func (w *world) planner(p *Policy) *planner {
-	return &planner{world: w, p: p, others: w.others(&p.Rule), promised: map[spot]uint64{}}
+	return &planner{world: w, p: p, others: w.others(&p.Rule), promised: map[spot]uint64{}, bringing: map[spot]bool{}}
 }
 
 func (w *world) plan(p *Policy) Plan {
@@ -144,6 +145,7 @@ func (pl *planner) notes(covered int) term.Sentences {
 		u, tells := pl.unhashed[source.No]
 		notes.Add(r.Selection.Gaps(source.Name, tells, u, listed)...)
 	}
+	notes = append(notes, pl.groupNotes()...)
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
 		notes = append(notes, term.Say("no source can be evicted: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
 	}
@@ -176,7 +178,8 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	o := pl.next(c)
 	d.Step, d.RetryAt, d.CalledOff = o.step, o.retryAt, o.calledOff
 	if d.Step != nil {
-		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why}
+		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why, Groups: pl.p.Rule.Groups}
+		pl.bringing[spot{d.Step.Target.No, c.Key}] = d.Step.Request.Operation == transfer
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
 	}
 	if o.step != nil || o.why != "" {

@@ -61,6 +61,8 @@ type Rule struct {
 	KeepFree  uint64          `json:"keep_free,omitempty"`
 	Hours     string          `json:"hours,omitempty"`
 	Every     time.Duration   `json:"every"`
+	// Groups is set by enabling the policy, see takesGroups.
+	Groups bool `json:"groups,omitempty"`
 }
 
 // Policy is one row of policies.

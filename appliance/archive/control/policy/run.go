@@ -182,7 +182,7 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 	if err != nil {
 		return false, err
 	}
-	c, err := contentOf(tx, it.Content)
+	c, err := contentWithGroup(tx, it.Content)
 	at := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == it.BatchNo })
 	if err != nil || c == nil || at < 0 {
 		return false, err

@@ -238,7 +238,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 		if revision != p.Revision {
 			return fault.New(fault.Conflict, "the policy is at revision %d, not %d: look at its dry run again", p.Revision, revision)
 		}
-		p.Enabled = true
+		p.Enabled, p.Rule.Groups = true, true
 		return batch.RunAs(tx, p.No, by)
 	})
 }

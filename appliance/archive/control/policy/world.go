@@ -86,7 +86,7 @@ func (w *world) nameOf(id uuid.UUID) string { return w.machine(id).Name }
 // source is the copy that makes the policy cover the content; nil when there is none.
 func (p *Policy) source(c *copies.Content) (best *copies.Copy) {
 	for _, x := range c.Copies {
-		if x.DaemonID == p.Rule.Source && p.Rule.Selection.Fits(x.Summary) && (best == nil || x.Sound() && !best.Sound()) {
+		if x.DaemonID == p.Rule.Source && p.selects(x) && (best == nil || x.Sound() && !best.Sound()) {
 			best = x
 		}
 	}

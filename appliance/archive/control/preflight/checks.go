@@ -327,7 +327,7 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 	for i := range f.OccupantTree.Files {
 		there[f.OccupantTree.Files[i].Path] = &f.OccupantTree.Files[i]
 	}
-	for index := range f.delta().All() {
+	for index := range f.delta().Union(f.toLink).All() {
 		s, ok := f.SourceTree.find(index)
 		if !ok {
 			continue

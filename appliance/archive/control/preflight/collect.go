@@ -44,6 +44,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	f.AllowUnchecked = o.request.AllowUnchecked
+	f.KeepsShared = o.request.Origin.Policy != uuid.Nil && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}
@@ -116,8 +117,11 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 		}
 		*side.into = peer
 	}
+	var err error
+	if f.stagedBy, err = stagingMember(tx, f, o.request.ResourceID); err != nil {
+		return err
+	}
 	if f.Operation == evict {
-		var err error
 		f.ParentOpen, err = selectOpenAt(tx, o.request.Parent, f.Source.Ref.No)
 		return err
 	}
@@ -170,7 +174,11 @@ func names(f *Facts) (out []Name) {
 	}
 	if f.Destination != nil && id.GetDisplayName() != "" {
 		name := path.Join(f.Destination.GetContentRootId(), f.Destination.GetRelativeDir(), id.GetDisplayName())
-		out = append(out, Name{f.Target.Ref.No, "destination", name}, Name{f.Target.Ref.No, "destination", strings.ToLower(name)})
+		out = append(out, Name{f.Target.Ref.No, "destination", name}, Name{f.Target.Ref.No, "destination", strings.ToLower(name)},
+			Name{f.Target.Ref.No, "destination", archive.GroupReservation(f.SourceTree.Header.GetResource().GetResourceId())})
+		for _, m := range f.members() {
+			out = append(out, Name{f.Target.Ref.No, "destination", archive.GroupReservation(m.GetResourceId())})
+		}
 	}
 	return out
 }
@@ -200,6 +208,9 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 	}
 	if f.Operation == transfer {
 		if d, err := p.occupant(ctx, f); d != nil || err != nil {
+			return d, err
+		}
+		if d, err := p.groupAtTarget(ctx, f); d != nil || err != nil {
 			return d, err
 		}
 		return p.sharers(ctx, f)

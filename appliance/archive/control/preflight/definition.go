@@ -31,13 +31,16 @@ func draft(f *Facts) *pb.JobDefinition {
 		content := f.contentRoot()
 		def.Baseline = &pb.TargetBaseline{Present: f.present().Message(), FreeBytes: content.GetFreeBytes(),
 			BackendHasResource: f.TargetTree != nil, FilesystemProfile: proto.CloneOf(content.GetProfile())}
+		if f.Target.Has(archive.CapGroups) && f.Mend == "" {
+			def.Baseline.Group, def.Baseline.HeldBy = f.members(), f.heldBy
+		}
 		if f.TargetTree != nil {
 			def.Baseline.TargetContentRevision = f.TargetTree.Revision
 		}
 	case evict:
 		def.ParentJobId = f.ParentID
 		def.Eviction = &pb.EvictionBasis{TargetCommit: proto.CloneOf(f.Commit), MaxVerifyAge: durationpb.New(f.MaxVerifyAge),
-			AllowLibraryLinks: f.AllowLibraryLinks}
+			AllowLibraryLinks: f.AllowLibraryLinks, Group: f.releasedGroup() != nil}
 	}
 	if f.WithTree {
 		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, KeptDirectoriesSha256: f.keptDirectories()}
@@ -70,6 +73,9 @@ func required(f *Facts) []string {
 		case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
 			both = append(both, archive.CapPartfileExplode)
 		}
+	}
+	if f.Operation == transfer && f.Target.Has(archive.CapGroups) && len(f.members())+len(f.heldBy) > 0 {
+		both = append(both, archive.CapGroups)
 	}
 	slices.Sort(both)
 	return slices.Compact(both)

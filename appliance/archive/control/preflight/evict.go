@@ -145,16 +145,23 @@ func (f *Facts) uncheckedWarning() string {
 
 // checkRelease refuses what RELEASE would.
 func checkRelease(f *Facts) *pb.ErrorDetail {
-	if shared := f.SourceTree.Header.GetSharedWith(); len(shared) > 0 {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "remove the other entry first",
-			fmt.Sprintf("resource %s of daemon %s uses the same files", quote(shared[0]), f.Source.Name), "resource_id", shared[0])
+	if d := checkShared(f); d != nil {
+		return d
 	}
 	if list := f.libraryLinks(); len(list) > 0 && !f.AllowLibraryLinks {
-		if f.ParentOpen { // the other names may be those that it staged
-			return failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again",
-				fmt.Sprintf("daemon %s has not yet removed the files that job %s staged", f.Source.Name, f.ParentID))
+		stagedBy := f.stagedBy
+		if f.ParentOpen {
+			stagedBy = f.ParentID
 		}
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "allow library links ("+term.LibraryLinks+") if the other names are to stay",
+		if f.ParentOpen || stagedBy != "" { // the other names may be those that it staged
+			return failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again",
+				fmt.Sprintf("daemon %s has not yet removed the files that job %s staged", f.Source.Name, stagedBy))
+		}
+		next := "allow library links (" + term.LibraryLinks + ") if the other names are to stay"
+		if f.KeepsShared && f.SourceTree.Header.GetGroup().GetLinkedInside() != nil {
+			next = confirmGroups
+		}
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, next,
 			fmt.Sprintf("file %s has %d names at daemon %s", quote(list[0].Path), list[0].Links, f.Source.Name), "path", list[0].Path)
 	}
 	if e := f.sourceRoot(); e != nil && e.GetError() == nil && !e.GetWritable() {
@@ -170,14 +177,15 @@ func checkRelease(f *Facts) *pb.ErrorDetail {
 	return nil
 }
 
-// libraryLinks are the requested files that have names outside the job.
+// libraryLinks are the requested files that have names outside the job and its group.
 func (f *Facts) libraryLinks() (list []*File) {
+	inside, _ := archive.ReadIndexSet("linked_inside", f.releasedGroup().GetLinkedInside()) // checked on arrival
 	names := map[uint32]uint32{}
 	for s := range f.requestedFiles {
 		names[s.LinkGroup]++
 	}
 	for s := range f.requestedFiles {
-		if s.outsideNames(names) > 0 {
+		if s.outsideNames(names) > 0 && !inside.Contains(s.Index) {
 			list = append(list, s)
 		}
 	}

@@ -109,6 +109,8 @@ type Facts struct {
 	AllowLibraryLinks bool
 	AllowUnchecked    bool
 
+	groupFacts
+
 	Mend string // the resource at the target whose rotten files are replaced; Refresh is set too
 	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.
 	SourceReport, TargetReport *pb.CopyReport
@@ -160,6 +162,9 @@ func (f *Facts) delta() archive.IndexSet { return f.Requested.Minus(f.present())
 func (f *Facts) present() archive.IndexSet {
 	if f.compared != nil {
 		return f.compared.present
+	}
+	if !f.held.Empty() {
+		return f.held
 	}
 	if f.Operation != transfer || f.TargetTree == nil || f.TargetResource == nil ||
 		!archive.IdentityMatch(f.SourceTree.Header.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) ||

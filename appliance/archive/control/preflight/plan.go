@@ -73,6 +73,7 @@ type Summary struct {
 	LeftOut     uint64          `json:"left_out,omitempty"`
 	Refresh     *RefreshSummary `json:"refresh,omitempty"`
 	Arrival     *Arrival        `json:"arrival,omitempty"`
+	Group       []GroupMember   `json:"group,omitempty"` // other torrents of the source that share files with it
 }
 
 // plan lists what happens to every file, in the order of the tree, and to the directories that have a change. The
@@ -114,6 +115,9 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET, pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 			if f.Operation == evict {
 				p.Method = 0
+			}
+			if f.toLink.Contains(s.Index) {
+				p.Method = pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
 			}
 			if p.Change == Attributes {
 				p.Warning = f.modeWarning(s)
@@ -250,7 +254,7 @@ func trimPrefix(s, prefix string) string {
 // warnings are what an operator should know of a plan that passed. A batch stores their codes as what the operator has agreed to,
 // so a code never changes, and a new risk needs a new one.
 func warnings(f *Facts) (out term.Sentences) {
-	out = losses(f)
+	out = append(losses(f), f.groupWarning()...)
 	add := out.Addf
 	unasked := func(s *File) bool { return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} }
 	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict && f.Mend == "" {
@@ -290,7 +294,7 @@ func warnings(f *Facts) (out term.Sentences) {
 		if f.OccupantTree != nil && f.compared != nil && !f.Refresh {
 			add("adds_to_existing", "the name %s is taken at daemon %s; what is missing there is added, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
 		}
-		if f.OccupantTree != nil && f.compared == nil {
+		if f.OccupantTree != nil && f.compared == nil && !slices.Contains(f.atTarget, f.Occupant.GetResource().GetResourceId()) {
 			add("compares_existing", "the name %s is taken at daemon %s; files of the same size are compared, and nothing is written over", quote(f.SourceTree.top()), f.Target.Name)
 		}
 		if f.SourceTree.Header.GetTorrent() != nil && !f.SourceTree.Header.GetMetainfoAvailable() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -39,10 +40,15 @@ type Preview struct {
 	FinishedAt time.Time
 
 	WarningCodes []string // one for each warning
+
+	// For SavedAfter; not stored.
+	shared map[string]archive.IndexSet // by member: the files to carry that it has too
+	sizes  map[uint32]uint64
 }
 
 func (p *Preview) describe(f *Facts) {
 	p.Summary = summarize(f)
+	p.describeGroup(f)
 	all := warnings(f)
 	p.Warnings, p.WarningCodes = all.Texts(), all.Codes()
 }

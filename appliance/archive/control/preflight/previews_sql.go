@@ -1,9 +1,11 @@
 package preflight
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -44,7 +46,9 @@ func selectHolder(tx store.Reader, names []Name, jobNo int64) (h Holder, ok bool
 			WHERE v.daemon_no = ? AND v.kind = ? AND v.name = ? AND v.released_at IS NULL AND v.job_no <> ?`, n.DaemonNo, n.Kind, n.Name,
 			jobNo).Scan(&h.Job)
 		if found, err := store.Found(err); err != nil || found {
-			h.What = reservedWords[n.Kind]
+			if h.What = reservedWords[n.Kind]; n.Kind == "destination" && n.Name[0] == '/' {
+				h.What = "a torrent that shares these files"
+			}
 			return h, found, err
 		}
 	}
@@ -59,6 +63,26 @@ func selectEviction(tx store.Reader, daemonNo int64, resourceID string) (e Evict
 		ORDER BY active DESC, j.job_no DESC LIMIT 1`, int32(pb.JobOperation_JOB_OPERATION_EVICT), daemonNo, resourceID,
 		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&e.Job, &e.Active))
 	return e, ok, err
+}
+
+// groupTransfer is a job that copies a member of a group.
+type groupTransfer struct {
+	id  uuid.UUID
+	def *pb.JobDefinition
+}
+
+// selectGroupTransfers finds the latest transfers to a daemon of other torrents whose group had the resource.
+func selectGroupTransfers(tx store.Reader, targetNo int64, resourceID string) ([]groupTransfer, error) {
+	list, err := store.All(tx, func(row *store.Row) (groupTransfer, error) {
+		j, definition := groupTransfer{def: &pb.JobDefinition{}}, []byte(nil)
+		if err := row.Scan(&j.id, &definition); err != nil {
+			return j, err
+		}
+		return j, proto.Unmarshal(definition, j.def)
+	}, `SELECT j.id, j.definition FROM archive_reservations v CROSS JOIN archive_jobs j ON j.job_no = v.job_no
+		WHERE v.kind = 'destination' AND v.name = ? AND v.daemon_no = ? AND j.definition IS NOT NULL
+		ORDER BY v.reservation_no DESC LIMIT ?`, archive.GroupReservation(resourceID), targetNo, archive.MaxGroupMembers)
+	return slices.DeleteFunc(list, func(j groupTransfer) bool { return j.def.GetSource().GetResourceId() == resourceID }), err
 }
 
 // selectParent reads the definition and the commit of a completed job.

@@ -23,7 +23,8 @@ func planDigest(f *Facts) string {
 	if there != nil {
 		fmt.Fprintln(h, there.Revision, there.Header.GetShapeRevision())
 	}
-	for _, set := range []archive.IndexSet{f.Requested, f.directories, f.present(), retired} {
+	// What a member holds is left out: it may arrive while the job waits for its turn.
+	for _, set := range []archive.IndexSet{f.Requested, f.directories, f.present().Minus(f.held), retired} {
 		for _, r := range set.Message().GetRanges() {
 			fmt.Fprintln(h, r.GetFirst(), r.GetLast())
 		}

@@ -44,6 +44,8 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 		v.State = Passed
 		v.describe(f)
 		v.SourceRev, v.TargetRev = f.revisions()
+	} else {
+		v.describeGroup(f)
 	}
 	return v, nil
 }

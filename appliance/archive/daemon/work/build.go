@@ -130,6 +130,9 @@ func (m *build) one(ctx context.Context, f *target) error {
 	if f.synthesized() {
 		return m.synthesize(f)
 	}
+	if f.member != nil {
+		return m.linkToMember(ctx, f)
+	}
 	if origin := m.origins[f.file.GetLinkGroup()]; origin != nil {
 		return m.hardlink(ctx, f, origin)
 	}

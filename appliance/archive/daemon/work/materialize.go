@@ -69,7 +69,8 @@ type target struct {
 	entry daemon.JournalEntry
 	done  bool // stands under its final name
 
-	fragments []fragment // of a synthesized one
+	fragments []fragment  // of a synthesized one
+	member    *memberFile // of one that another torrent has brought
 }
 
 // workTree is where a job builds what it publishes.
@@ -188,6 +189,9 @@ func (m *build) run(ctx context.Context) error {
 	if err := m.openRefresh(ctx); err != nil {
 		return err
 	}
+	if err := m.findInMembers(ctx); err != nil {
+		return err
+	}
 	if err := m.settle(ctx); err != nil {
 		return err
 	}
@@ -204,7 +208,10 @@ func (m *build) run(ctx context.Context) error {
 	if err := m.retire(ctx); err != nil {
 		return err
 	}
-	return m.publish(ctx)
+	if err := m.publish(ctx); err != nil {
+		return err
+	}
+	return m.keepMembersVerified(ctx)
 }
 
 // settle looks at every final name before anything is made: what an earlier call has published, what stands there
@@ -231,7 +238,7 @@ func (m *build) settle(ctx context.Context) error {
 			f.entry.TempName, f.entry.State = "", daemon.Published
 			f.done = true
 			present = append(present, f.entry)
-		case f.file.GetAction() == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET:
+		case f.file.GetAction() == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET && f.member == nil:
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s was here when the job was planned and is not any more; "+
 				"make a new preview", f.final), "path", f.final)
 		}

@@ -59,6 +59,11 @@ func (w *Worker) release(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 		return nil, err
 	}
 	w.o.Reached("release: after the record")
+	unlock, err := w.leaveGroup(ctx, t, root, at, files)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	resource := t.Job.Definition.GetSource().GetResourceId()
 	e := &pb.ReleaseEvidence{ReleasedResourceId: resource}
 	if err := w.forget(ctx, t.Job, resource, e); err != nil {
@@ -124,13 +129,13 @@ func (w *Worker) mayRelease(ctx context.Context, t *daemon.Task) (files []daemon
 
 // proveSource lists the files that are to be moved, proves that they are those that were copied, and journals them.
 func (w *Worker) proveSource(ctx context.Context, t *daemon.Task) (files []daemon.JournalEntry, at backend.Location, err error) {
-	tree, err := w.releasable(ctx, t)
+	tree, g, err := w.releasable(ctx, t)
 	if err != nil {
 		return nil, at, err
 	}
 	copied, read, err := w.copiedFiles(ctx, t, tree)
 	if err == nil && read { // which may have taken hours
-		tree, err = w.releasable(ctx, t)
+		tree, g, err = w.releasable(ctx, t)
 	}
 	if err != nil {
 		return nil, at, err
@@ -140,7 +145,7 @@ func (w *Worker) proveSource(ctx context.Context, t *daemon.Task) (files []daemo
 	if err != nil {
 		return nil, at, err
 	}
-	if files, err = toRelease(t.Job, root, tree); err != nil {
+	if files, err = toRelease(t.Job, root, tree, g); err != nil {
 		return nil, at, err
 	}
 	if err := w.asCopied(ctx, root, files, copied); err != nil {
@@ -151,33 +156,31 @@ func (w *Worker) proveSource(ctx context.Context, t *daemon.Task) (files []daemo
 		return nil, at, err
 	}
 	files = append(files, padding...)
+	g.mark(files)
 	return files, tree.Location, w.intend(ctx, t.Job, root, tree, files)
 }
 
-// releasable returns the tree of the source if it is as in the preview, at rest, and used by nothing else.
-func (w *Worker) releasable(ctx context.Context, t *daemon.Task) (*backend.Tree, error) {
+// releasable returns the tree of the source if it is as in the preview, at rest, and used by nothing outside its group.
+func (w *Worker) releasable(ctx context.Context, t *daemon.Task) (*backend.Tree, group, error) {
 	def := t.Job.Definition
 	tree, err := w.treeOf(ctx, t, def.GetSource().GetResourceId())
 	if err != nil {
-		return nil, err
+		return nil, group{}, err
 	}
 	if revision := t.Execute.GetRelease().GetExpectedContentRevision(); tree.Header.GetContentRevision() != revision {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was evicted",
+		return nil, group{}, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since the preview"+touched(tree)+"; nothing was evicted",
 			"expected", revision, "found", tree.Header.GetContentRevision())
 	}
 	if shape := def.GetTree().GetSourceShapeRevision(); shape != "" && shape != tree.Header.GetShapeRevision() {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed "+
+		return nil, group{}, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "directories, links, modes or owners of the content have changed "+
 			"since the preview; nothing was evicted", "expected", shape, "found", tree.Header.GetShapeRevision())
 	}
 	switch tree.Header.GetBackendState() {
 	case pb.BackendState_BACKEND_STATE_CHECKING, pb.BackendState_BACKEND_STATE_MOVING, pb.BackendState_BACKEND_STATE_DOWNLOADING:
-		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is busy with the content", "state", tree.Header.GetBackendState().String())
+		return nil, group{}, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the backend is busy with the content", "state", tree.Header.GetBackendState().String())
 	}
-	if shared := tree.Header.GetSharedWith(); len(shared) > 0 {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s also uses files of this content; nothing was evicted", shared[0]),
-			"resource_id", shared[0])
-	}
-	return tree, nil
+	g, err := w.groupToRelease(ctx, t.Job, tree)
+	return tree, g, err
 }
 
 // intend journals the files that are to be moved, and the directories that a RESTORE would have to make again.
@@ -238,8 +241,12 @@ func (w *Worker) begun(ctx context.Context, t *daemon.Task) (int64, error) {
 
 // toRelease lists what is to be moved. Names that the files have elsewhere, in a library for one, stay and are counted, or
 // stop the step when the job does not allow them.
-func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree) ([]daemon.JournalEntry, error) {
+func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([]daemon.JournalEntry, error) {
 	want, err := requestedSet(job)
+	if err != nil {
+		return nil, err
+	}
+	inside, err := archive.ReadIndexSet("linked_inside", g.message.GetLinkedInside())
 	if err != nil {
 		return nil, err
 	}
@@ -268,6 +275,9 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree) ([]daemon.J
 		if isLink(st) {
 			st.Nlink = 1 // it has no bytes that a library could share
 		}
+		if inGroup(job) && f.GetLinkCount() == 1 {
+			st.Nlink = 1 // a name that is newer than the tree is that of a member's trash
+		}
 		list = append(list, released{inode: st.Ino, names: st.Nlink, entry: identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE,
 			Index: int64(f.GetIndex()), RootID: tree.Location.RootID, Name: name, TempName: trashed,
 			Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent}, st)})
@@ -280,7 +290,7 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree) ([]daemon.J
 		if kept == 0 {
 			continue
 		}
-		if !job.Definition.GetEviction().GetAllowLibraryLinks() {
+		if !job.Definition.GetEviction().GetAllowLibraryLinks() && !inside.Contains(uint32(f.entry.Index)) {
 			return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s has another name outside this content, in a "+
 				"library or as the copy itself on one file system, and the job does not allow library links; nothing was evicted", f.entry.Name), "path", f.entry.Name)
 		}
@@ -456,6 +466,10 @@ func (w *Worker) trashOne(r *beneath.Root, f *daemon.JournalEntry, made map[stri
 		default: // somebody took it, and there is nothing to release
 			f.State = daemon.RolledBack
 		}
+		return nil
+	}
+	if f.Method == staysInPlace { // leaveGroup has linked it
+		f.State = daemon.Trashed
 		return nil
 	}
 	if dir := path.Dir(f.TempName); !made[dir] {

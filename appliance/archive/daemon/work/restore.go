@@ -20,6 +20,13 @@ import (
 // lost with the database. It only renames, and never over another name.
 func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	resource, job := t.Job.Definition.GetSource().GetResourceId(), t.Job.ID.String()
+	if inGroup(t.Job) {
+		unlock, err := w.groups.Lock(ctx, lockMembers)
+		if err != nil {
+			return nil, err
+		}
+		defer unlock()
+	}
 	journal, err := load(ctx, t.Job, pb.JobStep_JOB_STEP_RELEASE)
 	if err != nil {
 		return nil, err

@@ -66,7 +66,8 @@ func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := p.file(final(f.GetPath()), f, adopted[f.GetLinkGroup()]); err != nil {
+		// A present file that the job has made is a link to another torrent's, whose attributes it keeps.
+		if err := p.file(final(f.GetPath()), f, adopted[f.GetLinkGroup()] || f.GetAction() == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -73,6 +74,7 @@ type Options struct {
 type Worker struct {
 	o       Options
 	account account
+	groups  *disk.KeyLock
 }
 
 var _ daemon.Steps = (*Worker)(nil)
@@ -82,7 +84,7 @@ func New(o Options) *Worker {
 	if o.Reached == nil {
 		o.Reached = func(string) {}
 	}
-	return &Worker{o, ownAccount()}
+	return &Worker{o, ownAccount(), &disk.KeyLock{}}
 }
 
 // Run implements daemon.Steps.

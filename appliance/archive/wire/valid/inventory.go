@@ -51,6 +51,7 @@ func (c *checker) tree(m *pb.ContentTree) {
 		c.spelled("touched_last", m.TouchedLast)
 	}
 	c.hashOrEmpty("shape_revision", m.ShapeRevision)
+	optional(c, "group", m.Group, (*checker).fileGroup)
 }
 
 // files checks the files of one revision.
@@ -100,6 +101,7 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 		c.spelled("changed_path", m.ChangedPath)
 	}
 	c.time("newest_mtime", m.NewestMtime)
+	c.sizes("group_members", m.GroupMembers, 1, MaxResourceID)
 }
 
 // StorageEntry checks one root.

@@ -64,6 +64,8 @@ func TargetBaseline(m *pb.TargetBaseline) error { return run(m, (*checker).basel
 func (c *checker) baseline(m *pb.TargetBaseline) {
 	c.hashOrEmpty("target_content_revision", m.TargetContentRevision)
 	optional(c, "present", m.Present, (*checker).indices)
+	c.members("group", m.Group)
+	c.members("held_by", m.HeldBy)
 }
 
 // Destination checks a destination.

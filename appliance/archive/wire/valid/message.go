@@ -44,6 +44,12 @@ func Message(m proto.Message) error {
 		return CancelJobCommand(m)
 	case *pb.ReconcileJobCommand:
 		return ReconcileJobCommand(m)
+	case *pb.FileGroup:
+		return run(m, (*checker).fileGroup)
+	case *pb.GroupMember:
+		return run(m, (*checker).groupMember)
+	case *pb.SharedFiles:
+		return run(m, (*checker).sharedFiles)
 	case *pb.CopyReports:
 		return run(m, (*checker).copyReports)
 	case *pb.CopyReportsAck:

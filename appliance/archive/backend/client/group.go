@@ -1,0 +1,165 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+var _ backend.Grouper = (*Backend)(nil)
+
+// fileIndex finds the complete torrents that have a file, since nothing leads from one hard link to the others. A torrent is
+// scanned when it is new or has moved, and then daily. A file that was replaced meanwhile is missed, and counts as unshared.
+type fileIndex struct {
+	mu       sync.Mutex
+	torrents map[string]indexed // by handle
+	owners   backend.Owners
+}
+
+type indexed struct {
+	id, top string
+	wanted  int64
+	at      time.Time
+	files   []backend.FileKey
+}
+
+// withIndex brings the index up to the list and calls use under its lock.
+func (b *Backend) withIndex(ctx context.Context, list []Torrent, use func(*fileIndex)) error {
+	x, now := &b.files, b.o.Clock.Now()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.torrents == nil {
+		x.torrents, x.owners = map[string]indexed{}, backend.Owners{}
+	}
+	complete := make(map[string]bool, len(list))
+	for i := range list {
+		t := &list[i]
+		old, known := x.torrents[t.Handle]
+		if complete[t.Handle] = t.Complete; !t.Complete ||
+			known && old.top == t.Top && old.wanted == t.WantedBytes && now.Sub(old.at).Abs() < walkedFor {
+			continue
+		}
+		files, err := b.fileKeys(ctx, t)
+		if err := fatal(ctx, err); err != nil {
+			return err
+		}
+		x.owners.Remove(old.id, old.files)
+		x.owners.Add(t.id(), files)
+		x.torrents[t.Handle] = indexed{t.id(), t.Top, t.WantedBytes, now, files}
+	}
+	for handle, old := range x.torrents {
+		if !complete[handle] {
+			x.owners.Remove(old.id, old.files)
+			delete(x.torrents, handle)
+		}
+	}
+	use(x)
+	return nil
+}
+
+// fatal keeps an error only if it is not the trouble of one torrent alone.
+func fatal(ctx context.Context, err error) error {
+	if ctx.Err() != nil || backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
+}
+
+// fileKeys describes the non-empty files of a torrent. The client is asked for their names only if its folder holds more or less
+// than the selected bytes, or it has none of its own.
+func (b *Backend) fileKeys(ctx context.Context, t *Torrent) (keys []backend.FileKey, err error) {
+	at, err := b.MapPath(t.Dir)
+	if err != nil {
+		return nil, err
+	}
+	root, err := disk.FindRoot(b.o.Roots, at.RootID)
+	if err != nil {
+		return nil, err
+	}
+	var bytes int64
+	add := func(_ string, st beneath.Stat) {
+		if st.Mode.IsRegular() && st.Size > 0 {
+			keys, bytes = append(keys, backend.KeyOf(st)), bytes+st.Size
+		}
+	}
+	if top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/"); own && top != "" {
+		if err := disk.Walk(ctx, root.Dir, path.Join(at.Dir, pathrule.Spell(top)), add); err != nil || bytes == t.WantedBytes || bytes == 0 {
+			return keys, err
+		}
+	}
+	files, err := b.o.Driver.Files(ctx, t.Handle)
+	keys = nil
+	for _, f := range files {
+		if st, err := root.Dir.Lstat(path.Join(at.Dir, pathrule.Spell(f.Path))); err == nil && f.Wanted {
+			add(f.Path, st)
+		}
+	}
+	return keys, err
+}
+
+// nameMembers replaces the summaries of torrents that share files by ones that say with whom.
+func (b *Backend) nameMembers(ctx context.Context, list []*archivepb.ResourceSummary, torrents []Torrent, byID map[string]*Torrent) error {
+	return b.withIndex(ctx, torrents, func(x *fileIndex) {
+		for i, m := range list {
+			t := byID[m.Resource.ResourceId]
+			if t == nil {
+				continue
+			}
+			if ids := x.owners.Members(x.torrents[t.Handle].files, m.Resource.ResourceId); len(ids) > 0 {
+				list[i] = proto.CloneOf(m)
+				list[i].GroupMembers = ids
+			}
+		}
+	})
+}
+
+// Related implements backend.Grouper.
+func (b *Backend) Related(ctx context.Context, ids []string, linked []backend.FileKey) (out []backend.Holder, err error) {
+	if len(linked) > 0 {
+		list, err := b.recent(ctx)
+		if err == nil {
+			err = b.withIndex(ctx, list, func(x *fileIndex) { ids = slices.Concat(ids, x.owners.Of(linked, "")) })
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		t, err := b.find(ctx, id)
+		if isNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		h := backend.Holder{ID: id, Name: torrent.DisplayName(t.Name)}
+		v, err := b.describe(ctx, t)
+		if err == nil {
+			err = v.look(ctx)
+		}
+		if err := fatal(ctx, err); err != nil {
+			return nil, err
+		}
+		if err == nil && v.own().lacking == 0 {
+			h.RootID = v.at.RootID
+			for i := range v.files {
+				h.Files = append(h.Files, backend.HeldFile{Name: v.diskPath(i), Stat: v.files[i].stat, Complete: v.completed(i) == v.m.Files[i].Bytes})
+			}
+		}
+		out = append(out, h)
+	}
+	return out, nil
+}

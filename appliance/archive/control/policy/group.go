@@ -1,0 +1,143 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
+	"signalbox/store"
+)
+
+// takesGroups reports whether the policy covers and evicts whole groups. One that has been enabled since before there were groups
+// does not. A disabled one does, so that its dry run shows what enabling it confirms.
+func (p *Policy) takesGroups() bool { return p.Rule.Groups || !p.Enabled }
+
+// selects reports whether a copy at the source is the policy's: chosen by the rule, or in a group with one that is.
+func (p *Policy) selects(x *copies.Copy) bool {
+	return p.Rule.Selection.Fits(x.Summary) || p.takesGroups() && p.selectsMember(x)
+}
+
+func (p *Policy) selectsMember(x *copies.Copy) bool {
+	return slices.ContainsFunc(x.Members, func(m copies.Member) bool { return p.Rule.Selection.Fits(m.Copy.Summary) })
+}
+
+// linkGroups gives the copies of some contents their members, which are sought among others.
+func linkGroups(contents, others []*copies.Content) {
+	at := map[spot]copies.Member{} // the path is the ID of a resource
+	for _, c := range others {
+		for _, x := range c.Copies {
+			if len(x.Summary.GetGroupMembers()) > 0 {
+				at[spot{x.DaemonNo, x.ResourceID}] = copies.Member{Content: c, Copy: x}
+			}
+		}
+	}
+	for _, c := range contents {
+		for _, x := range c.Copies {
+			for _, id := range x.Summary.GetGroupMembers() {
+				if m, listed := at[spot{x.DaemonNo, id}]; listed {
+					x.Members = append(x.Members, m)
+				}
+			}
+		}
+	}
+}
+
+// contentWithGroup is contentOf for a decision that depends on which policies cover the content.
+func contentWithGroup(tx store.Reader, key string) (*copies.Content, error) {
+	c, err := contentOf(tx, key)
+	if err != nil || c == nil {
+		return nil, err
+	}
+	var ids []string
+	for _, x := range c.Copies {
+		ids = append(ids, x.Summary.GetGroupMembers()...)
+	}
+	var members []*copies.Content
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		kind, hash := "btih:", strings.TrimPrefix(id, "torrent:")
+		if len(hash) > 40 {
+			kind = "btmh:"
+		}
+		m, err := contentOf(tx, kind+hash)
+		if err != nil {
+			return nil, err
+		}
+		if m != nil {
+			members = append(members, m)
+		}
+	}
+	linkGroups([]*copies.Content{c}, members)
+	return c, nil
+}
+
+// awaitGroup keeps a source until every member of its group can go too. Those that the policy covers only as members go first,
+// since it would not cover them afterwards.
+func (pl *planner) awaitGroup(source *copies.Copy) (outcome, bool) {
+	if !pl.p.takesGroups() {
+		return outcome{}, false
+	}
+	fits := pl.p.Rule.Selection.Fits
+	for _, m := range source.Members {
+		if pl.p.source(m.Content) != m.Copy {
+			continue // it stays, and keeps the files that it uses
+		}
+		name := m.Content.Name
+		if due, why := pl.due(m.Content); !due {
+			return waitf("the source stays with %s, which shares its files: %s", name, why), true
+		}
+		if obstacle, _ := pl.spare(m.Content, m.Copy); obstacle != (outcome{}) {
+			return waitf("the source stays until %s, which shares its files, has its copies", name), true
+		}
+		if fits(source.Summary) && !fits(m.Copy.Summary) {
+			return waitf("the source stays until %s, which shares its files, is evicted", name), true
+		}
+	}
+	return outcome{}, false
+}
+
+// mayShare reports whether the torrent that occupies the place of a copy may have the same files. The job compares the digests
+// and overwrites nothing. Equal sizes let a cross-seed follow a torrent that has left the source.
+func mayShare(c *copies.Content, from *copies.Copy, occupant *copies.Content) bool {
+	torrent := func(c *copies.Content) bool { return c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() != "" }
+	if !torrent(c) || !torrent(occupant) {
+		return false
+	}
+	beside := occupant.At(from.DaemonNo)
+	return occupant.Bytes == c.Bytes || beside != nil && batch.PathOf(beside.Summary) == batch.PathOf(from.Summary) ||
+		slices.ContainsFunc(from.Members, func(m copies.Member) bool { return m.Content.Key == occupant.Key })
+}
+
+// broughtByGroup estimates the bytes of a copy that a member has at the target, or brings there in an earlier step of the plan.
+func (pl *planner) broughtByGroup(from *copies.Copy, targetNo int64) (bytes uint64) {
+	for _, m := range from.Members {
+		if x := m.Content.At(targetNo); x != nil && x.Sound() || pl.bringing[spot{targetNo, m.Content.Key}] {
+			bytes = max(bytes, m.Content.Bytes)
+		}
+	}
+	return bytes
+}
+
+// groupNotes says what an old policy would take on if it were enabled again.
+func (pl *planner) groupNotes() (notes term.Sentences) {
+	if pl.p.takesGroups() {
+		return nil
+	}
+	var names []string
+	for _, c := range pl.contents {
+		x := c.At(pl.machine(pl.p.Rule.Source).No)
+		if x == nil || len(x.Members) == 0 {
+			continue
+		}
+		if fits := pl.p.Rule.Selection.Fits(x.Summary); fits && pl.p.Rule.GiveUp != nil || !fits && pl.p.selectsMember(x) {
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return append(notes, term.Say("the policy was enabled before it could take torrents that share files as one group. Enabling it again applies "+
+		"its whole rule to %s, such as %s; disable it first to see that as a dry run", human.Count(len(names), "such torrent"), names[0]))
+}

@@ -1,0 +1,1 @@
+CREATE INDEX archive_reservations_by_destination ON archive_reservations (name) WHERE kind = 'destination';
