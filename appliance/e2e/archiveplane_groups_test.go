@@ -297,6 +297,28 @@ func TestGroupKeepsItsLimits(t *testing.T) {
 	g.fails(g.await(g.startJob(g.preview(g.request("linked", false))).ID, "failed"), "stale_fingerprint", "pack/c", "differs")
 }
 
+// TestLinkingKeepsMembersVerified: a new hard link moves the ctime of a file, which would otherwise cost a second reading.
+func TestLinkingKeepsMembersVerified(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	g := mockedGroup(t, "qbittorrent 5.0.4")
+	for _, member := range groupMembers {
+		g.copy(member)
+	}
+	page := g.copiesNow(g.from.machine, g.to.machine)
+	read := 0
+	for _, c := range page.Items {
+		for _, x := range c.Copies {
+			if !x.Claimed && x.SinceRead == nil && (x.ReadAt != nil || x.Daemon == g.from.Name) {
+				read++
+			}
+		}
+	}
+	if read != 2*len(groupMembers) {
+		t.Errorf("%d copies count as verified: %+v", read, page.Items)
+	}
+}
+
 // TestPolicyTakesGroupsOnceConfirmed starts with a policy as the last release stored it.
 func TestPolicyTakesGroupsOnceConfirmed(t *testing.T) {
 	needs.Time(t)
