@@ -1339,6 +1339,16 @@ CREATE TABLE archive_given_up (
   PRIMARY KEY (content, batch_no, job_no)
 ) STRICT, WITHOUT ROWID;
 
+-- Content that an enabled policy has selected at its source. The policy goes on keeping it when the source drops it.
+CREATE TABLE archive_policy_content (
+  batch_no    INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
+  content     TEXT    NOT NULL,
+  resource_id TEXT    NOT NULL, -- at the source
+  missing_at  INTEGER,          -- since when the source has not listed it
+  dropped     INTEGER NOT NULL CHECK (dropped IN (0, 1)), -- and it is not merely being hashed
+  PRIMARY KEY (content, batch_no)
+) STRICT, WITHOUT ROWID;
+
 -- ---------------------------------------------------------------------------------------------------------------------
 -- Schedules and fires (agents G)
 -- ---------------------------------------------------------------------------------------------------------------------

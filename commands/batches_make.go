@@ -20,6 +20,8 @@ func addSelection(cmd *cobra.Command, s *shape.ResourceFilter) {
 	f.StringArrayVar(&s.Labels, "label", nil, "select resources with this label or tag in the torrent client; repeatable")
 	f.StringArrayVar(&s.Categories, "category", nil, "select resources with this category; repeatable")
 	f.StringArrayVar(&s.Paths, "path", nil, "select resources at or below ROOT/DIR, where * matches any part of a name; repeatable")
+	f.StringArrayVar(&s.Trackers, "tracker", nil, "select torrents with a tracker at this host or a subdomain of it; repeatable")
+	f.StringArrayVar(&s.Exclude, "exclude", nil, "leave out whole resources by a name in their path, such as '*sample*', or by ROOT/DIR; repeatable")
 	f.BoolVar(&s.All, "all", false, "select all resources of the daemon")
 }
 
@@ -84,7 +86,7 @@ a repeated flag.`,
 				}
 				selection.Names = bind.Set(&names)
 			}
-			if err := checkSelection(selection, "--label, --category, --path, --names-file"); err != nil {
+			if err := checkSelection(selection, "--label, --category, --tracker, --path, --names-file"); err != nil {
 				return err
 			}
 			if err := p.checkEviction(true); err != nil {

@@ -18,6 +18,7 @@ var typedFields = map[string][]string{
 	"agent_ids":         {"--agent", "AGENT"},
 	"body":              {"TEXT"},
 	"categories":        {"--category"},
+	"trackers":          {"--tracker"},
 	"channel_id":        {"--channel"},
 	"channel_type":      {"--type"},
 	"channels":          {"--channel"},

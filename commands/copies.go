@@ -27,7 +27,7 @@ func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
 	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all selected content is safe")
+	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all selected content is safe or still downloading")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -115,7 +115,7 @@ The list uses each daemon's last inventory; --refresh requests a new one. A miss
 	f.addCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
 	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", ")+"; corrupt is an alias of rotten")
-	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is not safe")
+	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is neither safe nor still downloading")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
 	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -128,7 +128,10 @@ func verdictWords() (words []string) {
 	return words
 }
 
-const verdictSafe = string(copies.Safe)
+// passesCheck reports the verdicts that call for no action.
+func passesCheck(verdict string) bool {
+	return verdict == string(copies.Safe) || verdict == string(copies.Downloading)
+}
 
 func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 	named = slices.Clone(named)
@@ -145,14 +148,14 @@ func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 	case len(named) > 0:
 		return nil, usagef("--unsafe: cannot be combined with --verdict")
 	}
-	return slices.DeleteFunc(verdictWords(), func(v string) bool { return v == verdictSafe }), nil
+	return slices.DeleteFunc(verdictWords(), passesCheck), nil
 }
 
 // checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
 func checkCounts(t *shape.ContentTotals, verdicts []string, unsafe bool) error {
 	all, bad := 0, 0
 	for v, n := range t.Counts {
-		if all += n; v != verdictSafe && (len(verdicts) == 0 || unsafe || slices.Contains(verdicts, v)) {
+		if all += n; !passesCheck(v) && (len(verdicts) == 0 || unsafe || slices.Contains(verdicts, v)) {
 			bad += n
 		}
 	}

@@ -38,7 +38,7 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := opts.showCopies(content); err != nil || !view.check || content.V.Verdict == verdictSafe {
+			if err := opts.showCopies(content); err != nil || !view.check || passesCheck(content.V.Verdict) {
 				return err
 			}
 			return exitf(ExitFailed, "not safe: %s", content.V.Reason)
@@ -160,6 +160,8 @@ func copyState(x *shape.Copy) string {
 		return "rotten"
 	case x.Verifying:
 		return "verifying"
+	case x.Downloading:
+		return "downloading"
 	case x.Claimed:
 		return "says its client"
 	case x.Complete:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -119,6 +120,12 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 				header = append(header, "CATEGORY", "LABELS")
 				for i, r := range p.Items {
 					table[i] = append(table[i], dash(r.V.Category), dash(strings.Join(r.V.Labels, ", ")))
+				}
+			}
+			if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Trackers) > 0 }) {
+				header = append(header, "TRACKERS")
+				for i, r := range p.Items {
+					table[i] = append(table[i], dash(truncate.FitRunes(strings.Join(r.V.Trackers, ", "), 50)))
 				}
 			}
 			if err := opts.out.table(header, table); err != nil {

@@ -37,7 +37,7 @@ Its items are a batch with the policy's id, so batches pause, order and items wo
 		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts),
 		opts.policyVerb("disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
 		opts.policyVerb("retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
-		opts.policyVerb("forget", "Stop tracking evicted content that has no intact copy left",
+		opts.policyVerb("forget", "Stop tracking evicted content without an intact copy, and unmet content that the source dropped",
 			"Stop tracking the lost content of policy %s?"),
 		opts.policyVerb("remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision", "Remove policy %s? Its copies will no longer be maintained."))
 	return cmd

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,7 @@ type policyFlags struct {
 	copies                        int
 	on, to                        []string
 	giveUp, libraryLinks, refresh bool
+	leaveStopped                  bool
 	seeded, retention, every      time.Duration
 	ratio                         float64
 	given                         func(flag string) bool
@@ -42,6 +44,7 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
 	durationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
 	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
+	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
 	durationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
@@ -57,10 +60,15 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
 
 // apply changes the rule by the flags that were given.
 func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRule) (err error) {
-	if r.given("label") || r.given("category") || r.given("path") || r.given("all") {
+	exclude := rule.Select.Exclude
+	if r.given("exclude") {
+		exclude = slices.DeleteFunc(r.selection.Exclude, func(pattern string) bool { return pattern == "" })
+	}
+	if slices.ContainsFunc([]string{"label", "category", "tracker", "path", "all"}, r.given) {
 		rule.Select.ResourceFilter = r.selection
 	}
-	if err := checkSelection(shape.BatchSelection(rule.Select), "--label, --category, --path"); err != nil {
+	rule.Select.Exclude = exclude
+	if err := checkSelection(shape.BatchSelection(rule.Select), "--label, --category, --tracker, --path"); err != nil {
 		return err
 	}
 	if r.given("copies") || rule.Copies == 0 {
@@ -68,6 +76,9 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 	}
 	if r.given("refresh") {
 		rule.Refresh = r.refresh
+	}
+	if r.given("leave-stopped") {
+		rule.LeaveStopped = r.leaveStopped
 	}
 	if r.given("hours") {
 		rule.Hours = r.hours

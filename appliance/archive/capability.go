@@ -41,7 +41,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
-	CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapRestoreWarning}
+	CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
@@ -76,6 +76,9 @@ const CapLimitAction = "backend.limit_action"
 
 // CapLimitDeletion gates which categories and torrents a client deletes at a share limit.
 const CapLimitDeletion = "backend.limit_deletion"
+
+// CapTorrentDetails gates the trackers, privacy and selection of a listed torrent, and whether it is unfinished.
+const CapTorrentDetails = "inventory.torrent_details"
 
 // CapRestoreWarning gates the warning in the evidence of RESTORE.
 const CapRestoreWarning = "resource.restore_warning"

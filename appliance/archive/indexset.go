@@ -15,6 +15,9 @@ import (
 // The zero value is the empty set. Operations return new sets and cost time by the number of ranges, never of indices.
 type IndexSet struct{ ranges []indexRange }
 
+// MaxSelectionRanges bounds the selection of a listed torrent, which must fit the smallest envelope.
+const MaxSelectionRanges = 500
+
 type indexRange struct{ first, last uint32 }
 
 // ReadIndexSet reads a set of the schema. Ranges must be sorted and must not overlap (archive 2.7); ranges that

@@ -85,3 +85,7 @@ func TestInteropGroupMovesBetweenRealClients(t *testing.T) {
 	}
 	seedGroup(r, holder("from", clienttest.QBittorrent), holder("to", clienttest.Transmission)).moveByBatch()
 }
+
+func TestInteropPolicyKeepsASelection(t *testing.T) { policyKeepsASelection(t, inRealClients) }
+
+func TestInteropPolicySelectsByTracker(t *testing.T) { policySelectsByTracker(t, inRealClients) }

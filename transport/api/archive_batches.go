@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
@@ -58,6 +59,10 @@ func batchRoutes() []route {
 // selection converts the field of a request that has this name.
 func selection(in shape.BatchSelection, name string, checks *checks) batch.Selection {
 	s := batch.Selection{All: in.All, Labels: in.Labels, Categories: in.Categories, Paths: in.Paths, Names: optional.Value(in.Names.Value)}
+	s.Exclude = in.Exclude
+	for _, t := range in.Trackers { // before the audit log or the database sees a passkey
+		s.Trackers = append(s.Trackers, archive.TrackerHost(t))
+	}
 	if in.Names.Set && len(s.Names) == 0 && !hasProblemAt(checks, name+".") {
 		checks.Bad(name+".names", "must not be empty")
 	}

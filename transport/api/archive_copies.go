@@ -140,7 +140,7 @@ func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
 
 func showContent(c *copies.Content) shape.Content {
 	return shape.Content{Key: c.Key, Name: c.Name, Identity: showIdentity(c.Identity), Bytes: c.Bytes, Files: c.Files, Verdict: string(c.Verdict),
-		Reason: c.Reason, Independent: c.Independent(), Copies: showCopies(c.Copies), Pairs: each(c.Pairs, func(p *copies.Pair) shape.CopyPair {
+		Partial: c.Partial, Reason: c.Reason, Independent: c.Independent(), Copies: showCopies(c.Copies), Pairs: each(c.Pairs, func(p *copies.Pair) shape.CopyPair {
 			return shape.CopyPair{A: p.A, B: p.B, SharesBytes: string(p.Bytes), SharesDisk: string(p.Disk)}
 		})}
 }
@@ -152,7 +152,8 @@ func showCopies(list []*copies.Copy) []shape.Copy {
 func showCopy(x *copies.Copy) shape.Copy {
 	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: x.CanScrub, ResourceID: x.ResourceID,
 		Root: x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
-		Complete: x.Complete, Verifying: x.Verifying, Claimed: x.Claimed, SinceRead: optional.Of(string(x.SinceRead)), ChangedFile: optional.Of(x.ChangedFile),
+		Complete: x.Complete, Verifying: x.Verifying, Downloading: x.Downloading(), Claimed: x.Claimed && x.Complete,
+		SinceRead: optional.Of(string(x.SinceRead)), ChangedFile: optional.Of(x.ChangedFile),
 		ReadAt: instant(x.ReadAt), ReadByJob: idOrNull(x.ReadBy), RottenFiles: x.Damaged, RottenSince: instant(x.DamagedSince)}
 	if r := x.Report; r != nil {
 		out.Scrub = &shape.Scrub{Running: r.GetScrubbing(), DoneBytes: r.GetDoneBytes(), TotalBytes: r.GetTotalBytes(), EndedAt: stampOrNull(r.GetEndedAt()),

@@ -51,7 +51,7 @@ func policyRoutes() []route {
 			about: "Retry the failed and cancelled steps of a policy."},
 		route{at: "POST /archive/policies/{id}/forget", id: "forgetLostContent",
 			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("forget", (*policy.Service).Forget)), bodyOptional: true,
-			about: "Stop tracking evicted content that has no intact copy left."},
+			about: "Stop tracking evicted content that has no intact copy left, and unmet content that the source has dropped."},
 	)
 }
 
@@ -62,7 +62,7 @@ func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
 	place := func(p *shape.PolicyPlace) policy.Place { return policy.Place{Daemon: p.Daemon.ID(), Root: p.Root} }
 	r := policy.Rule{Source: in.Source.ID(), Selection: selection(shape.BatchSelection(in.Select), "rule.select", checks),
 		Copies: in.Copies, On: each(in.On, place), To: each(in.To, place), Refresh: in.Refresh, KeepFree: uint64(in.KeepFreeBytes),
-		Hours: in.Hours, Every: duration(in.EverySeconds)}
+		LeaveStopped: in.LeaveStopped, Hours: in.Hours, Every: duration(in.EverySeconds)}
 	if g := in.GiveUp; g != nil {
 		r.GiveUp = &policy.GiveUp{Seeded: duration(g.SeededSeconds), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
 		if g.RetentionSeconds != nil {
@@ -78,9 +78,10 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 		return shape.PolicyPlace{Daemon: shape.UUID(p.Daemon.String()), Root: p.Root}
 	}
 	out := shape.PolicyRule{Source: shape.UUID(r.Source.String()), Copies: r.Copies, On: each(r.On, places), To: each(r.To, places),
-		Refresh: r.Refresh, KeepFreeBytes: int64(r.KeepFree), Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
+		Refresh: r.Refresh, LeaveStopped: r.LeaveStopped, KeepFreeBytes: int64(r.KeepFree), Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
 	s := r.Selection
-	out.Select.ResourceFilter = shape.ResourceFilter{All: s.All, Labels: s.Labels, Categories: s.Categories, Paths: s.Paths}
+	out.Select.ResourceFilter = shape.ResourceFilter{All: s.All, Labels: s.Labels, Categories: s.Categories, Paths: s.Paths, Trackers: s.Trackers,
+		Exclude: s.Exclude}
 	if g := r.GiveUp; g != nil {
 		out.GiveUp = &shape.PolicyGiveUp{SeededSeconds: int64(g.Seeded / time.Second), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
 		if g.Retention != nil {
@@ -237,7 +238,7 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 
 func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict), Why: d.Why,
-		RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff}
+		RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),
 			Reason: s.Request.Origin.Reason}

@@ -93,6 +93,7 @@ func showResource(r *inventory.Resource) shape.Resource {
 		Root: s.GetContentRootId(), RelativeDir: s.GetRelativeDir(), Category: s.GetCategory(), Labels: texts(s.GetLabels()),
 		UncarriedCount: s.GetUncarriedCount(), NotedCount: s.GetNotedCount(), Problem: optional.Of(s.GetProblem()),
 		ShareLimits: (*shape.ShareLimits)(backend.LimitsOf(s.GetShareLimits())), Stopped: s.GetStopped(), Seeding: seeding,
+		Trackers: texts(s.GetTrackers()), Unfinished: s.GetUnfinished(),
 		PartialSelection: s.GetPartialSelection(), Absent: r.Absent, SeenAt: shape.Time(r.SeenAt)}
 }
 

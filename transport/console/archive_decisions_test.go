@@ -123,6 +123,6 @@ func TestAPolicyTriesAgainAndForgets(t *testing.T) {
 	}
 	clock.By(time.Hour + time.Minute) // until then a copy that is not listed may only be late
 	r.s.Eventually("the loss to be seen", func() bool { return strings.Contains(r.post(policy.path+"/dry-run").text(), "Forget lost content") })
-	r.get(policy.path + "/forget").shows("Without an intact copy now: holiday")
+	r.get(policy.path + "/forget").shows("Lacking an intact copy now: holiday")
 	r.post(policy.path + "/forget").shows("No content matches")
 }

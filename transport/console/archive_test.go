@@ -145,6 +145,8 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	rule := []string{"rule.source", nas, "rule.select.all", "true", "rule.on", attic, "rule.hours", ""}
 	r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2", "rule.give_up.ratio", "2")...).is(http.StatusUnprocessableEntity, "Tick this")
 	policy := r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2")...).shows("disabled", "holiday")
+	r.post(policy.path+"/edit", "rule.source", nas, "rule.copies", "2", "rule.select.trackers", "https://t.example.org/passkey", "rule.select.exclude", "*sample*",
+		"rule.leave_stopped", "true").shows("tracker t.example.org, except *sample*", "leave the copies stopped").lacks("passkey")
 	read := r.get(policy.path + "/enable").offered("revision")
 	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.ratio", "NaN")...).is(http.StatusUnprocessableEntity, "Must be a number")
 	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.seeded_seconds", "30d")...).shows("disabled")

@@ -11,12 +11,13 @@ import (
 
 // Labels that a form has and a sentence may point to.
 const (
-	labelCopyBytes    = "Copy the data instead of using hard links"
-	labelLibraryLinks = "Also evict files that have hard links elsewhere"
-	labelUnchecked    = "Evict even if the daemon is too old to check for edits"
-	labelLeaveStopped = "Do not start torrents at the target"
-	labelStart        = "Start torrents at the target even if they are stopped at the source"
-	labelAcceptDrop   = "Accept torrent pieces that cannot be verified"
+	labelCopyBytes     = "Copy the data instead of using hard links"
+	labelLibraryLinks  = "Also evict files that have hard links elsewhere"
+	labelUnchecked     = "Evict even if the daemon is too old to check for edits"
+	labelLeaveStopped  = "Do not start torrents at the target"
+	labelStart         = "Start torrents at the target even if they are stopped at the source"
+	labelRefreshCopies = "Update copies when the source changes"
+	labelAcceptDrop    = "Accept torrent pieces that cannot be verified"
 )
 
 // pageTerms has the console's words for each hint.
@@ -38,6 +39,8 @@ var pageTerms = map[string]string{
 	term.Repair:             "(“Preview repair” on the Copies page)",
 	term.Scrub:              "(“Scrub now” on the Copies page)",
 	term.RetryPolicy:        "“Try again”",
+	term.RefreshPolicy:      inQuotes(labelRefreshCopies) + " in the policy",
+	term.ForgetContent:      "“Forget lost content”",
 	term.RepairContent:      "“Preview repair” on its page",
 }
 

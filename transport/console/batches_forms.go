@@ -19,16 +19,19 @@ func selectionFields(prefix string, s shape.ResourceFilter) []field {
 			Advanced: name != "paths" && len(values) == 0}
 	}
 	return []field{
-		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY per line; * matches any part of a name. Labels and categories are under More options.", s.Paths),
+		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY per line; * matches any part of a name. Labels, categories and trackers are under More options.", s.Paths),
 		{Name: prefix + "all", Label: "Or all its content", Kind: "checkbox", Value: tickedIf(s.All)},
 		lines("labels", "With one of these labels", "", "One per line.", s.Labels),
 		lines("categories", "In one of these categories", "", "One per line.", s.Categories),
+		lines("trackers", "With one of these trackers", "tracker.example.org", "One host per line; subdomains match too. Of a URL only the host is kept.", s.Trackers),
+		lines("exclude", "Except", "*sample*", "One name or ROOT/DIRECTORY per line. Leaves out whole torrents and folders, not files in them.", s.Exclude),
 	}
 }
 
 func (v *visit) selection(prefix string) (s shape.BatchSelection, _ error) {
 	s.ResourceFilter = shape.ResourceFilter{All: v.value(prefix+"all") != "", Paths: v.lineValues(prefix + "paths"),
-		Labels: v.lineValues(prefix + "labels"), Categories: v.lineValues(prefix + "categories")}
+		Labels: v.lineValues(prefix + "labels"), Categories: v.lineValues(prefix + "categories"),
+		Trackers: v.lineValues(prefix + "trackers"), Exclude: v.lineValues(prefix + "exclude")}
 	if names := v.lineValues(prefix + "names"); names != nil {
 		s.Names = bind.Set(&names)
 	}

@@ -22,7 +22,7 @@ func copyRoutes() []route {
 }
 
 // copyVerdicts are in the order of their danger.
-var copyVerdicts = []string{"rotten", "incomplete", "single", "shared", "unread", "unproven", "safe"}
+var copyVerdicts = []string{"rotten", "incomplete", "single", "shared", "unread", "unproven", "downloading", "safe"}
 
 type contentList struct {
 	Filters filters
@@ -43,7 +43,7 @@ func (v *visit) contentListPage(rows int64) (*page, *contentList, error) {
 		field{Name: "verdict", Kind: "hidden"}, field{Name: "unsafe", Kind: "hidden"})}
 	verdicts := v.value("verdict")
 	if verdicts == "" && v.value("unsafe") == "true" {
-		verdicts = strings.Join(copyVerdicts[:len(copyVerdicts)-1], ",")
+		verdicts = strings.Join(copyVerdicts[:slices.Index(copyVerdicts, "downloading")], ",")
 	}
 	var found shape.ContentPage
 	q := shape.CopiesQuery{Text: v.value("text"), Daemon: v.chosenDaemon(), Verdict: shape.VerdictList(verdicts),
@@ -71,7 +71,10 @@ func copiesPage(v *visit) (*page, error) {
 		return p, nil
 	}
 	p.Tabs = v.countTabs("verdict", copyVerdicts, func(verdict string) int { return l.Counts[verdict] })
-	p.Lead = number(l.Counts["safe"]) + " of " + count(all, "piece") + " of content safe."
+	p.Lead = number(l.Counts["safe"]) + " of " + count(all-l.Counts["downloading"], "piece") + " of content safe."
+	if n := l.Counts["downloading"]; n > 0 {
+		p.Lead += " " + count(n, "more is", "more are") + " still downloading."
+	}
 	if n := l.Counts["rotten"]; n > 0 {
 		p.Lead += " " + count(n, "has", "have") + " corrupt files."
 	}

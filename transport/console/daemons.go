@@ -78,6 +78,8 @@ func (r resourceRow) Status() string {
 		return "not found"
 	case r.Unread():
 		return "not read yet"
+	case r.BackendState == "stopped_incomplete" && r.Unfinished:
+		return "paused"
 	case r.BackendState == "stopped_incomplete":
 		return "incomplete"
 	case r.BackendState == "stopped_complete" || r.BackendState == "not_managed":

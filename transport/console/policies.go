@@ -121,8 +121,8 @@ func policyPage(v *visit) (*page, error) {
 		}{p, policyWork(plan), notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
 }
 
-// lost reports content of which a policy knows no sound copy.
-func lost(d shape.PolicyDecision) bool { return d.Verdict == "unmet" && d.Copies == 0 }
+// lost reports content of which a policy knows no sound copy, or that lacks a copy since its source dropped it.
+func lost(d shape.PolicyDecision) bool { return d.Verdict == "unmet" && (d.Copies == 0 || d.Dropped) }
 
 func changePolicy(verb, said string) handler {
 	return func(v *visit) (*page, error) {
@@ -165,7 +165,7 @@ func policyDecisionForm(v *visit) (*form, error) {
 		}
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
-		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left."}
+		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left, and content that lacks a copy since the source dropped it. No copy is removed."}
 		var names []string
 		if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
 			for _, d := range unmet {
@@ -178,7 +178,7 @@ func policyDecisionForm(v *visit) (*form, error) {
 			return nil, err
 		}
 		if len(names) > 0 {
-			f.Text = append(f.Text, "Without an intact copy now: "+clip(600, strings.Join(names, ", "))+" ("+number(len(names))+" in all).")
+			f.Text = append(f.Text, "Lacking an intact copy now: "+clip(600, strings.Join(names, ", "))+" ("+number(len(names))+" in all).")
 		}
 		f.Do = func() (*page, error) { return changePolicy("forget", "The lost content is no longer tracked.")(v) }
 	default:

@@ -80,6 +80,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 		selectionFields("rule.select.", r.Select.ResourceFilter), []field{
 			{Name: "rule.copies", Label: "Copies to keep", Kind: "number", Value: plain(r.Copies), Required: true, Help: "The source counts until it is evicted."},
 			{Name: "rule.on", Label: "Machines that must have a copy", Kind: "checkboxes", Options: daemons, Values: ids(r.On)},
+			{Name: "rule.leave_stopped", Label: labelLeaveStopped, Kind: "checkbox", Value: tickedIf(r.LeaveStopped)},
 			{Name: "rule.give_up", Label: "Evict the source once there are enough other copies", Kind: "checkbox", Value: tickedIf(r.GiveUp != nil)},
 			{Name: "rule.give_up.seeded_seconds", Label: "Evict it only after seeding for", Help: "Such as 30d. Leave empty to evict immediately.", Value: span(g.SeededSeconds)},
 			{Name: "rule.give_up.ratio", Label: "And only at this ratio or above", Help: "Such as 2. Leave empty for any.", Value: ratio},
@@ -87,7 +88,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.give_up.allow_library_links", Label: labelLibraryLinks + "; those links stay", Kind: "checkbox",
 				Value: tickedIf(g.AllowLibraryLinks), Advanced: true},
 			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
-			{Name: "rule.refresh", Label: "Update copies when the source changes", Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
+			{Name: "rule.refresh", Label: labelRefreshCopies, Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
 			{Name: "rule.every_seconds", Label: "Refresh inventory every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
@@ -109,7 +110,7 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 	r = shape.PolicyRule{Source: shape.UUID(v.value("rule.source")), Copies: a.whole("rule.copies"),
 		On: places("rule.on", was.On), To: places("rule.to", was.To),
 		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: a.bytes("rule.keep_free_bytes"), Hours: v.value("rule.hours"),
-		EverySeconds: a.seconds("rule.every_seconds")}
+		EverySeconds: a.seconds("rule.every_seconds"), LeaveStopped: v.value("rule.leave_stopped") != ""}
 	selected, err := v.selection("rule.select.")
 	if err != nil {
 		return r, err

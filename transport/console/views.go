@@ -73,7 +73,8 @@ func tone(state any) string {
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
 		"no help", "single", "shared", "unread", "unproven", "needs consent":
 		return "waits"
-	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due":
+	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
+		"downloading":
 		return "runs"
 	}
 	return ""

@@ -24,6 +24,57 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Privacy is the private flag of a torrent.
+type Privacy int32
+
+const (
+	// Not known, or no torrent.
+	Privacy_PRIVACY_UNSPECIFIED Privacy = 0
+	Privacy_PRIVACY_PUBLIC      Privacy = 1
+	Privacy_PRIVACY_PRIVATE     Privacy = 2
+)
+
+// Enum value maps for Privacy.
+var (
+	Privacy_name = map[int32]string{
+		0: "PRIVACY_UNSPECIFIED",
+		1: "PRIVACY_PUBLIC",
+		2: "PRIVACY_PRIVATE",
+	}
+	Privacy_value = map[string]int32{
+		"PRIVACY_UNSPECIFIED": 0,
+		"PRIVACY_PUBLIC":      1,
+		"PRIVACY_PRIVATE":     2,
+	}
+)
+
+func (x Privacy) Enum() *Privacy {
+	p := new(Privacy)
+	*p = x
+	return p
+}
+
+func (x Privacy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Privacy) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
+}
+
+func (Privacy) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_inventory_proto_enumTypes[0]
+}
+
+func (x Privacy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Privacy.Descriptor instead.
+func (Privacy) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
+}
+
 // ReadState is how the files of a copy differ from those that a job or a scrub last read.
 type ReadState int32
 
@@ -65,11 +116,11 @@ func (x ReadState) String() string {
 }
 
 func (ReadState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
+	return file_archive_control_v1_inventory_proto_enumTypes[1].Descriptor()
 }
 
 func (ReadState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_inventory_proto_enumTypes[0]
+	return &file_archive_control_v1_inventory_proto_enumTypes[1]
 }
 
 func (x ReadState) Number() protoreflect.EnumNumber {
@@ -78,7 +129,7 @@ func (x ReadState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReadState.Descriptor instead.
 func (ReadState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{1}
 }
 
 // FileEntry is one file of a resource.
@@ -924,7 +975,17 @@ type ResourceSummary struct {
 	// The latest time at which one of the files was written; absent if that is not known.
 	NewestMtime *timestamppb.Timestamp `protobuf:"bytes,33,opt,name=newest_mtime,json=newestMtime,proto3" json:"newest_mtime,omitempty"`
 	// Up to 100 torrents that shared a file with this one when the disk was last scanned; only with content.groups.
-	GroupMembers  []string `protobuf:"bytes,45,rep,name=group_members,json=groupMembers,proto3" json:"group_members,omitempty"`
+	GroupMembers []string `protobuf:"bytes,45,rep,name=group_members,json=groupMembers,proto3" json:"group_members,omitempty"`
+	// The hosts of a torrent's trackers, never their URLs: at most 64, of 1 to 253 bytes. This and the next three fields are sent
+	// only to a control that accepts inventory.torrent_details.
+	Trackers []string `protobuf:"bytes,50,rep,name=trackers,proto3" json:"trackers,omitempty"`
+	// The torrent's private flag.
+	Privacy Privacy `protobuf:"varint,51,opt,name=privacy,proto3,enum=archive_control.v1.Privacy" json:"privacy,omitempty"`
+	// With partial_selection, the selected files by their positions among those that have bytes and are no padding. Absent if
+	// that is not known or takes more than 500 ranges.
+	Selection *IndexSet `protobuf:"bytes,52,opt,name=selection,proto3" json:"selection,omitempty"`
+	// Its torrent client has yet to download some of the selected bytes, whether it runs or is stopped.
+	Unfinished    bool `protobuf:"varint,53,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1125,6 +1186,34 @@ func (x *ResourceSummary) GetGroupMembers() []string {
 		return x.GroupMembers
 	}
 	return nil
+}
+
+func (x *ResourceSummary) GetTrackers() []string {
+	if x != nil {
+		return x.Trackers
+	}
+	return nil
+}
+
+func (x *ResourceSummary) GetPrivacy() Privacy {
+	if x != nil {
+		return x.Privacy
+	}
+	return Privacy_PRIVACY_UNSPECIFIED
+}
+
+func (x *ResourceSummary) GetSelection() *IndexSet {
+	if x != nil {
+		return x.Selection
+	}
+	return nil
+}
+
+func (x *ResourceSummary) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
+	}
+	return false
 }
 
 // SeedingFacts are what a torrent client has counted of a torrent.
@@ -2514,7 +2603,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xb0\b\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xdf\t\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -2543,7 +2632,13 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\fchanged_path\x18\x1f \x01(\tR\vchangedPath\x12\x1b\n" +
 	"\tchange_id\x18  \x01(\x04R\bchangeId\x12=\n" +
 	"\fnewest_mtime\x18! \x01(\v2\x1a.google.protobuf.TimestampR\vnewestMtime\x12#\n" +
-	"\rgroup_members\x18- \x03(\tR\fgroupMembersJ\x06\b\x84\a\x10\xe8\a\"m\n" +
+	"\rgroup_members\x18- \x03(\tR\fgroupMembers\x12\x1a\n" +
+	"\btrackers\x182 \x03(\tR\btrackers\x125\n" +
+	"\aprivacy\x183 \x01(\x0e2\x1b.archive_control.v1.PrivacyR\aprivacy\x12:\n" +
+	"\tselection\x184 \x01(\v2\x1c.archive_control.v1.IndexSetR\tselection\x12\x1e\n" +
+	"\n" +
+	"unfinished\x185 \x01(\bR\n" +
+	"unfinishedJ\x06\b\x84\a\x10\xe8\a\"m\n" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
@@ -2659,7 +2754,11 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x11RouteSnapshotList\x12;\n" +
 	"\aentries\x18\x01 \x03(\v2!.archive_control.v1.RouteSnapshotR\aentriesJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
 	"\vStorageList\x12:\n" +
-	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*o\n" +
+	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*K\n" +
+	"\aPrivacy\x12\x17\n" +
+	"\x13PRIVACY_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0ePRIVACY_PUBLIC\x10\x01\x12\x13\n" +
+	"\x0fPRIVACY_PRIVATE\x10\x02*o\n" +
 	"\tReadState\x12\x1a\n" +
 	"\x16READ_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12READ_STATE_AS_READ\x10\x01\x12\x16\n" +
@@ -2678,102 +2777,105 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
-var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
-	(ReadState)(0),                // 0: archive_control.v1.ReadState
-	(*FileEntry)(nil),             // 1: archive_control.v1.FileEntry
-	(*ContentTree)(nil),           // 2: archive_control.v1.ContentTree
-	(*FileGroup)(nil),             // 3: archive_control.v1.FileGroup
-	(*TorrentFacts)(nil),          // 4: archive_control.v1.TorrentFacts
-	(*PartfileFacts)(nil),         // 5: archive_control.v1.PartfileFacts
-	(*ContentTotals)(nil),         // 6: archive_control.v1.ContentTotals
-	(*ResourceSummary)(nil),       // 7: archive_control.v1.ResourceSummary
-	(*SeedingFacts)(nil),          // 8: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 9: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 10: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 11: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 12: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 13: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 14: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 15: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 16: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 17: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 18: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 19: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 20: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 21: archive_control.v1.StorageList
-	(FileKind)(0),                 // 22: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 24: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 25: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 26: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 27: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 28: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 29: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 30: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 31: archive_control.v1.Reread
-	(RootKind)(0),                 // 32: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 33: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 34: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 35: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 36: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 37: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 38: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 39: archive_control.v1.RouteSnapshot
+	(Privacy)(0),                  // 0: archive_control.v1.Privacy
+	(ReadState)(0),                // 1: archive_control.v1.ReadState
+	(*FileEntry)(nil),             // 2: archive_control.v1.FileEntry
+	(*ContentTree)(nil),           // 3: archive_control.v1.ContentTree
+	(*FileGroup)(nil),             // 4: archive_control.v1.FileGroup
+	(*TorrentFacts)(nil),          // 5: archive_control.v1.TorrentFacts
+	(*PartfileFacts)(nil),         // 6: archive_control.v1.PartfileFacts
+	(*ContentTotals)(nil),         // 7: archive_control.v1.ContentTotals
+	(*ResourceSummary)(nil),       // 8: archive_control.v1.ResourceSummary
+	(*SeedingFacts)(nil),          // 9: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 10: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 11: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 12: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 13: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 14: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 15: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 16: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 17: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 18: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 19: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 20: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 21: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 22: archive_control.v1.StorageList
+	(FileKind)(0),                 // 23: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 25: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 26: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 27: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 28: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 29: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 30: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 31: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 32: archive_control.v1.Reread
+	(RootKind)(0),                 // 33: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 34: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 35: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 36: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 37: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 38: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 39: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 40: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	22, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	23, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	24, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	25, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	26, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	4,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
-	1,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	5,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	6,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	27, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	3,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
-	28, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	29, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	26, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	27, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	23, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	30, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	8,  // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	0,  // 18: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	23, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
-	31, // 20: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	31, // 21: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	32, // 22: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	33, // 23: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	34, // 24: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	11, // 25: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	9,  // 26: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	35, // 27: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	36, // 28: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	13, // 29: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	27, // 30: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	37, // 31: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	34, // 32: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	15, // 33: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	17, // 34: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	18, // 35: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	19, // 36: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	20, // 37: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	21, // 38: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	16, // 39: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	7,  // 40: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	2,  // 41: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	1,  // 42: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	38, // 43: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	39, // 44: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	10, // 45: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	23, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	24, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	25, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	26, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	27, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	5,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	2,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
+	6,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	7,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	28, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	4,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
+	29, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	30, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	27, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	28, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	24, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	31, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	9,  // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	1,  // 18: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	24, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	0,  // 20: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
+	30, // 21: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	32, // 22: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	32, // 23: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	33, // 24: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	34, // 25: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	35, // 26: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	12, // 27: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	10, // 28: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	36, // 29: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	37, // 30: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	14, // 31: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	28, // 32: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	38, // 33: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	35, // 34: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	16, // 35: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	18, // 36: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	19, // 37: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	20, // 38: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	21, // 39: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	22, // 40: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	17, // 41: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	8,  // 42: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 43: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 44: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	39, // 45: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	40, // 46: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	11, // 47: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -2797,7 +2899,7 @@ func file_archive_control_v1_inventory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -134,6 +134,8 @@ type Listing struct {
 
 // TreeOptions say how much work ContentTree may do.
 type TreeOptions struct {
+	// RereadEdges has the pieces that selected and unselected files share read again, even if their files seem unchanged.
+	RereadEdges bool
 	// CachedOnly forbids reading content. If something would have to be hashed, the call fails with BUSY, which is
 	// retryable: the caller runs it again without the option, apart from whoever waits, and answers from then on. Content
 	// without a torrent gets its identity only by this.

@@ -149,7 +149,18 @@ func (l *Limits) Message() *archivepb.ShareLimits {
 		Action: archivepb.LimitAction(max(slices.Index(actions, l.Action), 0)), Mode: archivepb.LimitMode(max(slices.Index(modes, l.Mode), 0))}
 }
 
-// StateToken is what the share limits and the stopped flag of a resource add to Listing.Token.
+// Privacy converts a torrent's private flag; nil: it is not known.
+func Privacy(private *bool) archivepb.Privacy {
+	switch {
+	case private == nil:
+		return archivepb.Privacy_PRIVACY_UNSPECIFIED
+	case *private:
+		return archivepb.Privacy_PRIVACY_PRIVATE
+	}
+	return archivepb.Privacy_PRIVACY_PUBLIC
+}
+
+// StateToken is what the share limits, the trackers and the stopped flag of a resource add to Listing.Token.
 func StateToken(m *archivepb.ResourceSummary) string {
 	var b strings.Builder
 	limits := m.GetShareLimits()
@@ -159,6 +170,7 @@ func StateToken(m *archivepb.ResourceSummary) string {
 		}
 	}
 	b.WriteString(wordAt(actions, limits.GetAction()) + wordAt(modes, limits.GetMode()))
+	b.WriteString(strings.Join(m.GetTrackers(), " "))
 	if m.GetStopped() {
 		b.WriteString("stopped")
 	}

@@ -45,6 +45,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapReadState) {
 			m.ReadState, m.ChangedPath, m.ChangeId, m.NewestMtime = 0, "", 0, nil
 		}
+		if !s.accepts(archive.CapTorrentDetails) {
+			m.Trackers, m.Privacy, m.Selection, m.Unfinished = nil, 0, nil, false
+		}
 	case *pb.CopyReport:
 		if !s.accepts(archive.CapRepairInPlace) {
 			for _, f := range m.Findings {

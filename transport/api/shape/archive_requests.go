@@ -231,14 +231,18 @@ type JobResolution struct {
 
 // ResourceFilter selects the resources that match an entry of every list that is not empty.
 type ResourceFilter struct {
-	All        bool     `json:"all,omitempty" doc:"Excludes the other fields"`
+	All        bool     `json:"all,omitempty" doc:"Excludes the other fields, but not exclude"`
 	Labels     []string `json:"labels,omitempty" check:"max=32" limit:"eachbytes=4096"`
 	Categories []string `json:"categories,omitempty" check:"max=32" limit:"eachbytes=4096"`
 	Paths      []string `json:"paths,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"ROOT/DIR; * matches any part of a name"`
+	Trackers   []string `json:"trackers,omitempty" check:"max=32" doc:"Hosts, with their subdomains; of a URL only the host is kept"`
+	Exclude    []string `json:"exclude,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"Resources to leave out: ROOT/DIR, or any name in their path; * as in paths"`
 }
 
-// HasTerms reports whether any list has an entry.
-func (f ResourceFilter) HasTerms() bool { return len(f.Labels)+len(f.Categories)+len(f.Paths) > 0 }
+// HasTerms reports whether any list that selects has an entry.
+func (f ResourceFilter) HasTerms() bool {
+	return len(f.Labels)+len(f.Categories)+len(f.Paths)+len(f.Trackers) > 0
+}
 
 // BatchSelection selects the resources of a batch. Null names are refused: ignoring them would select more than was meant.
 type BatchSelection struct {

@@ -7,7 +7,8 @@ type Content struct {
 	Identity    ContentIdentity `json:"identity"`
 	Bytes       uint64          `json:"bytes"`
 	Files       uint32          `json:"files"`
-	Verdict     string          `json:"verdict" doc:"rotten (corrupt), incomplete, single, shared, unread, unproven or safe"`
+	Verdict     string          `json:"verdict" doc:"rotten (corrupt), incomplete, single, shared, unread, unproven, downloading or safe"`
+	Partial     bool            `json:"partial" doc:"Only some files of the torrent are selected; bytes and verdict are about those"`
 	Reason      string          `json:"reason"`
 	Independent int             `json:"independent" doc:"Intact copies that would not be lost together"`
 	Copies      []Copy          `json:"copies"`
@@ -49,6 +50,7 @@ type Copy struct {
 	SeenAt      Time    `json:"seen_at"`
 	Complete    bool    `json:"complete"`
 	Verifying   bool    `json:"verifying" doc:"By an uncommitted job, or by its torrent client"`
+	Downloading bool    `json:"downloading" doc:"Its torrent client has not finished it"`
 	Claimed     bool    `json:"claimed" doc:"Only its torrent client says that it is complete"`
 	ReadAt      *Time   `json:"read_at"`
 	ReadByJob   *string `json:"read_by_job" doc:"Null if verified by a scrub, or never"`

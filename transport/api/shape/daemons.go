@@ -95,6 +95,8 @@ type Resource struct {
 	RelativeDir            string          `json:"relative_dir"`
 	Category               string          `json:"category"`
 	Labels                 []string        `json:"labels"`
+	Trackers               []string        `json:"trackers" doc:"Their hosts"`
+	Unfinished             bool            `json:"unfinished" doc:"Its torrent client has yet to download some of it"`
 	PartialSelection       bool            `json:"partial_selection"`
 	ShareLimits            *ShareLimits    `json:"share_limits" doc:"An absent limit is the client's global one; -1 is none"`
 	Stopped                bool            `json:"stopped"`

@@ -25,6 +25,7 @@ type PolicyRule struct {
 	To            []PolicyPlace   `json:"to,omitempty" check:"max=32" typemsg:"must be a list of at most 32 places" doc:"Other targets"`
 	GiveUp        *PolicyGiveUp   `json:"give_up,omitempty" doc:"When to evict the source; absent: never"`
 	Refresh       bool            `json:"refresh,omitempty"`
+	LeaveStopped  bool            `json:"leave_stopped,omitempty" doc:"Do not start torrents at their copies"`
 	KeepFreeBytes int64           `json:"keep_free_bytes,omitempty" check:"min=1"`
 	Hours         string          `json:"hours,omitempty" limit:"bytes=256"`
 	EverySeconds  int64           `json:"every_seconds,omitempty" check:"min=1" limit:"min=60,max=604800" doc:"Default 3600"`
@@ -86,6 +87,7 @@ type PolicyDecision struct {
 	Step      *PolicyStep `json:"step"`
 	RetryAt   *Time       `json:"retry_at"`
 	CalledOff bool        `json:"called_off" doc:"A user cancelled its step; retrying the policy allows it again"`
+	Dropped   bool        `json:"dropped" doc:"The source no longer has it, and no policy evicted it"`
 }
 
 // PolicyWork sums up the steps of one kind at one daemon: where copies are made or verified, or given up.

@@ -132,6 +132,9 @@ type info struct {
 	MaxRatio float64 `json:"max_ratio"`
 	MaxTime  float64 `json:"max_seeding_time"`
 	MaxIdle  float64 `json:"max_inactive_seeding_time"`
+
+	Trackers torrenthttp.Trackers `json:"magnet_uri"`
+	Private  *bool                `json:"private"` // from 5.0
 }
 
 // globalLimit stands for the client's own setting; -1 is none, as in backend.Limits.
@@ -165,6 +168,7 @@ func (i *info) torrent() client.Torrent {
 		Bytes: max(i.TotalSize, 0), WantedBytes: max(i.Size, 0), LeftBytes: i.Left, Settings: client.Settings{Category: i.Category},
 		Added: time.Unix(i.AddedOn, 0), Ratio: i.Ratio, SeedingSeconds: i.SeedingTime, UploadedBytes: i.Uploaded}
 	t.Complete = i.State == "uploading" || strings.HasSuffix(i.State, "UP") && t.Activity != client.Checking
+	t.Trackers, t.Privacy = i.Trackers.Hosts(), backend.Privacy(i.Private)
 	t.Limited = max(i.MaxRatio, i.MaxTime, i.MaxIdle) >= 0
 	if i.Ratio < 0 { // its word for more than it counts
 		t.Ratio = 9999

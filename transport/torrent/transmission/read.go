@@ -76,10 +76,13 @@ type info struct {
 	DownloadedEver                             int64
 	UploadRatio, SeedRatioLimit, SeedIdleLimit float64
 	SeedRatioMode, SeedIdleMode                int
+	MagnetLink                                 torrenthttp.Trackers
+	IsPrivate                                  *bool
 }
 
 var infoFields = []string{"hashString", "name", "downloadDir", "torrentFile", "status", "error", "totalSize", "sizeWhenDone", "leftUntilDone", "labels",
-	"addedDate", "secondsSeeding", "uploadedEver", "downloadedEver", "uploadRatio", "seedRatioLimit", "seedIdleLimit", "seedRatioMode", "seedIdleMode"}
+	"addedDate", "secondsSeeding", "uploadedEver", "downloadedEver", "uploadRatio", "seedRatioLimit", "seedIdleLimit", "seedRatioMode", "seedIdleMode",
+	"magnetLink", "isPrivate"}
 
 // The modes of a share limit.
 const (
@@ -114,6 +117,7 @@ func (i *info) torrent() client.Torrent {
 		t.Activity = client.Broken
 	}
 	t.Complete = i.LeftUntilDone == 0 && i.TotalSize > 0 && t.Activity != client.Checking
+	t.Trackers, t.Privacy = i.MagnetLink.Hosts(), backend.Privacy(i.IsPrivate)
 	t.Category, t.Labels = backend.SplitCategory(i.Labels)
 	if l := (backend.Limits{Ratio: limit(i.SeedRatioMode, i.SeedRatioLimit), IdleMinutes: limit(i.SeedIdleMode, i.SeedIdleLimit)}); l != (backend.Limits{}) {
 		t.Limits = new(l)

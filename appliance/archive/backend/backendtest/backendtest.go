@@ -562,7 +562,7 @@ func secrets(t *testing.T, f Fixture) {
 		said = append(said, fmt.Sprintf("%v %+v", err, err), backend.Detail(err).String())
 	}
 	for _, s := range said {
-		for _, part := range []string{"tracker.invalid", "passkey", "0123456789abcdef"} {
+		for _, part := range []string{"tracker.invalid/", "passkey", "0123456789abcdef"} {
 			if strings.Contains(s, part) {
 				t.Errorf("%q holds %q", s, part)
 			}

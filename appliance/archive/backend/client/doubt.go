@@ -40,6 +40,9 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, 
 			return err
 		}
 		m = proto.CloneOf(m)
+		if s, known := b.memory.shape(*t); known && m.PartialSelection {
+			m.Selection = s.selection
+		}
 		if list[i] = m; err != nil {
 			m.BackendState, m.Problem = archivepb.BackendState_BACKEND_STATE_ERROR, backend.Detail(err).GetMessage()
 		} else if m.NewestMtime = own.newest.Message(); own.lacking > 0 {
@@ -68,6 +71,7 @@ func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.Resourc
 	}
 	s, known := b.memory.shape(*t)
 	switch {
+	case m.PartialSelection && !routine: // the client's sums do not show that other files of the same size were selected
 	case own && found.bytes == m.SelectedBytes && (!known || s.wanted == outline{} || s.wanted == found.outline):
 		return ownFiles{newest: found.newest}, nil
 	case own && known && s.disk != nil && *s.disk == found:
@@ -79,6 +83,10 @@ func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.Resourc
 	}
 	if err != nil {
 		return ownFiles{}, err
+	}
+	if now := shapeOf(v, v.totals()); known && !proto.Equal(now.selection, s.selection) {
+		s = now
+		b.memory.keepShape(*t, s)
 	}
 	s.own = v.own()
 	// Files that are there under other names lack no more once the client is told those, and the disk does not show that.

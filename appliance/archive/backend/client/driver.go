@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 )
 
@@ -136,6 +137,9 @@ type Torrent struct {
 	Dir, Top string
 	// File is the client's copy of the torrent file: a path, or a name in its folder of such files.
 	File string
+	// Trackers are hosts, never URLs.
+	Trackers []string
+	Privacy  archivepb.Privacy
 
 	Activity Activity
 	// Complete is the client's word that it has all wanted files.

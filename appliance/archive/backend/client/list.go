@@ -117,11 +117,16 @@ func (b *Backend) askShape(ctx context.Context, a *About, t Torrent, rough shape
 		return rough, nil
 	}
 	s := shape{files: uint32(len(files))}
+	var selection backend.Selection
 	for _, f := range files {
+		selection.Add(f.Bytes, f.Wanted)
 		if s.logical += uint64(f.Bytes); f.Wanted {
 			s.selected += uint64(f.Bytes)
 			s.wanted.add(f.Path, f.Bytes)
 		}
+	}
+	if !a.NeedsPadding { // such a list does not say which files are padding
+		s.selection = selection.Message()
 	}
 	b.memory.keepShape(t, s)
 	return s, nil
@@ -139,6 +144,8 @@ func summarize(a *About, t *Torrent, s shape, at backend.Location, w *watch) *ar
 		Seeding: &archivepb.SeedingFacts{Ratio: min(max(t.Ratio, 0), math.MaxFloat32), Seconds: uint64(max(t.SeedingSeconds, 0)),
 			UploadedBytes: uint64(max(t.UploadedBytes, 0))},
 	}
+	m.Trackers, m.Privacy, m.Selection = t.Trackers, cmp.Or(t.Privacy, s.privacy), s.selection
+	m.Unfinished = !t.Complete && (t.Activity == Running || t.Activity == Stopped)
 	if !t.Complete {
 		m.CompletedSelectedBytes -= min(uint64(max(t.LeftBytes, 1)), s.selected)
 	}

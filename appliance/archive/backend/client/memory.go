@@ -31,6 +31,8 @@ type shape struct {
 	v2                 string
 	files              uint32
 	logical, selected  uint64
+	selection          *archivepb.IndexSet // never changed
+	privacy            archivepb.Privacy
 	wanted             outline // of the selected files; zero: their names are not known
 	// own is what was found of the torrent's files when those at its place were as in disk; nil: nobody has looked.
 	disk *onDisk
@@ -129,12 +131,17 @@ func (m *memory) keepShape(t Torrent, s shape) {
 }
 
 func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
-	s := shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected}
+	s := shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected, privacy: backend.Privacy(&v.m.Private)}
+	var selection backend.Selection
 	for i, t := range v.m.Files {
+		if t.Kind != torrent.Padding {
+			selection.Add(t.Bytes, v.files[i].selected)
+		}
 		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected {
 			s.wanted.add(f.name, t.Bytes)
 		}
 	}
+	s.selection = selection.Message()
 	return s
 }
 

@@ -80,6 +80,9 @@ func (b *Backend) known(ctx context.Context, v *view, o backend.TreeOptions) err
 	if err := b.recall(ctx, v); err != nil {
 		return err
 	}
+	if o.RereadEdges {
+		b.forgetEdges(v.id)
+	}
 	return b.proveEdges(ctx, v, o.CachedOnly)
 }
 

@@ -53,7 +53,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	sum := summary{message: m}
 	if r.torrent != nil {
 		if mi, err := b.metainfo(r.torrent); err == nil {
-			m.Resource.Identity = mi.Identity()
+			m.Resource.Identity, m.Trackers, m.Privacy = mi.Identity(), mi.Trackers, backend.Privacy(&mi.Private)
 		}
 		if side := r.torrent.sidecar(); side != nil {
 			m.Category, m.Labels = side.Category, side.Labels
@@ -90,7 +90,9 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.LogicalBytes, m.SelectedBytes, m.CompletedSelectedBytes = t.Logical, t.Selected, t.CompletedSelected
 	m.FileCount = uint32(t.FileCount)
 	m.BackendState = r.state(sum.complete)
-	m.PartialSelection = t.Selected < t.Logical
+	if m.PartialSelection = t.Selected < t.Logical; m.PartialSelection {
+		m.Selection = s.selection()
+	}
 	var newest backend.NewestMtime
 	for i := range s.files {
 		newest.Add(s.files[i].stat)
@@ -164,6 +166,16 @@ func (s *snapshot) totals() *archivepb.ContentTotals {
 		}
 	}
 	return t
+}
+
+func (s *snapshot) selection() *archivepb.IndexSet {
+	var selection backend.Selection
+	for i := range s.files {
+		if f := &s.files[i]; f.kind != archivepb.FileKind_FILE_KIND_PADDING {
+			selection.Add(f.logical, f.selected)
+		}
+	}
+	return selection.Message()
 }
 
 // incomplete returns the first selected file that is not known to be complete, -1 if there is none. Links do not count:

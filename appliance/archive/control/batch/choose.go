@@ -129,12 +129,20 @@ func (s Selection) Gaps(daemon string, tells bool, u inventory.Unhashed, listed 
 		return nil
 	}
 	switch {
-	case len(s.Labels)+len(s.Categories) > 0:
+	case len(s.Trackers) > 0 && !slices.ContainsFunc(listed, func(r *pb.ResourceSummary) bool { return len(r.GetTrackers()) > 0 }):
+		gaps = append(gaps, fmt.Sprintf("daemon %s reports no trackers: it has no torrent with one, or must be upgraded", daemon))
+	case len(s.Labels)+len(s.Categories)+len(s.Trackers) > 0:
 	case !tells:
 		gaps = append(gaps, fmt.Sprintf("daemon %s is too old to report content that it has not hashed yet, which is left out; upgrade it",
 			daemon))
 	case u.Others > 0:
 		gaps = append(gaps, fmt.Sprintf("daemon %s has %d more resources to hash than it could name; they are left out until it has", daemon, u.Others))
+	}
+	for _, pattern := range s.Exclude {
+		if !slices.ContainsFunc(slices.Concat(listed, u.Named), func(r *pb.ResourceSummary) bool { return excludes(pattern, r) }) {
+			gaps = append(gaps, fmt.Sprintf("the pattern %q excludes nothing at daemon %s; it applies to whole torrents and folders, not to files in them",
+				pattern, daemon))
+		}
 	}
 	placeless := slices.DeleteFunc(slices.Clone(listed), func(r *pb.ResourceSummary) bool {
 		return r.GetContentRootId() != "" || len(s.Paths) > 0 || !s.fitsTorrent(r)

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/pathrule"
@@ -21,29 +22,44 @@ type Selection struct {
 	Categories []string `json:"categories,omitempty"`
 	// Paths begin with the id of a content root, and choose what lies there or below. * stands for any part of one name.
 	Paths []string `json:"paths,omitempty"`
+	// Trackers are hosts, each of which also stands for its subdomains.
+	Trackers []string `json:"trackers,omitempty"`
+	// Exclude leaves resources out: by a path as in Paths or, without a slash, by their name or that of a directory above them.
+	Exclude []string `json:"exclude,omitempty"`
 	// Names are the lines of a list: names, ids, infohashes or paths.
 	Names []string `json:"names,omitempty"`
 }
 
 // Validate refuses a selection that says nothing, so that a forgotten flag never means everything.
 func (s Selection) Validate() error {
-	switch some := len(s.Labels)+len(s.Categories)+len(s.Paths)+len(s.Names) > 0; {
+	switch some := len(s.Labels)+len(s.Categories)+len(s.Paths)+len(s.Trackers)+len(s.Names) > 0; {
 	case !some && !s.All:
-		return fault.Field("select", "needs labels, categories, paths, names or all")
+		return fault.Field("select", "needs labels, categories, paths, trackers, names or all")
 	case some && s.All:
-		return fault.Field("select.all", "excludes labels, categories, paths and names")
+		return fault.Field("select.all", "excludes labels, categories, paths, trackers and names")
 	}
-	for i, list := range [][]string{s.Labels, s.Categories, s.Paths} {
+	for i, list := range [][]string{s.Labels, s.Categories, s.Paths, s.Exclude} {
 		if slices.ContainsFunc(list, func(t string) bool { return t == "" || len(t) > pathrule.MaxPath }) {
-			return fault.Field("select."+[]string{"labels", "categories", "paths"}[i], "each has 1 to %d bytes", pathrule.MaxPath)
+			return fault.Field("select."+[]string{"labels", "categories", "paths", "exclude"}[i], "each has 1 to %d bytes", pathrule.MaxPath)
 		}
 	}
+	if slices.ContainsFunc(s.Trackers, func(host string) bool { return host == "" || host != archive.TrackerHost(host) }) {
+		return fault.Field("select.trackers", "each must be a host such as tracker.example.org") // not quoted: it may hold a passkey
+	}
+	if i := slices.IndexFunc(s.Exclude, malformed); i >= 0 {
+		return fault.Field("select.exclude", "must be a name such as *sample*, or a path such as media/tmp that begins with the id of a content root; got %q",
+			s.Exclude[i])
+	}
 	for _, p := range s.Paths {
-		if slices.ContainsFunc(segments(p), func(name string) bool { return name == "" || name == "." || name == ".." }) {
+		if malformed(p) {
 			return fault.Field("select.paths", "must be the id of a content root and directories below it, such as media/finished; got %q", p)
 		}
 	}
 	return nil
+}
+
+func malformed(pattern string) bool {
+	return slices.ContainsFunc(segments(pattern), func(name string) bool { return name == "" || name == "." || name == ".." })
 }
 
 func segments(p string) []string {
@@ -58,13 +74,31 @@ func PathOf(r *pb.ResourceSummary) string {
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
 	return r.GetContentRootId() != "" && s.fitsTorrent(r) &&
-		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...))
+		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...)) && !s.Excludes(r)
 }
 
-// fitsTorrent looks at labels and category alone.
+// Excludes reports whether a pattern leaves the resource out, even of the group of one that is chosen.
+func (s Selection) Excludes(r *pb.ResourceSummary) bool {
+	return slices.ContainsFunc(s.Exclude, func(pattern string) bool { return excludes(pattern, r) })
+}
+
+func excludes(pattern string, r *pb.ResourceSummary) bool {
+	have, want := segments(PathOf(r)), segments(pattern)
+	if len(want) > 1 {
+		return matchesPrefix(have, want)
+	}
+	return slices.ContainsFunc(have, func(name string) bool { return matchesPrefix([]string{name}, want) })
+}
+
+func (s Selection) fitsTracker(host string) bool {
+	return slices.ContainsFunc(s.Trackers, func(t string) bool { return host == t || strings.HasSuffix(host, "."+t) })
+}
+
+// fitsTorrent looks at labels, category and trackers alone.
 func (s Selection) fitsTorrent(r *pb.ResourceSummary) bool {
 	return (len(s.Labels) == 0 || slices.ContainsFunc(s.Labels, func(l string) bool { return slices.Contains(r.GetLabels(), l) })) &&
-		(len(s.Categories) == 0 || slices.Contains(s.Categories, r.GetCategory()))
+		(len(s.Categories) == 0 || slices.Contains(s.Categories, r.GetCategory())) &&
+		(len(s.Trackers) == 0 || slices.ContainsFunc(r.GetTrackers(), s.fitsTracker))
 }
 
 // literal leaves * alone special: brackets and question marks are common in the names of releases.
@@ -89,16 +123,19 @@ func matchesPrefix(have, want []string) bool {
 // String says what is chosen: "label done, under media/tv".
 func (s Selection) String() string {
 	var parts []string
-	for i, list := range [][]string{s.Labels, s.Categories, s.Paths} {
+	for i, list := range [][]string{s.Labels, s.Categories, s.Trackers, s.Paths} {
 		if len(list) > 0 {
-			parts = append(parts, []string{"label ", "category ", "under "}[i]+strings.Join(list, " or "))
+			parts = append(parts, []string{"label ", "category ", "tracker ", "under "}[i]+strings.Join(list, " or "))
 		}
 	}
 	switch {
 	case len(s.Names) > 0:
 		parts = append(parts, "a list of names")
 	case s.All:
-		return "all"
+		parts = []string{"all"}
+	}
+	if len(s.Exclude) > 0 {
+		parts = append(parts, "except "+strings.Join(s.Exclude, " and "))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -16,6 +16,7 @@ func resource(root, dir, name string, labels ...string) *pb.ResourceSummary {
 func TestChoose(t *testing.T) {
 	iso := resource("media", "", "linux.iso", "keep")
 	iso.Resource.Identity.InfohashV1, iso.Category = "abcdef0123", "os"
+	iso.Trackers = []string{"open.example.net", "tracker.example.org"}
 	all := []*pb.ResourceSummary{iso, resource("media", "finished", "[Grp] Show", "done", "keep"), resource("media", "finished/old", "Café"),
 		resource("media", "finished-not", "Pilot"), resource("media", "tv", "Pilot", "done"), resource("spare", "", " odd "),
 		resource("spare", "", "#1"), resource("spare", "", "it's"), resource("", "", "no content")}
@@ -31,6 +32,10 @@ func TestChoose(t *testing.T) {
 		{Selection{Labels: []string{"done"}, Paths: []string{"media/tv"}}, "media/tv/Pilot"},
 		{Selection{Labels: []string{"done", "keep"}}, "media/linux.iso|media/finished/[Grp] Show|media/tv/Pilot"},
 		{Selection{Categories: []string{"os"}}, "media/linux.iso"},
+		{Selection{Trackers: []string{"example.org"}}, "media/linux.iso"},
+		{Selection{Trackers: []string{"ample.org", "t.tracker.example.org"}}, ""},
+		{Selection{All: true, Exclude: []string{"spare", "finished*", "*.iso"}}, "media/tv/Pilot"},
+		{Selection{Paths: []string{"media/finished"}, Exclude: []string{"media/*/old/", "Show"}}, "media/finished/[Grp] Show"},
 		{names("Cafe\u0301", "linux.iso", "ABCDEF0123", "  linux.iso\t"), "media/finished/old/Café|media/linux.iso"},
 		{names(" odd ", "#1", "# a remark", "", `'it'\''s'`, `"[Grp] Show"`), "spare/ odd |spare/#1|spare/it's|media/finished/[Grp] Show"},
 		{names("./tv/Pilot/", "/srv/data/finished/old/Café", `"D:\torrents\finished-not\Pilot"`), "media/tv/Pilot|media/finished/old/Café|media/finished-not/Pilot"},

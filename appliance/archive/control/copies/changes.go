@@ -86,7 +86,7 @@ func (s *Service) OnAbsent(tx *store.Tx, daemonNo int64, asked time.Time, ids []
 
 // readings gives the times of what counts as evidence for a copy.
 func (k *known) readings(m *pb.ResourceSummary) (times []time.Time) {
-	tree, size := plain(m.GetResource().GetIdentity()), int64(m.GetLogicalBytes())
+	tree, size := plain(m.GetResource().GetIdentity()), int64(OwnBytes(m))
 	if k.verifiedKey != "" && (tree || k.verifiedBytes >= size) {
 		times = append(times, k.verifiedAt)
 	}
@@ -118,7 +118,7 @@ func (k *known) endedUntil(m *pb.ResourceSummary, state pb.ReadState, asked time
 
 // readable reports a copy whose scrub could count as a reading.
 func readable(m *pb.ResourceSummary) bool {
-	return m.GetContentRootId() != "" && settled(m) && !m.GetPartialSelection() && m.GetBackendState() != pb.BackendState_BACKEND_STATE_CHECKING
+	return m.GetContentRootId() != "" && settled(m) && selectionKnown(m) && m.GetBackendState() != pb.BackendState_BACKEND_STATE_CHECKING
 }
 
 func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string) error {

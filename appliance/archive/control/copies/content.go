@@ -28,11 +28,13 @@ const (
 	Unread     Verdict = "unread"     // no copy was read back lately
 	Unproven   Verdict = "unproven"   // a second copy rests on a client's word, or may be on the same disk
 	Safe       Verdict = "safe"
+
+	Downloading Verdict = "downloading" // no copy is complete yet, and nothing is wrong
 )
 
 // Verdicts lists them, the worst first.
 func Verdicts() []Verdict {
-	return []Verdict{Rotten, Incomplete, Single, Shared, Unread, Unproven, Safe}
+	return []Verdict{Rotten, Incomplete, Single, Shared, Unread, Unproven, Downloading, Safe}
 }
 
 // Sharing tells whether two copies have something in common.
@@ -52,6 +54,7 @@ type Content struct {
 	Name     string
 	Bytes    uint64
 	Files    uint32
+	Partial  bool    // a torrent of which only some files are selected; Bytes and the verdict are about those
 	Copies   []*Copy // by the name of the daemon
 	Pairs    []Pair  // by A, then B
 	Verdict  Verdict
@@ -83,7 +86,7 @@ type Copy struct {
 	Summary    *pb.ResourceSummary
 	SeenAt     time.Time // when the daemon told the summary
 	FreeBytes  *uint64   // of its root; nil: not known
-	// Complete: every file of the content is there, as far as the daemon can tell without reading.
+	// Complete: every file of the content that any copy selects is there, as far as the daemon can tell without reading.
 	Complete bool
 	// Verifying: a job that has not committed it yet, or its torrent client, is reading it. It is not Complete meanwhile.
 	Verifying bool
@@ -100,6 +103,8 @@ type Copy struct {
 	Damaged      int
 	DamagedSince time.Time
 	Report       *pb.CopyReport // nil: the daemon keeps no record of it
+
+	lacksSelected bool // it has all that it selects itself, and is not Complete only because more is wanted
 
 	identity *pb.ResourceIdentity
 	hardware *pb.Hardware

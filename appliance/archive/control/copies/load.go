@@ -110,8 +110,9 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 		})
 		c.Identity, c.Name = c.Copies[0].identity, inventory.NameOf(c.Copies[0].Summary)
 		for _, x := range c.Copies {
-			c.Bytes, c.Files = max(c.Bytes, x.Summary.GetLogicalBytes()), max(c.Files, x.Summary.GetFileCount())
+			c.Files = max(c.Files, x.Summary.GetFileCount())
 		}
+		c.want(c.selected())
 		c.judge(now, maxAge)
 	}
 	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
@@ -154,9 +155,9 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 	// What was proven stands until its daemon has hashed the torrent anew, as it does when a ctime moves.
 	state, proven := stateOf(s, r.report), !x.ReadAt.IsZero() || !sentAt.IsZero()
 	rehashing := unhashed(s) && (r.outdated && !x.ReadAt.IsZero() || proven && (state == stateAsRead || state == stateTouched))
-	there := s.GetCompletedSelectedBytes() >= s.GetLogicalBytes() || rehashing
+	there := s.GetCompletedSelectedBytes() >= OwnBytes(s) || rehashing
 	// An edit makes other content of a plain tree. A torrent stays the same, and lacks the file.
-	x.Complete = there && s.GetContentRootId() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && !s.GetPartialSelection() &&
+	x.Complete = there && s.GetContentRootId() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && selectionKnown(s) &&
 		(tree || r.report.GetEditedCount() == 0 && s.GetLogicalBytes() > 0) // a magnet link has all of its no bytes
 	_, digest, _ := strings.Cut(key, ":")
 	x.Verifying = s.GetBackendState() == pb.BackendState_BACKEND_STATE_CHECKING || x.Complete && x.ReadAt.IsZero() && arriving[arrival{m.No, digest}]
@@ -183,18 +184,21 @@ func (r *row) weigh(x *Copy, key string, tree bool) (sentAt time.Time) {
 		case stateChanged:
 			return read.After(r.seenAt)
 		case stateUnknown: // of a torrent that was removed and added again, other files may have been read
+			if s.GetPartialSelection() { // only the daemon's record says which files were read
+				return false
+			}
 			return tree || s.GetAddedAt() == nil || s.GetAddedAt().AsTime().Sub(read) <= clockSlack
 		}
 		return true
 	}
-	whole := r.verifiedBytes >= int64(s.GetLogicalBytes()) || tree && r.verifiedFiles >= int64(s.GetFileCount())
+	whole := r.verifiedBytes >= int64(OwnBytes(s)) || tree && r.verifiedFiles >= int64(s.GetFileCount())
 	if r.verifiedKey == key && whole && holds(r.verifiedAt) {
 		x.ReadAt, x.ReadBy = r.verifiedAt, r.verifiedBy.UUID
 	}
 	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) && holds(r.scrubbedAt) {
 		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
 	}
-	if !tree && r.sentKey == key && r.sentBytes >= int64(s.GetLogicalBytes()) && holds(r.sentAt) {
+	if !tree && r.sentKey == key && r.sentBytes >= int64(OwnBytes(s)) && holds(r.sentAt) {
 		return r.sentAt
 	}
 	return time.Time{}

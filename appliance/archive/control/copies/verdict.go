@@ -18,6 +18,9 @@ func (c *Content) judge(now time.Time, maxAge time.Duration) {
 		}
 	}
 	c.Verdict, c.Reason = c.verdict(now, maxAge)
+	if c.Partial && c.Verdict == Safe {
+		c.Reason = "the selected files have " + c.Reason
+	}
 }
 
 func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string) {
@@ -31,6 +34,9 @@ func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string)
 		}
 	}
 	if youngest == nil {
+		if i := slices.IndexFunc(c.Copies, (*Copy).Downloading); i >= 0 {
+			return Downloading, c.Copies[i].Daemon + " has not finished downloading it"
+		}
 		return Incomplete, "no copy is complete"
 	}
 	n := c.Independent()
@@ -73,6 +79,9 @@ func (c *Content) alone(one *Copy) (Verdict, string) {
 	for _, x := range c.Copies {
 		if x.DaemonNo != one.DaemonNo && x.Verifying {
 			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is being verified", one.Daemon, x.Daemon)
+		}
+		if x.DaemonNo != one.DaemonNo && x.lacksSelected {
+			return Single, fmt.Sprintf("only %s has a complete copy; fewer files are selected at %s", one.Daemon, x.Daemon)
 		}
 		if x.DaemonNo != one.DaemonNo && !x.Sound() {
 			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is not", one.Daemon, x.Daemon)

@@ -117,7 +117,8 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		}
 		m := pl.machines[unread.DaemonNo]
 		return outcome{why: fmt.Sprintf("%s, and the copy at %s must be verified first", why, m.Name), step: &Step{Source: m, Target: m,
-			Request: job.Request{Operation: adopt, Source: m.ID, Target: m.ID, ResourceID: unread.ResourceID}}}
+			Request: job.Request{Operation: adopt, Source: m.ID, Target: m.ID, ResourceID: unread.ResourceID,
+				Policies: &pb.JobPolicies{Activation: pl.activation(unread, m.No)}}}}
 	}
 	req := job.Request{Operation: evict, Source: source.DaemonID, Target: keeper.DaemonID, ResourceID: source.ResourceID, Parent: basis.Job,
 		AllowLibraryLinks: g.AllowLibraryLinks}
@@ -131,6 +132,7 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 
 // admits reports whether a step that was planned earlier is still wanted and safe.
 func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
+	c = pl.scope(pl.p, c)
 	if _, busy := pl.underWay(c); busy || !pl.p.Enabled || !pl.covers(pl.p, c) {
 		return false
 	}

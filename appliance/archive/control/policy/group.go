@@ -15,9 +15,10 @@ import (
 // does not. A disabled one does, so that its dry run shows what enabling it confirms.
 func (p *Policy) takesGroups() bool { return p.Rule.Groups || !p.Enabled }
 
-// selects reports whether a copy at the source is the policy's: chosen by the rule, or in a group with one that is.
+// selects reports whether a copy at the source is the policy's: chosen by the rule, or in a group with one that is
+// and not excluded.
 func (p *Policy) selects(x *copies.Copy) bool {
-	return p.Rule.Selection.Fits(x.Summary) || p.takesGroups() && p.selectsMember(x)
+	return p.Rule.Selection.Fits(x.Summary) || p.takesGroups() && p.selectsMember(x) && !p.Rule.Selection.Excludes(x.Summary)
 }
 
 func (p *Policy) selectsMember(x *copies.Copy) bool {
@@ -101,8 +102,7 @@ func (pl *planner) awaitGroup(source *copies.Copy) (outcome, bool) {
 // mayShare reports whether the torrent that occupies the place of a copy may have the same files. The job compares the digests
 // and overwrites nothing. Equal sizes let a cross-seed follow a torrent that has left the source.
 func mayShare(c *copies.Content, from *copies.Copy, occupant *copies.Content) bool {
-	torrent := func(c *copies.Content) bool { return c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() != "" }
-	if !torrent(c) || !torrent(occupant) {
+	if !isTorrent(c) || !isTorrent(occupant) {
 		return false
 	}
 	beside := occupant.At(from.DaemonNo)

@@ -96,7 +96,7 @@ func (w *world) lacking(c *copies.Content, e eviction) string {
 		c = &copies.Content{}
 	}
 	counts := func(x *copies.Copy) bool {
-		return x != nil && x.DaemonNo != e.sourceNo && x.Sound() && x.Online && !x.ReadAt.IsZero() && x.SinceRead == ""
+		return x != nil && x.DaemonNo != e.sourceNo && x.Sound() && !c.Partial && x.Online && !x.ReadAt.IsZero() && x.SinceRead == ""
 	}
 	for _, q := range w.policies {
 		if !slices.Contains(e.policies, q.No) {

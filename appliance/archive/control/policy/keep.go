@@ -156,6 +156,19 @@ func (pl *planner) sender(c *copies.Content, targetNo int64) (best *copies.Copy)
 	return best
 }
 
+// activation leaves a torrent stopped if the rule says so. So it does a selection at a directory's daemon, whose library could
+// hand it to a client only whole.
+func (pl *planner) activation(x *copies.Copy, targetNo int64) pb.ActivationPolicy {
+	if pl.p.Rule.LeaveStopped || x.Summary.GetPartialSelection() && !pl.hasClient(targetNo) {
+		return pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
+	}
+	return pb.ActivationPolicy_ACTIVATION_POLICY_UNSPECIFIED
+}
+
+func (w *world) hasClient(daemonNo int64) bool {
+	return slices.ContainsFunc(w.roots[daemonNo], func(e *pb.StorageEntry) bool { return e.GetBackend() != nil })
+}
+
 // copyTo is the transfer to a place, or what stands in its way.
 func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	target := pl.machine(p.Daemon)
@@ -165,6 +178,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return problemf("a daemon that the policy names is forgotten")
 	case there != nil && there.Verifying:
 		return waitf("the copy at %s is being verified", target.Name)
+	case there != nil && there.Summary.GetBackendState() == pb.BackendState_BACKEND_STATE_DOWNLOADING && there.Downloading():
+		return waitf("%s is downloading it", target.Name)
 	case there != nil && there.Damaged > 0:
 		return rotten(target.Name)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
@@ -192,11 +207,11 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 			d.ContentRootId = roots[0].GetRootId()
 		}
 	}
-	s := &Step{Source: pl.machines[from.DaemonNo], Target: target, Root: d.ContentRootId, Bytes: c.Bytes,
+	s := &Step{Source: pl.machines[from.DaemonNo], Target: target, Root: d.ContentRootId, Bytes: max(c.Bytes, copies.OwnBytes(from.Summary)),
 		Request: job.Request{Operation: transfer, Source: from.DaemonID, Target: target.ID, ResourceID: from.ResourceID, Destination: d,
-			Policies: &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree}}}
+			Policies: &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
-	if old := pl.occupant(target.No, place); old == c {
+	if old := pl.occupant(target.No, place); old != nil && old.Key == c.Key {
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
 	} else if old == nil || mayShare(c, from, old) {
 		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))
@@ -207,7 +222,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 			return problemf("other content exists at %s of daemon %s", place, target.Name)
 		}
 		s.Bytes -= min(s.Bytes, old.Bytes)
-		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && c.Identity.GetInfohashV1()+c.Identity.GetInfohashV2() == ""
+		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && !isTorrent(c)
+		s.Request.AddOnly = !pl.p.Rule.Refresh && !isTorrent(c)
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
 		return problemf("daemon %s has no space for %s below root %s", target.Name, human.Size(s.Bytes), s.Root)

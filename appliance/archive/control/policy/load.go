@@ -41,6 +41,9 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 	if w.restore.evictions, err = selectHeldStates(tx, key); err != nil {
 		return err
 	}
+	if w.members, err = selectMembers(tx, key); err != nil {
+		return err
+	}
 	w.open, err = selectOpenJobs(tx)
 	return err
 }
@@ -91,6 +94,12 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		}
 		return w.loadHistory(tx, "")
 	})
+	if err == nil {
+		w.unstored = map[int64][]memberChange{}
+		for _, p := range w.policies {
+			w.unstored[p.No] = w.track(p)
+		}
+	}
 	return w, err
 }
 

@@ -50,6 +50,9 @@ type Decision struct {
 	Step      *Step
 	RetryAt   time.Time // when time alone changes it; may be zero
 	CalledOff bool      // a person has cancelled its step, which only a retry of the policy allows again
+	Dropped   bool      // the source no longer has it, and no policy has evicted it
+
+	seeder *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
 
 // Plan is what a policy would do now.
@@ -89,7 +92,7 @@ func (w *world) plan(p *Policy) Plan {
 	plan := Plan{Decisions: []Decision{}}
 	for _, c := range w.contents {
 		if w.covers(p, c) {
-			plan.Decisions, seen[c.Key] = append(plan.Decisions, pl.decide(c)), true
+			plan.Decisions, seen[c.Key] = append(plan.Decisions, pl.decide(w.scope(p, c))), true
 		}
 	}
 	source := w.machine(p.Rule.Source)
@@ -107,7 +110,7 @@ func (w *world) plan(p *Policy) Plan {
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
 	})
-	plan.Notes = pl.notes(len(plan.Decisions))
+	plan.Notes = append(pl.notes(len(plan.Decisions)), privateNotes(plan.Decisions)...)
 	return plan
 }
 
@@ -169,7 +172,7 @@ func problemf(format string, args ...any) outcome {
 func waitf(format string, args ...any) outcome { return outcome{why: fmt.Sprintf(format, args...)} }
 
 func (pl *planner) decide(c *copies.Content) Decision {
-	d := Decision{Key: c.Key, Name: c.Name, Bytes: c.Bytes, Copies: c.Independent()}
+	d := Decision{Key: c.Key, Name: c.Name, Bytes: c.Bytes, Copies: c.Independent(), Dropped: pl.dropped(pl.p, c)}
 	for _, x := range c.Copies {
 		if x.Sound() && !slices.Contains(d.At, x.Daemon) {
 			d.At = append(d.At, x.Daemon)
@@ -181,19 +184,26 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why, Groups: pl.p.Rule.Groups}
 		pl.bringing[spot{d.Step.Target.No, c.Key}] = d.Step.Request.Operation == transfer
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
+		d.seeder = pl.otherSeeder(c, d.Step)
 	}
-	if o.step != nil || o.why != "" {
+	if source := pl.p.source(c); o.step != nil || o.why != "" && (source == nil || !source.Downloading()) {
 		o.problem = cmp.Or(o.problem, pl.trouble(c))
 	}
 	switch {
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
+		if d.Dropped {
+			d.Why = fmt.Sprintf("%s no longer has it: %s; "+term.ForgetContent+" stops keeping it", pl.nameOf(pl.p.Rule.Source), d.Why)
+		}
 	case o.step != nil:
 		d.Verdict, d.Why = Due, o.why
 	case o.why != "":
 		d.Verdict, d.Why = Waiting, o.why
 	default:
 		d.Verdict, d.Why = Met, copiesText(d.Copies)
+		if c.Partial {
+			d.Why += " of the selected files"
+		}
 		if doubt := c.Doubt(min(d.Copies, pl.p.Rule.Copies), copies.Any); doubt != "" {
 			d.Why += ", but " + doubt
 		}
@@ -213,6 +223,9 @@ func (pl *planner) next(c *copies.Content) outcome {
 		return pl.nothingSound(c)
 	}
 	if o := pl.keep(c); o != (outcome{}) {
+		if source := pl.p.source(c); o.step == nil && source != nil && source.Downloading() {
+			return downloading(source)
+		}
 		return o
 	}
 	if due, _ := pl.due(c); due {
@@ -249,18 +262,35 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 
 // unlisted is the daemon that should have the content after a recent transfer and does not list it; 0: none.
 func (w *world) unlisted(a attempt, c *copies.Content) int64 {
-	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) {
+	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) || w.keptOlder(a, c) {
 		return 0
 	}
 	for _, no := range []int64{a.targetNo, a.sourceNo} {
 		if c == nil {
 			return no
 		}
-		if x := c.At(no); (x == nil || !x.Complete) && !w.wasGivenUp(c, no) {
+		x := c.At(no)
+		if x == nil && no == a.sourceNo && w.members[heldKey{a.policyNo, c.Key}].dropped {
+			continue
+		}
+		if (x == nil || !x.Complete) && !w.wasGivenUp(c, no) {
 			return no
 		}
 	}
 	return 0
+}
+
+// keptOlder reports a transfer that only added files, and so left a copy that differs from the content.
+func (w *world) keptOlder(a attempt, c *copies.Content) bool {
+	commit := w.commits.OfJob(a.jobNo)
+	return a.addOnly && c != nil && commit != nil && copies.KeyOf(commit.Copy.GetIdentity()) != c.Key
+}
+
+// outdated reports an attempt that was made without refreshing, which the rule allows by now.
+func (pl *planner) outdated(a attempt) bool { return a.addOnly && pl.p.Rule.Refresh }
+
+func downloading(x *copies.Copy) outcome {
+	return waitf("%s has not finished downloading it", x.Daemon)
 }
 
 func (pl *planner) nothingSound(c *copies.Content) outcome {
@@ -271,13 +301,18 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 			return problemf("no copy is intact: the one at %s is corrupt", x.Daemon)
 		case s.GetProblem() != "":
 			return problemf("no copy is intact: at %s, %s", x.Daemon, s.GetProblem())
-		case s.GetPartialSelection() && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
-			return problemf("only some files are selected at %s, and a partial copy does not count; "+
-				"`signalbox jobs transfer SOURCE RESOURCE TARGET` copies it", x.Daemon)
+		case x.Downloading() && !pl.evicted(pl.p, c):
+			return downloading(x)
+		case s.GetPartialSelection() && s.GetSelection() == nil && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
+			return problemf("only some files are selected at %s, and its daemon does not report which; upgrade it, or copy them with "+
+				"`signalbox jobs transfer SOURCE RESOURCE TARGET`", x.Daemon)
 		}
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")
+	}
+	if pl.dropped(pl.p, c) && !slices.ContainsFunc(c.Copies, func(x *copies.Copy) bool { return x.Verifying }) {
+		return problemf("no copy is complete")
 	}
 	return waitf("it is not complete yet")
 }
@@ -290,6 +325,8 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 	}
 	facts := source.Summary.GetSeeding()
 	switch {
+	case source.Summary.GetPartialSelection():
+		return false, "policies do not evict a torrent of which only some files are selected"
 	case !source.Sound():
 		return false, "it is not intact, so the copies cannot be checked against it"
 	case g.Seeded == 0 && g.Ratio == 0:
@@ -312,7 +349,7 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 func (pl *planner) trouble(c *copies.Content) (why string) {
 	for _, a := range pl.attempts[c.Key] {
 		switch {
-		case a.policyNo != pl.p.No:
+		case a.policyNo != pl.p.No || pl.outdated(a):
 		case a.state == batch.Failed:
 			why = fmt.Sprintf("its last %s failed: %s", archive.Word(a.operation), a.detail)
 		case a.state == batch.Queued && a.tries >= patientTries:
@@ -335,7 +372,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true
 			return o, true
-		case a.policyNo == pl.p.No && (targetNo == 0 || a.targetNo == targetNo):
+		case a.policyNo == pl.p.No && !pl.outdated(a) && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
 		}
 	}
@@ -346,6 +383,10 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 	o.retryAt = last.endedAt.Add(afterFailure.Delay(n-1, 1))
 	if last.state != batch.Failed {
 		o = problemf("its last %s succeeded, but the inventories do not show it", archive.Word(operation))
+		if pl.keptOlder(last, c) {
+			o = problemf("new files were copied to %s, which keeps its versions of those that were edited or removed; to update it and keep "+
+				"the old versions in its trash, use "+term.RefreshPolicy, pl.machines[targetNo].Name)
+		}
 		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n-1, 1))
 	}
 	return o, pl.now.Before(o.retryAt)

@@ -51,16 +51,17 @@ type GiveUp struct {
 
 // Rule is what a policy says.
 type Rule struct {
-	Source    uuid.UUID       `json:"source"`
-	Selection batch.Selection `json:"selection"`
-	Copies    int             `json:"copies"`            // the source's included, while it is there
-	On        []Place         `json:"on,omitempty"`      // each must have one
-	To        []Place         `json:"to,omitempty"`      // where further ones may go; empty: wherever a route leads
-	GiveUp    *GiveUp         `json:"give_up,omitempty"` // nil: never
-	Refresh   bool            `json:"refresh,omitempty"` // copies follow a source that changes
-	KeepFree  uint64          `json:"keep_free,omitempty"`
-	Hours     string          `json:"hours,omitempty"`
-	Every     time.Duration   `json:"every"`
+	Source       uuid.UUID       `json:"source"`
+	Selection    batch.Selection `json:"selection"`
+	Copies       int             `json:"copies"`                  // the source's included, while it is there
+	On           []Place         `json:"on,omitempty"`            // each must have one
+	To           []Place         `json:"to,omitempty"`            // where further ones may go; empty: wherever a route leads
+	GiveUp       *GiveUp         `json:"give_up,omitempty"`       // nil: never
+	Refresh      bool            `json:"refresh,omitempty"`       // copies follow a source that changes
+	LeaveStopped bool            `json:"leave_stopped,omitempty"` // torrents are not started at their copies
+	KeepFree     uint64          `json:"keep_free,omitempty"`
+	Hours        string          `json:"hours,omitempty"`
+	Every        time.Duration   `json:"every"`
 	// Groups is set by enabling the policy, see takesGroups.
 	Groups bool `json:"groups,omitempty"`
 }
@@ -105,7 +106,7 @@ func (r *Rule) complete() error {
 	}
 	switch g := r.GiveUp; {
 	case len(r.Selection.Names) > 0:
-		return fault.Field("select.names", "is for batches; a policy chooses by label, category or path")
+		return fault.Field("select.names", "is for batches; a policy chooses by label, category, tracker or path")
 	case r.Copies < 1 || r.Copies > MaxCopies:
 		return fault.Field("copies", "must be 1 to %d", MaxCopies)
 	case r.Every < time.Minute || r.Every > 7*day:
@@ -160,6 +161,9 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	}
 	if r.Refresh {
 		text += "; refresh them when the source changes"
+	}
+	if r.LeaveStopped {
+		text += "; leave the copies stopped"
 	}
 	if g := r.GiveUp; g != nil {
 		text += "; evict the source"

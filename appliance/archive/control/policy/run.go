@@ -130,6 +130,17 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			return nil // a person has changed it meanwhile
 		})
 	}
+	for changes := range slices.Chunk(w.unstored[p.No], slice) {
+		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
+			for _, m := range changes {
+				err = cmp.Or(err, putMember(tx, p.No, m))
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	s.look(ctx, w.unconfirmed(p)) // the response wakes the next plan; without one the regular inventory decides
 	drop, add := w.difference(p, plan)
 	for len(drop)+len(add) > 0 {
 		d := min(len(drop), slice)

@@ -182,6 +182,11 @@ func setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 			return fault.Field(r.fieldOf(i), "there is no daemon %s", place.Daemon)
 		}
 	}
+	if p.Rule.Source != r.Source {
+		if err := deleteMembers(tx, p.No); err != nil {
+			return err
+		}
+	}
 	p.Rule, p.Enabled = r, false
 	p.Revision++
 	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)
@@ -262,7 +267,8 @@ func (s *Service) Retry(ctx context.Context, ref string) error {
 	})
 }
 
-// Forget has the policy no longer keep content whose source was given up, and of which no sound copy is listed.
+// Forget has the policy no longer keep content that was evicted and has no sound copy, or that its source has dropped and that
+// lacks a copy which cannot be made.
 func (s *Service) Forget(ctx context.Context, ref string) error {
 	_, plan, err := s.Plan(ctx, ref, false)
 	if err != nil {
@@ -270,6 +276,11 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 	}
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		for _, d := range plan.Decisions {
+			if d.Dropped && d.Verdict == Unmet {
+				if err := putMember(tx, p.No, memberChange{key: d.Key}); err != nil {
+					return err
+				}
+			}
 			if d.Copies > 0 {
 				continue
 			}

@@ -33,6 +33,8 @@ type world struct {
 	attempts map[string][]attempt // by that key, oldest first
 	open     map[string]openJob   // by each identity of the content
 	restore  restoreHolds
+	members  map[heldKey]member
+	unstored map[int64][]memberChange // by policy: how members differs from the database
 
 	places map[spot]*copies.Content // made by the first look
 }
@@ -59,6 +61,7 @@ type attempt struct {
 	sourceNo, targetNo int64
 	resourceID         string
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
+	addOnly            bool
 	detail             string
 	tries              int
 	jobNo              int64
@@ -94,7 +97,20 @@ func (p *Policy) source(c *copies.Content) (best *copies.Copy) {
 }
 
 func (w *world) covers(p *Policy, c *copies.Content) bool {
-	return p.source(c) != nil || slices.ContainsFunc(w.givenUp[c.Key], func(g givenUp) bool { return g.policyNo == p.No })
+	return p.source(c) != nil || w.evicted(p, c) || w.dropped(p, c)
+}
+
+// evicted reports content that the policy covered when a copy of it was evicted.
+func (w *world) evicted(p *Policy, c *copies.Content) bool {
+	return slices.ContainsFunc(w.givenUp[c.Key], func(g givenUp) bool { return g.policyNo == p.No })
+}
+
+// scope is the content as the policy counts it: of a torrent the files that its source selects. An evicted source had them all.
+func (w *world) scope(p *Policy, c *copies.Content) *copies.Content {
+	if source := p.source(c); source != nil || w.evicted(p, c) {
+		return c.For(source)
+	}
+	return c
 }
 
 func (w *world) wasGivenUp(c *copies.Content, daemonNo int64) bool {

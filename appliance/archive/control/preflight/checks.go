@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -259,7 +260,7 @@ func checkTarget(f *Facts) *pb.ErrorDetail {
 			return d
 		}
 		if f.compared != nil {
-			return checkCompared(f)
+			return cmp.Or(checkCompared(f), checkAdds(f))
 		}
 		return checkOccupant(f)
 	case evict:

@@ -45,6 +45,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	f.AllowUnchecked = o.request.AllowUnchecked
 	f.KeepsShared = o.request.Origin.Policy != uuid.Nil && !o.request.Origin.Groups
+	f.AddOnly = o.request.AddOnly
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}

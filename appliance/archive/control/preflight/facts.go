@@ -92,6 +92,7 @@ type Facts struct {
 	ChoseStage, ChoseMaterialize  bool
 	AcceptDrop                    bool
 	LeaveOut, Refresh, EvictAfter bool
+	AddOnly                       bool
 	WithTree                      bool // the job gets a TreePlan
 
 	// PreviewedSource and PreviewedTarget are the content revisions of the preview that the job was started from;
@@ -120,6 +121,7 @@ type Facts struct {
 
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source
+	differing      archive.IndexSet    // those of them that AddOnly leaves out
 	allDirectories bool
 	directories    archive.IndexSet
 	compared       *comparison // nil: no plain tree stands at the destination

@@ -34,6 +34,7 @@ func (f *Facts) resolve() {
 	case transfer:
 		f.skipUnwantedLinks()
 		f.omitUnfit()
+		f.omitDiffering()
 	case evict:
 		f.omitUnkept()
 	}
@@ -50,6 +51,9 @@ func (f *Facts) resolve() {
 		// A definition names all directories or those above its files, and nothing between.
 		if _, out := f.leftOut[d.Index]; !out && f.SourceTree.plain() && f.Choice.everything() && !f.directories.Contains(d.Index) {
 			f.leftOut[d.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "empty directories are carried only if the target tells all directories apart"}
+			if !f.differing.Empty() {
+				f.differing = f.differing.Union(archive.Indices(d.Index))
+			}
 		}
 	}
 	if there := f.standing(); there != nil {
@@ -205,7 +209,7 @@ func checkConsent(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade it, or confirm with "+term.AllowUnchecked, f.uncheckedWarning(),
 			consentKey, archive.AllowUnchecked, "daemon", f.Source.Name, "capability", archive.CapSourceCheck)
 	}
-	if len(f.leftOut) == 0 || f.LeaveOut {
+	if uint64(len(f.leftOut)) == f.differing.Count() || f.LeaveOut {
 		return nil
 	}
 	first, text := f.omissions()

@@ -257,6 +257,13 @@ func (f *Facts) arrival() *Arrival {
 
 func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.TargetTree != nil }
 
+// seedsTwice reports a private torrent that goes on seeding at the source and is handed to a client at the target.
+func (f *Facts) seedsTwice() bool {
+	h := f.SourceTree.Header
+	return h.GetTorrent().GetPrivate() && h.GetBackendState() == pb.BackendState_BACKEND_STATE_SEEDING && !f.EvictAfter && f.Mend == "" &&
+		f.starts() && (f.sourceClient() != nil || f.Source.Has(archive.CapStartsWhole)) && (f.targetClient() != nil || f.Target.Has(archive.CapStartsWhole))
+}
+
 // stateWarnings are for a transfer.
 func (f *Facts) stateWarnings() (out term.Sentences) {
 	add := out.Addf
@@ -268,6 +275,10 @@ func (f *Facts) stateWarnings() (out term.Sentences) {
 			add("repairs_shared_files", "other torrents of daemon %s use files of this copy, %s for one: the corrupt ones are replaced for them too",
 				f.Target.Name, shared[0])
 		}
+	}
+	if f.seedsTwice() {
+		add("private_seeds_twice", "the torrent is private and would seed from both daemon %s and daemon %s, which its tracker may forbid; "+
+			"to avoid that, leave the copy stopped ("+term.LeaveStopped+")", f.Source.Name, f.Target.Name)
 	}
 	if f.knownToClient() {
 		add("torrent_exists", "%s has the torrent already: its category, labels and share limits stay as they are there", f.targetText())

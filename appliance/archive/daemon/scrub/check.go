@@ -166,13 +166,18 @@ func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, checked := s.checked[r.id]
-	return checked && s.o.Clock.Elapsed()-at < checkedFor && !r.relocated(m) &&
+	return checked && s.o.Clock.Elapsed()-at < checkedFor && !r.relocated(m) && (r.State == changed || !r.reselected(m)) &&
 		(r.State == asRead && whole(m) || r.State == changed && r.Queued != "")
 }
 
 // relocated reports a copy that the backend has in another place now, or was given again.
 func (r *reading) relocated(m *pb.ResourceSummary) bool {
 	return r.Root != m.GetContentRootId() || r.Dir != m.GetRelativeDir() || r.Added != 0 && r.Added != m.GetAddedAt().GetSeconds()
+}
+
+// reselected reports a torrent whose selection is no longer the part that was read.
+func (r *reading) reselected(m *pb.ResourceSummary) bool {
+	return r.Selection != "" && r.Selection != backend.SelectionToken(m)
 }
 
 func (r *reading) located(m *pb.ResourceSummary) {
@@ -202,7 +207,7 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 		for _, i := range d.changed {
 			r.files[i].Size, newFiles = void, true
 		}
-		if !r.missingAt.IsZero() {
+		if !r.missingAt.IsZero() || r.reselected(m) {
 			d.state = changed
 		}
 		switch r.become(d.state, d.path); {

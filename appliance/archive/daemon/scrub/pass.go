@@ -138,12 +138,12 @@ func (p *pass) begin(ctx context.Context) error {
 
 // look asks the backend, which hashes the files whose inodes have changed: that too is reading for a scrub.
 func (p *pass) look(ctx context.Context) (*backend.Tree, error) {
-	return p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{BytesPerSecond: p.limit.Rate()})
+	return p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{BytesPerSecond: p.limit.Rate(), RereadEdges: true})
 }
 
 // asRecorded reports a whole torrent without findings whose files all have their places, sizes and times.
 func (p *pass) asRecorded() bool {
-	if p.plain() || p.Partial || p.Gone || len(p.Findings) > 0 || len(p.files) == 0 {
+	if p.plain() || p.Partial || p.Selection != "" || p.Gone || len(p.Findings) > 0 || len(p.files) == 0 {
 		return false
 	}
 	root, err := p.o.Roots.Root(p.Root)
@@ -235,7 +235,7 @@ func (p *pass) noteReading() bool {
 			return err
 		}
 		r.files = files
-		r.renew(backend.Location{RootID: p.Root, Dir: p.Dir}, !p.Partial, d)
+		r.renew(backend.Location{RootID: p.Root, Dir: p.Dir}, p.Selection, !p.Partial, d)
 		return p.storeReading(tx, r, true)
 	}
 	return d.state != changed

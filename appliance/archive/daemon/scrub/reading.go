@@ -32,10 +32,12 @@ type readingState struct {
 	due       bool // a scrub is to be queued
 	missingAt time.Time
 
-	Root  string       `json:"root,omitempty"`
-	Whole bool         `json:"whole,omitempty"` // the files are all of the copy's
-	State pb.ReadState `json:"state"`
-	Path  string       `json:"path,omitempty"` // the first file in that state
+	Root  string `json:"root,omitempty"`
+	Whole bool   `json:"whole,omitempty"` // the files are all that the copy had selected
+	// Selection names those, as backend.SelectionToken does.
+	Selection string       `json:"selection,omitempty"`
+	State     pb.ReadState `json:"state"`
+	Path      string       `json:"path,omitempty"` // the first file in that state
 	// ChangeID names the difference that is open, and SettledID the last one that has ended. Listings and reports overtake each
 	// other, so control matches them by these.
 	ChangeID  uint64 `json:"change,omitempty"`
@@ -83,8 +85,8 @@ func (r *reading) become(state pb.ReadState, path string) {
 }
 
 // renew notes a new reading of the files, and how they differ already.
-func (r *reading) renew(at backend.Location, whole bool, d difference) {
-	r.Root, r.Dir = at.RootID, at.Dir
+func (r *reading) renew(at backend.Location, selection string, whole bool, d difference) {
+	r.Root, r.Dir, r.Selection = at.RootID, at.Dir, selection
 	r.Whole, r.missingAt, r.Tree, r.Queued, r.due = whole, time.Time{}, "", "", false
 	if r.become(d.state, d.path); d.state != asRead {
 		r.Queued, r.due = d.digest, true
@@ -142,13 +144,15 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 			was, recorded := before[e.GetPath()]
 			if st, ok := read[e.GetPath()]; ok && (proven || !recorded) {
 				was = statOf(st)
-			} else if !recorded || !e.GetSelected() && tree.Header.GetMetainfoAvailable() {
+			} else if !e.GetSelected() && tree.Header.GetMetainfoAvailable() {
+				continue
+			} else if !recorded {
 				whole = false
 				continue
 			}
 			r.files = append(r.files, readFile{e.GetPath(), tree.Files.DiskPath(i), was})
 		}
-		r.renew(tree.Location, whole, s.compare(tree.Location.RootID, r.files))
+		r.renew(tree.Location, tree.SelectionToken(), whole, s.compare(tree.Location.RootID, r.files))
 		return true, nil
 	})
 	return err

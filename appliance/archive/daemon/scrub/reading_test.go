@@ -174,3 +174,26 @@ func TestRoutineListingsLetDisksSleep(t *testing.T) {
 		}
 	})
 }
+
+func TestAReadingHoldsForOneSelection(t *testing.T) {
+	bubble(t, func(r *rig) {
+		entries := []torrenttest.Entry{{Path: "a", Data: torrenttest.Bytes(1, 1<<14)}, {Path: "b", Data: torrenttest.Bytes(2, 1<<14)}}
+		torrenttest.Lay(r.t, filepath.Join(r.dir, "pack"), entries)
+		r.torrent(torrenttest.Options{Version: torrenttest.V1, Name: "pack"}, entries)
+		sidecar := filepath.Join(r.torrents, "pack.torrent.json")
+		selects := func(ranges string) { r.must(os.WriteFile(sidecar, []byte(`{"selected": `+ranges+`}`), 0o600)) }
+		selects("[[0, 0]]")
+		r.start()
+		id := r.commit()
+		if r.scrubbed(id).ReadAt == nil {
+			r.t.Error("the scrub of a selection does not count")
+		}
+		r.lists(asRead, "")
+		selects("[[1, 1]]") // of the same size
+		if m := r.listed(true); m.GetReadState() != changed {
+			r.t.Errorf("the reading of other files still holds: %v", m)
+		}
+		r.scrubbed(id)
+		r.lists(asRead, "")
+	})
+}

@@ -29,20 +29,21 @@ type record struct {
 
 // state is the part of a record that a scrub changes as it goes. It is stored as JSON.
 type state struct {
-	V1       string             `json:"v1,omitempty"`
-	V2       string             `json:"v2,omitempty"`
-	Tree     string             `json:"tree,omitempty"`
-	Name     string             `json:"name,omitempty"`
-	Root     string             `json:"root,omitempty"`
-	Dir      string             `json:"dir,omitempty"`
-	Bytes    int64              `json:"bytes,omitempty"`
-	Partial  bool               `json:"partial,omitempty"` // the files are not all of the torrent's
-	ReadAt   time.Time          `json:"read_at,omitzero"`
-	EndedAt  time.Time          `json:"ended_at,omitzero"`
-	Findings map[string]finding `json:"findings,omitempty"` // by path
-	Problem  string             `json:"problem,omitempty"`
-	Gone     bool               `json:"gone,omitempty"`
-	Place    *place             `json:"place,omitempty"` // of the scrub that has begun
+	V1        string             `json:"v1,omitempty"`
+	V2        string             `json:"v2,omitempty"`
+	Tree      string             `json:"tree,omitempty"`
+	Name      string             `json:"name,omitempty"`
+	Root      string             `json:"root,omitempty"`
+	Dir       string             `json:"dir,omitempty"`
+	Bytes     int64              `json:"bytes,omitempty"`
+	Partial   bool               `json:"partial,omitempty"`   // some selected files are not among the files, or not proven
+	Selection string             `json:"selection,omitempty"` // as backend.SelectionToken names it
+	ReadAt    time.Time          `json:"read_at,omitzero"`
+	EndedAt   time.Time          `json:"ended_at,omitzero"`
+	Findings  map[string]finding `json:"findings,omitempty"` // by path
+	Problem   string             `json:"problem,omitempty"`
+	Gone      bool               `json:"gone,omitempty"`
+	Place     *place             `json:"place,omitempty"` // of the scrub that has begun
 }
 
 type finding struct {
@@ -160,7 +161,7 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i int) (string, bool)) (unread int, err error) {
 	id := tree.Header.GetResource().GetIdentity()
 	c.V1, c.V2, c.Name, c.Root, c.Partial = id.GetInfohashV1(), id.GetInfohashV2(), id.GetDisplayName(), tree.Location.RootID, false
-	c.Dir = tree.Location.Dir
+	c.Dir, c.Selection = tree.Location.Dir, tree.SelectionToken()
 	before := make(map[string]file, len(c.files))
 	for _, f := range c.files {
 		before[f.Path] = f
@@ -194,8 +195,10 @@ func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i in
 		case recorded && (c.plain() || e.GetSelected()) && !c.edited(&was, &f, whole):
 			f = was
 			f.Disk = tree.Files.DiskPath(i)
+			// A scrub by pieces skips those that unselected files share, so the backend's reading of them decides.
+			c.Partial = c.Partial || c.Selection != "" && !whole && f.Size > 0
 		case !whole:
-			c.Partial = c.Partial || e.GetLogicalBytes() > 0 // Transmission never makes an empty file
+			c.Partial = c.Partial || e.GetLogicalBytes() > 0 && (c.plain() || e.GetSelected()) // Transmission never makes an empty file
 			delete(c.Findings, e.GetPath())
 			continue
 		}

@@ -3,8 +3,8 @@
 // Unsafe names are replaced, so that every path stays in the torrent's own directory. Beyond that it is strict where leniency
 // could hurt: a link that leaves that directory, two files of one name, a file
 // below another file, sizes that do not add up, a hybrid whose two file lists differ and a piece layer that does not
-// lead to its file's root are all refused with the file's name (archive 7.4, 9 row 28). It never looks at
-// announce URLs: they are secrets (archive 8.7), are not kept, and no error quotes the input except for the path it is about.
+// lead to its file's root are all refused with the file's name (archive 7.4, 9 row 28). Announce URLs
+// are secrets (archive 8.7): only their hosts are kept, and no error quotes the input except for the path it is about.
 package torrent
 
 import (
@@ -68,6 +68,7 @@ type Metainfo struct {
 	Name       string
 	MultiFile  bool
 	Private    bool
+	Trackers   []string // their hosts
 	PieceBytes int64
 	Pieces     int
 	Files      []File
@@ -119,6 +120,7 @@ func Parse(data []byte) (*Metainfo, error) {
 	var info *rawInfo
 	var infoBytes []byte
 	var unsorted bool
+	var trackers []string
 	var layers map[[32]byte][]byte
 	err := d.Dict(func(key []byte) error {
 		switch string(key) {
@@ -130,6 +132,8 @@ func Parse(data []byte) (*Metainfo, error) {
 				return err
 			}
 			infoBytes, unsorted = d.Slice(from, d.Offset()), d.Unsorted
+		case "announce", "announce-list":
+			return readTrackers(d, &trackers)
 		case "piece layers":
 			var err error
 			layers, err = readLayers(d)
@@ -151,6 +155,7 @@ func Parse(data []byte) (*Metainfo, error) {
 		return nil, err
 	}
 	m.Unsorted = unsorted
+	m.Trackers = trackers
 	if m.HasV1 {
 		m.InfoV1 = sha1.Sum(infoBytes)
 	}

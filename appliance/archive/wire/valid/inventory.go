@@ -1,6 +1,9 @@
 package valid
 
-import pb "signalbox/appliance/archive/archivepb"
+import (
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
 
 // Sizes of archive 5.1.
 const (
@@ -102,6 +105,10 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	}
 	c.time("newest_mtime", m.NewestMtime)
 	c.sizes("group_members", m.GroupMembers, 1, MaxResourceID)
+	c.must(len(m.Trackers) <= archive.MaxTrackers, "trackers", "must have at most "+itoa(archive.MaxTrackers)+" elements")
+	c.sizes("trackers", m.Trackers, 1, archive.MaxHostBytes)
+	known(c, "privacy", m.Privacy, pb.Privacy_name)
+	optional(c, "selection", m.Selection, (*checker).indices)
 }
 
 // StorageEntry checks one root.

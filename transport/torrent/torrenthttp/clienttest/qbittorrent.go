@@ -156,6 +156,9 @@ func (m *Mocked) info(h *held) map[string]any {
 		"tags": strings.Join(h.labels, ", "), "auto_tmm": h.managed, "added_on": h.added.Unix(), "ratio": 0, "seeding_time": 0, "uploaded": 0,
 		"ratio_limit": -2, "seeding_time_limit": -2, "tracker": torrenttest.Announce, "up_limit": -1, "dl_limit": -1, "seq_dl": false,
 		"f_l_piece_prio": false, "super_seeding": false}
+	if info["magnet_uri"] = h.magnet(); m.from("5.0") {
+		info["private"] = h.m.Private
+	}
 	if m.from("5.2") {
 		info["share_limit_action"] = "Default"
 	}

@@ -18,7 +18,8 @@ import (
 
 const host = "127.0.0.1"
 
-// Real starts qbittorrent-nox or transmission-daemon in a scratch profile. Give it no torrent with a tracker: see Untracked.
+// Real starts qbittorrent-nox or transmission-daemon in a scratch profile. Give it no torrent with a tracker that is not the
+// test's own: see Untracked.
 func Real(t testing.TB, kind string, o Options) *Program {
 	t.Helper()
 	if o.Downloads == "" {

@@ -285,7 +285,7 @@ func (m *Mocked) fields(h *held, names []string) map[string]any {
 	for i, priority := range h.priorities {
 		priorities[i] = priority
 	}
-	all["priorities"] = priorities
+	all["priorities"], all["magnetLink"], all["isPrivate"] = priorities, h.magnet(), h.m.Private
 	if m.from("4") {
 		all["group"] = ""
 	}
