@@ -43,9 +43,8 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f = &Facts{Operation: o.request.Operation, AcceptDrop: o.request.AcceptDrop, Parent: o.parent, Commit: o.commit,
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
-	f.AllowUnchecked = o.request.AllowUnchecked
-	f.KeepsShared = o.request.Origin.Policy != uuid.Nil && !o.request.Origin.Groups
-	f.AddOnly = o.request.AddOnly
+	f.AllowUnchecked, f.AddOnly, f.OfPolicy = o.request.AllowUnchecked, o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
+	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
 	}

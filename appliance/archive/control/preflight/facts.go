@@ -92,7 +92,7 @@ type Facts struct {
 	ChoseStage, ChoseMaterialize  bool
 	AcceptDrop                    bool
 	LeaveOut, Refresh, EvictAfter bool
-	AddOnly                       bool
+	AddOnly, OfPolicy             bool
 	WithTree                      bool // the job gets a TreePlan
 
 	// PreviewedSource and PreviewedTarget are the content revisions of the preview that the job was started from;

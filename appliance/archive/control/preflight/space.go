@@ -40,7 +40,8 @@ func (f *Facts) sharesBytes() bool {
 	}
 	from, to := f.outboxRoot(), f.receiveRoot()
 	apart := max(from.GetFreeBytes(), to.GetFreeBytes()) - min(from.GetFreeBytes(), to.GetFreeBytes())
-	return from.GetTotalBytes() != 0 && from.GetTotalBytes() == to.GetTotalBytes() && apart <= max(from.GetTotalBytes()/1000, 64<<20)
+	// The free space of a busy disk differs between two queries. A policy's copy would not count if linked, so the size decides.
+	return from.GetTotalBytes() != 0 && from.GetTotalBytes() == to.GetTotalBytes() && (f.OfPolicy || apart <= max(from.GetTotalBytes()/1000, 64<<20))
 }
 
 // shared reports whether the files would come over a shared directory. Every other way makes copies of them.
