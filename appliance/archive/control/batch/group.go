@@ -44,7 +44,8 @@ func (p *previewer) restOfGroup(ctx context.Context, it *Item, group []preflight
 				return nil, err
 			}
 		}
-		if i := slices.IndexFunc(p.resources, func(r *pb.ResourceSummary) bool { return r.GetResource().GetResourceId() == m.ResourceID }); i >= 0 {
+		if i := slices.IndexFunc(p.resources, func(r *pb.ResourceSummary) bool { return r.GetResource().GetResourceId() == m.ResourceID }); i >= 0 &&
+			!p.wish.Selection.Excludes(p.resources[i]) {
 			member := p.item(choice{resource: p.resources[i]}, map[string]string{})
 			p.items[m.ResourceID], more = &member, append(more, &member)
 		}
