@@ -61,6 +61,9 @@ func selection(in shape.BatchSelection, name string, checks *checks) batch.Selec
 	s := batch.Selection{All: in.All, Labels: in.Labels, Categories: in.Categories, Paths: in.Paths, Names: optional.Value(in.Names.Value)}
 	s.Exclude = in.Exclude
 	for _, t := range in.Trackers { // before the audit log or the database sees a passkey
+		if len(t) > 1024 {
+			checks.Bad(name+".trackers", "each has at most 1024 bytes")
+		}
 		s.Trackers = append(s.Trackers, archive.TrackerHost(t))
 	}
 	if in.Names.Set && len(s.Names) == 0 && !hasProblemAt(checks, name+".") {

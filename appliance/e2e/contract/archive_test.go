@@ -10,14 +10,14 @@ import (
 const (
 	batchBody    = `{"operation":"transfer","source":"{source}","target":"{target}","select":{"all":true}}`
 	policyRule   = `{"source":"{source}","select":{"all":true},"copies":2}`
-	selectFields = "all labels categories paths names"
+	selectFields = "all labels categories paths trackers exclude names"
 )
 
 var (
 	jobFields = "route max_verify_age_seconds allow_library_links accept_drop leave_out allow_unchecked" +
 		under("destination", "root dir category labels") + under("policies", "verify_level sparse partfile conflict stage_methods "+
 		"materialize_methods quiesce activation keep_free_bytes trash_retention_seconds cleanup")
-	policyFields = under("rule", "refresh keep_free_bytes hours every_seconds") + under("rule.select", selectFields) +
+	policyFields = under("rule", "refresh leave_stopped keep_free_bytes hours every_seconds") + under("rule.select", selectFields) +
 		under("rule.on.0", "daemon root") + under("rule.to.0", "daemon root") +
 		under("rule.give_up", "seeded_seconds ratio retention_seconds allow_library_links")
 )

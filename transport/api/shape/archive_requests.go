@@ -235,8 +235,8 @@ type ResourceFilter struct {
 	Labels     []string `json:"labels,omitempty" check:"max=32" limit:"eachbytes=4096"`
 	Categories []string `json:"categories,omitempty" check:"max=32" limit:"eachbytes=4096"`
 	Paths      []string `json:"paths,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"ROOT/DIR; * matches any part of a name"`
-	Trackers   []string `json:"trackers,omitempty" check:"max=32" doc:"Hosts, with their subdomains; of a URL only the host is kept"`
-	Exclude    []string `json:"exclude,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"Resources to leave out: ROOT/DIR, or any name in their path; * as in paths"`
+	Trackers   []string `json:"trackers,omitempty" check:"max=32" limit:"eachbytes=1024" doc:"Hosts, with their subdomains; of a URL only the host is kept"`
+	Exclude    []string `json:"exclude,omitempty" check:"max=100" limit:"eachbytes=4096" doc:"Resources to leave out: ROOT/DIR, or any name in their path; * as in paths"`
 }
 
 // HasTerms reports whether any list that selects has an entry.
