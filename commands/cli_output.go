@@ -197,13 +197,8 @@ func (p *printer) stamp(t *shape.Time) string {
 	return t.Std().UTC().Format(wireTime)
 }
 
-// shortID is the part of an id that people read: its first eight digits. It is enough for any command that takes an id.
-func shortID(id string) string {
-	if len(id) > 8 {
-		return id[:8]
-	}
-	return id
-}
+// shortID is the part of an id that people read. It is enough for any command that takes an id.
+func shortID(id string) string { return human.ShortID(id) }
 
 // pad fills a cell of a stream line, whose columns cannot be measured ahead.
 func pad(s string, width int) string { return fmt.Sprintf("%-*s", width, s) }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"strings"
 	"time"
 
 	"signalbox/appliance/term"
@@ -63,6 +62,3 @@ func roughAge(p term.Part) string {
 	}
 	return seconds(d.Seconds()) + " ago"
 }
-
-// timeOrderedID is short for an id of the archive or of rooms. These begin with their time: all of one minute share 8 characters.
-func timeOrderedID(id any) string { return strings.TrimSuffix(clip(13, id), "…") }

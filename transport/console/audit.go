@@ -63,11 +63,8 @@ func (v *visit) auditRow(e shape.AuditEntry) auditRow {
 
 // auditID shortens a UUID, and keeps more of an id that is a name.
 func auditID(id *string) string {
-	switch parsed, err := uuid.Parse(plain(id)); {
-	case err != nil:
+	if uuid.Validate(plain(id)) != nil {
 		return clip(32, id)
-	case parsed.Version() == 7:
-		return timeOrderedID(id)
 	}
 	return short(id)
 }

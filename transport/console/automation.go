@@ -27,10 +27,12 @@ func automationRoutes() []route {
 	}
 }
 
-var wholeIDs = regexp.MustCompile(`\b([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
+var wholeIDs = regexp.MustCompile(`\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
 
 // shortIDs cuts the UUIDs in a text to their beginnings, which the search takes too.
-func shortIDs(text string) string { return wholeIDs.ReplaceAllString(text, "$1") }
+func shortIDs(text string) string {
+	return wholeIDs.ReplaceAllStringFunc(text, func(id string) string { return short(id) })
+}
 
 // ruleRuns is the list of runs below a page.
 type ruleRuns struct {

@@ -95,7 +95,7 @@ func firstLine(x any) string {
 }
 
 // short is the beginning of an id.
-func short(id any) string { return strings.TrimSuffix(clip(8, id), "…") }
+func short(id any) string { return human.ShortID(plain(id)) }
 
 // words turns a name such as retry_task into words.
 func words(x any) string { return strings.ReplaceAll(plain(x), "_", " ") }

@@ -38,7 +38,7 @@ func (j jobRow) Status() string {
 }
 
 // Name is the title, which a job that only a daemon knew may lack.
-func (j jobRow) Name() string { return cmp.Or(j.Title, "Job "+timeOrderedID(j.ID)) }
+func (j jobRow) Name() string { return cmp.Or(j.Title, "Job "+short(j.ID)) }
 
 // Percent rounds down: 100 means done.
 func (j jobRow) Percent() int { return int(j.Progress.OverallFraction * 100) }
