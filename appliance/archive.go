@@ -116,6 +116,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"daemon commands", p.commands.Run},
 			{"daemon inventory", p.inventory.Run},
 			{"copies", p.copies.Run},
+			{"absent copies", p.copies.RunTraces},
 			{"preflights", p.preflight.Run},
 			{"archive jobs", p.jobs.Run},
 			{"archive queue", p.batches.Run},
@@ -192,6 +193,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		},
 		OnListed: p.onListed,
 		OnAbsent: p.onAbsent,
+		Absences: absences{p},
 	})
 	p.buildCopies(log)
 	p.routes = route.NewRoutes(p.db, route.Options{

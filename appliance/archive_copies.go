@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
@@ -27,6 +28,11 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		Hub:       p.hub,
 		Scrubbed:  func(r *pb.CopyReport) { scrubs.WithLabelValues(scrubResult(r)).Inc() },
 		Trouble:   func(err error) { p.metrics.Trouble("copies", err) },
+		OnAlert: func(tx *store.Tx, daemon uuid.UUID, alert copies.Alert) error {
+			concern := notify.AbsenceConcern(daemon, "", alert == copies.AlertLost)
+			tx.AfterCommit(func() { log.Error().Stringer("daemon", daemon).Str("next", concern.Next).Msg(concern.Title) })
+			return p.notify.Began(tx, concern)
+		},
 		OnRot: func(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) error {
 			concern := notify.RotConcern(d.ID, "")
 			tx.AfterCommit(func() {
@@ -36,6 +42,10 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		},
 	})
 	p.metrics.ofCopies = []prometheus.Collector{scrubs,
+		scraped("signalbox_archive_lost_copies", "Copies that are gone and were the last of their content, until they are back or dismissed.",
+			p.countAlerts(copies.AlertLost)),
+		scraped("signalbox_archive_missing_copies", "Other copies that are gone or lack files, until they are back or dismissed.",
+			p.countAlerts(copies.AlertMissing)),
 		scraped("signalbox_archive_rotten_copies", "Copies with corrupt files that are not repaired.",
 			func(ctx context.Context) (float64, error) {
 				n, err := p.copies.CountRotten(ctx)
@@ -50,6 +60,36 @@ func (p *archiveControl) onListed(tx *store.Tx, d archive.DaemonRef, asked time.
 
 func (p *archiveControl) onAbsent(tx *store.Tx, daemonNo int64, asked time.Time, ids []string) error {
 	return p.copies.OnAbsent(tx, daemonNo, asked, ids)
+}
+
+// absences passes the inventory's calls on for the same reason.
+type absences struct{ p *archiveControl }
+
+// BeforeListed implements inventory.Absences.
+func (a absences) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []*pb.ResourceSummary) error {
+	return a.p.copies.BeforeListed(tx, daemonNo, firstQuery, list)
+}
+
+// OnVanished implements inventory.Absences.
+func (a absences) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashed *pb.Unhashed, full bool) error {
+	return a.p.copies.OnVanished(tx, daemonNo, ids, unhashed, full)
+}
+
+// OnTraced implements inventory.Absences.
+func (a absences) OnTraced(tx *store.Tx, daemonNo int64, q *pb.InventoryQuery, last *pb.InventoryChunk) error {
+	return a.p.copies.OnTraced(tx, daemonNo, q, last)
+}
+
+func (p *archiveControl) countAlerts(alert copies.Alert) func(context.Context) (float64, error) {
+	return func(ctx context.Context) (n float64, err error) {
+		sums, err := p.copies.Alerts(ctx)
+		for _, sum := range sums {
+			if sum.Alert == alert {
+				n += float64(sum.Count)
+			}
+		}
+		return n, err
+	}
 }
 
 func scrubResult(r *pb.CopyReport) string {

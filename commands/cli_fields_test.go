@@ -96,6 +96,7 @@ var ownOf = map[string][]string{
 	"jobs evict":                          {"daemon", "state"}, // it looks for the transfer
 	"jobs preview evict":                  {"daemon", "state"},
 	"copies scrub":                        {"wait"},    // for the inventories that --all begins with
+	"copies dismiss":                      {"missing"}, // for --all
 	"schedules show":                      {"status"},  // it lists the unfinished runs
 	"tasks count":                         {"partial"}, // it adds up the parts
 	"roomagents keys mint":                {"kind"},

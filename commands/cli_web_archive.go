@@ -31,7 +31,7 @@ func webContent(o *options, cmd *cobra.Command, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	found, err := theContent(cmd.Context(), c, text, shape.CopiesQuery{}, "")
+	found, err := theContent(cmd.Context(), c, text, shape.CopiesQuery{}, nil)
 	return url.PathEscape(found.V.Key), err
 }
 

@@ -86,11 +86,11 @@ func (o *options) onAnyPlane(cmd *cobra.Command, arg string) (planeID, error) {
 // archiveMatches asks the archive plane what a text stands for: for nothing where the plane is turned off, or where the
 // caller may not look.
 func (c *client) archiveMatches(ctx context.Context, kind, text string) ([]shape.Named, error) {
-	matches, err := c.matches(ctx, shape.ArchiveResolveQuery{Kind: kind, Text: text})
+	answer, err := c.resolveInArchive(ctx, shape.ArchiveResolveQuery{Kind: kind, Text: text})
 	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Forbidden) {
 		return nil, nil
 	}
-	return matches, err
+	return answer.Matches, err
 }
 
 // pointToArchive adds to the refusal of an id that is no command to an agent what it is instead.

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -27,7 +28,7 @@ func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
 	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all selected content is safe or still downloading")
+	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all selected content is safe or still downloading, and its daemons and clients can be asked")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -46,7 +47,8 @@ func newCopiesCommand(opts *options) *cobra.Command {
   signalbox copies show holiday
   signalbox copies scrub holiday --watch
   signalbox copies repair holiday`
-	cmd.AddCommand(newCopiesListCommand(opts), newCopiesShowCommand(opts), newCopiesScrubCommand(opts), newCopiesMendCommand(opts))
+	cmd.AddCommand(newCopiesListCommand(opts), newCopiesShowCommand(opts), newCopiesScrubCommand(opts), newCopiesMendCommand(opts),
+		newCopiesDismissCommand(opts))
 	return cmd
 }
 
@@ -57,6 +59,7 @@ func newCopiesListCommand(opts *options) *cobra.Command {
 		daemon   string
 		verdicts []string
 		unsafe   bool
+		missing  bool
 	)
 	cmd := &cobra.Command{
 		Use:   "list [TEXT]",
@@ -67,6 +70,8 @@ known to share neither bytes nor a disk, none corrupt, and one verified recently
 A verification covers only the files that it read. A copy is "changed" when a file has another size or mtime, or was missing:
 its verification no longer counts. It is "touched" when only an inode or ctime differs: it still counts, but no eviction relies on
 it. Both are read again by a scrub.
+
+Content is "lost" when the files of its last copy are gone. It stays listed until it is back or you dismiss it.
 
 The list uses each daemon's last inventory; --refresh requests a new one. A missing inventory is requested automatically.`,
 		Example: `  signalbox copies list --unsafe
@@ -85,6 +90,7 @@ The list uses each daemon's last inventory; --refresh requests a new one. A miss
 				return err
 			}
 			query.Verdict = shape.VerdictList(strings.Join(verdicts, ","))
+			query.Missing = missing
 			if len(args) == 1 {
 				query.Text = args[0]
 			}
@@ -107,7 +113,7 @@ The list uses each daemon's last inventory; --refresh requests a new one. A miss
 			if err := opts.printContents(p, &pages.totals); err != nil || !view.check {
 				return err
 			}
-			return checkCounts(&pages.totals, verdicts, unsafe)
+			return cmp.Or(checkAsked(&pages.totals), checkCounts(&pages.totals, verdicts, unsafe))
 		},
 	}
 	view.add(cmd)
@@ -116,6 +122,7 @@ The list uses each daemon's last inventory; --refresh requests a new one. A miss
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
 	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", ")+"; corrupt is an alias of rotten")
 	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is neither safe nor still downloading")
+	cmd.Flags().BoolVar(&missing, "missing", false, "only content with a copy that is gone, lacks files or is unlisted")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
 	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -149,6 +156,27 @@ func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 		return nil, usagef("--unsafe: cannot be combined with --verdict")
 	}
 	return slices.DeleteFunc(verdictWords(), passesCheck), nil
+}
+
+// checkAsked fails --check when the verdicts rest on a report that its daemon cannot renew.
+func checkAsked(t *shape.ContentTotals) error {
+	var why []string
+	for _, d := range t.Unasked {
+		switch {
+		case !d.Online:
+			why = append(why, d.Name+" is offline")
+		case d.Problem != nil:
+			why = append(why, d.Name+" could not list its content: "+*d.Problem)
+		default:
+			why = append(why, d.Name+" has never listed its content")
+		}
+	}
+	if len(why) == 0 {
+		return nil
+	}
+	exit := exitf(ExitFailed, "not known to be safe: %s", oneLine(strings.Join(why, "; ")))
+	exit.hint = "--refresh asks again"
+	return exit
 }
 
 // checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
@@ -218,13 +246,21 @@ func (o *options) askHolders(ctx context.Context, c *client, fresh freshness) er
 
 func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) error {
 	if o.json {
-		return printPage(o, p, field{"counts", t.Counts}, field{"unhashed", t.Unhashed}, field{"max_age_seconds", t.MaxAgeSeconds}, field{"daemons", t.Daemons})
+		return printPage(o, p, field{"counts", t.Counts}, field{"unhashed", t.Unhashed}, field{"max_age_seconds", t.MaxAgeSeconds}, field{"daemons", t.Daemons},
+			field{"unasked", t.Unasked})
 	}
 	var rows [][]string
 	for _, c := range values(p.Items) {
 		rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), o.archiveLabel(c.Verdict), c.Reason, shortKey(c.Key)})
 	}
-	if err := o.out.table([]string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}, rows); err != nil {
+	header := []string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}
+	if slices.ContainsFunc(values(p.Items), func(c shape.Content) bool { return c.Qualifier != "" }) {
+		header = append(header, "WHICH")
+		for i, c := range p.Items {
+			rows[i] = append(rows[i], dash(c.V.Qualifier))
+		}
+	}
+	if err := o.out.table(header, rows); err != nil {
 		return err
 	}
 	if p.NextCursor != nil {
@@ -241,6 +277,9 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 	} else {
 		o.out.say("%s", strings.Join(sums, ", "))
 	}
+	if t.Counts["lost"] > 0 {
+		o.out.say("lost: if it was deleted on purpose, `signalbox copies dismiss KEY` or `signalbox copies dismiss --all` ends the alert")
+	}
 	if t.Counts["shared"] > 0 {
 		o.out.say("shared: %s", shape.Content{Verdict: "shared"}.Remedy())
 	}
@@ -250,18 +289,7 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 	return nil
 }
 
-func holders(c *shape.Content) string {
-	var names []string
-	for _, x := range c.Copies {
-		if x.Verifying {
-			x.Daemon += " (verifying)"
-		} else if x.Change() != "" && x.RottenFiles == 0 {
-			x.Daemon += " (" + x.Change() + ")"
-		}
-		names = append(names, x.Daemon)
-	}
-	return strings.Join(names, ", ")
-}
+func holders(c *shape.Content) string { return strings.Join(c.Holders(), ", ") }
 
 // holderText tells how old the knowledge of a daemon is.
 func (o *options) holderText(d *shape.Holder) string {
@@ -274,6 +302,8 @@ func (o *options) holderText(d *shape.Holder) string {
 	}
 	if !d.Online {
 		text += "; it is offline"
+	} else if d.Problem != nil {
+		text += "; it could not be asked: " + oneLine(*d.Problem)
 	}
 	if !d.CanScrub {
 		text += "; it cannot scrub or repair until it is upgraded"

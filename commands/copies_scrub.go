@@ -51,7 +51,7 @@ periodically from then on. --all refreshes the inventories and scrubs everything
 			if all {
 				return opts.scrubAll(ctx, c, shape.ScrubAllRequest{Daemon: id, InHours: inHours})
 			}
-			content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, "")
+			content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, func(c shape.Content) bool { return len(c.Copies) > 0 })
 			if err != nil {
 				return err
 			}
@@ -59,11 +59,17 @@ periodically from then on. --all refreshes the inventories and scrubs everything
 			if err := c.post(ctx, apiPath("copies", content.V.Key, "scrub"), shape.ScrubRequest{Daemon: id}, &order); err != nil {
 				return err
 			}
+			for _, x := range order.V.Copies {
+				opts.out.say("%s is scrubbing %s", oneLine(x.Daemon), oneLine(content.V.Name))
+			}
 			for _, x := range content.V.Copies {
-				if slices.ContainsFunc(order.V.Copies, sameCopy(&x)) {
-					opts.out.say("%s is scrubbing %s", oneLine(x.Daemon), oneLine(content.V.Name))
-				} else if daemon == "" {
+				if daemon == "" && !slices.ContainsFunc(order.V.Copies, sameCopy(&x)) {
 					opts.out.say("%s is skipped (%s)", oneLine(x.Daemon), oneLine(scrubText(&x)))
+				}
+			}
+			for _, a := range content.V.Unlisted() {
+				if daemon == "" && !slices.ContainsFunc(order.V.Copies, sameCopy(&shape.Copy{DaemonID: a.DaemonID, ResourceID: a.ResourceID})) {
+					opts.out.say("%s is skipped (%s)", oneLine(a.Daemon), a.Label())
 				}
 			}
 			switch {
@@ -139,7 +145,7 @@ func (o *options) watchScrubs(ctx context.Context, c *client, content *shape.Con
 		} else if err != nil {
 			return err
 		}
-		if waits, verdict := scrubsOutcome(before, now.V.Copies); !waits {
+		if waits, verdict := scrubsOutcome(before, &now.V); !waits {
 			if err := o.showCopies(now); err != nil {
 				return err
 			}
@@ -149,7 +155,8 @@ func (o *options) watchScrubs(ctx context.Context, c *client, content *shape.Con
 }
 
 // scrubsOutcome reports whether a scrub is still to end, and otherwise how they went.
-func scrubsOutcome(before, now []shape.Copy) (waits bool, verdict error) {
+func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, verdict error) {
+	now := content.Copies
 	endOf := func(x *shape.Copy) (t time.Time) {
 		if x.Scrub != nil && x.Scrub.EndedAt != nil {
 			t = x.Scrub.EndedAt.Std()
@@ -158,6 +165,13 @@ func scrubsOutcome(before, now []shape.Copy) (waits bool, verdict error) {
 	}
 	for _, was := range before {
 		i := slices.IndexFunc(now, sameCopy(&was))
+		if a := content.AbsenceOf(was); i < 0 && a != nil && a.State == "hashing" {
+			if !a.Online {
+				return false, exitf(ExitDegraded, "the scrub at %s is stuck (offline); it will resume automatically", a.Daemon)
+			}
+			waits = true
+			continue
+		}
 		if i < 0 {
 			verdict = exitf(ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
 			continue
@@ -200,7 +214,7 @@ is verified afterwards.` + confirmLong,
 				if err != nil {
 					return nil, err
 				}
-				content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, "rotten")
+				content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, isCorrupt)
 				if err != nil {
 					return nil, err
 				}
@@ -220,6 +234,8 @@ is verified afterwards.` + confirmLong,
 	p.addCommon(cmd, false)
 	return cmd
 }
+
+func isCorrupt(c shape.Content) bool { return c.Verdict == "rotten" }
 
 func mendQuestion(r *jobRequest, v *shape.Preview) string {
 	return fmt.Sprintf("Replace %s of %s at %s from the copy at %s? The corrupt files stay in its trash.", human.Count(v.Summary.Transfer, "file"),

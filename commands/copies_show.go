@@ -34,23 +34,31 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 			if err := opts.askHolders(cmd.Context(), c, view.fresh); err != nil {
 				return err
 			}
-			content, err := theContent(cmd.Context(), c, args[0], query, "")
+			content, err := theContent(cmd.Context(), c, args[0], query, nil)
 			if err != nil {
 				return err
 			}
-			if err := opts.showCopies(content); err != nil || !view.check || passesCheck(content.V.Verdict) {
+			if err := opts.showCopies(content); err != nil || !view.check {
 				return err
 			}
-			return exitf(ExitFailed, "not safe: %s", content.V.Reason)
+			if !passesCheck(content.V.Verdict) {
+				return exitf(ExitFailed, "not safe: %s", content.V.Reason)
+			}
+			var totals shape.ContentTotals
+			if err := c.get(cmd.Context(), "/copies", bind.Values(shape.CopiesQuery{Text: content.V.Key}), &totals); err != nil {
+				return err
+			}
+			return checkAsked(&totals)
 		},
 	}
 	view.add(cmd)
 	return cmd
 }
 
-// theContent finds the one piece of content that a name, a part of one or the beginning of a key stands for, among those that
-// the query chooses. Of several, those with the verdict go first.
-func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQuery, verdict string) (none record[shape.Content], err error) {
+// theContent finds the one piece of content that a name, a part of one, a path or the beginning of a key stands for, among those that
+// the query chooses. Of several, those that the command is meant for go first; meant may be nil.
+func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQuery, meant func(shape.Content) bool) (
+	none record[shape.Content], err error) {
 	if arg = resourceName(arg); arg == "" {
 		return none, usagef("content: name or key is empty")
 	}
@@ -62,8 +70,8 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 	if exact := keep(found, len(found), func(c shape.Content) bool { return c.Name == arg }); len(exact) > 0 {
 		found = exact
 	}
-	if meant := keep(found, len(found), func(c shape.Content) bool { return c.Verdict == verdict }); len(meant) > 0 {
-		found = meant
+	if likely := keep(found, len(found), func(c shape.Content) bool { return meant != nil && meant(c) }); len(likely) > 0 {
+		found = likely
 	}
 	switch len(found) {
 	case 0:
@@ -73,7 +81,8 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 	}
 	var candidates []string
 	for _, f := range found[:min(len(found), 10)] {
-		candidates = append(candidates, fmt.Sprintf("%s %s at %s", shortKey(f.V.Key), oneLine(f.V.Name), oneLine(holders(&f.V))))
+		candidates = append(candidates, fmt.Sprintf("%s %s at %s", shortKey(f.V.Key), oneLine(shape.Qualified(f.V.Name, f.V.Qualifier)),
+			oneLine(holders(&f.V))))
 	}
 	if more := len(found) - len(candidates); more > 0 {
 		candidates = append(candidates, fmt.Sprintf("and %d more", more))
@@ -122,6 +131,10 @@ func (o *options) showCopies(r record[shape.Content]) error {
 			}
 		}
 	}
+	var absent [][]string
+	for _, a := range c.Absent {
+		absent = append(absent, []string{a.Daemon, dash(path.Join(a.Root, a.RelativeDir)), a.Label(), o.out.when(&a.Since), o.out.when(a.PurgeAt)})
+	}
 	var pairs [][]string
 	for _, p := range c.Pairs {
 		pairs = append(pairs, []string{c.Copies[p.A].Daemon + " and " + c.Copies[p.B].Daemon, p.SharesBytes, p.SharesDisk})
@@ -130,6 +143,7 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		header []string
 		rows   [][]string
 	}{{[]string{"DAEMON", "WHERE", "COMPLETE", o.archiveLabel("READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
+		{[]string{"DAEMON", "WAS IN", "ABSENT", "SINCE", "KEPT UNTIL"}, absent},
 		{[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
 		{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
 		if len(t.rows) == 0 {
@@ -144,6 +158,14 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		if x.Change() != "" && x.RottenFiles == 0 {
 			o.out.say("%s at %s: %s", x.Change(), oneLine(x.Daemon), oneLine(x.ChangeText()))
 		}
+	}
+	for _, a := range c.Absent {
+		if a.JobID != nil {
+			o.out.say("`signalbox jobs restore %s` restores it from the trash of %s", shortID(*a.JobID), oneLine(a.Daemon))
+		}
+	}
+	if c.Dismissible() {
+		o.out.say("if what is missing was removed on purpose, `signalbox copies dismiss %s` forgets it", shortKey(c.Key))
 	}
 	if c.Verdict == "rotten" {
 		o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+

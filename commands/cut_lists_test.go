@@ -96,7 +96,7 @@ func TestNamesAreResolvedOverAllPages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := theContent(t.Context(), c, "film", shape.CopiesQuery{}, "rotten"); got.V.Name != "film" {
+	if got, err := theContent(t.Context(), c, "film", shape.CopiesQuery{}, isCorrupt); got.V.Name != "film" {
 		t.Errorf("content %q: %.100v", got.V.Name, err)
 	}
 	if got, err := c.resourceRow(t.Context(), shape.Named{ID: "nas"}, shape.Named{ID: "film", Name: "film"}); got.Name != "film" {

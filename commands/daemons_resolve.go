@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -52,10 +53,11 @@ func (c *client) onlyMatch(ctx context.Context, query shape.ArchiveResolveQuery)
 	if arg == "" {
 		return shape.Named{}, usagef("%s: name or id is empty", kind)
 	}
-	matches, err := c.matches(ctx, query)
+	answer, err := c.resolveInArchive(ctx, query)
 	if err != nil {
 		return shape.Named{}, err
 	}
+	matches := answer.Matches
 	switch len(matches) {
 	case 0:
 		return shape.Named{}, &apiError{fault: fault.New(fault.NotFound, "no %s %q", kind, arg), wireCode: string(fault.NotFound), hint: whereListed[kind]}
@@ -64,16 +66,15 @@ func (c *client) onlyMatch(ctx context.Context, query shape.ArchiveResolveQuery)
 	}
 	candidates := make([]string, 0, len(matches))
 	for _, m := range matches {
-		candidates = append(candidates, strings.TrimSpace(m.ID+" "+oneLine(m.Name)))
+		candidates = append(candidates, strings.TrimSpace(m.ID+" "+oneLine(cmp.Or(answer.Places[m.ID], m.Name))))
 	}
 	return shape.Named{}, ambiguous(kind, arg, candidates)
 }
 
-// matches asks what a text stands for in the archive plane.
-func (c *client) matches(ctx context.Context, query shape.ArchiveResolveQuery) ([]shape.Named, error) {
-	var answer shape.Matches
-	err := c.get(ctx, "/archive/resolve", bind.Values(query), &answer)
-	return answer.Matches, err
+// resolveInArchive asks what a text stands for in the archive plane.
+func (c *client) resolveInArchive(ctx context.Context, query shape.ArchiveResolveQuery) (answer shape.Matches, err error) {
+	err = c.get(ctx, "/archive/resolve", bind.Values(query), &answer)
+	return answer, err
 }
 
 // archiveClient makes the client and resolves one argument.
@@ -111,7 +112,7 @@ func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, a
 		api := &apiError{fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), wireCode: string(fault.NotFound)}
 		api.hint = "`signalbox inventory resources " + oneLine(daemon.Name) + "` lists what it has; " + hintReading
 		if strings.Contains(arg, "/") {
-			api.hint = "name a resource as the inventory lists it, without a path; a job takes a part of one with --files 'NAME/DIR/**'"
+			api.hint = "name a resource as the inventory lists it, without a path inside it, or as ROOT/DIR/NAME; a job takes a part of one with --files 'NAME/DIR/**'"
 		}
 		err = api
 	}

@@ -281,7 +281,7 @@ func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 		if d.RetryAt != nil && d.Verdict == "unmet" {
 			why += "; next try " + o.out.relative(d.RetryAt)
 		}
-		rows = append(rows, []string{truncate.FitRunes(d.Name, 50), sizeText(d.Bytes), dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
+		rows = append(rows, []string{shape.Qualified(truncate.FitRunes(d.Name, 50), d.Qualifier), sizeText(d.Bytes), dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
 	}
 	if len(rows) > 0 {
 		o.out.text("")

@@ -41,7 +41,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
-	CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning}
+	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
@@ -64,6 +64,9 @@ const CapReadState = "content.read_state"
 
 // CapUnhashed gates what a list of resources says of those that it leaves out.
 const CapUnhashed = "inventory.unhashed"
+
+// CapTrace gates footprints and traces, with which a daemon checks on disk whether a resource is gone.
+const CapTrace = "inventory.trace"
 
 // CapBackendProblem gates what a heartbeat says of the torrent client.
 const CapBackendProblem = "backend.problem"

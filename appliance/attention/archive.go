@@ -2,6 +2,7 @@ package attention
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
@@ -55,6 +57,9 @@ func (s *Service) ofArchive(ctx context.Context, q Query, l *List) error {
 		}
 	}
 	if err := a.rot(ctx, named, add); err != nil {
+		return err
+	}
+	if err := a.absences(ctx, add); err != nil {
 		return err
 	}
 	if err := a.machines(ctx, add); err != nil {
@@ -159,6 +164,23 @@ func (a *Archive) rot(ctx context.Context, named bool, add func(Concern)) error 
 			}
 			add(c)
 		}
+	}
+	return err
+}
+
+// absences finds lost content and missing files. They are summed up by daemon, because one accident can take thousands.
+func (a *Archive) absences(ctx context.Context, add func(Concern)) error {
+	sums, err := a.Copies.Alerts(ctx)
+	for _, s := range sums {
+		label := inventory.NameOf(s.First)
+		if s.Count > 1 {
+			label += fmt.Sprintf(" and %d more", s.Count-1)
+		}
+		label += " at " + s.Daemon
+		concern := notify.AbsenceConcern(s.DaemonID, label, s.Alert == copies.AlertLost)
+		c := told(concern, AtRisk, s.Since, label)
+		c.Key, c.Count = concern.Group+s.DaemonID.String(), s.Count
+		add(c)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package notify
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -16,6 +17,7 @@ type Concern struct {
 	Title   string
 	Next    string // what to do
 	Label   string // its name in the archive: for those who may read that, and never in a message
+	Group   string // keeps its messages apart from those of other concerns with the same ID; may be empty
 }
 
 // JobConcern is a job that has failed, or is held for a person.
@@ -85,12 +87,22 @@ func RotConcern(daemon uuid.UUID, label string) Concern {
 		Title: "an archived copy has corrupt files", Next: "signalbox copies --verdict rotten"}
 }
 
+// AbsenceConcern is content whose last copy is gone from a daemon, or else a copy there that is gone or lacks files.
+func AbsenceConcern(daemon uuid.UUID, label string, lost bool) Concern {
+	c := Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: daemon, Label: label, Group: "missing-",
+		Title: "a copy in the archive has missing or resized files", Next: "signalbox copies --missing"}
+	if lost {
+		c.Group, c.Title, c.Next = "lost-", "content is lost: its last copy is gone", "signalbox copies --verdict lost"
+	}
+	return c
+}
+
 // TroubleConcern is what a Probe has found, for the status.
 func TroubleConcern(name, text string) Concern {
 	return Concern{Trigger: SystemTrouble, Name: name, Title: troubleTitles[name], Next: text}
 }
 
-func short(id uuid.UUID) string { return id.String()[:8] }
+func short(id uuid.UUID) string { return human.ShortID(id.String()) }
 
 // Began collects a concern of the archive for every project that has a rule about it, in the transaction that stores its
 // cause.
@@ -99,7 +111,7 @@ func (s *Service) Began(tx *store.Tx, c Concern) error {
 	if err != nil {
 		return err
 	}
-	return s.collectForProjects(tx, rules, Occurrence{Trigger: c.Trigger, Name: c.Name, GroupKey: c.ID.String(), Title: c.Title,
+	return s.collectForProjects(tx, rules, Occurrence{Trigger: c.Trigger, Name: c.Name, GroupKey: c.Group + c.ID.String(), Title: c.Title,
 		Detail: "`" + c.Next + "` shows details.", At: tx.Now(), Links: map[string]string{c.Of + "_id": c.ID.String()}})
 }
 

@@ -28,6 +28,9 @@ func copyRoutes() []route {
 			op: withBody[shape.ScrubRequest, shape.ScrubOrder]((*API).scrubContent), status: 202,
 			about: "Scrub the copies of one piece of content. Returns them as they were before. 409 if the daemon cannot scrub, 503 if " +
 				"it is offline."},
+		route{at: "POST /copies/{key}/dismiss", id: "dismissContent", op: noInput[none]((*API).dismissContent),
+			about: "Forget the copies of one piece of content that are gone, lack files or are unlisted, and end their alerts. No file " +
+				"is changed. 409 if there is no such copy."},
 		route{at: "POST /copies/{key}/mend", id: "previewRepair",
 			op: withBody[shape.RepairRequest, shape.MendPreview]((*API).previewMend), status: 202,
 			about: "Preview the repair of a corrupt copy. Nothing changes until the preview is started as a job. 409 if nothing is " +
@@ -36,24 +39,32 @@ func copyRoutes() []route {
 }
 
 func (a *API) listCopies(c *call, q shape.CopiesQuery) (out shape.ContentPage, err error) {
-	f := copies.Filter{Text: q.Text, Daemon: q.Daemon.ID(), Verdicts: q.Verdict.Split(), MaxAge: time.Duration(q.MaxAgeSeconds) * time.Second}
+	f := copies.Filter{Text: q.Text, Daemon: q.Daemon.ID(), Verdicts: q.Verdict.Split(), Missing: q.Missing,
+		MaxAge: time.Duration(q.MaxAgeSeconds) * time.Second}
 	page, err := a.Archive.Copies.List(c.Context(), f, q.Cursor, a.pageLimit(q.Limit))
 	if err != nil {
 		return out, err
 	}
 	out = shape.ContentPage{Page: shape.Page[shape.Content]{Items: []shape.Content{}, NextCursor: optional.Of(page.Next)},
-		ContentTotals: shape.ContentTotals{Counts: map[string]int{}, Unhashed: page.Unhashed, MaxAgeSeconds: int64(page.MaxAge / time.Second), Daemons: []shape.Holder{}}}
+		ContentTotals: shape.ContentTotals{Counts: map[string]int{}, Unhashed: page.Unhashed, MaxAgeSeconds: int64(page.MaxAge / time.Second),
+			Daemons: each(page.Machines, showHolder), Unasked: each(page.Unasked, showHolder)}}
 	for _, content := range page.Items {
 		out.Items = append(out.Items, showContent(content))
 	}
 	for _, v := range copies.Verdicts() {
 		out.Counts[string(v)] = page.Counts[v]
 	}
-	for _, m := range page.Machines {
-		out.Daemons = append(out.Daemons, shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt),
-			MissesWrites: !m.ChecksFiles, Unhashed: m.Unhashed.Count()})
-	}
 	return out, nil
+}
+
+func showHolder(machine **copies.Machine) shape.Holder {
+	m := *machine
+	return shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt),
+		MissesWrites: !m.ChecksFiles, Unhashed: m.Unhashed.Count(), Problem: optional.Of(m.Problem)}
+}
+
+func (a *API) dismissContent(c *call) (none, error) {
+	return none{}, a.Archive.Copies.Dismiss(a.audited(c, "content.dismiss", "content", nil), c.PathValue("key"))
 }
 
 func (a *API) getContent(c *call, q shape.ContentQuery) (out shape.Content, err error) {
@@ -140,9 +151,18 @@ func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
 
 func showContent(c *copies.Content) shape.Content {
 	return shape.Content{Key: c.Key, Name: c.Name, Identity: showIdentity(c.Identity), Bytes: c.Bytes, Files: c.Files, Verdict: string(c.Verdict),
+		Absent: each(c.Absent, showAbsentCopy), Qualifier: c.Qualifier,
 		Partial: c.Partial, Reason: c.Reason, Independent: c.Independent(), Copies: showCopies(c.Copies), Pairs: each(c.Pairs, func(p *copies.Pair) shape.CopyPair {
 			return shape.CopyPair{A: p.A, B: p.B, SharesBytes: string(p.Bytes), SharesDisk: string(p.Disk)}
 		})}
+}
+
+func showAbsentCopy(absent **copies.AbsentCopy) shape.AbsentCopy {
+	x := *absent
+	return shape.AbsentCopy{DaemonID: x.Machine.ID.String(), Daemon: x.Machine.Name, Online: x.Machine.Online, ResourceID: x.ResourceID,
+		Root:        x.Summary.GetContentRootId(),
+		RelativeDir: x.Summary.GetRelativeDir(), State: string(x.State), Alert: optional.Of(string(x.Alert)), Since: shape.Time(x.Since),
+		JobID: idOrNull(x.Job), PurgeAt: instant(x.PurgeAt)}
 }
 
 func showCopies(list []*copies.Copy) []shape.Copy {

@@ -128,6 +128,9 @@ func (a *API) queryInventory(c *call, body deferred[shape.InventoryRequest]) (ou
 	switch {
 	case err == nil:
 		out.State, out.Revision, out.Entries = string(inventory.Complete), result.Revision, result.Entries
+		if query.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES && a.Archive.Copies != nil {
+			a.Archive.Copies.Confirm(ctx, c.id("id"))
+		}
 	case errors.As(err, &refused):
 		out.State, out.Error = string(inventory.Failed), showArchiveError(refused.Detail)
 	case ctx.Err() != nil && c.Context().Err() == nil: // still open: its answer will be stored all the same

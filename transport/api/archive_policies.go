@@ -238,7 +238,7 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 
 func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict), Why: d.Why,
-		RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped}
+		Qualifier: d.Qualifier, RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),
 			Reason: s.Request.Origin.Reason}

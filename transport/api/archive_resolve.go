@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/transport/api/shape"
@@ -51,9 +52,7 @@ func (a *API) resolveArchive(c *call, query deferred[shape.ArchiveResolveQuery])
 		if err != nil {
 			return out, err
 		}
-		if err := matchResources(ctx, &a.Archive, d.No, m); err != nil {
-			return out, err
-		}
+		return matchResources(ctx, &a.Archive, d.No, m)
 	}
 	return shape.Matches{Matches: m.matches()}, nil
 }
@@ -84,14 +83,14 @@ func matchDaemonCommands(ctx context.Context, s *Archive, m *matcher) error {
 	return err
 }
 
-// matchResources looks at what is known of a daemon's resources: by id, name, part of the name, or beginning of a digest.
-func matchResources(ctx context.Context, s *Archive, daemonNo int64, m *matcher) error {
-	token := ""
+// matchResources looks at what is known of a daemon's resources: by id, name, path, part of the name, or beginning of a digest.
+func matchResources(ctx context.Context, s *Archive, daemonNo int64, m *matcher) (shape.Matches, error) {
+	token, places := "", map[string]string{}
 	text := strings.ToLower(m.text)
 	for {
 		page, err := s.Inventory.Resources(ctx, inventory.Filter{DaemonNo: daemonNo}, token, inventory.MaxPage)
 		if err != nil {
-			return err
+			return shape.Matches{}, err
 		}
 		for i := range page.Resources {
 			r := &page.Resources[i]
@@ -99,15 +98,25 @@ func matchResources(ctx context.Context, s *Archive, daemonNo int64, m *matcher)
 			id, name, identity := ref.GetResourceId(), inventory.NameOf(r.Summary), ref.GetIdentity()
 			hit := shape.Named{ID: id, Name: name}
 			switch {
-			case id == m.text || name == m.text || text == identity.GetInfohashV1() || text == identity.GetInfohashV2():
+			case id == m.text || name == m.text || inventory.HasPath(r.Summary, m.text) ||
+				text == identity.GetInfohashV1() || text == identity.GetInfohashV2():
 				m.exact = append(m.exact, hit)
 			case len(m.begins) < maxMatches && (strings.Contains(strings.ToLower(name), text) || strings.HasPrefix(id, m.text) ||
 				m.hex != "" && (strings.HasPrefix(identity.GetInfohashV1(), m.hex) || strings.HasPrefix(identity.GetInfohashV2(), m.hex))):
 				m.begins = append(m.begins, hit)
+			default:
+				continue
+			}
+			if places[id] = batch.PathOf(r.Summary); r.Summary.GetCategory() != "" {
+				places[id] += ", category " + r.Summary.GetCategory()
 			}
 		}
 		if token = page.Next; token == "" || len(m.exact) >= maxMatches {
-			return nil
+			out := shape.Matches{Matches: m.matches(), Places: map[string]string{}}
+			for _, hit := range out.Matches {
+				out.Places[hit.ID] = places[hit.ID]
+			}
+			return out, nil
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,12 +19,13 @@ func copyRoutes() []route {
 		show("/copies/{key}", contentPage),
 		act("/copies/{key}/scrub", scrubContent),
 		act("/copies/{key}/mend", mendContent),
+		archiveDialog("/copies/dismiss", dismissContentForm),
 		archiveDialog("/copies/{key}/give-up", giveUpForm),
 	}
 }
 
 // copyVerdicts are in the order of their danger.
-var copyVerdicts = []string{"rotten", "incomplete", "single", "shared", "unread", "unproven", "downloading", "safe"}
+var copyVerdicts = []string{"lost", "rotten", "unlisted", "incomplete", "single", "shared", "unread", "unproven", "downloading", "safe"}
 
 type contentList struct {
 	Filters filters
@@ -40,17 +43,18 @@ func (v *visit) contentListPage(rows int64) (*page, *contentList, error) {
 	daemon := oneOf("daemon", "Daemon")
 	daemon.Options = append(daemon.Options, daemons...)
 	l := &contentList{Operates: v.operates(), Filters: v.filters(field{Name: "text", Label: "Name", Kind: "search"}, daemon,
-		field{Name: "verdict", Kind: "hidden"}, field{Name: "unsafe", Kind: "hidden"})}
+		field{Name: "verdict", Kind: "hidden"}, field{Name: "unsafe", Kind: "hidden"}, field{Name: "missing", Kind: "hidden"})}
 	verdicts := v.value("verdict")
 	if verdicts == "" && v.value("unsafe") == "true" {
 		verdicts = strings.Join(copyVerdicts[:slices.Index(copyVerdicts, "downloading")], ",")
 	}
 	var found shape.ContentPage
 	q := shape.CopiesQuery{Text: v.value("text"), Daemon: v.chosenDaemon(), Verdict: shape.VerdictList(verdicts),
-		Cursor: v.value("cursor"), Limit: rows}
+		Missing: v.value("missing") == "true", Cursor: v.value("cursor"), Limit: rows}
 	err = v.get(apiQuery("/copies", q), &found)
 	l.Rows, l.ContentTotals = pageUpTo(v, found.Items, found.NextCursor), found.ContentTotals
-	p := &page{Data: l, Live: true, CLI: cli(withFlags("copies list", "daemon", v.value("daemon"), "verdict", v.value("verdict"), "unsafe?", v.value("unsafe"))...)}
+	p := &page{Data: l, Live: true, CLI: cli(withFlags("copies list", "daemon", v.value("daemon"), "verdict", v.value("verdict"), "unsafe?", v.value("unsafe"),
+		"missing?", v.value("missing"))...)}
 	if len(daemons) > 0 {
 		p.Actions = v.ifOperates(action{Label: "Refresh inventory", Icon: "rotate-cw", URL: v.url("inventory"), Post: true})
 	}
@@ -74,6 +78,12 @@ func copiesPage(v *visit) (*page, error) {
 	p.Lead = number(l.Counts["safe"]) + " of " + count(all-l.Counts["downloading"], "piece") + " of content safe."
 	if n := l.Counts["downloading"]; n > 0 {
 		p.Lead += " " + count(n, "more is", "more are") + " still downloading."
+	}
+	if n := l.Counts["lost"]; n > 0 {
+		p.Lead += " " + count(n, "is", "are") + " lost."
+	}
+	if slices.ContainsFunc(l.Rows.Items, shape.Content.Dismissible) {
+		p.Actions = append(p.Actions, v.ifOperates(action{Label: "Dismiss missing…", URL: v.url("copies", "dismiss")})...)
 	}
 	if n := l.Counts["rotten"]; n > 0 {
 		p.Lead += " " + count(n, "has", "have") + " corrupt files."
@@ -114,7 +124,12 @@ func contentPage(v *visit) (*page, error) {
 	if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Online && x.CanScrub }) {
 		actions = append(actions, action{Label: "Scrub now", Icon: "shield-check", URL: here + "/scrub", Post: true})
 	}
-	actions = append(actions, action{Label: "Copy to another machine…", Icon: "copy", URL: query(v.url("jobs", "new"), "content", c.Key)})
+	if len(c.Copies) > 0 {
+		actions = append(actions, action{Label: "Copy to another machine…", Icon: "copy", URL: query(v.url("jobs", "new"), "content", c.Key)})
+	}
+	if c.Dismissible() {
+		actions = append(actions, action{Label: "Dismiss…", URL: query(v.url("copies", "dismiss"), "content", c.Key)})
+	}
 	if len(daemons) > 1 {
 		actions = append(actions, action{Label: "Evict one copy…", Icon: "trash-2", URL: here + "/give-up"})
 	}
@@ -176,6 +191,42 @@ func scrubAllForm(v *visit) (*form, error) {
 			}
 		}
 		return done(f.Cancel, strings.Join(said, " ")), err
+	}
+	return f, err
+}
+
+// dismissContentForm forgets the missing copies of one piece of content, or of all.
+func dismissContentForm(v *visit) (*form, error) {
+	f := &form{Title: "Dismiss missing copies?", Verb: "Dismiss", Cancel: v.url("copies")}
+	var keys, names []string
+	err := eachPage(v, "/copies", shape.CopiesQuery{Missing: true, Text: v.value("content")}, func(found []shape.Content) bool {
+		for _, c := range found {
+			keys, names = append(keys, c.Key), append(names, shape.Qualified(clip(60, c.Name), clip(60, c.Qualifier)))
+		}
+		return false
+	})
+	if len(keys) == 0 {
+		f.Verb, f.Text = "", []string{"No copy is missing."}
+		return f, err
+	}
+	const shown = 10
+	if len(names) > shown {
+		names = append(names[:shown], "and "+number(len(names)-shown)+" more")
+	}
+	f.Text = []string{strings.Join(names, ", ") + ".", "Copies that are gone, lack files or are unlisted are forgotten, and their alerts end. No file is changed."}
+	// What goes missing while the form is open must not be dismissed unseen.
+	seen := fmt.Sprintf("%.8x", sha256.Sum256([]byte(strings.Join(keys, " "))))
+	f.Fields = []field{{Name: "content", Kind: "hidden", Value: v.value("content")}, {Name: "seen", Kind: "hidden", Value: seen}}
+	f.Do = func() (*page, error) {
+		if v.value("seen") != seen {
+			return nil, fault.New(fault.Conflict, "what is missing has changed meanwhile; open this form again")
+		}
+		for _, key := range keys {
+			if err := v.call(http.MethodPost, path("copies", key, "dismiss"), nil, nil); err != nil {
+				return nil, err
+			}
+		}
+		return done(f.Cancel, "Dismissed "+count(len(keys), "piece")+" of content."), nil
 	}
 	return f, err
 }

@@ -49,6 +49,8 @@ func TestEveryPageForEveryRole(t *testing.T) {
 				t.Error(fault)
 			}
 			missed := slices.DeleteFunc(browser.Unvisited(all), isHeldPage) // only a restored server leads there: see TestHeldWorkIsRunAndSkipped
+			// The shop has lost nothing: see TestLostContentIsRestoredOrDismissed.
+			missed = slices.DeleteFunc(missed, func(page string) bool { return page == "/copies/dismiss" })
 			if everyRole && c.data != "empty" && len(missed) > 0 {
 				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
 			}

@@ -106,7 +106,7 @@ func (v *visit) contentChoices() (choices []option, more bool, err error) {
 	for _, c := range found.Items {
 		for _, x := range c.Copies {
 			if x.Complete && x.RottenFiles == 0 {
-				choices = append(choices, option{Value: whatOf(x.DaemonID, x.ResourceID), Label: clip(50, c.Name) + " on " + x.Daemon})
+				choices = append(choices, option{Value: whatOf(x.DaemonID, x.ResourceID), Label: shape.Qualified(clip(50, c.Name), clip(50, c.Qualifier)) + " on " + x.Daemon})
 			}
 		}
 	}

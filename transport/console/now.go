@@ -202,6 +202,10 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case !v.may(http.MethodGet, "/jobs"): // knows of the archive only through the status
 	case strings.HasPrefix(l.Key, "rot-"):
 		l.leadTo("View copies", query(v.url("copies"), "verdict", "rotten", "daemon", l.ID))
+	case strings.HasPrefix(l.Key, "lost-"):
+		l.leadTo("View content", query(v.url("copies"), "verdict", "lost", "daemon", l.ID))
+	case strings.HasPrefix(l.Key, "missing-"):
+		l.leadTo("View copies", query(v.url("copies"), "missing", "true", "daemon", l.ID))
 	case of == "batch":
 		l.leadTo("See why", query(v.url("batches", l.ID), "state", "failed"))
 	case of == "policy":

@@ -985,7 +985,9 @@ type ResourceSummary struct {
 	// that is not known or takes more than 500 ranges.
 	Selection *IndexSet `protobuf:"bytes,52,opt,name=selection,proto3" json:"selection,omitempty"`
 	// Its torrent client has yet to download some of the selected bytes, whether it runs or is stopped.
-	Unfinished    bool `protobuf:"varint,53,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	Unfinished bool `protobuf:"varint,53,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	// Where to look for its files should it leave the list. Sent only to a control that accepts inventory.trace.
+	Footprint     *Footprint `protobuf:"bytes,70,opt,name=footprint,proto3" json:"footprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1216,6 +1218,150 @@ func (x *ResourceSummary) GetUnfinished() bool {
 	return false
 }
 
+func (x *ResourceSummary) GetFootprint() *Footprint {
+	if x != nil {
+		return x.Footprint
+	}
+	return nil
+}
+
+// Footprint lets a client find the files of a resource on disk without its backend.
+type Footprint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The content root; required.
+	RootId string `protobuf:"bytes,1,opt,name=root_id,json=rootId,proto3" json:"root_id,omitempty"`
+	// A file or directory below the root that belongs to the resource, spelled as in FileEntry.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Bytes of the resource's files at that path.
+	Bytes uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// At most 8 values that identify files under any name. Only from a backend that lists all files of its roots.
+	Marks         []uint64 `protobuf:"varint,4,rep,packed,name=marks,proto3" json:"marks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Footprint) Reset() {
+	*x = Footprint{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Footprint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Footprint) ProtoMessage() {}
+
+func (x *Footprint) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Footprint.ProtoReflect.Descriptor instead.
+func (*Footprint) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Footprint) GetRootId() string {
+	if x != nil {
+		return x.RootId
+	}
+	return ""
+}
+
+func (x *Footprint) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Footprint) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Footprint) GetMarks() []uint64 {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+// Trace is what the disk shows of a footprint.
+type Trace struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes of the regular files at its path; counting may stop at the footprint's bytes.
+	Bytes uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Nothing is at the path, and at least half of the marked files are elsewhere in the content roots.
+	Moved bool `protobuf:"varint,2,opt,name=moved,proto3" json:"moved,omitempty"`
+	// The disk could not be examined.
+	Unknown       bool `protobuf:"varint,3,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trace) Reset() {
+	*x = Trace{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trace) ProtoMessage() {}
+
+func (x *Trace) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trace.ProtoReflect.Descriptor instead.
+func (*Trace) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Trace) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Trace) GetMoved() bool {
+	if x != nil {
+		return x.Moved
+	}
+	return false
+}
+
+func (x *Trace) GetUnknown() bool {
+	if x != nil {
+		return x.Unknown
+	}
+	return false
+}
+
 // SeedingFacts are what a torrent client has counted of a torrent.
 type SeedingFacts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1231,7 +1377,7 @@ type SeedingFacts struct {
 
 func (x *SeedingFacts) Reset() {
 	*x = SeedingFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1389,7 @@ func (x *SeedingFacts) String() string {
 func (*SeedingFacts) ProtoMessage() {}
 
 func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1402,7 @@ func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedingFacts.ProtoReflect.Descriptor instead.
 func (*SeedingFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SeedingFacts) GetRatio() float64 {
@@ -1320,7 +1466,7 @@ type BackendTraits struct {
 
 func (x *BackendTraits) Reset() {
 	*x = BackendTraits{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1478,7 @@ func (x *BackendTraits) String() string {
 func (*BackendTraits) ProtoMessage() {}
 
 func (x *BackendTraits) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1491,7 @@ func (x *BackendTraits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTraits.ProtoReflect.Descriptor instead.
 func (*BackendTraits) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BackendTraits) GetKind() string {
@@ -1484,7 +1630,7 @@ type StorageEntry struct {
 
 func (x *StorageEntry) Reset() {
 	*x = StorageEntry{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1642,7 @@ func (x *StorageEntry) String() string {
 func (*StorageEntry) ProtoMessage() {}
 
 func (x *StorageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1655,7 @@ func (x *StorageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageEntry.ProtoReflect.Descriptor instead.
 func (*StorageEntry) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StorageEntry) GetRootId() string {
@@ -1614,7 +1760,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1772,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1785,7 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Publishing) GetFileMode() uint32 {
@@ -1719,13 +1865,15 @@ type InventoryQuery struct {
 	ExpectedRevision uint64 `protobuf:"varint,8,opt,name=expected_revision,json=expectedRevision,proto3" json:"expected_revision,omitempty"`
 	// For CONTENT_TREE only: revision the content must have, empty for any.
 	ExpectedContentRevision string `protobuf:"bytes,9,opt,name=expected_content_revision,json=expectedContentRevision,proto3" json:"expected_content_revision,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// None, or one for each of resource_ids: what to look for on disk. Only for a client that announces inventory.trace.
+	Footprints    []*Footprint `protobuf:"bytes,50,rep,name=footprints,proto3" json:"footprints,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +1885,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +1898,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -1816,6 +1964,13 @@ func (x *InventoryQuery) GetExpectedContentRevision() string {
 	return ""
 }
 
+func (x *InventoryQuery) GetFootprints() []*Footprint {
+	if x != nil {
+		return x.Footprints
+	}
+	return nil
+}
+
 // ResourceFilter selects resources. An empty field selects all.
 type ResourceFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1835,7 +1990,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +2002,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +2015,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -1922,6 +2077,8 @@ type InventoryChunk struct {
 	// What fits a RESOURCES query and is left out of its answer; on the last chunk of the last page only, and absent for nothing.
 	// Sent only to a control that accepts inventory.unhashed.
 	Unhashed *Unhashed `protobuf:"bytes,10,opt,name=unhashed,proto3" json:"unhashed,omitempty"`
+	// One for each footprint of the query; on the last chunk of the last page only.
+	Traces []*Trace `protobuf:"bytes,50,rep,name=traces,proto3" json:"traces,omitempty"`
 	// The entries; the kind fits the scope of the query.
 	//
 	// Types that are valid to be assigned to Content:
@@ -1938,7 +2095,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2107,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2120,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -2032,6 +2189,13 @@ func (x *InventoryChunk) GetError() *ErrorDetail {
 func (x *InventoryChunk) GetUnhashed() *Unhashed {
 	if x != nil {
 		return x.Unhashed
+	}
+	return nil
+}
+
+func (x *InventoryChunk) GetTraces() []*Trace {
+	if x != nil {
+		return x.Traces
 	}
 	return nil
 }
@@ -2140,7 +2304,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2316,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2329,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -2201,7 +2365,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2377,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2390,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -2275,7 +2439,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2451,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2464,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -2325,7 +2489,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2501,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2514,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -2385,7 +2549,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2561,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2574,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -2431,7 +2595,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2607,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2620,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -2477,7 +2641,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2489,7 +2653,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2502,7 +2666,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -2603,7 +2767,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xdf\t\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\x9c\n" +
+	"\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -2638,7 +2803,17 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tselection\x184 \x01(\v2\x1c.archive_control.v1.IndexSetR\tselection\x12\x1e\n" +
 	"\n" +
 	"unfinished\x185 \x01(\bR\n" +
-	"unfinishedJ\x06\b\x84\a\x10\xe8\a\"m\n" +
+	"unfinished\x12;\n" +
+	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprintJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\tFootprint\x12\x17\n" +
+	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x14\n" +
+	"\x05marks\x18\x04 \x03(\x04R\x05marksJ\x06\b\x84\a\x10\xe8\a\"U\n" +
+	"\x05Trace\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x14\n" +
+	"\x05moved\x18\x02 \x01(\bR\x05moved\x12\x18\n" +
+	"\aunknown\x18\x03 \x01(\bR\aunknownJ\x06\b\x84\a\x10\xe8\a\"m\n" +
 	"\fSeedingFacts\x12\x14\n" +
 	"\x05ratio\x18\x01 \x01(\x01R\x05ratio\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12%\n" +
@@ -2691,7 +2866,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xb1\x03\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xf0\x03\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -2702,7 +2877,10 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\a \x01(\tR\tpageToken\x12+\n" +
 	"\x11expected_revision\x18\b \x01(\x04R\x10expectedRevision\x12:\n" +
-	"\x19expected_content_revision\x18\t \x01(\tR\x17expectedContentRevisionJ\x06\b\x84\a\x10\xe8\a\"\xf2\x01\n" +
+	"\x19expected_content_revision\x18\t \x01(\tR\x17expectedContentRevision\x12=\n" +
+	"\n" +
+	"footprints\x182 \x03(\v2\x1d.archive_control.v1.FootprintR\n" +
+	"footprintsJ\x06\b\x84\a\x10\xe8\a\"\xf2\x01\n" +
 	"\x0eResourceFilter\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1e\n" +
 	"\n" +
@@ -2710,7 +2888,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"categories\x128\n" +
 	"\x06states\x18\x03 \x03(\x0e2 .archive_control.v1.BackendStateR\x06states\x12(\n" +
 	"\x10content_root_ids\x18\x04 \x03(\tR\x0econtentRootIds\x12@\n" +
-	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xdb\x05\n" +
+	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\x8e\x06\n" +
 	"\x0eInventoryChunk\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x12\x1d\n" +
 	"\n" +
@@ -2726,7 +2904,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\b \x01(\tR\rnextPageToken\x125\n" +
 	"\x05error\x18\t \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x128\n" +
 	"\bunhashed\x18\n" +
-	" \x01(\v2\x1c.archive_control.v1.UnhashedR\bunhashed\x12@\n" +
+	" \x01(\v2\x1c.archive_control.v1.UnhashedR\bunhashed\x121\n" +
+	"\x06traces\x182 \x03(\v2\x19.archive_control.v1.TraceR\x06traces\x12@\n" +
 	"\tresources\x18\x10 \x01(\v2 .archive_control.v1.ResourceListH\x00R\tresources\x12H\n" +
 	"\fcontent_tree\x18\x11 \x01(\v2#.archive_control.v1.ContentTreePartH\x00R\vcontentTree\x127\n" +
 	"\x04jobs\x18\x12 \x01(\v2!.archive_control.v1.JobCursorListH\x00R\x04jobs\x12?\n" +
@@ -2778,7 +2957,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(Privacy)(0),                  // 0: archive_control.v1.Privacy
 	(ReadState)(0),                // 1: archive_control.v1.ReadState
@@ -2789,93 +2968,98 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*PartfileFacts)(nil),         // 6: archive_control.v1.PartfileFacts
 	(*ContentTotals)(nil),         // 7: archive_control.v1.ContentTotals
 	(*ResourceSummary)(nil),       // 8: archive_control.v1.ResourceSummary
-	(*SeedingFacts)(nil),          // 9: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 10: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 11: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 12: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 13: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 14: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 15: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 16: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 17: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 18: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 19: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 20: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 21: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 22: archive_control.v1.StorageList
-	(FileKind)(0),                 // 23: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 25: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 26: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 27: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 28: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 29: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 30: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 31: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 32: archive_control.v1.Reread
-	(RootKind)(0),                 // 33: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 34: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 35: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 36: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 37: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 38: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 39: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 40: archive_control.v1.RouteSnapshot
+	(*Footprint)(nil),             // 9: archive_control.v1.Footprint
+	(*Trace)(nil),                 // 10: archive_control.v1.Trace
+	(*SeedingFacts)(nil),          // 11: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 12: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 13: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 14: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 15: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 16: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 17: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 18: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 19: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 20: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 21: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 22: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 23: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 24: archive_control.v1.StorageList
+	(FileKind)(0),                 // 25: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 27: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 28: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 29: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 30: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 31: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 32: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 33: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 34: archive_control.v1.Reread
+	(RootKind)(0),                 // 35: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 36: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 37: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 38: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 39: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 40: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 41: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 42: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	23, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	24, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	25, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	26, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	27, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	25, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	26, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	27, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	28, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	29, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
 	5,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	2,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
 	6,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
 	7,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	28, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	30, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
 	4,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
-	29, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	30, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	27, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	28, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	24, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	31, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	9,  // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	31, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	32, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	29, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	30, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	26, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	33, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	11, // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
 	1,  // 18: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	24, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	26, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
 	0,  // 20: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	30, // 21: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
-	32, // 22: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	32, // 23: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	33, // 24: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	34, // 25: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	35, // 26: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	12, // 27: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	10, // 28: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	36, // 29: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	37, // 30: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	14, // 31: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	28, // 32: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	38, // 33: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	35, // 34: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	16, // 35: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	18, // 36: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	19, // 37: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	20, // 38: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	21, // 39: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	22, // 40: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	17, // 41: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	8,  // 42: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 43: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 44: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	39, // 45: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	40, // 46: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	11, // 47: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	32, // 21: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	9,  // 22: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
+	34, // 23: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	34, // 24: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	35, // 25: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	36, // 26: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	37, // 27: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	14, // 28: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	12, // 29: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	38, // 30: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	39, // 31: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	16, // 32: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	9,  // 33: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	30, // 34: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	40, // 35: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	37, // 36: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	18, // 37: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	10, // 38: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	20, // 39: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	21, // 40: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	22, // 41: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	23, // 42: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	24, // 43: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	19, // 44: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	8,  // 45: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 46: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 47: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	41, // 48: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	42, // 49: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	13, // 50: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -2887,7 +3071,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[13].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[15].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -2900,7 +3084,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

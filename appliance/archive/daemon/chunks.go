@@ -35,6 +35,7 @@ type stream struct {
 	size         int // of the entries that wait
 	waiting      []proto.Message
 	unhashed     *pb.Unhashed // for the last chunk
+	traces       []*pb.Trace  // likewise
 }
 
 // add puts an entry into the stream, and sends the chunk before it when that is full.
@@ -111,7 +112,7 @@ func (t *stream) flush(ctx context.Context, last bool, next string) error {
 	c := t.chunk()
 	t.fill(c)
 	if c.LastChunk = last; last {
-		c.EntriesTotal, c.NextPageToken, c.Unhashed = t.total, next, t.unhashed
+		c.EntriesTotal, c.NextPageToken, c.Unhashed, c.Traces = t.total, next, t.unhashed, t.traces
 	}
 	t.header, t.waiting, t.size = nil, nil, 0
 	t.index++

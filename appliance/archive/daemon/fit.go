@@ -27,6 +27,9 @@ func (s *session) fit(m proto.Message) {
 			}
 		}
 	case *pb.ResourceSummary:
+		if !s.accepts(archive.CapTrace) {
+			m.Footprint = nil
+		}
 		if m.GetAddedAt().GetSeconds() < archive.EarliestClock && !s.accepts(archive.CapAnyDate) {
 			m.AddedAt = nil
 		}

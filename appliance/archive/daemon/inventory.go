@@ -171,6 +171,7 @@ func (t *stream) answer(ctx context.Context) error {
 			return err
 		}
 	}
+	t.traces = t.s.d.trace(ctx, t.query.GetFootprints())
 	return t.finish(ctx, "")
 }
 

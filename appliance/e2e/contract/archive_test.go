@@ -64,10 +64,11 @@ var archiveRoutes = []route{
 	{request: "GET /daemons/{source}/storage", query: "days"},
 	{request: "PUT /daemons/{source}/limit", body: `{"jobs":2}`},
 	{request: "POST /daemon-invitations", body: `{"name":"pi"}`, fields: "address"},
-	{request: "GET /copies", query: "text daemon verdict max_age_seconds cursor limit"},
+	{request: "GET /copies", query: "text daemon verdict missing max_age_seconds cursor limit"},
 	{request: "GET /copies/{content}", query: "max_age_seconds"},
 	{request: "POST /copies/scrub", body: `{}`, fields: "daemon in_hours", refused: 503},
 	{request: "POST /copies/{content}/scrub", body: `{}`, fields: "daemon", refused: 503},
+	{request: "POST /copies/{content}/dismiss", refused: 409},
 	{request: "POST /copies/{content}/mend", body: `{}`, fields: "daemon from", refused: 409},
 	{request: "POST /job-previews",
 		body: `{"operation":"transfer","source":{"daemon":"{source}","resource":"{resource}"},"target":{"daemon":"{target}"},` +

@@ -66,9 +66,10 @@ type ContentQuery struct {
 
 // CopiesQuery filters the list of content.
 type CopiesQuery struct {
-	Text    string      `json:"text" check:"min=1,max=512" doc:"Part of the name, or a prefix of the key"`
+	Text    string      `json:"text" check:"min=1,max=512" doc:"Part of the name, a path, or a prefix of the key"`
 	Daemon  UUID        `json:"daemon"`
 	Verdict VerdictList `json:"verdict" check:"min=1,max=256" doc:"Verdicts of Content, separated by commas"`
+	Missing bool        `json:"missing" doc:"Only content with a copy that is gone, lacks files or is unlisted"`
 	ContentQuery
 	Cursor string `json:"cursor"`
 	Limit  int64  `json:"limit" check:"min=1" doc:"Clamped to the largest page"`

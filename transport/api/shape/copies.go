@@ -1,5 +1,11 @@
 package shape
 
+import (
+	"slices"
+
+	"signalbox/appliance/archive/control/copies"
+)
+
 // Content is one piece of content over all daemons, and whether it is safe.
 type Content struct {
 	Key         string          `json:"key"`
@@ -7,12 +13,90 @@ type Content struct {
 	Identity    ContentIdentity `json:"identity"`
 	Bytes       uint64          `json:"bytes"`
 	Files       uint32          `json:"files"`
-	Verdict     string          `json:"verdict" doc:"rotten (corrupt), incomplete, single, shared, unread, unproven, downloading or safe"`
+	Verdict     string          `json:"verdict" doc:"lost, rotten (corrupt), unlisted, incomplete, single, shared, unread, unproven, downloading or safe"`
 	Partial     bool            `json:"partial" doc:"Only some files of the torrent are selected; bytes and verdict are about those"`
 	Reason      string          `json:"reason"`
 	Independent int             `json:"independent" doc:"Intact copies that would not be lost together"`
 	Copies      []Copy          `json:"copies"`
 	Pairs       []CopyPair      `json:"pairs"`
+	Absent      []AbsentCopy    `json:"absent" doc:"Copies that do not count because they are gone, lack files, are not listed or are in a trash"`
+	Qualifier   string          `json:"qualifier,omitempty" doc:"In a list: the category or place that tells it apart from content of the same name"`
+}
+
+// AbsentCopy is a copy that is not, or not wholly, where it was.
+type AbsentCopy struct {
+	DaemonID    string  `json:"daemon_id"`
+	Daemon      string  `json:"daemon"`
+	Online      bool    `json:"online"`
+	ResourceID  string  `json:"resource_id"`
+	Root        string  `json:"root"`
+	RelativeDir string  `json:"relative_dir"`
+	State       string  `json:"state" doc:"gone, lacking (files are missing or resized), unlisted, hashing or trash"`
+	Alert       *string `json:"alert" doc:"lost or missing"`
+	Since       Time    `json:"since"`
+	JobID       *string `json:"job_id" doc:"The eviction that can restore it from the trash"`
+	PurgeAt     *Time   `json:"purge_at" doc:"Earliest time at which the trash is emptied"`
+}
+
+// Label is the state as users see it.
+func (a AbsentCopy) Label() string {
+	switch a.State {
+	case "lacking":
+		return "files missing"
+	case "trash":
+		return "in the trash"
+	}
+	return a.State
+}
+
+// Dismissible reports whether the content has an absent copy that stays until it is back or dismissed.
+func (c Content) Dismissible() bool {
+	return slices.ContainsFunc(c.Absent, func(a AbsentCopy) bool { return copies.AbsentState(a.State).Dismissible() })
+}
+
+// AbsenceOf returns the absence of a copy; nil if it has none.
+func (c Content) AbsenceOf(x Copy) *AbsentCopy {
+	if i := slices.IndexFunc(c.Absent, x.is); i >= 0 {
+		return &c.Absent[i]
+	}
+	return nil
+}
+
+// Unlisted returns the absent copies that are not among Copies.
+func (c Content) Unlisted() []AbsentCopy {
+	return slices.DeleteFunc(slices.Clone(c.Absent), func(a AbsentCopy) bool {
+		return slices.ContainsFunc(c.Copies, func(x Copy) bool { return x.is(a) })
+	})
+}
+
+func (x Copy) is(a AbsentCopy) bool {
+	return a.State != "trash" && a.DaemonID == x.DaemonID && a.ResourceID == x.ResourceID
+}
+
+// Holders names the daemons that have or had a copy, each with what is unusual about it.
+func (c Content) Holders() (names []string) {
+	for _, x := range c.Copies {
+		if a := c.AbsenceOf(x); a != nil {
+			x.Daemon += " (" + a.Label() + ")"
+		} else if x.Verifying {
+			x.Daemon += " (verifying)"
+		} else if x.Change() != "" && x.RottenFiles == 0 {
+			x.Daemon += " (" + x.Change() + ")"
+		}
+		names = append(names, x.Daemon)
+	}
+	for _, a := range c.Unlisted() {
+		names = append(names, a.Daemon+" ("+a.Label()+")")
+	}
+	return names
+}
+
+// Qualified is a name with its qualifier, if it has one.
+func Qualified(name, qualifier string) string {
+	if qualifier == "" {
+		return name
+	}
+	return name + " (" + qualifier + ")"
 }
 
 // VerdictLabel is the name that users see for a verdict or for the kind of a finding.
@@ -130,17 +214,19 @@ type ContentTotals struct {
 	Unhashed      int            `json:"unhashed" doc:"Resources that have no verdict until they are hashed"`
 	MaxAgeSeconds int64          `json:"max_age_seconds"`
 	Daemons       []Holder       `json:"daemons"`
+	Unasked       []Holder       `json:"unasked" doc:"Daemons that the verdicts depend on and that are offline, have a problem or never listed their content"`
 }
 
 // Holder is a daemon as far as its copies are concerned.
 type Holder struct {
-	ID           string `json:"id"`
-	Name         string `json:"name"`
-	Online       bool   `json:"online"`
-	CanScrub     bool   `json:"can_scrub"`
-	MissesWrites bool   `json:"misses_writes" doc:"Too old to notice writes since the last verification"`
-	ListedAt     *Time  `json:"listed_at" doc:"Time of its last full inventory"`
-	Unhashed     int    `json:"unhashed" doc:"Resources missing from that inventory"`
+	ID           string  `json:"id"`
+	Name         string  `json:"name"`
+	Online       bool    `json:"online"`
+	CanScrub     bool    `json:"can_scrub"`
+	MissesWrites bool    `json:"misses_writes" doc:"Too old to notice writes since the last verification"`
+	ListedAt     *Time   `json:"listed_at" doc:"Time of its last full inventory"`
+	Unhashed     int     `json:"unhashed" doc:"Resources missing from that inventory"`
+	Problem      *string `json:"problem" doc:"Why it could not list its content, such as a torrent client that is down"`
 }
 
 // ScrubOrder names the copies that are being read back, as they were before.

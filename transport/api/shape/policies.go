@@ -79,6 +79,7 @@ type PolicyStep struct {
 type PolicyDecision struct {
 	Content   string      `json:"content"`
 	Name      string      `json:"name"`
+	Qualifier string      `json:"qualifier,omitempty" doc:"Tells it apart from content of the same name"`
 	Bytes     uint64      `json:"bytes"`
 	Copies    int         `json:"copies"` // that count
 	At        []string    `json:"at"`

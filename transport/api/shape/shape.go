@@ -61,6 +61,8 @@ type Page[T any] struct {
 // Matches is everything that a name or the beginning of an id may mean.
 type Matches struct {
 	Matches []Named `json:"matches"`
+	// Places is set for resources, whose names need not be unique.
+	Places map[string]string `json:"places,omitempty" doc:"Of resources, by id: path and category"`
 }
 
 // Named names somebody or something.

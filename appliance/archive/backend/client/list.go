@@ -122,7 +122,7 @@ func (b *Backend) askShape(ctx context.Context, a *About, t Torrent, rough shape
 		selection.Add(f.Bytes, f.Wanted)
 		if s.logical += uint64(f.Bytes); f.Wanted {
 			s.selected += uint64(f.Bytes)
-			s.wanted.add(f.Path, f.Bytes)
+			s.addWanted(f.Path, f.Bytes)
 		}
 	}
 	if !a.NeedsPadding { // such a list does not say which files are padding
@@ -146,6 +146,7 @@ func summarize(a *About, t *Torrent, s shape, at backend.Location, w *watch) *ar
 	}
 	m.Trackers, m.Privacy, m.Selection = t.Trackers, cmp.Or(t.Privacy, s.privacy), s.selection
 	m.Unfinished = !t.Complete && (t.Activity == Running || t.Activity == Stopped)
+	m.Footprint = footprint(t, s, at)
 	if !t.Complete {
 		m.CompletedSelectedBytes -= min(uint64(max(t.LeftBytes, 1)), s.selected)
 	}

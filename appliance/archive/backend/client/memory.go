@@ -34,6 +34,7 @@ type shape struct {
 	selection          *archivepb.IndexSet // never changed
 	privacy            archivepb.Privacy
 	wanted             outline // of the selected files; zero: their names are not known
+	largest            File    // of those
 	// own is what was found of the torrent's files when those at its place were as in disk; nil: nobody has looked.
 	disk *onDisk
 	own  ownFiles
@@ -138,7 +139,7 @@ func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
 			selection.Add(t.Bytes, v.files[i].selected)
 		}
 		if f := &v.files[i]; t.Kind == torrent.Regular && f.selected {
-			s.wanted.add(f.name, t.Bytes)
+			s.addWanted(f.name, t.Bytes)
 		}
 	}
 	s.selection = selection.Message()

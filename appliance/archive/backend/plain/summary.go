@@ -94,9 +94,12 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.Selection = s.selection()
 	}
 	var newest backend.NewestMtime
+	var largest backend.LargestFiles
 	for i := range s.files {
 		newest.Add(s.files[i].stat)
+		largest.Add(s.files[i].stat)
 	}
+	m.Footprint = backend.NewFootprint(m.ContentRootId, r.top(), t.Selected, largest)
 	m.NewestMtime = newest.Message()
 	m.NotedCount, m.UncarriedCount = s.countNotes()
 	sum.shape, sum.odd = s.shape(), s.odd() != nil

@@ -189,3 +189,16 @@ func (p *previewer) awaitReading(ctx context.Context, names []string, until time
 	}
 	return nil
 }
+
+// nameNamesakesByPath tells items of one name apart. They are in the order of the choices.
+func nameNamesakesByPath(items []Item, chosen []choice) {
+	uses := map[string]int{}
+	for i := range items {
+		uses[items[i].Name]++
+	}
+	for i, c := range chosen {
+		if c.resource != nil && uses[items[i].Name] > 1 {
+			items[i].Name = PathOf(c.resource)
+		}
+	}
+}

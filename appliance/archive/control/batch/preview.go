@@ -129,6 +129,7 @@ func (p *previewer) choose(ctx context.Context) ([]Item, error) {
 	for i, c := range chosen {
 		items[i] = p.item(c, claims)
 	}
+	nameNamesakesByPath(items, chosen)
 	return items, p.update(ctx, "choose", func(tx *store.Tx) error {
 		if b, err := ByNo(tx, p.batch.No); err != nil || b.State != Previewing {
 			return cmp.Or(err, error(errNotNow))

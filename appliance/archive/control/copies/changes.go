@@ -46,6 +46,9 @@ func stateOf(s *pb.ResourceSummary, r *pb.CopyReport) pb.ReadState {
 // OnListed is told of resources as a daemon has listed them for a request of that time, in the transaction that stores them. It
 // ends the readings that no longer hold, and orders the scrubs that the daemon does not queue by itself (archive 11.4).
 func (s *Service) OnListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, list []*pb.ResourceSummary) error {
+	if err := s.reviewListed(tx, d.No, list); err != nil {
+		return err
+	}
 	var due []string
 	for _, m := range list {
 		at := place{d.No, m.GetResource().GetResourceId()}

@@ -21,6 +21,8 @@ type Verdict string
 
 // The verdicts.
 const (
+	Lost       Verdict = "lost"       // the files of its last copy are gone
+	Unlisted   Verdict = "unlisted"   // no daemon lists a copy, but its files may still exist
 	Rotten     Verdict = "rotten"     // a copy has rotten files
 	Incomplete Verdict = "incomplete" // no copy is complete
 	Single     Verdict = "single"     // one daemon has a complete copy
@@ -34,7 +36,7 @@ const (
 
 // Verdicts lists them, the worst first.
 func Verdicts() []Verdict {
-	return []Verdict{Rotten, Incomplete, Single, Shared, Unread, Unproven, Downloading, Safe}
+	return []Verdict{Lost, Rotten, Unlisted, Incomplete, Single, Shared, Unread, Unproven, Downloading, Safe}
 }
 
 // Sharing tells whether two copies have something in common.
@@ -59,6 +61,11 @@ type Content struct {
 	Pairs    []Pair  // by A, then B
 	Verdict  Verdict
 	Reason   string
+
+	// Absent is empty in the content of Load and Of.
+	Absent []*AbsentCopy // by the name of the daemon
+	// Qualifier tells it apart from other content of its name in a list; "" if there is none.
+	Qualifier string
 }
 
 // Pair is what two copies share. A and B are their places in Copies.

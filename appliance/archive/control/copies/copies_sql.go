@@ -189,6 +189,9 @@ func markOutdated(tx *store.Tx, p place) error {
 
 // markGone has a copy not count from now on, unless its daemon lists it again. What was read of it is forgotten; its rot is not.
 func markGone(tx *store.Tx, p place) error {
+	if err := deleteSuperseded(tx, p); err != nil {
+		return err
+	}
 	if err := exec(tx, `UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource); err != nil {
 		return err
 	}
@@ -264,6 +267,9 @@ func takeOverdue(tx *store.Tx, daemonNo int64, before time.Time, limit int) ([]s
 
 func forgetDaemon(tx *store.Tx, daemonNo int64) error {
 	if err := exec(tx, `DELETE FROM archive_copies WHERE daemon_no = ?`, daemonNo); err != nil {
+		return err
+	}
+	if err := exec(tx, `DELETE FROM archive_absences WHERE daemon_no = ?`, daemonNo); err != nil {
 		return err
 	}
 	return exec(tx, `DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)

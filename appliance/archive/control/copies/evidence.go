@@ -36,6 +36,9 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 		if err := putReading(tx, at, j.reading(made)); err != nil {
 			return err
 		}
+		if err := deleteSuperseded(tx, at); err != nil {
+			return err
+		}
 		if j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
 			// Files that a member of the group had brought were not copied by this job, but read on both sides like the others.
 			fromMembers := len(j.def.GetBaseline().GetHeldBy()) > 0

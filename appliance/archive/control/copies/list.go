@@ -17,9 +17,10 @@ import (
 
 // Filter chooses content. Empty fields choose all.
 type Filter struct {
-	Text     string    // a part of the name in any case, or the beginning of the key or its digest
+	Text     string    // a part of the name in any case, a path, or the beginning of the key or its digest
 	Daemon   uuid.UUID // has a copy
 	Verdicts []Verdict
+	Missing  bool          // has a copy that can be dismissed
 	MaxAge   time.Duration // of a reading that counts; 0: the age of scrubs
 }
 
@@ -31,6 +32,8 @@ type Page struct {
 	Counts map[Verdict]int
 	// Unhashed counts the resources that may fit the filter, and have no verdict because their daemons have not hashed them yet.
 	Unhashed int
+	// Unasked are the daemons that the answer depends on, and whose last report may be out of date because they cannot be asked.
+	Unasked  []*Machine
 	Machines []*Machine
 	MaxAge   time.Duration
 }
@@ -69,9 +72,24 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 			}
 		}
 	}
+	var chosen int64
+	involved := map[int64]bool{}
+	for _, m := range snap.machines {
+		if m.ID == f.Daemon {
+			chosen = m.No
+		}
+		involved[m.No] = m.ID == f.Daemon || f.Daemon == uuid.Nil && text == ""
+	}
 	for _, c := range snap.all {
-		if !c.named(text) || f.Daemon != uuid.Nil && !slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.DaemonID == f.Daemon }) {
+		if !c.named(text) && !c.at(f.Text) || f.Missing && !c.dismissible() {
 			continue
+		}
+		places := c.whereabouts()
+		if f.Daemon != uuid.Nil && !slices.ContainsFunc(places, func(w whereabouts) bool { return w.machine == chosen }) {
+			continue
+		}
+		for _, w := range places {
+			involved[w.machine] = true
 		}
 		p.Counts[c.Verdict]++
 		switch {
@@ -81,6 +99,11 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 		default:
 			last := p.Items[len(p.Items)-1]
 			p.Next = base64.RawURLEncoding.EncodeToString([]byte(last.Key + " " + last.Name))
+		}
+	}
+	for _, m := range snap.machines {
+		if involved[m.No] && (!m.Online || m.Problem != "" || m.ListedAt.IsZero()) {
+			p.Unasked = append(p.Unasked, m)
 		}
 	}
 	if p.Next != "" {
@@ -122,8 +145,14 @@ func (s *Service) snapshot(ctx context.Context, maxAge time.Duration, further bo
 			if m.Unhashed, err = inventory.SelectUnhashed(tx, m.No); err != nil {
 				return err
 			}
+			if m.Problem, err = selectListingProblem(tx, m.No); err != nil {
+				return err
+			}
 		}
-		snap.all, err = Load(tx, now, maxAge)
+		if snap.all, err = Load(tx, now, maxAge); err != nil {
+			return err
+		}
+		snap.all, err = withAbsent(tx, snap.all, "", snap.machines)
 		return err
 	})
 }
@@ -138,11 +167,22 @@ func (s *Service) Show(ctx context.Context, key string, maxAge time.Duration) (c
 }
 
 func (s *Service) find(tx store.Reader, key string, maxAge time.Duration) (*Content, error) {
-	c, err := byKey(tx, key, s.o.Clock.Now(), s.maxAge(maxAge))
-	if err == nil && c == nil {
-		err = fault.New(fault.NotFound, "no daemon is known to have content with this key")
+	unknown := fault.New(fault.NotFound, "no daemon is known to have content with this key")
+	if key == "" {
+		return nil, unknown
 	}
-	return c, err
+	list, err := load(tx, key, s.o.Clock.Now(), s.maxAge(maxAge))
+	if err != nil {
+		return nil, err
+	}
+	machines, err := selectMachines(tx)
+	if err != nil {
+		return nil, err
+	}
+	if list, err = withAbsent(tx, list, key, machines); err != nil || len(list) == 0 {
+		return nil, cmp.Or[error](err, unknown)
+	}
+	return list[0], nil
 }
 
 // Rotten returns up to limit pieces of content with a rotten copy, the one found first at the beginning.

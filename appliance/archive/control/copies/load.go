@@ -24,6 +24,7 @@ type Machine struct {
 	ChecksFiles bool
 	ListedAt    time.Time          // when it last told all its resources; zero: never
 	Unhashed    inventory.Unhashed // only in a Page
+	Problem     string             // why its content could not be listed; only in a Page
 
 	hardware *pb.Hardware
 	free     map[string]*uint64 // by root
@@ -116,6 +117,7 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 		c.judge(now, maxAge)
 	}
 	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
+	qualify(list)
 	return list, nil
 }
 

@@ -108,14 +108,18 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 		}
 		ordered = nil
 		var refusal error = fault.New(fault.NotFound, "%s has no copy of this content", daemon).At("daemon")
-		for _, x := range c.Copies {
+		hashing, err := s.hashingCopies(tx, c)
+		if err != nil {
+			return err
+		}
+		for _, x := range slices.Concat(c.Copies, hashing) {
 			switch {
 			case daemon != uuid.Nil && x.DaemonID != daemon:
 			case !x.CanScrub:
 				refusal = Unable(x.Daemon)
 			case !x.Online:
 				refusal = fault.New(fault.Unavailable, "daemon %s is offline", x.Daemon)
-			case x.Summary.GetContentRootId() == "":
+			case x.Summary != nil && x.Summary.GetContentRootId() == "":
 				refusal = fault.New(fault.Conflict, "daemon %s has the torrent file, and none of its content", x.Daemon)
 			default:
 				if err := s.order(tx, archive.DaemonRef{No: x.DaemonNo, ID: x.DaemonID}, []string{x.ResourceID}, true); err != nil {
@@ -132,6 +136,21 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 	return ordered, err
 }
 
+// hashingCopies are the copies that are not listed until they are hashed. Their daemons can scrub them all the same, and
+// are asked until they list them, so that the results can be shown.
+func (s *Service) hashingCopies(tx *store.Tx, c *Content) (list []*Copy, err error) {
+	for _, a := range c.Absent {
+		if m := a.Machine; a.State == Hashing && err == nil {
+			x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, CanScrub: m.CanScrub, ResourceID: a.ResourceID, SeenAt: a.Since}
+			if x.Report, err = Report(tx, m.No, a.ResourceID); err == nil {
+				err = s.outdate(tx, place{m.No, a.ResourceID})
+			}
+			list = append(list, x)
+		}
+	}
+	return list, err
+}
+
 // Sweep is what ScrubAll has asked of one daemon.
 type Sweep struct {
 	Machine  *Machine
@@ -144,12 +163,17 @@ type Sweep struct {
 // ScrubAll has every copy read back that one daemon lists, or for uuid.Nil any that is able and online: at once, or else in
 // the hours of scrubs. The errors are those of Scrub.
 func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (sweeps []Sweep, err error) {
-	var all []*Content
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) { all, err = Load(tx, tx.Now(), 0); return err }); err != nil {
+	snap, err := s.snapshot(ctx, DefaultMaxAge, false)
+	if err != nil {
 		return nil, err
 	}
 	ids, bytes := map[int64][]string{}, map[int64]uint64{}
-	for _, c := range all {
+	for _, c := range snap.all {
+		for _, a := range c.Absent {
+			if no := a.Machine.No; a.State == Hashing {
+				ids[no], bytes[no] = append(ids[no], a.ResourceID), bytes[no]+c.Bytes
+			}
+		}
 		for _, x := range c.Copies {
 			// What is still arriving, or cannot be read at all, has nothing to be held against.
 			if x.Summary.GetContentRootId() != "" && (x.Complete || x.Report != nil || settled(x.Summary) && !x.Verifying) {
@@ -184,6 +208,7 @@ func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (
 				if err != nil {
 					return err
 				}
+				u.Named = slices.DeleteFunc(u.Named, func(r *pb.ResourceSummary) bool { return slices.Contains(ids[m.No], r.GetResource().GetResourceId()) })
 				sweep.Copies, sweep.Bytes, sweep.Unhashed = len(ids[m.No]), bytes[m.No], u.Count()
 			}
 			if sweeps = append(sweeps, sweep); refusal != nil {

@@ -2,9 +2,10 @@ package copies
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
+
+	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -35,6 +36,8 @@ type Options struct {
 	Hub   *wake.Hub
 	// OnRot is told of a copy with more rotten files than before, in the transaction that stores that.
 	OnRot func(tx *store.Tx, daemon archive.DaemonRef, r *pb.CopyReport) error
+	// OnAlert is called when a copy becomes missing or lost, in the transaction that stores that.
+	OnAlert func(tx *store.Tx, daemon uuid.UUID, alert Alert) error
 	// Scrubbed is told of each scrub that has ended, after the commit.
 	Scrubbed func(r *pb.CopyReport)
 	// Trouble is told of background work that is tried again.
@@ -121,7 +124,7 @@ func (s *Service) catchUp(ctx context.Context, hinted bool) (next time.Time, err
 	}
 	wg.Wait()
 	for _, failure := range failures {
-		if errors.As(failure, new(*inventory.QueryError)) || fault.Is(failure, fault.Unavailable) {
+		if unanswered(failure) {
 			next = s.o.Clock.Now().Add(askAgain.Delay(s.retries, 0.99))
 		} else if failure != nil {
 			err = failure

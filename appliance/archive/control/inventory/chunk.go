@@ -131,6 +131,11 @@ func (i *Inventory) finishPage(tx *store.Tx, link archive.Link, r *Request, q *Q
 // storeResources replaces the rows of a page's resources.
 func (i *Inventory) storeResources(tx *store.Tx, d archive.DaemonRef, r *Request, q *Query, last *pb.InventoryChunk) error {
 	return useUp(tx, r.No, q.Chunks > 1, last, func(c *pb.InventoryChunk) error {
+		if i.o.Absences != nil {
+			if err := i.o.Absences.BeforeListed(tx, d.No, r.FirstQuery, c.GetResources().GetEntries()); err != nil {
+				return err
+			}
+		}
 		for _, s := range c.GetResources().GetEntries() {
 			if err := putResource(tx, &Resource{DaemonNo: r.DaemonNo, Summary: s, Revision: q.Revision, FirstQuery: r.FirstQuery,
 				SeenAt: tx.Now()}); err != nil {
@@ -174,7 +179,9 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 	var err error
 	switch r.Scope {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		err = i.markAbsent(tx, r)
+		if err = i.markAbsent(tx, r, last); err == nil && i.o.Absences != nil && len(r.Query.GetFootprints()) > 0 {
+			err = i.o.Absences.OnTraced(tx, r.DaemonNo, r.Query, last)
+		}
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
 		err = i.putTree(tx, r, q)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
@@ -212,12 +219,15 @@ func (i *Inventory) complete(tx *store.Tx, link archive.Link, r *Request, q *Que
 }
 
 // markAbsent marks the resources that the view should have shown and did not.
-func (i *Inventory) markAbsent(tx *store.Tx, r *Request) (err error) {
-	var absent []string
+func (i *Inventory) markAbsent(tx *store.Tx, r *Request, last *pb.InventoryChunk) (err error) {
+	var absent, vanished []string
 	if r.Full() {
-		absent, err = markAbsent(tx, r.DaemonNo, r.FirstQuery)
+		absent, vanished, err = markAbsent(tx, r.DaemonNo, r.FirstQuery)
 	} else if ids := r.Query.GetResourceIds(); len(ids) > 0 && r.Query.GetFilter() == nil && r.NextPage == "" && r.Query.GetPageToken() == "" {
-		absent, err = markAbsentOnes(tx, r.DaemonNo, r.FirstQuery, ids)
+		absent, vanished, err = markAbsentOnes(tx, r.DaemonNo, r.FirstQuery, ids)
+	}
+	if err == nil && i.o.Absences != nil {
+		err = i.o.Absences.OnVanished(tx, r.DaemonNo, vanished, last.GetUnhashed(), r.Full())
 	}
 	if err != nil || i.o.OnAbsent == nil {
 		return err

@@ -32,6 +32,8 @@ type Options struct {
 	// is when the request was made. Both may be nil.
 	OnListed func(tx *store.Tx, d archive.DaemonRef, asked time.Time, list []*pb.ResourceSummary) error
 	OnAbsent func(tx *store.Tx, daemonNo int64, asked time.Time, ids []string) error
+	// Absences may be nil.
+	Absences Absences
 	// Upkeep runs retention in small slices beside other writes; nil: the ordinary store.
 	Upkeep store.Lane
 	// Observer may be nil.

@@ -128,26 +128,33 @@ func putResource(tx *store.Tx, v *Resource) error {
 }
 
 // markAbsent marks the daemon's resources that no request with the query as its first, or a later one, saw, and returns them.
-func markAbsent(tx *store.Tx, daemonNo, firstQuery int64) ([]string, error) {
+func markAbsent(tx *store.Tx, daemonNo, firstQuery int64) (marked, first []string, err error) {
 	ids, err := store.Column[string](tx, `SELECT resource_id FROM daemon_resources WHERE daemon_no = ? AND first_query < ? AND absent = 0`, daemonNo, firstQuery)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	return markAbsentOnes(tx, daemonNo, firstQuery, ids)
 }
 
-// markAbsentOnes does so for the named ones.
-func markAbsentOnes(tx *store.Tx, daemonNo, firstQuery int64, ids []string) (marked []string, err error) {
+// markAbsentOnes does so for the named ones. first are those of them that were not absent before.
+func markAbsentOnes(tx *store.Tx, daemonNo, firstQuery int64, ids []string) (marked, first []string, err error) {
 	for _, id := range ids {
-		res, err := tx.Exec(`UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ? AND first_query < ?`, daemonNo, id, firstQuery)
-		if err != nil {
-			return nil, err
-		}
-		if res.RowsAffected() > 0 {
+		var no int64
+		var absent bool
+		unseen, err := store.Found(tx.QueryRow(`SELECT resource_no, absent FROM daemon_resources WHERE daemon_no = ? AND resource_id = ?
+			AND first_query < ?`, daemonNo, id, firstQuery).Scan(&no, &absent))
+		if unseen {
 			marked = append(marked, id)
 		}
+		if unseen && !absent {
+			first = append(first, id)
+			_, err = tx.Exec(`UPDATE daemon_resources SET absent = 1 WHERE resource_no = ?`, no)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
 	}
-	return marked, nil
+	return marked, first, nil
 }
 
 // selectTree returns the tree of a resource.

@@ -42,6 +42,7 @@ type Step struct {
 // Decision is what a policy makes of one piece of content.
 type Decision struct {
 	Key, Name string // no key: the source has not hashed it yet
+	Qualifier string // as in copies.Content
 	Bytes     uint64
 	Copies    int      // that count
 	At        []string // daemons with a sound copy
@@ -172,7 +173,7 @@ func problemf(format string, args ...any) outcome {
 func waitf(format string, args ...any) outcome { return outcome{why: fmt.Sprintf(format, args...)} }
 
 func (pl *planner) decide(c *copies.Content) Decision {
-	d := Decision{Key: c.Key, Name: c.Name, Bytes: c.Bytes, Copies: c.Independent(), Dropped: pl.dropped(pl.p, c)}
+	d := Decision{Key: c.Key, Name: c.Name, Qualifier: c.Qualifier, Bytes: c.Bytes, Copies: c.Independent(), Dropped: pl.dropped(pl.p, c)}
 	for _, x := range c.Copies {
 		if x.Sound() && !slices.Contains(d.At, x.Daemon) {
 			d.At = append(d.At, x.Daemon)

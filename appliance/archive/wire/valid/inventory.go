@@ -14,6 +14,7 @@ const (
 	MaxNote           = 256
 	MaxGroups         = 256
 	MaxUnhashed       = 1000
+	MaxMarks          = 8
 )
 
 // FileEntry checks one file of a resource (archive 2.10).
@@ -109,6 +110,13 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	c.sizes("trackers", m.Trackers, 1, archive.MaxHostBytes)
 	known(c, "privacy", m.Privacy, pb.Privacy_name)
 	optional(c, "selection", m.Selection, (*checker).indices)
+	optional(c, "footprint", m.Footprint, (*checker).footprint)
+}
+
+func (c *checker) footprint(m *pb.Footprint) {
+	c.must(m.RootId != "", "root_id", "is required")
+	c.spelled("path", m.Path)
+	c.must(len(m.Marks) <= MaxMarks, "marks", "must have at most "+itoa(MaxMarks)+" elements")
 }
 
 // StorageEntry checks one root.
@@ -141,6 +149,8 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	c.size("page_token", m.PageToken, 0, MaxPageToken)
 	c.must(m.ExpectedContentRevision == "" || tree, "expected_content_revision", "must be set for CONTENT_TREE only")
 	c.hashOrEmpty("expected_content_revision", m.ExpectedContentRevision)
+	c.must(len(m.Footprints) == 0 || len(m.Footprints) == len(m.ResourceIds), "footprints", "must be empty or have one element for each resource")
+	each(c, "footprints", m.Footprints, (*checker).footprint)
 }
 
 // ResourceFilter checks a filter.
@@ -165,6 +175,8 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 	c.size("next_page_token", m.NextPageToken, 0, MaxPageToken)
 	c.must(m.Unhashed == nil || m.LastChunk && m.NextPageToken == "", "unhashed", "must be on the last chunk of the last page only")
 	optional(c, "unhashed", m.Unhashed, (*checker).unhashed)
+	c.must(len(m.Traces) == 0 || m.LastChunk && m.NextPageToken == "", "traces", "must be on the last chunk of the last page only")
+	each(c, "traces", m.Traces, func(*checker, *pb.Trace) {})
 	if m.Error != nil {
 		c.must(m.LastChunk, "error", "must be on the last chunk only")
 		c.must(m.Content == nil, "error", "must come without entries")

@@ -106,6 +106,8 @@ func Message(m proto.Message) error {
 		return InventoryChunk(m)
 	case *pb.ResourceList:
 		return ResourceList(m)
+	case *pb.Footprint:
+		return run(m, (*checker).footprint)
 	case *pb.Unhashed:
 		return run(m, (*checker).unhashed)
 	case *pb.UnhashedResource:
@@ -232,7 +234,7 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).refresh)
 	case *pb.ManifestDirectory:
 		return run(m, (*checker).manifestDirectory)
-	case *pb.FilesystemProfile, *pb.ContentTotals, *pb.JournalSummary, *pb.PartfileFormat, *pb.ManifestTotals:
+	case *pb.FilesystemProfile, *pb.ContentTotals, *pb.JournalSummary, *pb.PartfileFormat, *pb.ManifestTotals, *pb.Trace:
 		return nil // every value of their fields is valid
 	}
 	return &Error{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Field: "message", Rule: "must be one of the schema"}

@@ -10,12 +10,14 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/archive/wire/valid/validtest"
 )
 
 func torrentStateSamples() map[string]proto.Message {
 	limits := &pb.ShareLimits{Action: pb.LimitAction_LIMIT_ACTION_STOP, Mode: pb.LimitMode_LIMIT_MODE_ALL,
 		Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
 	resource := treeSamples()["odd resource"].(*pb.ResourceSummary).GetResource()
+	footprint := &pb.Footprint{RootId: "films", Path: "new/holiday", Bytes: 400, Marks: []uint64{1 << 63}}
 	return map[string]proto.Message{
 		"seeded resource": &pb.ResourceSummary{Resource: resource, ShareLimits: limits, Stopped: true,
 			Seeding: &pb.SeedingFacts{Ratio: 1.5, Seconds: 60, UploadedBytes: 1000}},
@@ -23,6 +25,12 @@ func torrentStateSamples() map[string]proto.Message {
 			PartialSelection: true, Selection: &pb.IndexSet{Ranges: []*pb.IndexRange{{First: 1, Last: 2}}}, Unfinished: true},
 		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,
 			NewestMtime: &timestamppb.Timestamp{Seconds: 1e9}},
+		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint},
+		"query for traces": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageSize: 1,
+			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING, ResourceIds: []string{"tree:1"}, Footprints: []*pb.Footprint{footprint}},
+		"traces": &pb.InventoryChunk{QueryId: validtest.UUID(8), CommandId: validtest.UUID(1), SnapshotId: validtest.UUID(32), Revision: 4, LastChunk: true,
+			Traces: []*pb.Trace{{Bytes: 400}, {Moved: true}, {Unknown: true}}},
+
 		"settled change":           &pb.CopyReport{Resource: resource, SettledChangeId: 7},
 		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
 		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",

@@ -1,0 +1,221 @@
+package copies
+
+import (
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
+)
+
+func queryAbsences(tx store.Reader, rest string, args ...any) ([]*absence, error) {
+	return store.All(tx, func(row *store.Row) (*absence, error) {
+		a := &absence{was: &pb.ResourceSummary{}}
+		var was []byte
+		if err := row.Scan(&a.daemonNo, &a.resource, &a.key, &was, &a.archived, &a.state, &a.due, &a.alert, &a.since); err != nil {
+			return nil, err
+		}
+		_, err := archive.ReadStored(was, a.was)
+		return a, err
+	}, `SELECT daemon_no, resource_id, content, summary, archived, state, due, alert, since FROM archive_absences `+rest, args...)
+}
+
+// selectAbsences reads those of a key, or all for "".
+func selectAbsences(tx store.Reader, key string) ([]*absence, error) {
+	if key == "" {
+		return queryAbsences(tx, ``)
+	}
+	return queryAbsences(tx, `WHERE content = ?`, key)
+}
+
+func selectAbsencesAt(tx store.Reader, p place) ([]*absence, error) {
+	return queryAbsences(tx, `WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+}
+
+func selectAbsencesOf(tx store.Reader, daemonNo int64) ([]*absence, error) {
+	return queryAbsences(tx, `WHERE daemon_no = ?`, daemonNo)
+}
+
+// tracingDaemons are those that can be asked about their disks now.
+const tracingDaemons = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
+	AND EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = '` + archive.CapTrace + `')`
+
+// selectDue takes them in random order, so that a limit starves none.
+func selectDue(tx store.Reader, daemon uuid.UUID, when due, limit int) ([]*absence, error) {
+	return queryAbsences(tx, `WHERE daemon_no = (SELECT daemon_no `+tracingDaemons+` AND id = ?) AND due = ? ORDER BY random() LIMIT ?`,
+		daemon, int(when), limit)
+}
+
+func selectDaemonsToAsk(tx store.Reader) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT id `+tracingDaemons+`
+		AND EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = d.daemon_no AND a.due > 0)`)
+}
+
+func canTrace(tx store.Reader, daemonNo int64) (can bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, archive.CapTrace).Scan(&can)
+	return can, err
+}
+
+func selectDaemonID(tx store.Reader, daemonNo int64) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT id FROM daemons WHERE daemon_no = ?`, daemonNo).Scan(&id)
+	return id, err
+}
+
+func anyAbsence(tx store.Reader) (some bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_absences)`).Scan(&some)
+	return some, err
+}
+
+// insertAbsence counts a torrent as archived also when it has lost its verification, as it does when its client restarts.
+func insertAbsence(tx *store.Tx, a *absence) error {
+	was, err := archive.Stored(a.was)
+	if err != nil {
+		return err
+	}
+	return exec(tx, `INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
+		VALUES (?1, ?2, ?3, ?4, EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ?1 AND resource_id = ?2
+			AND (verified_key = ?3 OR NOT ?5 AND origin_daemon_no <> 0)), 'unconfirmed', 0, '', ?6) ON CONFLICT DO NOTHING`,
+		a.daemonNo, a.resource, a.key, was, a.isTree(), tx.Now())
+}
+
+func updateAbsence(tx *store.Tx, a *absence) error {
+	return exec(tx, `UPDATE archive_absences SET state = ?, due = ?, alert = ? WHERE daemon_no = ? AND resource_id = ? AND content = ?`,
+		string(a.state), int(a.due), string(a.alert), a.daemonNo, a.resource, a.key)
+}
+
+// deleteAbsence deletes one. If its files live on under another name, so do those of the copies that waited for it to be decided.
+func deleteAbsence(tx *store.Tx, a *absence, renamed bool) error {
+	return exec(tx, `DELETE FROM archive_absences WHERE content = ? AND (daemon_no = ? AND resource_id = ? OR ? AND state = 'gone' AND alert = '')`,
+		a.key, a.daemonNo, a.resource, renamed)
+}
+
+func deleteAbsences(tx *store.Tx, key string) error {
+	return exec(tx, `DELETE FROM archive_absences WHERE content = ?`, key)
+}
+
+// deleteSuperseded deletes the absences at a place that a job has just filled or emptied. Other content that was lost there stays lost.
+func deleteSuperseded(tx *store.Tx, p place) error {
+	return exec(tx, `DELETE FROM archive_absences WHERE daemon_no = ? AND resource_id = ? AND alert <> 'lost'`, p.daemonNo, p.resource)
+}
+
+func readSummary(b []byte) (*pb.ResourceSummary, error) {
+	s := &pb.ResourceSummary{}
+	_, err := archive.ReadStored(b, s)
+	return s, err
+}
+
+// selectSummary reads how a resource was last listed, and whether it still is.
+func selectSummary(tx store.Reader, p place) (s *pb.ResourceSummary, listed bool, err error) {
+	var b []byte
+	if _, err := store.Found(tx.QueryRow(`SELECT summary, NOT absent FROM daemon_resources WHERE daemon_no = ? AND resource_id = ?`,
+		p.daemonNo, p.resource).Scan(&b, &listed)); err != nil {
+		return nil, false, err
+	}
+	s, err = readSummary(b)
+	return s, listed, err
+}
+
+// selectReplaced reads the summary that a list is about to replace; it is empty if the same tree is listed intact again.
+func selectReplaced(tx store.Reader, p place, firstQuery int64, tree string, intact bool) (*pb.ResourceSummary, error) {
+	var b []byte
+	if _, err := store.Found(tx.QueryRow(`SELECT summary FROM daemon_resources WHERE daemon_no = ? AND resource_id = ? AND absent = 0
+		AND first_query <= ? AND NOT (tree = ? AND ?)`, p.daemonNo, p.resource, firstQuery, tree, intact).Scan(&b)); err != nil {
+		return nil, err
+	}
+	return readSummary(b)
+}
+
+// digestIn is the digest of a key as a job's definition holds it, which spares decoding the definitions of other content.
+func digestIn(key string) []byte {
+	_, digest, _ := strings.Cut(key, ":")
+	return []byte(digest)
+}
+
+// changedByJob reports whether an open job evicts the copy, or may still take back what it has put there.
+func changedByJob(tx store.Reader, p place, key string) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE state < 90
+		AND (operation = ?1 AND source_daemon_no = ?3 AND restore <> 2 AND instr(definition, ?4) > 0
+			OR operation = ?2 AND target_daemon_no = ?3 AND committed = 0 AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
+		int32(pb.JobOperation_JOB_OPERATION_EVICT), int32(pb.JobOperation_JOB_OPERATION_TRANSFER), p.daemonNo, digestIn(key), []byte(p.resource)).Scan(&is)
+	return is, err
+}
+
+// committedCopy is a copy that a job has verified, and that its daemon has not listed as such yet.
+type committedCopy struct {
+	place
+	key string
+	at  time.Time
+}
+
+// selectCommitted reads those of a key, or all for "".
+func selectCommitted(tx store.Reader, key string) ([]committedCopy, error) {
+	return store.All(tx, func(row *store.Row) (c committedCopy, err error) {
+		err = row.Scan(&c.daemonNo, &c.resource, &c.key, &c.at)
+		return c, err
+	}, `SELECT daemon_no, resource_id, verified_key, verified_at FROM archive_copies c INDEXED BY archive_copies_outdated
+		WHERE outdated > 0 AND verified_key <> '' AND ?1 IN ('', verified_key) AND NOT EXISTS (SELECT 1 FROM daemon_resources r
+			WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0 AND substr(c.verified_key, 6) = `+digestOf+`)`, key)
+}
+
+// trashed is an eviction whose content can still be restored.
+type trashed struct {
+	daemonNo   int64
+	job        uuid.UUID
+	source     *pb.ResourceRef
+	release    *pb.ReleaseEvidence
+	at, purges time.Time
+}
+
+// selectTrash reads those that may be of a key, or all for "".
+func selectTrash(tx store.Reader, key string) ([]trashed, error) {
+	return store.All(tx, func(row *store.Row) (t trashed, err error) {
+		var definition, evidence []byte
+		if err := row.Scan(&t.daemonNo, &t.job, &definition, &evidence, &t.at, &t.purges); err != nil {
+			return t, err
+		}
+		def, proof := &pb.JobDefinition{}, &pb.StepEvidence{}
+		if _, err = archive.ReadStored(definition, def); err == nil {
+			_, err = archive.ReadStored(evidence, proof)
+		}
+		t.source, t.release = def.GetSource(), proof.GetRelease()
+		return t, err
+	}, `SELECT j.source_daemon_no, j.id, j.definition, e.evidence, e.stored_at, j.retain_until
+		FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?1
+		WHERE j.state < 90 AND j.restore <> 2 AND j.source_daemon_no IS NOT NULL AND j.definition IS NOT NULL
+			AND (?2 OR instr(j.definition, ?3) > 0)`, int32(pb.JobStep_JOB_STEP_RELEASE), key == "", digestIn(key))
+}
+
+// selectAlerts sums the alerts up by kind and daemon, each with the name of its oldest content.
+func selectAlerts(tx store.Reader) ([]AlertSum, error) {
+	return store.All(tx, func(row *store.Row) (a AlertSum, err error) {
+		var b []byte
+		if err := row.Scan(&a.Alert, &a.DaemonID, &a.Daemon, &a.Count, &a.Since, &b); err != nil {
+			return a, err
+		}
+		a.First, err = readSummary(b)
+		return a, err
+	}, `SELECT a.alert, d.id, d.name, count(*), min(a.since), a.summary FROM archive_absences a CROSS JOIN daemons d USING (daemon_no)
+		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no`)
+}
+
+// selectListingProblem says why a daemon's content cannot be listed: an open alert, or else the failure of the last attempt.
+func selectListingProblem(tx store.Reader, daemonNo int64) (problem string, err error) {
+	if open, err := store.Found(tx.QueryRow(`SELECT detail FROM archive_alerts WHERE cleared_at IS NULL AND kind IN (?, ?) AND daemon_no = ?`,
+		string(archive.AlertTorrentClient), string(archive.AlertContentRoot), daemonNo).Scan(&problem)); err != nil || open {
+		return problem, err
+	}
+	var b []byte
+	if _, err := store.Found(tx.QueryRow(`SELECT error FROM inventory_requests WHERE daemon_no = ? AND scope = ? AND state <> 'open'
+		ORDER BY request_no DESC LIMIT 1`, daemonNo, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)).Scan(&b)); err != nil {
+		return "", err
+	}
+	failure := &pb.ErrorDetail{}
+	_, err = archive.ReadStored(b, failure)
+	if code := failure.GetCode(); code == pb.ErrorCode_ERROR_CODE_BUSY || code == pb.ErrorCode_ERROR_CODE_STALE_REVISION { // it did answer
+		return "", err
+	}
+	return failure.GetMessage(), err
+}

@@ -1,0 +1,329 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/store"
+)
+
+var _ inventory.Absences = (*Service)(nil)
+
+// BeforeListed implements inventory.Absences: it notes the copies that stop being intact. OnListed judges them.
+func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []*pb.ResourceSummary) error {
+	for _, m := range list {
+		id := m.GetResource().GetIdentity()
+		if intact(m) && !plain(id) {
+			continue
+		}
+		was, err := selectReplaced(tx, place{daemonNo, m.GetResource().GetResourceId()}, firstQuery, id.GetTreeFingerprint(), intact(m))
+		if err == nil {
+			err = noteAbsence(tx, daemonNo, was)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteAbsence starts to follow a copy, unless it was not intact or a job of ours is exchanging or evicting it.
+func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
+	if !intact(was) {
+		return nil
+	}
+	a := &absence{place: place{daemonNo, was.GetResource().GetResourceId()}, key: keyOfSummary(was), was: was}
+	if ours, err := changedByJob(tx, a.place, a.key); err != nil || ours {
+		return err
+	}
+	return insertAbsence(tx, a)
+}
+
+// reviewListed judges the absences that a list bears on: those at its places, and those of its content.
+func (s *Service) reviewListed(tx *store.Tx, daemonNo int64, list []*pb.ResourceSummary) error {
+	if some, err := anyAbsence(tx); err != nil || !some {
+		return err
+	}
+	for _, m := range list {
+		if err := s.review(tx, place{daemonNo, m.GetResource().GetResourceId()}, keyOfSummary(m), sighting{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// OnVanished implements inventory.Absences.
+func (s *Service) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashed *pb.Unhashed, full bool) error {
+	hashing := namedIn(unhashed)
+	for _, id := range ids {
+		at := place{daemonNo, id}
+		was, _, err := selectSummary(tx, at)
+		if err == nil {
+			err = noteAbsence(tx, daemonNo, was)
+		}
+		if err == nil {
+			err = s.review(tx, at, keyOfSummary(was), sighting{hashing: hashing[id]})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !full {
+		return nil
+	}
+	// The files of a resource that is not listed can go or come back without a change in the list.
+	all, err := selectAbsencesOf(tx, daemonNo)
+	for _, a := range all {
+		if err == nil && a.due == notDue && a.state != lacking {
+			err = s.rejudge(tx, a, sighting{hashing: hashing[a.resource]})
+		}
+	}
+	return err
+}
+
+func namedIn(unhashed *pb.Unhashed) map[string]bool {
+	ids := map[string]bool{}
+	for _, r := range unhashed.GetResources() {
+		ids[r.GetResourceId()] = true
+	}
+	return ids
+}
+
+// OnTraced implements inventory.Absences.
+func (s *Service) OnTraced(tx *store.Tx, daemonNo int64, q *pb.InventoryQuery, last *pb.InventoryChunk) error {
+	hashing := namedIn(last.GetUnhashed())
+	unnamed := int(last.GetUnhashed().GetCount()) > len(hashing)
+	for i, id := range q.GetResourceIds() {
+		see := sighting{trace: &pb.Trace{Unknown: true}, hashing: hashing[id] || unnamed}
+		if i < len(last.GetTraces()) {
+			see.trace = last.GetTraces()[i]
+		}
+		here, err := selectAbsencesAt(tx, place{daemonNo, id})
+		for _, a := range here {
+			if err == nil && proto.Equal(a.was.GetFootprint(), q.GetFootprints()[i]) {
+				err = s.rejudge(tx, a, see)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// review judges the absences at a place by its row of the inventory, and weighs those of the content that is or was there.
+func (s *Service) review(tx *store.Tx, at place, key string, see sighting) error {
+	here, err := selectAbsencesAt(tx, at)
+	for _, a := range here {
+		if err == nil {
+			err = s.rejudge(tx, a, see)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return s.weighAbsences(tx, key)
+}
+
+// rejudge completes the sighting from the inventory and stores what follows from it.
+func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
+	now, listed, err := selectSummary(tx, a.place)
+	if err != nil {
+		return err
+	}
+	if listed {
+		see.listed = now
+	}
+	able, err := canTrace(tx, a.daemonNo)
+	if err != nil {
+		return err
+	}
+	if !able { // it may have been rolled back since it sent the footprint
+		a.was.Footprint = nil
+	}
+	state, due := a.judge(see)
+	if a.was.GetFootprint() == nil {
+		due = notDue
+	}
+	if due != notDue && due != a.due {
+		tx.Hint(func() { s.o.Hub.Wake(absenceKey{}) })
+	}
+	switch {
+	case state == noLoss:
+		err = deleteAbsence(tx, a, see.trace.GetMoved())
+	case state != a.state || due != a.due:
+		a.state, a.due = state, due
+		err = updateAbsence(tx, a)
+	default:
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return s.weighAbsences(tx, a.key)
+}
+
+// weighAbsences raises and ends the alerts about one piece of content.
+func (s *Service) weighAbsences(tx *store.Tx, key string) error {
+	all, err := selectAbsences(tx, key)
+	if err != nil || !slices.ContainsFunc(all, func(a *absence) bool { return a.alert != "" || a.state == gone || a.state == lacking }) {
+		return err
+	}
+	left, err := remainsOf(tx, key, all)
+	if err != nil {
+		return err
+	}
+	for _, a := range all {
+		switch alert, keep := left.alertOf(a); {
+		case !keep:
+			err = deleteAbsence(tx, a, false)
+		case alert != a.alert:
+			worse := alert == AlertLost || a.alert == ""
+			a.alert = alert
+			if err = updateAbsence(tx, a); err == nil && worse {
+				err = s.raise(tx, a)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) raise(tx *store.Tx, a *absence) error {
+	id, err := selectDaemonID(tx, a.daemonNo)
+	if err != nil {
+		return err
+	}
+	return s.o.OnAlert(tx, id, a.alert)
+}
+
+func remainsOf(tx store.Reader, key string, absences []*absence) (*remains, error) {
+	r := &remains{intactAt: map[int64]uint64{}}
+	found := map[place]finding{}
+	for _, a := range absences {
+		found[a.place] = a.state
+		r.undecided = r.undecided || a.state == unconfirmed || a.state == unlisted
+		r.parts = r.parts || a.state == lacking
+	}
+	rows, err := selectCopies(tx, key)
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range rows {
+		if s := x.summary; found[place{x.daemonNo, s.GetResource().GetResourceId()}] != gone {
+			r.parts = r.parts || s.GetCompletedSelectedBytes() > 0 || inFlux(s)
+			if intact(s) {
+				r.intactAt[x.daemonNo] = max(r.intactAt[x.daemonNo], s.GetSelectedBytes())
+			}
+		}
+	}
+	committed, err := selectCommitted(tx, key)
+	r.undecided = r.undecided || slices.ContainsFunc(committed, func(c committedCopy) bool { return found[c.place] == "" })
+	return r, err
+}
+
+// Dismiss forgets the absent copies of some content, and so ends its alerts. NotFound: no such content; Conflict: none is absent.
+func (s *Service) Dismiss(ctx context.Context, key string) error {
+	return s.store.Update(ctx, "dismiss absent copies", func(tx *store.Tx) error {
+		c, err := s.find(tx, key, 0)
+		if err != nil {
+			return err
+		}
+		if !c.dismissible() {
+			return fault.New(fault.Conflict, "no copy of this content is missing, so there is nothing to dismiss")
+		}
+		if err := deleteAbsences(tx, key); err != nil {
+			return err
+		}
+		return audit.RecordAct(ctx, tx, key)
+	})
+}
+
+// absenceKey is woken when a daemon is to be asked about an absence.
+type absenceKey struct{}
+
+// RunTraces has daemons check their disks for absent copies until ctx ends.
+func (s *Service) RunTraces(ctx context.Context) error {
+	absences, daemons := s.o.Hub.Watch(absenceKey{}), s.o.Hub.Watch(archive.DaemonsKey{})
+	defer absences.Stop()
+	defer daemons.Stop()
+	retries := 0
+	loop.Loop{Clock: s.o.Clock, Hint: absences.C(), OtherHint: daemons.C(), Trouble: s.o.Trouble, Pause: time.Second, MaxPause: time.Minute,
+		Turn: func(ctx context.Context, hinted bool) (next time.Time, err error) {
+			if retries++; hinted {
+				retries = 0
+			}
+			var ids []uuid.UUID
+			if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+				ids, err = selectDaemonsToAsk(tx)
+				return err
+			}); err != nil || len(ids) == 0 {
+				return next, err
+			}
+			failures := make([]error, len(ids))
+			var wg sync.WaitGroup
+			for i, id := range ids {
+				wg.Go(func() { failures[i] = s.trace(ctx, id, !hinted) })
+			}
+			wg.Wait()
+			return s.o.Clock.Now().Add(askAgain.Delay(retries, 0.99)), errors.Join(slices.DeleteFunc(failures, unanswered)...)
+		}}.Run(ctx)
+	return nil
+}
+
+// unanswered reports the error of a daemon that is asked again later.
+func unanswered(err error) bool {
+	return errors.As(err, new(*inventory.QueryError)) || fault.Is(err, fault.Unavailable)
+}
+
+// Confirm waits until a daemon has checked its disk for the copies that its last list lacked, so that verdicts can be read at
+// once. If it cannot, RunTraces asks again.
+func (s *Service) Confirm(ctx context.Context, daemon uuid.UUID) { _ = s.trace(ctx, daemon, false) }
+
+// A query with footprints fits the smallest envelope, and its answer can name all of its resources as unhashed.
+const (
+	tracesPerQuery = 50
+	traceBytes     = 8 << 10 // before JSON, which can make six bytes of one
+)
+
+// trace asks a daemon about all absences that are due now and, if told to, about one query's worth of those that wait.
+func (s *Service) trace(ctx context.Context, daemon uuid.UUID, waiting bool) error {
+	var now, later []*absence
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		if now, err = selectDue(tx, daemon, dueNow, -1); err == nil && waiting {
+			later, err = selectDue(tx, daemon, dueLater, tracesPerQuery)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	for list := append(now, later...); len(list) > 0; {
+		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
+		for len(list) > 0 && len(q.ResourceIds) < tracesPerQuery && proto.Size(q) < traceBytes {
+			q.ResourceIds, q.Footprints = append(q.ResourceIds, list[0].resource), append(q.Footprints, list[0].was.GetFootprint())
+			list = list[1:]
+		}
+		_, wait, err := s.o.Inventory.Query(ctx, daemon, q, pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
+		if err == nil {
+			_, err = wait(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

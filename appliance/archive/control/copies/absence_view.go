@@ -1,0 +1,180 @@
+package copies
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/store"
+)
+
+// AbsentState is why a copy is not, or not wholly, where it was.
+type AbsentState string
+
+// The states.
+const (
+	Gone      AbsentState = "gone"     // its daemon has checked the disk
+	Lacking   AbsentState = "lacking"  // files are missing or resized
+	NotListed AbsentState = "unlisted" // its daemon does not list it, and its files are on disk or cannot be checked
+	Hashing   AbsentState = "hashing"  // its daemon will list it once it has hashed it
+	InTrash   AbsentState = "trash"    // an eviction can still restore it
+)
+
+// Dismissible reports a state that does not end by itself.
+func (s AbsentState) Dismissible() bool { return s != Hashing && s != InTrash }
+
+// AbsentCopy is a copy that does not count, and that is not listed as it was.
+type AbsentCopy struct {
+	Machine    *Machine
+	ResourceID string
+	Summary    *pb.ResourceSummary // as it was last intact; nil for one that was never listed
+	State      AbsentState
+	Alert      Alert
+	Since      time.Time
+	Job        uuid.UUID // the eviction
+	PurgeAt    time.Time // at the earliest
+}
+
+// withAbsent adds the absent copies of a key, or of all for "", and the content that has no others. Planners go by Load alone.
+func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machine) ([]*Content, error) {
+	absences, err := selectAbsences(tx, only)
+	if err != nil {
+		return nil, err
+	}
+	trash, err := selectTrash(tx, only)
+	if err != nil {
+		return nil, err
+	}
+	committed, err := selectCommitted(tx, only)
+	if err != nil || len(absences)+len(trash)+len(committed) == 0 {
+		return list, err
+	}
+	byKey := make(map[string]*Content, len(list))
+	for _, c := range list {
+		byKey[c.Key] = c
+	}
+	add := func(daemonNo int64, key string, a *AbsentCopy) {
+		i := slices.IndexFunc(machines, func(m *Machine) bool { return m.No == daemonNo })
+		if i < 0 || key == "" || only != "" && key != only || byKey[key] == nil && a.State == Hashing {
+			return
+		}
+		c := byKey[key]
+		if s := a.Summary; c == nil {
+			c = &Content{Key: key, Identity: s.GetResource().GetIdentity(), Name: inventory.NameOf(s), Bytes: s.GetLogicalBytes(), Files: s.GetFileCount()}
+			byKey[key], list = c, append(list, c)
+		}
+		a.Machine = machines[i]
+		if a.State != Hashing || !slices.ContainsFunc(c.Absent, func(b *AbsentCopy) bool { return b.Machine == a.Machine && b.ResourceID == a.ResourceID }) {
+			c.Absent = append(c.Absent, a)
+		}
+	}
+	var hashing []*absence
+	for _, a := range absences {
+		state := AbsentState(a.state)
+		if a.state == unconfirmed {
+			if state = NotListed; a.isTree() || byKey[a.key].lists(a.place) {
+				if _, listed, err := selectSummary(tx, a.place); err != nil {
+					return nil, err
+				} else if !listed && a.due != dueNow {
+					hashing = append(hashing, a)
+				}
+				continue
+			}
+		}
+		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Alert: a.alert, Since: a.since})
+	}
+	for _, t := range trash {
+		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Since: t.at, Job: t.job,
+			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.release.GetTrashBytes(), FileCount: t.release.GetTrashEntries()}})
+	}
+	for _, a := range hashing {
+		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: Hashing, Since: a.since})
+	}
+	for _, x := range committed {
+		if !byKey[x.key].lists(x.place) {
+			add(x.daemonNo, x.key, &AbsentCopy{ResourceID: x.resource, State: Hashing, Since: x.at})
+		}
+	}
+	for _, c := range list {
+		slices.SortStableFunc(c.Absent, func(a, b *AbsentCopy) int { return cmp.Compare(a.Machine.Name, b.Machine.Name) })
+		c.judgeAbsent()
+	}
+	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
+	qualify(list)
+	return list, nil
+}
+
+func (c *Content) lists(p place) bool {
+	return c != nil && slices.ContainsFunc(c.Copies, func(x *Copy) bool { return p == place{x.DaemonNo, x.ResourceID} })
+}
+
+func (c *Content) dismissible() bool {
+	return slices.ContainsFunc(c.Absent, func(a *AbsentCopy) bool { return a.State.Dismissible() })
+}
+
+// holders names the daemons with an absent copy that fits.
+func (c *Content) holders(fits func(*AbsentCopy) bool) string {
+	var names []string
+	for _, a := range c.Absent {
+		if fits(a) {
+			names = append(names, a.Machine.Name)
+		}
+	}
+	return strings.Join(slices.Compact(names), " and ")
+}
+
+// judgeAbsent gives a verdict to content that is lost or has no listed copy, and names what is missing of other content.
+func (c *Content) judgeAbsent() {
+	if len(c.Absent) == 0 {
+		return
+	}
+	in := func(state AbsentState) string { return c.holders(func(a *AbsentCopy) bool { return a.State == state }) }
+	lost := c.holders(func(a *AbsentCopy) bool { return a.Alert == AlertLost })
+	if lost != "" && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
+		c.Verdict, c.Reason = Lost, fmt.Sprintf("its files are gone from %s, and no other daemon has a copy", lost)
+	} else {
+		if len(c.Copies) == 0 {
+			c.Verdict, c.Reason = Unlisted, "no daemon lists a copy"
+		}
+		// What is downloaded again was complete before, which makes it a loss.
+		if c.Verdict == Unlisted && in(Lacking) != "" || c.Verdict == Downloading && in(Lacking)+in(Gone) != "" {
+			c.Verdict, c.Reason = Incomplete, "no copy is complete"
+		}
+		for _, part := range [][2]string{{in(Gone), "; its files are gone from %s"}, {in(Lacking), "; files are missing or resized at %s"},
+			{in(NotListed), "; %s no longer lists it, but may still have its files"}, {in(Hashing), "; a copy at %s is being hashed"}} {
+			if part[0] != "" {
+				c.Reason += fmt.Sprintf(part[1], part[0])
+			}
+		}
+	}
+	if trash := in(InTrash); trash != "" && c.Verdict != Rotten && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
+		c.Reason += "; it can be restored from the trash of " + trash
+	}
+}
+
+// AlertSum is the copies of one daemon that have the same alert.
+type AlertSum struct {
+	Alert    Alert
+	DaemonID uuid.UUID
+	Daemon   string
+	Count    int64
+	// Since and First are about the one that has been absent longest.
+	Since time.Time
+	First *pb.ResourceSummary
+}
+
+// Alerts returns the open alerts about absent copies.
+func (s *Service) Alerts(ctx context.Context) (list []AlertSum, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = selectAlerts(tx)
+		return err
+	})
+	return list, err
+}
