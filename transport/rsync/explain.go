@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -50,10 +51,34 @@ var causes = []struct {
 	{regexp.MustCompile(`Input/output error|read errors mapping`), "READ_ERROR", "rsync at {address} cannot read the outbox; check its disk"},
 }
 
+// loggedIn is the line that ssh is told to print after the login. The server's banner comes before it.
+const loggedIn = "signalbox-logged-in"
+
+// complaint matches the lines of rsync, rrsync and ssh, as opposed to those of a banner or a login script.
+var complaint = regexp.MustCompile(`^(\S*rsync( error)?:|ssh\w*:|client_loop:|Timeout, |Connection (closed|reset|to) |Received disconnect|Read from remote host)`)
+
+// onlyModesRefused reports a run that brought its files to a share which refuses chmod. rsync has no option that stops it from trying.
+func onlyModesRefused(said string, err error) bool {
+	const partialTransfer, refused = 23, "failed to set permissions on"
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != partialTransfer {
+		return false
+	}
+	for line := range strings.Lines(said) {
+		if strings.HasPrefix(line, "rsync:") && !strings.Contains(line, refused) {
+			return false
+		}
+	}
+	return strings.Contains(said, refused)
+}
+
 // explain makes an error for a person of a run that failed.
 func explain(login *pb.RsyncEndpoint, key Key, said string, err error) error {
 	if _, ran := errors.AsType[*exec.ExitError](err); !ran && !errors.Is(err, exec.ErrWaitDelay) {
 		return backend.Fail("UNAVAILABLE", term.TheTarget+" cannot start rsync: %v", err)
+	}
+	_, after, in := strings.Cut(said, loggedIn)
+	if in {
+		said = after
 	}
 	lines := strings.FieldsFunc(said, func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, c := range causes {
@@ -64,7 +89,16 @@ func explain(login *pb.RsyncEndpoint, key Key, said string, err error) error {
 		}
 	}
 	// The first complaint is the cause; rsync's own closing words follow it.
-	return backend.Fail("TRANSFER_INTERRUPTED", "rsync from %s was interrupted (%s)", address(login), quote(append(lines, err.Error())[0]))
+	first := slices.IndexFunc(lines, complaint.MatchString)
+	// If rsync only noticed that the far side is gone, the reason is the last thing that was said there.
+	if first > 0 && in && strings.Contains(lines[first], "connection unexpectedly closed") {
+		first--
+	}
+	cause := err.Error()
+	if first >= 0 {
+		cause = lines[first]
+	}
+	return backend.Fail("TRANSFER_INTERRUPTED", "rsync from %s was interrupted (%s)", address(login), quote(cause))
 }
 
 func advise(advice string, login *pb.RsyncEndpoint, key Key) string {

@@ -22,6 +22,8 @@ func TestExplain(t *testing.T) {
 		{`rsync: [receiver] close failed on "/in/jobs/j/payload/1": Stale file handle (116)`, "WRITE_ERROR", "check its disk"},
 		{`rsync: [sender] read errors mapping "/out/jobs/j/payload/1": Input/output error (5)`, "READ_ERROR", "nas:22 cannot read"},
 		{`rsync: [sender] change_dir "/out/jobs/j" failed: Permission denied (13)`, "PERMISSION_DENIED", "me may not read"},
+		{"Welcome!\nConnection closed by 10.0.0.1 port 22", "TRANSFER_INTERRUPTED", "(Connection closed by"},
+		{"Welcome!\n" + loggedIn + "\nYou have mail.\nrsync: [sender] write error: Broken pipe (32)", "TRANSFER_INTERRUPTED", "Broken pipe"},
 		{"Timeout, \x1b[2Jserver nas not responding.", "TRANSFER_INTERRUPTED", "(Timeout, [2Jserver nas not responding.)"},
 	} {
 		d := backend.Detail(explain(&pb.RsyncEndpoint{Host: "nas", User: "me"}, Key{}, c[0]+closing, &exec.ExitError{}))

@@ -25,6 +25,7 @@ import (
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/arrival"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/clock"
@@ -166,6 +167,20 @@ func TestInteropRsyncWithAFreeKeyAndALimit(t *testing.T) {
 	}
 }
 
+func TestInteropRsyncToAShareThatRefusesChmod(t *testing.T) {
+	r := newRig(t)
+	r.here = t.TempDir()
+	beneathtest.MountFUSE(t, r.here, beneathtest.NoChmod)
+	r.put("payload/1", []byte("x"))
+	if err := r.pull(t.Context(), rsync.Pull{Names: []string{"payload/1"}}); err != nil || string(r.got("payload/1")) != "x" {
+		t.Error(err)
+	}
+	r.put("payload/2", []byte("y"))
+	if err := r.pull(t.Context(), rsync.Pull{Names: []string{"payload/2", "payload/missing"}}); err == nil {
+		t.Error("a missing file went unnoticed")
+	}
+}
+
 func TestInteropRsyncSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	command := func(text string) func(*rig) {
@@ -183,6 +198,7 @@ func TestInteropRsyncSaysWhatToDo(t *testing.T) {
 		"elsewhere":  {func(r *rig) { command("rrsync -ro " + r.t.TempDir())(r) }, "UNAVAILABLE", "does not lead to the source's outbox"},
 		"write only": {func(r *rig) { command("rrsync -wo " + r.outbox)(r) }, "UNAVAILABLE", "rrsync -ro"},
 		"no rrsync":  {command("/nowhere/rrsync"), "UNSUPPORTED", "install rsync"},
+		"locked out": {command("echo account suspended >&2"), "TRANSFER_INTERRUPTED", "(account suspended)"},
 		"nologin":    {command("/usr/sbin/nologin"), "UNSUPPORTED", "/bin/sh"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -106,7 +106,7 @@ func (c *Client) Pull(ctx context.Context, p Pull) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err != nil {
+	if err != nil && !onlyModesRefused(said, err) {
 		return explain(p.Login, key, said, err)
 	}
 	return nil
@@ -151,6 +151,8 @@ ConnectTimeout 10
 ServerAliveInterval 8
 ServerAliveCountMax 3
 LogLevel INFO
+PermitLocalCommand yes
+LocalCommand echo ` + loggedIn + ` >&2
 `
 
 func port(login *pb.RsyncEndpoint) uint32 {

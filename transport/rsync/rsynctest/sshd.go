@@ -37,6 +37,7 @@ type Server struct {
 
 const config = `HostKey %[1]s/host
 AuthorizedKeysFile %[1]s/authorized_keys
+Banner %[1]s/banner
 StrictModes no
 UsePAM no
 PermitUserRC no
@@ -59,6 +60,8 @@ func Serve(t testing.TB, l net.Listener) *Server {
 	me, err := user.Current()
 	s.check(err)
 	s.check(os.WriteFile(filepath.Join(s.dir, "config"), fmt.Appendf(nil, config, s.dir), 0o600))
+	// Hosters greet like this, in words that must not be taken for the cause of a failure.
+	s.check(os.WriteFile(filepath.Join(s.dir, "banner"), []byte("Welcome!\nNo space left on device? Ask for a larger plan.\n"), 0o600))
 	s.HostKeyFile = filepath.Join(s.dir, "host.pub")
 	at := l.Addr().(*net.TCPAddr)
 	s.Login = &pb.RsyncEndpoint{Host: at.IP.String(), Port: uint32(at.Port), User: me.Username, HostKey: NewKey(t, filepath.Join(s.dir, "host"))}
