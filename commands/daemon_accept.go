@@ -10,13 +10,17 @@ import (
 )
 
 func newDaemonAcceptCommand(opts *options, load func() (*daemonconfig.Config, error)) *cobra.Command {
-	return &cobra.Command{
+	var empty bool
+	cmd := &cobra.Command{
 		Use:   "accept ROOT",
-		Short: "Take over a root whose disk was moved here from another machine",
-		Long: `Take over a root that belongs to another daemon. The file .archive-control/owner in every root has the ids of the root and
-of its daemon. A daemon refuses to start with a disk from another machine, even if the root ids match.
+		Short: "Mark a root as this daemon's, after its disk was moved here or its owner file was removed",
+		Long: `Mark a root as this daemon's. The file .archive-control/owner in every root has the ids of the root and of its daemon. A
+daemon refuses to start with a disk from another machine, even if the root ids match, and with a root that has lost the file.
 
-Use this only if the disk stays here. Jobs that the other daemon started on it do not continue, their files in
+If another program has removed .archive-control, this marks the root again and recreates the outbox and receive roots in it;
+restart the daemon afterwards. An empty directory may be a mount point without its disk, so it needs --empty.
+
+Take over another daemon's disk only if it stays here. Jobs that the other daemon started on it do not continue, their files in
 .archive-control and in outbox and receive roots are not removed, and the other daemon no longer starts with this disk. The
 root's id in the configuration must match the one on the disk.`,
 		Example: `  signalbox daemon accept media --config nas.toml
@@ -27,7 +31,7 @@ root's id in the configuration must match the one on the disk.`,
 			if err != nil {
 				return err
 			}
-			a, err := daemonhost.Accept(c, args[0])
+			a, err := daemonhost.Accept(c, args[0], empty)
 			if err != nil {
 				return err
 			}
@@ -46,4 +50,6 @@ root's id in the configuration must match the one on the disk.`,
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&empty, "empty", false, "mark the root although it is empty; make sure that its file system is mounted")
+	return cmd
 }

@@ -25,6 +25,9 @@ func newDaemonCheckCommand(opts *options, load func() (*daemonconfig.Config, err
 what its file system can do), shared outboxes, the key and the port for routes, and whether the server responds. The token
 itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.
 
+It runs a test job: a few small files are copied, verified and evicted in scratch directories of the roots, by the code that runs
+real jobs, and removed again.
+
 With a torrent client it tests the password, the version and the path map, and warns of an incomplete folder and of automatic
 management. To test a path it briefly writes a small file there.`,
 		Example: `  signalbox daemon check --config nas.toml

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
@@ -54,7 +55,8 @@ instead of copying. --ca-file becomes tls.ca_file.
 
 With --qbittorrent or --transmission a torrent client holds the content. It is asked for its folders, which become the content roots
 unless --content names some; for a client in a container the path map is detected and tested. On a terminal you are asked for what is
-missing, and a password that you type goes into a file beside the configuration. Nothing is written unless the client works.`,
+missing, and a password that you type goes into a file beside the configuration. Nothing is written unless the client works.
+Where it can, the daemon then keeps its files beside a content root, in .archive-control-NAME, out of reach of orphan cleaners.`,
 		Example: `  signalbox daemon init --config seedbox.toml --control wss://box.example/daemon/v2 --qbittorrent http://127.0.0.1:8080
   signalbox daemon init --config nas.toml --control ws://127.0.0.1:7700/daemon/v2 --name nas --content media=/srv/media
   signalbox daemon init --config pi.toml --control wss://box.example/daemon/v2 --name pi --content /srv/archive \
@@ -248,6 +250,9 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 			if st, err := os.Stat(r.Path); err != nil || !st.IsDir() {
 				return nil, usagef("content root %s: %s is not a directory; create it, or name another", r.ID, r.Path)
 			}
+			if r.StateDir != "" {
+				dirs = append(dirs, r.StateDir)
+			}
 			continue
 		}
 		dirs = append(dirs, r.Path)
@@ -256,7 +261,9 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 		if _, err := os.Stat(dir); err == nil {
 			continue
 		}
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := os.MkdirAll(dir, 0o700); errors.Is(err, syscall.EROFS) {
+			return nil, usagef("%v; for read-only content, give --role source and an --outbox elsewhere", err)
+		} else if err != nil {
 			return nil, err
 		}
 		made = append(made, dir)

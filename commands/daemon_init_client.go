@@ -147,7 +147,11 @@ func (s *clientSetup) complete(ctx context.Context, e *daemonconfig.Example, fil
 	if err := s.meet(ctx, strings.TrimSuffix(file, filepath.Ext(file))+".password"); err != nil {
 		return err
 	}
-	return s.propose(ctx)
+	if err := s.propose(ctx); err != nil {
+		return err
+	}
+	s.placeState()
+	return nil
 }
 
 // meet signs in. A password is tried once: qBittorrent bans an address for an hour after five wrong ones.

@@ -105,7 +105,8 @@ func TestDaemonInitAsksForWhatIsMissing(t *testing.T) {
 		"warning: client automatic management")
 	c := h.load()
 	if !reflect.DeepEqual(c.Backend.Paths, []daemonconfig.PathMap{{Client: inContainer.Client, Local: h.content}}) ||
-		c.Roots[0] != (daemonconfig.Root{ID: "my-torrents", Kind: daemonconfig.Content, Path: h.content}) {
+		c.Roots[0] != (daemonconfig.Root{ID: "my-torrents", Kind: daemonconfig.Content, Path: h.content,
+			StateDir: filepath.Join(filepath.Dir(h.content), ".archive-control-My Torrents")}) {
 		t.Errorf("%+v", c)
 	}
 	text, _ := os.ReadFile(h.config)
@@ -145,6 +146,14 @@ func TestDaemonInitInAScript(t *testing.T) {
 	h.nothingWritten()
 	h.daemon(nil, signed("--content", "films="+h.content, "--torrents-dir", h.program.TorrentsDir), ExitOK, "its /container-downloads is .*My Torrents here")
 	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to fix")
+
+	// A root that is in use keeps its files.
+	h = newClientHome(t, "qbittorrent 5.3.0", clienttest.Options{})
+	if err := os.Mkdir(filepath.Join(h.content, ".archive-control"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	h.daemon(nil, h.init("--client-api-key-file", h.write("key", clienttest.APIKey+"\n")), ExitOK, "warning: .*exclude_patterns")
+	h.daemon(nil, []string{"check", "--offline"}, ExitOK, "warning +content root .*exclude_patterns")
 
 	// Without a container nothing need be said.
 	h = newClientHome(t, "qbittorrent 5.3.0", clienttest.Options{})

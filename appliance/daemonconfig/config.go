@@ -158,6 +158,8 @@ type Root struct {
 	// Disk names the disks below a content root where the daemon cannot see them. Roots of any daemons share a disk if they
 	// have the same name, and do not if they have different ones.
 	Disk string `toml:"disk"`
+	// StateDir stands for .archive-control of a content root, outside it and on its file system; empty: that lies in the root.
+	StateDir string `toml:"state_dir"`
 }
 
 // Share is a [[shared]]: where this machine sees the outbox of another one.
@@ -262,6 +264,7 @@ func (c *Config) resolve(dir string) []config.Problem {
 	resolve("backend.library_dir", &c.Backend.LibraryDir)
 	for i, r := range c.Roots {
 		resolve(fmt.Sprintf("root %d (%s) path", i+1, r.ID), &c.Roots[i].Path)
+		resolve(fmt.Sprintf("root %d (%s) state_dir", i+1, r.ID), &c.Roots[i].StateDir)
 	}
 	for i, s := range c.Shared {
 		resolve(fmt.Sprintf("shared %d (%s) path", i+1, s.Marker), &c.Shared[i].Path)

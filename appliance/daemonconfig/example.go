@@ -103,6 +103,8 @@ func Render(e Example) []byte {
 		if r.Kind == Content {
 			line("# A name for its disks where the daemon cannot see them, as below NFS, SMB or FUSE. Copies on differently named disks are apart.")
 			line("disk = %q", r.Disk)
+			line("# Holds the daemon's files (trash, work areas) outside the root, on the same mount. Empty: .archive-control in the root.")
+			line("state_dir = %q", r.StateDir)
 		}
 	}
 	line("")

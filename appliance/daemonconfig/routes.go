@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode"
 
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/valid"
 )
 
@@ -72,7 +71,7 @@ func (l Listen) render(line func(format string, args ...any)) {
 
 // ownPlace is where a root of the kind may lie in a content root: on its file system, and where no content can be.
 func ownPlace(content Root, kind RootKind) string {
-	return filepath.Join(content.Path, beneath.ControlDir, string(kind))
+	return filepath.Join(content.ControlDir(), string(kind))
 }
 
 // Within reports whether r is an outbox or receive root in the one place of the content root where that is allowed.

@@ -152,6 +152,7 @@ func (v *validator) roots(c *Config) {
 		} else if r.Disk != "" && !idRule.MatchString(r.Disk) {
 			v.add(at, "disk %s", idText)
 		}
+		v.stateDir(at, r, c.Roots)
 		kinds[r.Kind]++
 		v.require(at+" path", r.Path, "must be set")
 		for j, other := range c.Roots[:i] {

@@ -1,7 +1,12 @@
 package daemonhost
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
@@ -12,30 +17,80 @@ import (
 type Accepted struct {
 	Root string `json:"root"`
 	Path string `json:"path"`
-	// Was is the client ID of the daemon that the root belonged to; empty when its owner file named none.
+	// Was is the client ID of the daemon that the root belonged to; empty when it had no owner file, or that named none.
 	Was string `json:"was"`
 	// Daemon is the client ID of the daemon that it belongs to now.
 	Daemon string `json:"daemon"`
 }
 
-// Accept hands the configured root over to this daemon when it belongs to another one: its disk was moved here. A root that
-// is this daemon's already stays as it is. It refuses a directory without an owner file, which may be an empty mount point,
-// and one of another root; then nothing is written. NotFound when no root of that id is configured.
-func Accept(c *daemonconfig.Config, id string) (Accepted, error) {
-	for _, r := range c.Roots {
-		if r.ID != id {
+// Accept makes a configured root this daemon's: one whose disk was moved here, or one that has lost its owner file, together with
+// the outbox and receive roots within it. A root that is this daemon's already stays as it is. An empty directory without an
+// owner file may be a mount point, and is refused unless empty is set; so is always the directory of another root. Then nothing
+// is written. NotFound when no root of that id is configured.
+func Accept(c *daemonconfig.Config, id string, empty bool) (Accepted, error) {
+	i := slices.IndexFunc(c.Roots, func(r daemonconfig.Root) bool { return r.ID == id })
+	if i < 0 {
+		return Accepted{}, fault.New(fault.NotFound, "the configuration has no root %q", id)
+	}
+	r := c.Roots[i]
+	was, err := accept(c, r, empty)
+	if err != nil {
+		return Accepted{}, err
+	}
+	for _, inner := range c.Roots {
+		if !inner.Within(r) {
 			continue
 		}
-		dir, err := openDir("root "+id, r.Path, nil)
-		if err != nil {
+		if err := os.MkdirAll(inner.Path, 0o700); err != nil {
 			return Accepted{}, err
 		}
-		defer func() { _ = dir.Close() }()
-		was, err := dir.Accept(beneath.Owner{Root: id, Daemon: c.ClientID})
-		if err != nil {
-			return Accepted{}, fmt.Errorf("root %s (%s): %w", id, r.Path, err)
+		if _, err := accept(c, inner, true); err != nil {
+			return Accepted{}, err
 		}
-		return Accepted{Root: id, Path: r.Path, Was: was.Daemon, Daemon: c.ClientID}, nil
 	}
-	return Accepted{}, fault.New(fault.NotFound, "the configuration has no root %q", id)
+	return Accepted{Root: id, Path: r.Path, Was: was.Daemon, Daemon: c.ClientID}, nil
+}
+
+func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool) (was beneath.Owner, err error) {
+	dir, err := openDir("root "+r.ID, r.Path, nil)
+	if err != nil {
+		return was, err
+	}
+	bare, err := isEmpty(dir)
+	if err = errors.Join(err, dir.Close()); err != nil {
+		return was, err
+	}
+	if _, err := os.Stat(filepath.Join(r.ControlDir(), filepath.Base(beneath.OwnerFile))); errors.Is(err, fs.ErrNotExist) && bare && !empty {
+		return was, fmt.Errorf("root %s (%s) is empty: %w; if it is mounted, add --empty", r.ID, r.Path,
+			&beneath.Error{Code: beneath.Unavailable, Op: beneath.OpVerify, Path: beneath.OwnerFile, Err: beneath.ErrNoOwner})
+	}
+	if r.StateDir != "" {
+		if err := os.Mkdir(r.StateDir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+			return was, err
+		}
+	}
+	if dir, err = openRoot(r, nil); err != nil {
+		return was, err
+	}
+	defer func() { _ = dir.Close() }()
+	was, err = dir.Accept(beneath.Owner{Root: r.ID, Daemon: c.ClientID})
+	if found, unreadable := dir.Owner(); unreadable == nil && found.Root == "" && mayStayReadOnly(c, opened{r, dir}, err) {
+		err = acceptUnmarked(c, opened{r, dir})
+	}
+	if err != nil {
+		return was, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
+	}
+	return was, nil
+}
+
+// acceptUnmarked takes the present fingerprint of a read-only root.
+func acceptUnmarked(c *daemonconfig.Config, o opened) error {
+	known, err := readKnown(c.DataDir)
+	if err == nil {
+		err = known.noteUnmarked(o)
+	}
+	if err != nil {
+		return err
+	}
+	return known.write(c.DataDir)
 }

@@ -186,17 +186,14 @@ func (h *Host) backend() (*plain.Backend, error) {
 // worker makes what does the steps.
 func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	c := h.o.Config
-	file, dir, group := fs.FileMode(p.FileMode), fs.FileMode(p.DirectoryMode), -1
-	if p.FixedGroup {
-		group = int(p.Gids[0])
-	}
+	o := publishOptions(p)
 	rate := c.Work.WriteRate.Bytes()
 	if rate == 0 {
 		rate = c.Work.ReadRate.Bytes()
 	}
 	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
-		FileMode: file, DirMode: dir, Group: group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
+		FileMode: o.FileMode, DirMode: o.DirMode, Group: o.Group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
 		Committed: h.scrubs.Committed, Readings: h.scrubs})
 }
 
@@ -233,6 +230,10 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 	var hard, clone bool
 	for _, r := range h.roots.list {
 		m, err := r.dir.Probe(ctx)
+		if mayStayReadOnly(h.o.Config, r, err) {
+			h.log.Warn().Err(err).Str("root", r.ID).Msg("root is read-only: content can be copied from it, but not evicted or received")
+			continue
+		}
 		if err != nil {
 			return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
 		}

@@ -228,11 +228,11 @@ func TestDiskOfAnotherMachine(t *testing.T) {
 	if text, err := os.ReadFile(owner); !found || string(text) != string(before) || err != nil {
 		t.Errorf("found by the check: %v; the owner file: %q, %v", found, text, err)
 	}
-	if _, err := Accept(m, "media"); !fault.Is(err, fault.NotFound) {
+	if _, err := Accept(m, "media", false); !fault.Is(err, fault.NotFound) {
 		t.Errorf("a root that is not configured: %v", err)
 	}
 	for _, was := range []string{theirs.ClientID, m.ClientID} {
-		if a, err := Accept(m, "content"); err != nil || a != (Accepted{Root: "content", Path: m.Roots[0].Path, Was: was, Daemon: m.ClientID}) {
+		if a, err := Accept(m, "content", false); err != nil || a != (Accepted{Root: "content", Path: m.Roots[0].Path, Was: was, Daemon: m.ClientID}) {
 			t.Fatalf("%+v, %v", a, err)
 		}
 	}
@@ -245,7 +245,7 @@ func TestDiskOfAnotherMachine(t *testing.T) {
 	// A directory that carries no mark is no disk of another machine.
 	m.Roots[1].Path += "-new"
 	mkdir(t, m.Roots[1].Path)
-	if _, err := Accept(m, "receive"); beneath.CodeOf(err) != beneath.Unavailable {
+	if _, err := Accept(m, "receive", false); beneath.CodeOf(err) != beneath.Unavailable {
 		t.Errorf("an empty directory: %v", err)
 	}
 }

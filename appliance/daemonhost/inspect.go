@@ -4,12 +4,9 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/kit/human"
 	"signalbox/transport/archiveclient"
 )
 
@@ -23,7 +20,7 @@ type Finding struct {
 }
 
 // Inspect looks at everything that a daemon needs, without its database and without registering. It writes into roots only
-// what measuring their file systems takes, and removes that again; a root that no daemon has used yet stays unmarked.
+// what measuring their file systems and a test job take, and removes that again; a root that no daemon has used yet stays unmarked.
 func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 	var out []Finding
 	add := func(subject string, err error, format string, args ...any) {
@@ -44,23 +41,7 @@ func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 		add("data_dir", nil, "%s", c.DataDir)
 	}
 	add("token_file", archiveclient.CheckTokenFile(c.TokenFile), "%s", c.TokenFile)
-	var open []opened
-	defer func() {
-		for _, o := range open {
-			_ = o.dir.Close()
-		}
-	}()
-	for _, r := range c.Roots {
-		var text string
-		dir, err := openDir("root "+r.ID, r.Path, nil)
-		if err == nil {
-			open = append(open, opened{r, dir})
-			if err = apart(open); err == nil {
-				text, err = inspectRoot(ctx, r, dir, c.ClientID, known[r.ID])
-			}
-		}
-		add(string(r.Kind)+" root "+r.ID, err, "%s", text)
-	}
+	out = append(out, inspectRoots(ctx, c, known)...)
 	for _, s := range c.Shared {
 		text, err := inspectShared(s)
 		add("shared "+s.Marker, err, "%s", text)
@@ -92,51 +73,6 @@ func Inspect(ctx context.Context, c *daemonconfig.Config, call bool) []Finding {
 		add("control", err, "%s", text)
 	}
 	return out
-}
-
-func inspectRoot(ctx context.Context, r daemonconfig.Root, dir *beneath.Root, client string, known bool) (string, error) {
-	owner, err := dir.Owner()
-	switch {
-	case err != nil:
-		return "", err
-	case owner.Root != "" && owner.Root != r.ID:
-		return "", fmt.Errorf("%s belongs to root %q already; each directory serves one root", r.Path, owner.Root)
-	case owner.Daemon != "" && owner.Daemon != client:
-		return "", moved(r.ID, fmt.Errorf("%w: %s is %q of daemon %s", beneath.ErrOtherDaemon, r.Path, owner.Root, owner.Daemon))
-	case owner.Root == "" && known:
-		return "", fmt.Errorf("%s has no owner file although this daemon has used the root: is its file system mounted?", r.Path)
-	}
-	_, free, err := dir.Space()
-	if err != nil {
-		return "", err
-	}
-	m, err := dir.Probe(ctx)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%s: %s free, %s", r.Path, human.Size(free), abilities(m.Profile)), nil
-}
-
-// abilities says in words what a file system can do.
-func abilities(p *pb.FilesystemProfile) string {
-	var can []string
-	for _, a := range []struct {
-		there bool
-		name  string
-	}{{p.GetSupportsSparse(), "sparse files"}, {p.GetSupportsHardlink(), "hard links"}, {p.GetSupportsReflink(), "clones"},
-		{p.GetSupportsNoreplaceRename(), "renames that replace nothing"}} {
-		if a.there {
-			can = append(can, a.name)
-		}
-	}
-	text := "has " + strings.Join(can, ", ")
-	if len(can) == 0 {
-		text = "has no sparse files, links or clones"
-	}
-	if !p.GetCaseSensitive() {
-		text += "; folds case"
-	}
-	return text
 }
 
 func inspectShared(s daemonconfig.Share) (string, error) {

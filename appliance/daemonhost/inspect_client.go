@@ -78,7 +78,7 @@ func (c *Client) diagnose(ctx context.Context, b *daemonconfig.Backend, all []da
 		if r.Kind != daemonconfig.Content {
 			continue
 		}
-		dir, err := openDir("root "+r.ID, r.Path, nil)
+		dir, err := openDir("root "+r.ID, r.Path, nil) // without its state directory, which init has yet to make
 		if err != nil {
 			return nil, err
 		}

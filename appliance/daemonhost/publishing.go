@@ -2,10 +2,12 @@ package daemonhost
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/daemonconfig"
 )
@@ -36,4 +38,13 @@ func publishing(c daemonconfig.Publish) (*pb.Publishing, error) {
 		}
 	}
 	return p, nil
+}
+
+// publishOptions are the worker's options about modes and owners.
+func publishOptions(p *pb.Publishing) work.Options {
+	o := work.Options{FileMode: fs.FileMode(p.FileMode), DirMode: fs.FileMode(p.DirectoryMode), Group: -1}
+	if p.FixedGroup {
+		o.Group = int(p.Gids[0])
+	}
+	return o
 }

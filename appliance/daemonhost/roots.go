@@ -1,10 +1,8 @@
 package daemonhost
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -14,10 +12,6 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 )
-
-// rootsFile remembers, in the data directory, which roots this daemon has used: a root that is known and does not carry
-// its owner file is most likely an empty mount point.
-const rootsFile = "roots.json"
 
 // roots are the open directories of one daemon. They stay what they were when they were opened; a file system that is
 // mounted anew is taken up by the next start. Shares are not so.
@@ -37,8 +31,7 @@ var kinds = map[daemonconfig.RootKind]pb.RootKind{
 	daemonconfig.Outbox:  pb.RootKind_ROOT_KIND_OUTBOX,
 }
 
-// openRoots opens and claims every root. first is called for a root that is used for the first time and may make its
-// owner file; what is known from before must carry it.
+// openRoots opens and claims every root.
 func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r *roots, err error) {
 	r = &roots{shares: map[string]*share{}}
 	defer func() {
@@ -51,7 +44,7 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 		return r, err
 	}
 	for _, root := range c.Roots {
-		dir, err := openDir(fmt.Sprintf("root %s", root.ID), root.Path, hookOf(files, root.ID))
+		dir, err := openRoot(root, hookOf(files, root.ID))
 		if err != nil {
 			return r, err
 		}
@@ -59,10 +52,9 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 		if err := apart(r.list); err != nil {
 			return r, err
 		}
-		if err := dir.Claim(beneath.Owner{Root: root.ID, Daemon: c.ClientID}, !known[root.ID]); err != nil {
-			return r, fmt.Errorf("root %s (%s): %w", root.ID, root.Path, moved(root.ID, err))
+		if err := known.claim(c, opened{root, dir}); err != nil {
+			return r, fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(root.ID, err))
 		}
-		known[root.ID] = true
 	}
 	for _, s := range c.Shared {
 		dir, err := openDir(fmt.Sprintf("shared %s", s.Marker), s.Path, hookOf(files, s.Marker))
@@ -71,11 +63,15 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 		}
 		r.shares[s.Marker] = &share{Share: s, machine: c.Name, hook: hookOf(files, s.Marker), dirs: []*beneath.Root{dir}}
 	}
-	return r, writeKnown(c.DataDir, known)
+	return r, known.write(c.DataDir)
 }
 
-// moved adds what to do about a root of another daemon.
-func moved(id string, err error) error {
+// remedy adds what to do about a root of another daemon, or of none.
+func remedy(id string, err error) error {
+	if errors.Is(err, beneath.ErrNoOwner) {
+		return fmt.Errorf("%w; mount it, or if another program has removed %s, mark the root again: signalbox daemon accept %s",
+			err, beneath.ControlDir, id)
+	}
 	if errors.Is(err, beneath.ErrOtherDaemon) {
 		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: signalbox daemon accept %s", err, id)
 	}
@@ -87,6 +83,24 @@ func hookOf(files func(root string) beneath.Hook, root string) beneath.Hook {
 		return nil
 	}
 	return files(root)
+}
+
+// openRoot opens a root with its state directory.
+func openRoot(r daemonconfig.Root, hook beneath.Hook) (*beneath.Root, error) {
+	dir, err := openDir("root "+r.ID, r.Path, hook)
+	if err != nil || r.StateDir == "" {
+		return dir, err
+	}
+	_ = dir.Close()
+	dir, err = beneath.Open(r.Path, beneath.Options{Hook: hook, StateDir: r.StateDir})
+	switch {
+	case beneath.IsNotFound(err):
+		return nil, fmt.Errorf("root %s: its state_dir %s is missing; mount the file system that holds it, or make a new one: "+
+			"signalbox daemon accept %[1]s", r.ID, r.StateDir)
+	case err != nil:
+		return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
+	}
+	return dir, nil
 }
 
 // openDir opens a configured directory.
@@ -198,37 +212,6 @@ func (r *roots) engineRoots() (list []daemon.Root, shares []daemon.Share) {
 		shares = append(shares, daemon.Share{Marker: marker, Open: s.open})
 	}
 	return list, shares
-}
-
-func readKnown(dataDir string) (map[string]bool, error) {
-	known := map[string]bool{}
-	text, err := os.ReadFile(filepath.Join(dataDir, rootsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return known, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var ids []string
-	if err := json.Unmarshal(text, &ids); err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dataDir, rootsFile), err)
-	}
-	for _, id := range ids {
-		known[id] = true
-	}
-	return known, nil
-}
-
-func writeKnown(dataDir string, known map[string]bool) error {
-	ids := []string{}
-	for id := range known {
-		ids = append(ids, id)
-	}
-	text, err := json.Marshal(ids)
-	if err != nil {
-		return err
-	}
-	return replaceFile(filepath.Join(dataDir, rootsFile), append(text, '\n'))
 }
 
 // replaceFile writes a private file whole: the temporary file is flushed before it gets the name.

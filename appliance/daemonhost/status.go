@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"sort"
 	"syscall"
@@ -131,7 +130,7 @@ func (r *roots) find(list func(root *beneath.Root, each func(id, name string) er
 	out := []Leftover{}
 	for _, o := range r.list {
 		_ = list(o.dir, func(id, name string) error {
-			out = append(out, Leftover{o.ID, filepath.Join(o.Path, filepath.FromSlash(name)), id})
+			out = append(out, Leftover{o.ID, o.dir.Path(name), id})
 			return nil
 		})
 	}

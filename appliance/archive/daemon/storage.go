@@ -48,6 +48,8 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 					p.SetsOwner, p.KeepsModes, p.SupportsSymlink = m.SetsOwner, m.KeepsModes, m.Symlinks
 					e.Publishing = p
 				}
+			} else if r.Kind == pb.RootKind_ROOT_KIND_CONTENT && beneath.CodeOf(err) == beneath.PermissionDenied {
+				err = nil // read-only: its content can still be copied
 			}
 		}
 		if err == nil && r.Kind == pb.RootKind_ROOT_KIND_CONTENT {

@@ -29,7 +29,7 @@ func (v *view) savePartfile(ctx context.Context, saved string) error {
 	if err != nil {
 		return err
 	}
-	return v.publish(temp, saved)
+	return v.publish(ctx, temp, saved)
 }
 
 // putPartfileBack undoes the deletion of a partfile that was saved. One that is still there may be about to be deleted, so that
@@ -49,7 +49,7 @@ func (b *Backend) putPartfileBack(ctx context.Context, v *view, saved string) (w
 		if err != nil {
 			return false, err
 		}
-		return true, v.publish(temp, v.usualPartfile())
+		return true, v.publish(ctx, temp, v.usualPartfile())
 	})
 }
 
@@ -88,10 +88,20 @@ func (v *view) duplicate(ctx context.Context, from string) (temp string, err err
 	return temp, err
 }
 
-func (v *view) publish(temp, name string) error {
-	if err := v.root.RenameNoReplace(temp, v.root, name); err != nil {
+func (v *view) publish(ctx context.Context, temp, name string) error {
+	err := v.root.RenameNoReplace(temp, v.root, name)
+	if beneath.IsCrossDevice(err) { // a pool of disks renames only within one of them
+		near := path.Join(path.Dir(name), disk.TempPrefix+path.Base(temp))
+		if err = unlinkAll(v.root, near); err == nil {
+			_, err = copyfile.Copy(ctx, v.root, temp, v.root, near, copyfile.Options{Mode: 0o644})
+		}
+		if err == nil {
+			err = errors.Join(v.root.RenameNoReplace(near, v.root, name), unlinkAll(v.root, near, temp))
+		}
+	}
+	if err != nil {
 		return err
 	}
-	_, err := v.root.SyncDir(path.Dir(name))
+	_, err = v.root.SyncDir(path.Dir(name))
 	return err
 }

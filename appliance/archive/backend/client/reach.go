@@ -44,7 +44,7 @@ func (b *Backend) newReach(below *beneath.Root, files map[string]beneath.Stat, l
 	}
 	seen := map[string]bool{}
 	for name, st := range files {
-		id, name := inode{st.Dev, st.Ino}, path.Join(root, name)
+		id, name := inode{st.Dev, st.KernelIno()}, path.Join(root, name)
 		r.names[id] = append(r.names[id], name)
 		for dir := path.Dir(name); !seen[dir]; dir = path.Dir(dir) {
 			seen[dir] = true

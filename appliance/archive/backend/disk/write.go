@@ -69,7 +69,7 @@ func MakeDir(root *beneath.Root, dir string) error {
 	return nil
 }
 
-// WriteNew makes a file with exactly this mode, and flushes it.
+// WriteNew makes a file with exactly this mode, if the file system keeps modes, and flushes it.
 func WriteNew(dir *beneath.Root, temp string, data []byte, mode fs.FileMode) error {
 	f, err := dir.Create(temp, mode)
 	if err != nil {
@@ -77,7 +77,9 @@ func WriteNew(dir *beneath.Root, temp string, data []byte, mode fs.FileMode) err
 	}
 	_, err = f.WriteAt(data, 0)
 	if err == nil {
-		err = f.Chmod(mode) // whatever the umask is
+		if err = f.Chmod(mode); beneath.CannotKeep(err) { // whatever the umask is
+			err = nil
+		}
 	}
 	if err == nil {
 		err = f.Sync()

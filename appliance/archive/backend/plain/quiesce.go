@@ -36,7 +36,7 @@ func (b *Backend) Quiesce(ctx context.Context, id string) error {
 	files := map[inode]string{}
 	for i := range second.files {
 		if f := &second.files[i]; f.there && f.stat.Mode.IsRegular() {
-			files[inode{f.stat.Dev, f.stat.Ino}] = f.path
+			files[inode{f.stat.Dev, f.stat.KernelIno()}] = f.path
 		}
 	}
 	p, pid, err := openForWriting(ctx, b.o.proc, files)

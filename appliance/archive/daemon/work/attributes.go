@@ -2,7 +2,6 @@ package work
 
 import (
 	"cmp"
-	"errors"
 	"io/fs"
 	"os"
 	"slices"
@@ -110,10 +109,10 @@ func (w *Worker) dress(r *beneath.Root, name string, source *pb.Ownership, mtime
 	}
 	if mode := w.modeFor(st, source); mode != modeOf(st) {
 		err := r.Chmod(name, mode)
-		if cannotKeep(err) && mode != mode.Perm() {
+		if beneath.CannotKeep(err) && mode != mode.Perm() {
 			err = r.Chmod(name, mode.Perm())
 		}
-		if err != nil && !cannotKeep(err) {
+		if err != nil && !beneath.CannotKeep(err) {
 			return st, err
 		}
 	}
@@ -131,12 +130,12 @@ func (w *Worker) own(r *beneath.Root, name string, source *pb.Ownership) (beneat
 		return st, err
 	}
 	if gid != st.GID {
-		if err := r.Chown(name, -1, int(gid)); err != nil && (!cannotKeep(err) || w.o.Group >= 0 && !isLink(st)) {
+		if err := r.Chown(name, -1, int(gid)); err != nil && (!beneath.CannotKeep(err) || w.o.Group >= 0 && !isLink(st)) {
 			return st, err
 		}
 	}
 	if uid != st.UID {
-		if err := r.Chown(name, int(uid), -1); err != nil && !cannotKeep(err) {
+		if err := r.Chown(name, int(uid), -1); err != nil && !beneath.CannotKeep(err) {
 			return st, err
 		}
 	}
@@ -147,15 +146,8 @@ func setTime(r *beneath.Root, name string, st beneath.Stat, mtime *timestamppb.T
 	if mtime == nil || st.Mtime().Equal(mtime.AsTime()) {
 		return nil
 	}
-	if err := r.SetTime(name, mtime.AsTime()); !cannotKeep(err) {
+	if err := r.SetTime(name, mtime.AsTime()); !beneath.CannotKeep(err) {
 		return err
 	}
 	return nil
-}
-
-// cannotKeep reports the answers of an account or a file system that cannot set an attribute. EINVAL is an owner that this user
-// namespace does not have.
-func cannotKeep(err error) bool {
-	var errno unix.Errno
-	return errors.As(err, &errno) && slices.Contains([]unix.Errno{unix.EPERM, unix.EACCES, unix.EINVAL, unix.ENOSYS, unix.EOPNOTSUPP, unix.EOVERFLOW}, errno)
 }

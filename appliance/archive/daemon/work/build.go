@@ -101,13 +101,13 @@ func (m *build) dress(f *target, st beneath.Stat) (beneath.Stat, error) {
 		return st, err
 	}
 	defer func() { _ = file.Close() }()
-	if err := file.Chmod(m.w.fileMode(f.file.GetExecutable())); err != nil && !beneath.IsUnsupported(err) {
+	if err := unlessRefused(file.Chmod(m.w.fileMode(f.file.GetExecutable()))); err != nil {
 		return st, err
 	}
 	if _, err := m.w.dress(m.to, f.built, f.file.GetOwnership(), nil); err != nil {
 		return st, err
 	}
-	if err := file.SetMtime(f.file.GetMtime().AsTime()); err != nil {
+	if err := unlessRefused(file.SetMtime(f.file.GetMtime().AsTime())); err != nil {
 		return st, err
 	}
 	if err := file.Sync(); err != nil {
@@ -200,7 +200,7 @@ func (m *build) rename(f *target, payload string, st beneath.Stat) error {
 	if err != nil {
 		return err
 	}
-	if !now.Unchanged(st) {
+	if !now.Renamed(st) {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s changed while it was moved", f.file.GetPath()), "path", f.file.GetPath())
 	}
 	return m.build(f, pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, now)

@@ -81,7 +81,7 @@ func inForce(e daemon.JournalEntry) bool {
 // and a read-only directory takes none. A directory that was there before keeps its mode and owner; it gets the source's time
 // only if the job has changed its own by adding a name.
 func (m *build) finishDirs(ctx context.Context) error {
-	inPlace := !m.job.Definition.GetBaseline().GetFilesystemProfile().GetSupportsNoreplaceRename()
+	inPlace := !m.job.Definition.GetBaseline().GetFilesystemProfile().GetSupportsNoreplaceRename() || m.to.NumbersNames()
 	changed := map[string]bool{}
 	for _, f := range m.files {
 		if f.entry.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT {

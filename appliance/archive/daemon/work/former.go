@@ -62,7 +62,7 @@ func (f former) giveTo(r *beneath.Root, name string, st beneath.Stat) error {
 	chown := f.uid >= 0 && (int(st.UID) != f.uid || int(st.GID) != f.gid)
 	if chown {
 		err := r.Chown(name, f.uid, f.gid)
-		if cannotKeep(err) {
+		if beneath.CannotKeep(err) {
 			if !f.dir {
 				f.mode &^= fs.ModeSetuid | fs.ModeSetgid // they were meant for another owner
 			}
@@ -90,7 +90,7 @@ func (f former) giveTo(r *beneath.Root, name string, st beneath.Stat) error {
 // unlessRefused drops the error of a file system or an account that cannot set a mode, an owner or a time: that is no reason to
 // leave content in the trash.
 func unlessRefused(err error) error {
-	if cannotKeep(err) {
+	if beneath.CannotKeep(err) {
 		return nil
 	}
 	return err

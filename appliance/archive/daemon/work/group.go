@@ -275,7 +275,7 @@ func (w *Worker) leaveGroup(ctx context.Context, t *daemon.Task, r *beneath.Root
 		err = treeErr
 	}
 	if err == nil {
-		err = w.linkToTrash(ctx, r, files)
+		err = w.linkToTrash(ctx, t.Job, r, files)
 	}
 	if err != nil {
 		unlock()
@@ -284,7 +284,7 @@ func (w *Worker) leaveGroup(ctx context.Context, t *daemon.Task, r *beneath.Root
 	return unlock, nil
 }
 
-func (w *Worker) linkToTrash(ctx context.Context, r *beneath.Root, files []daemon.JournalEntry) error {
+func (w *Worker) linkToTrash(ctx context.Context, job *daemon.Job, r *beneath.Root, files []daemon.JournalEntry) error {
 	linked, dirs := inodes{cache: w.o.Cache, readings: w.o.Readings}, map[string]bool{}
 	for _, f := range files {
 		if f.Method != staysInPlace {
@@ -303,7 +303,10 @@ func (w *Worker) linkToTrash(ctx context.Context, r *beneath.Root, files []daemo
 			}
 			dirs[dir] = true
 		}
-		switch err := r.Link(f.Name, r, f.TempName); {
+		if err = r.Link(f.Name, r, f.TempName); beneath.IsCrossDevice(err) {
+			err = w.copyTo(ctx, job, r, f.Name, f.TempName)
+		}
+		switch {
 		case beneath.IsUnsupported(err):
 			return held(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, fmt.Sprintf("another torrent uses %s, and no hard link to it can be made in the "+
 				"trash. Let the daemon write to that file and resume the job, or restore it", f.Name), "path", f.Name)

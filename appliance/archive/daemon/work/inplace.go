@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"path/filepath"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -115,7 +114,7 @@ func (f *inPlace) explain(ctx context.Context, err error) error {
 	if ended(ctx, err) || d == nil || archive.Retryable(d.GetCode()) {
 		return err
 	}
-	old := filepath.Join(f.root.Dir(), f.old.TempName)
+	old := f.root.Path(f.old.TempName)
 	return held(d.GetCode(), fmt.Sprintf("the hard links of %s are not repaired: %s. They are the other names of %s (`find DIR -samefile` lists them); "+
 		"to leave them as they are, move that file out of the trash and resume the job", f.old.Name, d.GetMessage(), old), "path", f.old.Name)
 }

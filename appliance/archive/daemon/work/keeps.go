@@ -19,7 +19,8 @@ import (
 
 // keeps is the file in the work area of an EVICT's target that names the copy which stays: where its first file is, below
 // the content root. Two machines may see one directory, a network file system for one: the copy that the target verifies
-// can then be the very files that the source is to give up, and nothing else tells.
+// can then be the very files that the source is to give up, and nothing else tells. The mark lies in the root itself even if
+// that has a state directory, which the source may not see.
 func keeps(job *daemon.Job) string { return path.Join(layout.WorkDir(job.ID.String()), "keeps") }
 
 // markKept leaves the mark. It is removed with the work area at the end of the job.
@@ -32,7 +33,7 @@ func (w *Worker) markKept(ctx context.Context, job *daemon.Job, tree *backend.Tr
 	if err != nil || place == "" {
 		return err
 	}
-	if err := w.writeKept(ctx, job, root, tree.Location.RootID, place); err != nil {
+	if err := w.writeKept(ctx, job, root.Inside(), tree.Location.RootID, place); err != nil {
 		return fmt.Errorf("the remaining copy cannot be marked, so nothing is evicted: %w", err)
 	}
 	return nil
@@ -124,7 +125,7 @@ func (w *Worker) notKept(job *daemon.Job, root *beneath.Root, tree *backend.Tree
 		return nil
 	}
 	for d := range dirs {
-		if err := look(root, d, func(place string) string { return path.Join(d, place) }); err != nil {
+		if err := look(root.Inside(), d, func(place string) string { return path.Join(d, place) }); err != nil {
 			return err
 		}
 	}

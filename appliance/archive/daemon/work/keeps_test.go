@@ -20,6 +20,10 @@ func TestReleaseKeepsTheOnlyCopy(t *testing.T) {
 	}{
 		{"one root", false, func(r *rig) { r.dst.paths["content"] = r.src.paths["content"] }},
 		{"one root, a torrent", true, func(r *rig) { r.dst.paths["content"] = r.src.paths["content"] }},
+		{"one root, and state directories that the other does not see", false, func(r *rig) {
+			r.dst.paths["content"] = r.src.paths["content"]
+			r.src.states, r.dst.states = map[string]string{"content": tempDir(r.t)}, map[string]string{"content": tempDir(r.t)}
+		}},
 		{"one root by another name", false, func(r *rig) {
 			link := filepath.Join(r.dst.dir, "mounted")
 			must(r.t, os.Symlink(r.src.paths["content"], link))

@@ -222,6 +222,10 @@ func (m *build) settle(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		var err error
+		if f.entry, err = afterCrash(m.job, m.to, f.entry); err != nil {
+			return err
+		}
 		st, there, err := m.standing(f)
 		if err != nil {
 			return err

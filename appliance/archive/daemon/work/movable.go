@@ -75,7 +75,7 @@ func writable(r *beneath.Root, dir string) error {
 	err := r.MayWrite(dir)
 	if beneath.CodeOf(err) == beneath.PermissionDenied {
 		return failure(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, fmt.Sprintf("the daemon may not write to %s; nothing was evicted. Let "+
-			"it write there, and evict again", path.Join(r.Dir(), dir)), "path", dir)
+			"it write there, and evict again", r.Path(dir)), "path", dir)
 	}
 	return err
 }

@@ -159,16 +159,12 @@ func (m *build) publishFiles(ctx context.Context, files []*target) error {
 			}
 			if !f.done {
 				// The entry says BUILT with the inode: whoever finds that inode under the final name knows whose it is.
-				if stop = m.to.RenameNoReplace(f.built, m.to, f.final); stop != nil {
+				if stop = m.publishFile(ctx, f); stop != nil {
 					if isTaken(stop) {
 						stop = failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s appeared at the destination while the job "+
 							"was running; it was not overwritten", f.final), "path", f.final)
 					}
 					break
-				}
-				// The rename has changed the ctime. Without the new one, a rollback reads the file.
-				if st, err := m.to.Lstat(f.final); err == nil && same(f.entry, st) {
-					f.entry.CtimeNs = st.CtimeNS
 				}
 				m.w.o.Reached("publish: file")
 			}

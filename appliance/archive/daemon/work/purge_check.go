@@ -3,7 +3,6 @@ package work
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/disk"
@@ -133,7 +132,7 @@ func (w *Worker) holdEdited(ctx context.Context, job *daemon.Job, files []daemon
 		return err
 	}
 	return held(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s in the trash differs from the copy%s; %s, or move %s out of the trash and "+
-		"resume the job", f.Name, othersToo(len(files)), then, filepath.Join(r.Dir(), f.TempName)), "path", f.Name)
+		"resume the job", f.Name, othersToo(len(files)), then, r.Path(f.TempName)), "path", f.Name)
 }
 
 // editedFiles lists the names of the entries that are marked as edited.

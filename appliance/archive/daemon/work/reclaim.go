@@ -104,7 +104,7 @@ func moveBack(root *beneath.Root, e daemon.JournalEntry, about backend.Descripti
 	plain := strings.TrimSuffix(e.Name, about.IncompleteSuffix)
 	aside := path.Join(path.Dir(plain), about.AsideDir, path.Base(plain))
 	for _, name := range []string{aside, aside + about.IncompleteSuffix, plain, plain + about.IncompleteSuffix} {
-		if st, _, _ := reached(root, name); !sameInode(e, st) { // a name that cannot be examined, as one too long, is not it
+		if st, _, _ := reached(root, name); !sameInode(e, st) && !movedTo(e, st) { // a name that cannot be examined, as one too long, is not it
 			continue
 		}
 		if err := root.RenameNoReplace(name, root, e.Name); err != nil {

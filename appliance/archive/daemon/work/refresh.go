@@ -239,7 +239,7 @@ func (m *build) trashOldVersions(ctx context.Context) error {
 		if !unchanged {
 			return staleCopy(f.Name, f.Name+" has changed since the preview")
 		}
-		if err := m.to.RenameNoReplace(f.Name, m.to, f.TempName); err != nil {
+		if err := m.w.move(ctx, m.job, m.to, f.Name, f.TempName); err != nil {
 			return err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"path/filepath"
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -42,7 +41,7 @@ func (w *Worker) refreshBegun(ctx context.Context, job *daemon.Job) (bool, error
 		return false, err
 	}
 	return false, held(pb.ErrorCode_ERROR_CODE_STATE_LOST, fmt.Sprintf("this daemon has no record of how far it refreshed the copy; the old versions "+
-		"stay in %s. Abandon this job and refresh again", filepath.Join(r.Dir(), trash)), "path", trash, "root_id", id)
+		"stay in %s. Abandon this job and refresh again", r.Path(trash)), "path", trash, "root_id", id)
 }
 
 // unretired lists the names that a refresh is to retire and that still have their old versions. On one file system the new
@@ -85,7 +84,7 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		switch err := unretireOne(r, e); {
+		switch err := w.unretireOne(ctx, job, r, e); {
 		case err == nil:
 			back = append(back, e)
 		case isTaken(err) || beneath.CodeOf(err) == beneath.PathUnsafe:
@@ -109,7 +108,7 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 		e := blocked[0]
 		return held(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("somebody has changed %s since the refresh began, and it is not replaced; its old "+
 			"version stays at %s (%d in all; the others are back). Move it away and resume the job; if it was cancelled, abandon it", e.Name,
-			filepath.Join(r.Dir(), e.TempName), len(blocked)), "path", e.Name)
+			r.Path(e.TempName), len(blocked)), "path", e.Name)
 	}
 	if err := w.revert(ctx, job, true); err != nil {
 		return err
@@ -123,18 +122,21 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 	return job.Journal.Put(ctx, daemon.JournalEntry{Step: retiredStep, Index: thing, RootID: id, Name: refreshEntry, State: daemon.RolledBack})
 }
 
-func unretireOne(r *beneath.Root, e daemon.JournalEntry) error {
+func (w *Worker) unretireOne(ctx context.Context, job *daemon.Job, r *beneath.Root, e daemon.JournalEntry) error {
 	if e.Index == thing {
 		_, err := r.MkdirAll(e.Name, usable)
+		return err
+	}
+	if err := dropTemp(r, moveTemp(job, e.TempName)); err != nil {
 		return err
 	}
 	if _, there, err := found(r, e.TempName); err != nil || !there {
 		return err
 	}
-	err := move(r, e.TempName, e.Name)
+	err := w.move(ctx, job, r, e.TempName, e.Name)
 	if isNotFound(err) { // somebody removed the directory that the refresh had emptied
 		if _, err = r.MkdirAll(path.Dir(e.Name), usable); err == nil {
-			err = move(r, e.TempName, e.Name)
+			err = w.move(ctx, job, r, e.TempName, e.Name)
 		}
 	}
 	return err

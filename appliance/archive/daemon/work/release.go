@@ -361,7 +361,7 @@ func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, sav
 		some := files[start:min(start+batch, len(files))]
 		for i := range some {
 			f := &some[i]
-			if err := w.trashOne(r, f, made); err != nil {
+			if err := w.trashOne(ctx, t.Job, r, f, made); err != nil {
 				return err
 			}
 			if f.State == daemon.Trashed {
@@ -442,7 +442,7 @@ func (w *Worker) leaveDirs(ctx context.Context, job *daemon.Job, dirs []daemon.J
 }
 
 // trashOne moves one file, or finds that it was moved.
-func (w *Worker) trashOne(r *beneath.Root, f *daemon.JournalEntry, made map[string]bool) error {
+func (w *Worker) trashOne(ctx context.Context, job *daemon.Job, r *beneath.Root, f *daemon.JournalEntry, made map[string]bool) error {
 	if f.State == daemon.Trashed {
 		return nil
 	}
@@ -478,7 +478,7 @@ func (w *Worker) trashOne(r *beneath.Root, f *daemon.JournalEntry, made map[stri
 		}
 		made[dir] = true
 	}
-	if err := move(r, f.Name, f.TempName); err != nil {
+	if err := w.move(ctx, job, r, f.Name, f.TempName); err != nil {
 		return err
 	}
 	f.State = daemon.Trashed

@@ -49,7 +49,7 @@ func TestRemovalBeginsWithTheMarker(t *testing.T) {
 				t.Fatalf("call %d: again: %v", n, err)
 			}
 		}
-		if _, err := os.Stat(filepath.Join(r.Dir(), dir)); !errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(r.Path(dir)); !errors.Is(err, os.ErrNotExist) {
 			t.Fatalf("call %d: %v", n, err)
 		}
 	}

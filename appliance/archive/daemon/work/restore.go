@@ -19,7 +19,7 @@ import (
 // restore puts released content back. It goes by what lies in the job's trash and not by the journal, which may have been
 // lost with the database. It only renames, and never over another name.
 func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	resource, job := t.Job.Definition.GetSource().GetResourceId(), t.Job.ID.String()
+	resource := t.Job.Definition.GetSource().GetResourceId()
 	if inGroup(t.Job) {
 		unlock, err := w.groups.Lock(ctx, lockMembers)
 		if err != nil {
@@ -31,7 +31,7 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	if err != nil {
 		return nil, err
 	}
-	bins, err := w.trashOf(ctx, resource, job)
+	bins, err := w.trashOf(ctx, t.Job, resource)
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +108,8 @@ func (w *Worker) restoreEntry(ctx context.Context, job *daemon.Job) (warning str
 
 // bin is the trash of a job below one content root. Names in it are those that things had below the root.
 type bin struct {
+	w      *Worker
+	job    *daemon.Job
 	root   *beneath.Root
 	rootID string
 	dir    string
@@ -116,8 +118,8 @@ type bin struct {
 }
 
 // trashOf lists the content in a job's trash. It fails when the place of any of it is taken, before anything has moved.
-func (w *Worker) trashOf(ctx context.Context, resource, job string) ([]*bin, error) {
-	own, err := w.o.Backend.TrashedEntry(ctx, resource, job)
+func (w *Worker) trashOf(ctx context.Context, job *daemon.Job, resource string) ([]*bin, error) {
+	own, err := w.o.Backend.TrashedEntry(ctx, resource, job.ID.String())
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +129,7 @@ func (w *Worker) trashOf(ctx context.Context, resource, job string) ([]*bin, err
 		if err != nil {
 			return nil, err
 		}
-		b := &bin{root: root, rootID: id, dir: layout.TrashDir(job), dirs: []string{"."}}
+		b := &bin{w: w, job: job, root: root, rootID: id, dir: layout.TrashDir(job.ID.String()), dirs: []string{"."}}
 		if _, there, err := found(root, b.dir); err != nil {
 			return nil, err
 		} else if !there {
@@ -150,12 +152,14 @@ func (b *bin) list(ctx context.Context, skip func(name string) bool) error {
 				return ctx.Err()
 			case skip(path.Join(b.dir, name)):
 				return nil
+			case name == moveTemp(b.job, name):
+				return b.root.Unlink(path.Join(b.dir, name))
 			case e.Type.IsDir():
 				b.dirs = append(b.dirs, name)
 			default:
 				b.files = append(b.files, name)
 			}
-			return b.free(name)
+			return b.free(ctx, name)
 		})
 		if err != nil {
 			return err
@@ -164,9 +168,9 @@ func (b *bin) list(ctx context.Context, skip func(name string) bool) error {
 	return nil
 }
 
-// free accepts at the place of a name nothing, a directory for a directory, or the very same file, as a crash leaves it
-// where a rename is a link and an unlink. Anything else there is PATH_CONFLICT.
-func (b *bin) free(name string) error {
+// free accepts at the place of a name nothing, a directory for a directory, or the file's twin, as a crash in the middle
+// of a move leaves it. Anything else there is PATH_CONFLICT.
+func (b *bin) free(ctx context.Context, name string) error {
 	placed, there, err := found(b.root, name)
 	if err != nil || !there {
 		return err
@@ -175,8 +179,11 @@ func (b *bin) free(name string) error {
 	if err != nil {
 		return err
 	}
-	if placed.SameFile(trashed) || placed.Mode.IsDir() && trashed.Mode.IsDir() {
+	if placed.Mode.IsDir() && trashed.Mode.IsDir() {
 		return nil
+	}
+	if same, err := b.w.twins(ctx, b.root, path.Join(b.dir, name), name); err != nil || same {
+		return err
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("something else has the name %s now, and it is not replaced; "+
 		"move it away and restore again", name), "path", name)
@@ -195,7 +202,7 @@ func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal en
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := move(b.root, path.Join(b.dir, name), name); err != nil {
+		if err := w.move(ctx, t.Job, b.root, path.Join(b.dir, name), name); err != nil {
 			return err
 		}
 		w.o.Reached("restore: effect")

@@ -160,6 +160,7 @@ type side struct {
 	id       uuid.UUID
 	dir      string
 	paths    map[string]string // of roots, by ID
+	states   map[string]string // their state directories, if any
 	journal  daemon.Journal
 	evidence map[pb.JobStep]*pb.StepEvidence
 	record   *daemon.CommitRecord
@@ -224,7 +225,7 @@ func (s *side) start(stop *stopper) {
 	s.end()
 	s.stop = stop
 	open := func(id, dir string) *beneath.Root {
-		r, err := beneath.Open(dir, beneath.Options{Hook: func(op beneath.Op, name string) error {
+		r, err := beneath.Open(dir, beneath.Options{StateDir: s.states[id], Hook: func(op beneath.Op, name string) error {
 			if stop != nil {
 				if err := stop.hook(op, name); err != nil {
 					return err

@@ -87,6 +87,9 @@ func (w *Worker) removeTrees(ctx context.Context, job *daemon.Job, name string, 
 // dropTree removes the directory of an entry if it still is that directory. An intent without an inode was made, or not,
 // just before a crash: its name holds the job's ID and was free when the intent was written.
 func (w *Worker) dropTree(ctx context.Context, r *beneath.Root, e daemon.JournalEntry) error {
+	if e.Step == pb.JobStep_JOB_STEP_VERIFY {
+		r = r.Inside() // see keeps
+	}
 	st, there, err := found(r, e.Name)
 	if err != nil {
 		return err
@@ -170,6 +173,9 @@ func (w *Worker) rollbackNames(ctx context.Context, job *daemon.Job) error {
 		}
 		some := files[start:min(start+batch, len(files))]
 		for i, e := range some {
+			if e, err = afterCrash(job, to, e); err != nil {
+				return err
+			}
 			if !old[e.Name] { // else the final name has the version from before a refresh
 				if left, err := takeBack(ctx, c, job, e, from, to); err != nil {
 					return err

@@ -145,7 +145,7 @@ func (s *staging) empty(f *pb.ManifestFile) (r copyfile.Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err = file.SetMtime(f.GetMtime().AsTime()); err == nil {
+	if err = unlessRefused(file.SetMtime(f.GetMtime().AsTime())); err == nil {
 		r.Target, err = file.Stat()
 	}
 	return r, cmp.Or(err, file.Close())

@@ -54,7 +54,11 @@ func (w *Worker) transferShared(ctx context.Context, t *daemon.Task) (*pb.StepEv
 	if err != nil {
 		return nil, err
 	}
-	return w.fetch(ctx, t, &share{reached: w.o.Reached, from: from, to: to, got: got, methods: map[pb.MaterializeMethod]int{}}, t.Limit)
+	s := &share{reached: w.o.Reached, from: from, to: to, got: got, methods: map[pb.MaterializeMethod]int{}}
+	if !w.o.CopyShared {
+		s.whole = shareMethods[:2]
+	}
+	return w.fetch(ctx, t, s, t.Limit)
 }
 
 // sameDirectory reports whether the root is the directory of that device and inode.
@@ -92,6 +96,7 @@ type share struct {
 	got      *layout.Received // in from
 	limit    *copyfile.Bucket
 	buf      []byte
+	whole    []pb.MaterializeMethod // tried before the bytes are copied
 	methods  map[pb.MaterializeMethod]int
 }
 
@@ -139,7 +144,7 @@ func (s *share) bring(ctx context.Context, dir *arrival.Dir, i int, from string)
 		return nil
 	}
 	err := dir.Place(i, func(root *beneath.Root, name string) error {
-		r, err := copyfile.Place(ctx, s.from, from, root, name, shareMethods[:2], copyfile.Options{SkipDigest: true, Check: check})
+		r, err := copyfile.Place(ctx, s.from, from, root, name, s.whole, copyfile.Options{SkipDigest: true, Check: check})
 		if err == nil {
 			s.methods[r.Method]++
 		}

@@ -22,26 +22,6 @@ func trashName(job *daemon.Job, name string) (string, error) {
 	return trashed, nil
 }
 
-// move renames a file into the trash or out of it. Where a rename is a link and an unlink, it ends one that a crash cut in two.
-func move(r *beneath.Root, from, to string) error {
-	refusal := r.RenameNoReplace(from, r, to)
-	if !isTaken(refusal) {
-		return refusal
-	}
-	moving, err := r.Lstat(from)
-	if err != nil {
-		return err
-	}
-	placed, there, err := found(r, to)
-	if err != nil {
-		return err
-	}
-	if !there || !placed.SameFile(moving) {
-		return refusal
-	}
-	return r.Unlink(from)
-}
-
 // dirsAbove lists the directories between the root and the names of the entries.
 func dirsAbove(list []daemon.JournalEntry) map[string]bool {
 	dirs := map[string]bool{}

@@ -40,6 +40,8 @@ type Options struct {
 	Clock   clock.Clock
 	// Carriers fetch job directories over the ways other than a shared directory.
 	Carriers map[pb.RouteWay]Carrier
+	// CopyShared makes TRANSFER write the bytes from a shared directory, as over a network, and not link or clone them.
+	CopyShared bool
 	// Name is the daemon's, for messages.
 	Name string
 	// Cache is the backend's: what is known of a file is carried over when staging gives it one more name. nil: none.

@@ -3,7 +3,6 @@ package arrival
 import (
 	"context"
 	"encoding/hex"
-	"path/filepath"
 
 	"signalbox/appliance/archive/files/beneath"
 )
@@ -70,7 +69,7 @@ func (d *Dir) Place(i int, put func(root *beneath.Root, name string) error) erro
 }
 
 // Path is the directory for another program that fills it, by appending to what is right.
-func (d *Dir) Path() string { return filepath.Join(d.o.Root.Dir(), d.o.Dir) }
+func (d *Dir) Path() string { return d.o.Root.Path(d.o.Dir) }
 
 // Grown takes over what such a program has added to a file, and reports whether there was anything.
 func (d *Dir) Grown(i int) (bool, error) {

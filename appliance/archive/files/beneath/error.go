@@ -84,6 +84,17 @@ func IsUnsupported(err error) bool { return CodeOf(err) == Unsupported }
 // IsNotFound reports a name that does not exist.
 func IsNotFound(err error) bool { return CodeOf(err) == NotFound }
 
+// CannotKeep reports the answers of an account or a file system that cannot set a mode, an owner or a time. EINVAL is an owner
+// that this user namespace does not have.
+func CannotKeep(err error) bool {
+	var errno syscall.Errno
+	return errors.As(err, &errno) &&
+		slices.Contains([]syscall.Errno{syscall.EPERM, syscall.EACCES, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.EOVERFLOW}, errno)
+}
+
+// IsCrossDevice reports a link or rename between two mounts, or between two disks of a pool.
+func IsCrossDevice(err error) bool { return IsUnsupported(err) && errors.Is(err, syscall.EXDEV) }
+
 // codeOf maps an answer of the kernel to the protocol's code.
 func codeOf(op Op, err error) Code {
 	var errno syscall.Errno

@@ -351,12 +351,9 @@ func TestRootOfAnotherDaemon(t *testing.T) {
 	if was, err := r.Accept(mine); was != (beneath.Owner{Root: "content"}) || err != nil {
 		t.Fatal(was, err)
 	}
-	// An empty mount point is nobody's to accept.
-	empty := t.TempDir()
-	_, err = beneathtest.Open(t, empty).Accept(mine)
-	mustCode(t, "accept of an empty directory", err, beneath.Unavailable)
-	if left, err := os.ReadDir(empty); err != nil || len(left) != 0 {
-		t.Fatal(left, err)
+	bare := beneathtest.Open(t, t.TempDir())
+	if _, err := bare.Accept(mine); err != nil || bare.Claim(mine, false) != nil {
+		t.Fatal("a root without an owner file was not marked:", err)
 	}
 }
 

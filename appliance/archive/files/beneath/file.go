@@ -138,11 +138,12 @@ func (f *File) Stat() (Stat, error) {
 	if err := f.root.before(OpStat, f.name); err != nil {
 		return Stat{}, f.wrap(OpStat, err)
 	}
-	var st unix.Stat_t
-	if err := retryErr(func() error { return unix.Fstat(f.fd, &st) }); err != nil {
-		return Stat{}, f.wrap(OpStat, err)
-	}
-	return statOf(&st), nil
+	var st Stat
+	err := retryErr(func() (err error) {
+		st, err = f.root.statAt(f.fd, "", f.name)
+		return err
+	})
+	return st, f.wrap(OpStat, err)
 }
 
 // Chmod sets the permission bits.
@@ -153,12 +154,12 @@ func (f *File) Chmod(mode fs.FileMode) error {
 	return f.wrap(OpChmod, unix.Fchmod(f.fd, uint32(mode.Perm())))
 }
 
-// SetMtime sets the modification time; the access time stays.
+// SetMtime sets the modification time; the access time stays, except on FUSE.
 func (f *File) SetMtime(t time.Time) error {
 	if err := f.root.before(OpSetTime, f.name); err != nil {
 		return f.wrap(OpSetTime, err)
 	}
-	times, err := mtimeOnly(t)
+	times, err := f.root.mtimeOnly(t)
 	if err != nil {
 		return f.wrap(OpSetTime, err)
 	}

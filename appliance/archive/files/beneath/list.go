@@ -56,15 +56,14 @@ func (r *Root) ReadDir(name string, each func(Entry) error) error {
 				continue
 			}
 			if entry.Type == typeUnknown {
-				var st unix.Stat_t
-				err := unix.Fstatat(fd, entry.Name, &st, unix.AT_SYMLINK_NOFOLLOW)
+				st, err := r.statAt(fd, entry.Name, "")
 				if err == unix.ENOENT {
 					continue
 				}
 				if err != nil {
 					return r.fail(OpReadDir, name, err)
 				}
-				entry.Type = statOf(&st).Mode.Type()
+				entry.Type = st.Mode.Type()
 			}
 			entry.Name = pathrule.Spell(entry.Name)
 			if err := each(entry); err != nil {

@@ -12,75 +12,12 @@ import (
 	"signalbox/appliance/archive/files/pathrule"
 )
 
-// Stat is what the file system says about one name. Two names with equal Dev and Ino are one file.
-type Stat struct {
-	Dev, Ino  uint64
-	Size      int64 // logical bytes
-	Allocated int64 // bytes of blocks in use; on compressing and delayed-allocation file systems a rough figure
-	MtimeNS   int64 // Unix time in ns, to compare only: it wraps around before 1678 and after 2262
-	mtimeSec  int64
-	CtimeNS   int64
-	Nlink     uint32
-	UID, GID  uint32
-	Mode      fs.FileMode
-	Special   fs.FileMode // ModeSetuid, ModeSetgid and ModeSticky
-	UnixMode  uint32      // st_mode: the exact type, and all that chmod takes in its low twelve bits
-}
-
-// Unchanged reports whether both describe the same file with the same size and modification time.
-func (s Stat) Unchanged(o Stat) bool {
-	return s.Dev == o.Dev && s.Ino == o.Ino && s.Size == o.Size && s.MtimeNS == o.MtimeNS
-}
-
-// SameFile reports whether both describe one inode.
-func (s Stat) SameFile(o Stat) bool { return s.Dev == o.Dev && s.Ino == o.Ino }
-
-// Mtime returns the modification time in UTC, held within the years 1 to 9999, which a message can carry.
-func (s Stat) Mtime() time.Time {
-	const first, last = -62_135_596_800, 253_402_300_799
-	return time.Unix(min(max(s.mtimeSec, first), last), s.MtimeNS-s.mtimeSec*1e9).UTC() // both wrap alike
-}
-
-// Executable reports whether the owner may execute it.
-func (s Stat) Executable() bool { return s.Mode.IsRegular() && s.Mode&0o100 != 0 }
-
-func statOf(st *unix.Stat_t) Stat {
-	s := Stat{Dev: uint64(st.Dev), Ino: st.Ino, Size: st.Size, Allocated: st.Blocks * 512, MtimeNS: nanos(st.Mtim), mtimeSec: int64(st.Mtim.Sec),
-		CtimeNS: nanos(st.Ctim), Nlink: uint32(st.Nlink), UID: st.Uid, GID: st.Gid, UnixMode: st.Mode, Mode: fs.FileMode(st.Mode & 0o777)}
-	if st.Mode&unix.S_ISUID != 0 {
-		s.Special |= fs.ModeSetuid
-	}
-	if st.Mode&unix.S_ISGID != 0 {
-		s.Special |= fs.ModeSetgid
-	}
-	if st.Mode&unix.S_ISVTX != 0 {
-		s.Special |= fs.ModeSticky
-	}
-	switch st.Mode & unix.S_IFMT {
-	case unix.S_IFDIR:
-		s.Mode |= fs.ModeDir
-	case unix.S_IFLNK:
-		s.Mode |= fs.ModeSymlink
-	case unix.S_IFREG:
-	default:
-		s.Mode |= fs.ModeIrregular
-	}
-	return s
-}
-
-// nanos counts in 64 bits also where the kernel's seconds have 32.
-func nanos(t unix.Timespec) int64 { return int64(t.Sec)*1e9 + int64(t.Nsec) }
-
 // Lstat describes a name without following it.
 func (r *Root) Lstat(name string) (Stat, error) {
 	var s Stat
-	err := r.named(OpStat, name, func(fd int, base string) error {
-		var st unix.Stat_t
-		if err := unix.Fstatat(fd, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-			return err
-		}
-		s = statOf(&st)
-		return nil
+	err := r.named(OpStat, name, func(fd int, base string) (err error) {
+		s, err = r.statAt(fd, base, name)
+		return err
 	})
 	return s, err
 }
@@ -96,11 +33,7 @@ func (r *Root) lstat(name string) (Stat, error) {
 		return Stat{}, err
 	}
 	defer done()
-	var st unix.Stat_t
-	if err := unix.Fstatat(fd, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-		return Stat{}, err
-	}
-	return statOf(&st), nil
+	return r.statAt(fd, base, name)
 }
 
 // Mkdir makes one directory.
@@ -145,7 +78,7 @@ func (r *Root) MkdirAll(name string, mode fs.FileMode) (created []string, err er
 // old one; a directory is refused as unsupported, so that the caller publishes file by file. A crash between link and
 // unlink leaves both names on one inode. Neither directory is flushed.
 func (r *Root) RenameNoReplace(old string, dst *Root, name string) error {
-	err := r.pair(OpRename, old, dst, name, renameNoReplace)
+	err := r.pair(OpRename, old, dst, name, r.renameNoReplace)
 	if !IsUnsupported(err) || errors.Is(err, unix.EXDEV) {
 		return err
 	}
@@ -162,7 +95,24 @@ func (r *Root) RenameNoReplace(old string, dst *Root, name string) error {
 	return r.Unlink(old)
 }
 
-func renameNoReplace(fd int, base string, dfd int, dbase string) error {
+// RenameDir is RenameNoReplace for a directory of our own, on any file system. Where it must, it claims the name with an empty
+// directory first, which a crash may leave behind.
+func (r *Root) RenameDir(old, name string) error {
+	if err := r.RenameNoReplace(old, r, name); !IsUnsupported(err) {
+		return err
+	}
+	if err := r.Mkdir(name, ownDirPerm); err != nil {
+		return err
+	}
+	return r.pair(OpRename, old, r, name, unix.Renameat)
+}
+
+func (r *Root) renameNoReplace(fd int, base string, dfd int, dbase string) error {
+	if r.numbersNames {
+		if st, err := r.statAt(fd, base, ""); err == nil && st.Mode.IsDir() {
+			return unix.EINVAL // that would renumber every file in it
+		}
+	}
 	return unix.Renameat2(fd, base, dfd, dbase, unix.RENAME_NOREPLACE)
 }
 
@@ -276,9 +226,9 @@ func (r *Root) Chown(name string, uid, gid int) error {
 	})
 }
 
-// SetTime sets the modification time of a name without following it; the access time stays.
+// SetTime sets the modification time of a name without following it; the access time stays, except on FUSE.
 func (r *Root) SetTime(name string, t time.Time) error {
-	times, err := mtimeOnly(t)
+	times, err := r.mtimeOnly(t)
 	if err != nil {
 		return r.fail(OpSetTime, name, err)
 	}
@@ -287,10 +237,13 @@ func (r *Root) SetTime(name string, t time.Time) error {
 	})
 }
 
-func mtimeOnly(t time.Time) ([]unix.Timespec, error) {
+func (r *Root) mtimeOnly(t time.Time) ([]unix.Timespec, error) {
 	m, err := unix.TimeToTimespec(t)
 	if err != nil {
 		return nil, unix.EOVERFLOW // seconds of 32 bits
+	}
+	if r.fsType == unix.FUSE_SUPER_MAGIC { // libfuse 2 silently ignores a call that sets only one of the two times
+		return []unix.Timespec{{Nsec: unix.UTIME_NOW}, m}, nil
 	}
 	return []unix.Timespec{{Nsec: unix.UTIME_OMIT}, m}, nil
 }

@@ -46,7 +46,7 @@ func (r *Root) Claim(o Owner, create bool) error {
 	}
 	err := r.checkOwner(o)
 	switch {
-	case create && errors.Is(err, errNoOwner):
+	case create && errors.Is(err, ErrNoOwner):
 		if err = r.writeOwner(o, false); err == nil || CodeOf(err) == PathConflict {
 			err = r.checkOwner(o)
 		}
@@ -65,8 +65,8 @@ func (r *Root) Claim(o Owner, create bool) error {
 }
 
 // Accept hands a root of another daemon over to o, for an operator who moved its disk. The root ID must be the one in the
-// owner file; a root without that file is UNAVAILABLE. It returns whom the root belonged to. The other daemon finds it
-// taken.
+// owner file; a root without that file gets one, so the caller must know that it is no empty mount point. It returns whom the
+// root belonged to. The other daemon finds it taken.
 func (r *Root) Accept(o Owner) (was Owner, err error) {
 	if err := o.check(); err != nil {
 		return was, err
@@ -75,7 +75,7 @@ func (r *Root) Accept(o Owner) (was Owner, err error) {
 		return was, err
 	}
 	err = r.checkOwner(o)
-	if errors.Is(err, ErrOtherDaemon) || errors.Is(err, errNoDaemon) {
+	if errors.Is(err, ErrOtherDaemon) || errors.Is(err, errNoDaemon) || errors.Is(err, ErrNoOwner) {
 		err = r.writeOwner(o, true)
 	}
 	return was, err
@@ -106,10 +106,10 @@ func (r *Root) Owner() (Owner, error) {
 	return Owner{Root: root, Daemon: id}, nil
 }
 
-var (
-	errNoOwner  = errors.New("no owner file: the file system that belongs here may not be mounted")
-	errNoDaemon = errors.New("its owner file names no daemon")
-)
+// ErrNoOwner is in the chain when a root has no owner file.
+var ErrNoOwner = errors.New("no owner file: the file system that belongs here may not be mounted")
+
+var errNoDaemon = errors.New("its owner file names no daemon")
 
 func (r *Root) checkOwner(o Owner) error {
 	found, err := r.Owner()
@@ -117,7 +117,7 @@ func (r *Root) checkOwner(o Owner) error {
 	case err != nil:
 		return err
 	case found == Owner{}:
-		err = errNoOwner
+		err = ErrNoOwner
 	case found.Root != o.Root:
 		err = fmt.Errorf("root belongs to %q, expected %q", found.Root, o.Root)
 	case found.Daemon == "":

@@ -51,12 +51,15 @@ func (r *Root) Probe(ctx context.Context) (*Measured, error) {
 	return m, nil
 }
 
+// ProbeDir returns a new name for a scratch directory. If a killed process leaves it behind, a later Probe removes it.
+func ProbeDir() string { return ControlDir + "/" + probePrefix + random() }
+
 func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 	made, err := r.MkdirAll(ControlDir, ownDirPerm)
 	if err != nil {
 		return nil, err
 	}
-	dir := ControlDir + "/" + probePrefix + random()
+	dir := ProbeDir()
 	if err := r.Mkdir(dir, ownDirPerm); err != nil {
 		return nil, err
 	}
@@ -273,7 +276,7 @@ func (p *prober) rename() error {
 		return err
 	}
 	onto := func(name string) error {
-		return p.root.pair(OpRename, p.dir+"rename-old", p.root, p.dir+name, renameNoReplace)
+		return p.root.pair(OpRename, p.dir+"rename-old", p.root, p.dir+name, p.root.renameNoReplace)
 	}
 	switch err := onto("rename-taken"); {
 	case IsUnsupported(err):

@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -22,6 +23,12 @@ type Root struct {
 	walk     bool // openat2 is missing: components are opened one by one
 	hook     Hook
 
+	fsType       uint32 // statfs's magic number
+	numbersNames bool
+
+	state  *Root // stands for ControlDir; nil: that lies in the directory
+	inside *Root // the same directory without state
+
 	probing sync.Mutex // held while Probe works
 
 	mu    sync.Mutex
@@ -29,9 +36,12 @@ type Root struct {
 	known *Measured // what Probe found
 }
 
-// Options change how a Root works. The zero value is right outside tests.
+// Options change how a Root works.
 type Options struct {
-	Hook Hook
+	// StateDir is a directory on the same file system that stands for ControlDir, so that programs which tidy the root do not
+	// find our files. Empty: none.
+	StateDir string
+	Hook     Hook // for tests
 }
 
 // Open opens the directory. The path itself may lead through symbolic links: it is the operator's configuration.
@@ -53,11 +63,51 @@ func Open(dir string, o Options) (*Root, error) {
 	}
 	r.handle, r.fd, r.dev, r.ino = os.NewFile(uintptr(fd), dir), fd, uint64(st.Dev), st.Ino
 	r.walk = !r.hasOpenat2()
-	return r, nil
+	var fs unix.Statfs_t
+	if unix.Fstatfs(fd, &fs) == nil {
+		r.fsType = uint32(fs.Type)
+	}
+	r.numbersNames = r.countsLookups()
+	if r.inside = r; o.StateDir == "" {
+		return r, nil
+	}
+	state, err := Open(o.StateDir, Options{})
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	outer := &Root{dir: dir, handle: r.handle, fd: fd, dev: r.dev, ino: r.ino, walk: r.walk, hook: r.hook, fsType: r.fsType,
+		numbersNames: r.numbersNames, state: state, inside: r}
+	if state.dev != r.dev { // the owner file would then outlive an unmount of the root
+		return nil, errors.Join(&Error{Code: Unavailable, Op: OpOpen, Path: o.StateDir,
+			Err: fmt.Errorf("the state directory is on another file system than %s; is that mounted?", dir)}, outer.Close())
+	}
+	return outer, nil
+}
+
+// Inside returns the root without its state directory: ControlDir is what everybody sees under that name. It is closed with r.
+func (r *Root) Inside() *Root { return r.inside }
+
+// start returns the directory from which a checked name is resolved, and the name below it.
+func (r *Root) start(name string) (*Root, string) {
+	if first, rest, _ := strings.Cut(name, "/"); r.state != nil && first == ControlDir {
+		return r.state, cmp.Or(rest, ".")
+	}
+	return r, name
+}
+
+// Path returns where a name is on this machine.
+func (r *Root) Path(name string) string {
+	at, name := r.start(name)
+	return path.Join(at.dir, name)
 }
 
 // Close releases the handle. No operation may be running, and none may follow.
-func (r *Root) Close() error { return r.handle.Close() }
+func (r *Root) Close() error {
+	if r.state != nil {
+		return errors.Join(r.state.Close(), r.handle.Close())
+	}
+	return r.handle.Close()
+}
 
 // Dir returns the path that was opened, for messages.
 func (r *Root) Dir() string { return r.dir }
@@ -139,6 +189,9 @@ func (r *Root) hasOpenat2() bool {
 // openat opens a checked name without following any link. The last component may be a link only with O_PATH, and is
 // then the link itself.
 func (r *Root) openat(name string, flags int, mode uint32) (int, error) {
+	if at, rest := r.start(name); at != r {
+		return at.openat(rest, flags, mode)
+	}
 	flags |= unix.O_CLOEXEC
 	if flags&unix.O_DIRECTORY == 0 || r.walk {
 		flags |= unix.O_NOFOLLOW // with O_DIRECTORY it would turn openat2's ELOOP into ENOTDIR
@@ -202,6 +255,9 @@ func isLink(at int, name string) bool {
 
 // parent opens the directory that holds the name. done must be called when err is nil.
 func (r *Root) parent(name string) (fd int, base string, done func(), err error) {
+	if at, rest := r.start(name); at != r {
+		return at.parent(rest)
+	}
 	dir, base := path.Split(name)
 	if dir == "" {
 		return r.fd, base, func() {}, nil

@@ -135,7 +135,7 @@ func unchanged(f *beneath.File, src *beneath.Root, before beneath.Stat) error {
 	switch {
 	case err != nil:
 		return failure(stale, f.Name(), "removed while it was read")
-	case !named.SameFile(before):
+	case named.Dev != before.Dev || named.KernelIno() != before.KernelIno():
 		return failure(stale, f.Name(), "replaced by another file while it was read")
 	case !after.Unchanged(before):
 		return failure(stale, f.Name(), "changed while it was read: %d bytes of %s before, %d bytes of %s after",
@@ -201,6 +201,10 @@ func rename(ctx context.Context, src *beneath.Root, from string, dst *beneath.Ro
 	if err := unchanged(f, src, before); err != nil {
 		return r, err
 	}
+	// Where a rename is a link and an unlink, FUSE and NFS would keep an open file under a hidden second name.
+	if err := f.Close(); err != nil {
+		return r, err
+	}
 	if err := src.RenameNoReplace(from, dst, to); err != nil {
 		return r, err
 	}
@@ -230,18 +234,18 @@ func dress(dst *beneath.Root, to string, r *Result, o Options) error {
 	defer f.Close()
 	if st, err := f.Stat(); err != nil {
 		return err
-	} else if !st.SameFile(r.Source) {
+	} else if !st.SameFile(r.Source) && !st.Renamed(r.Source) {
 		return failure(stale, to, "another file than the one renamed")
 	}
 	return settle(f, r, o)
 }
 
-// settle sets mode and time, flushes and describes.
+// settle sets mode and time as far as the file system keeps them, flushes and describes.
 func settle(f *beneath.File, r *Result, o Options) error {
-	if err := f.Chmod(o.Mode); err != nil {
+	if err := f.Chmod(o.Mode); err != nil && !beneath.CannotKeep(err) {
 		return err
 	}
-	if err := f.SetMtime(o.Mtime); err != nil {
+	if err := f.SetMtime(o.Mtime); err != nil && !beneath.CannotKeep(err) {
 		return err
 	}
 	if o.Dress != nil {
@@ -276,7 +280,9 @@ func link(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root
 	if r.Target, err = dst.Lstat(to); err != nil {
 		return r, err
 	}
-	if !r.Target.SameFile(before) {
+	if now, err := f.Stat(); err != nil {
+		return r, err
+	} else if !r.Target.Linked(now) {
 		return r, failure(stale, from, "replaced by another file while it was linked")
 	}
 	if err = linked(ctx, f, &r, o); err != nil {

@@ -42,7 +42,7 @@ func PutAside(root *beneath.Root, name string) (string, error) {
 			if n > 1 {
 				to = fmt.Sprintf("%s.%d", to, n)
 			}
-			err := root.RenameNoReplace(name, root, to)
+			err := root.RenameDir(name, to)
 			if beneath.CodeOf(err) == pb.ErrorCode_ERROR_CODE_PATH_CONFLICT {
 				continue
 			}

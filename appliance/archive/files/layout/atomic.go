@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"path"
+	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
 )
@@ -31,7 +32,7 @@ func WriteAtomic(root *beneath.Root, name string, content []byte) (Written, erro
 	if len(content) > MaxManifest {
 		return Written{}, invalid(name, "%d bytes, at most %d can be written", len(content), MaxManifest)
 	}
-	temp := name + ".tmp-" + suffix()
+	temp := name + tempMark + suffix()
 	f, err := root.Create(temp, fileMode)
 	if err != nil {
 		return Written{}, err
@@ -105,17 +106,36 @@ func readOwn(root *beneath.Root, name string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !st.Mode.IsRegular() || st.Nlink != 1 {
+	if !st.Mode.IsRegular() || st.Nlink != 1 && !halfRenamed(root, name, st) {
 		return nil, &beneath.Error{Code: beneath.PathUnsafe, Op: Op, Path: name, Err: errNotOwn}
 	}
 	b, opened, err := root.ReadFileStat(name, limit)
 	if err != nil {
 		return nil, err
 	}
-	if !opened.SameFile(st) || opened.Nlink != 1 || int64(len(b)) != opened.Size {
+	if !opened.SameFile(st) || opened.Nlink > st.Nlink || int64(len(b)) != opened.Size {
 		return nil, &beneath.Error{Code: beneath.PathUnsafe, Op: Op, Path: name, Err: errNotOwn}
 	}
 	return b, nil
+}
+
+// tempMark follows the name of a file while it is written.
+const tempMark = ".tmp-"
+
+// halfRenamed reports a file whose only other name is its temporary one. Where a rename is a link and an unlink, a crash between
+// the two leaves it so.
+func halfRenamed(root *beneath.Root, name string, st beneath.Stat) (found bool) {
+	dir, base := path.Split(name)
+	if st.Nlink == 2 {
+		_ = root.ReadDir(path.Clean(dir), func(e beneath.Entry) error { // what cannot be listed is not found
+			if strings.HasPrefix(e.Name, base+tempMark) {
+				temp, err := root.Lstat(dir + e.Name)
+				found = found || err == nil && temp.Linked(st)
+			}
+			return nil
+		})
+	}
+	return found
 }
 
 func suffix() string {

@@ -113,7 +113,7 @@ func readPair(root *beneath.Root, dir string) (marker, manifest []byte, err erro
 			return nil, nil, &NotReady{Dir: dir, Reason: "there is no " + name}
 		case err != nil:
 			return nil, nil, err
-		case !st.Mode.IsRegular() || st.Nlink != 1:
+		case !st.Mode.IsRegular() || st.Nlink != 1 && !halfRenamed(root, join(dir, name), st):
 			return nil, nil, &NotReady{Dir: dir, Reason: name + " is not a regular file with one name"}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -85,4 +87,28 @@ func mount(t testing.TB, dir, tool string, args ...string) {
 		t.Skipf("needs the right to mount with %s: %v: %s", tool, err, out)
 	}
 	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
+}
+
+// FUSE mounts, for MountFUSE.
+var (
+	Mergerfs    = []string{"mergerfs"}
+	MergerfsIno = []string{"mergerfs", "-o", "use_ino,cache.files=partial,dropcacheonclose=true,category.create=mfs"}
+	Bindfs      = []string{"bindfs"}
+	// NoChmod behaves like an SMB share that belongs to root, with file_mode=0777,dir_mode=0777.
+	NoChmod = []string{"bindfs", "--chmod-deny", "--chown-deny", "-p", "0777"}
+)
+
+// MountFUSE mounts one of them on dir until the end of the test, and returns the directories behind it: two for mergerfs, which
+// creates names on the second where it has the choice, and one for bindfs.
+func MountFUSE(t testing.TB, dir string, command []string) (disks []string) {
+	t.Helper()
+	// mergerfs creates nothing on a disk with less than 4 GiB free. An empty tmpfs takes no memory.
+	disks = []string{t.TempDir(), t.TempDir()}
+	MountTmpfs(t, disks[0], "size=5g,mode=0755")
+	MountTmpfs(t, disks[1], "size=6g,mode=0755")
+	if command[0] != "mergerfs" {
+		disks = disks[:1]
+	}
+	mount(t, dir, command[0], slices.Concat(command[1:], []string{strings.Join(disks, ":"), dir})...)
+	return disks
 }

@@ -1,0 +1,194 @@
+package beneath
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Stat is what the file system says about one name now, never what the kernel has cached. Two names with equal Dev and Ino are
+// one file. The reverse need not hold on FUSE: see Linked.
+type Stat struct {
+	Dev, Ino  uint64
+	Size      int64 // logical bytes
+	Allocated int64 // bytes of blocks in use; on compressing and delayed-allocation file systems a rough figure
+	MtimeNS   int64 // Unix time in ns, to compare only: it wraps around before 1678 and after 2262
+	mtimeSec  int64
+	CtimeNS   int64
+	Nlink     uint32
+	UID, GID  uint32
+	Mode      fs.FileMode
+	Special   fs.FileMode // ModeSetuid, ModeSetgid and ModeSticky
+	UnixMode  uint32      // st_mode: the exact type, and all that chmod takes in its low twelve bits
+
+	// FUSE is set on a file system that may give a file another inode number with each new name.
+	FUSE bool
+	node uint64 // the kernel's number, where Ino is derived from the name
+}
+
+// Unchanged reports whether both describe the same file with the same size and modification time.
+func (s Stat) Unchanged(o Stat) bool {
+	return s.SameFile(o) && s.Size == o.Size && s.MtimeNS == o.MtimeNS
+}
+
+// SameFile reports whether both describe one inode.
+func (s Stat) SameFile(o Stat) bool { return s.Dev == o.Dev && s.Ino == o.Ino }
+
+// Renamed is Unchanged for a file that the caller has moved from the name of o to that of s.
+func (s Stat) Renamed(o Stat) bool {
+	return s.Dev == o.Dev && (s.FUSE || s.Ino == o.Ino) && s.Size == o.Size && s.MtimeNS == o.MtimeNS
+}
+
+// Linked confirms a hard link that the caller made between two names, both described after it. It must not be used to search
+// for links: on FUSE, two files with equal sizes and times would pass.
+func (s Stat) Linked(o Stat) bool {
+	return s.SameFile(o) || s.Renamed(o) && s.Nlink > 1 && s.Nlink == o.Nlink && s.CtimeNS == o.CtimeNS
+}
+
+// KernelIno is the number that os.Stat gives. It differs from Ino in a root with NumbersNames, and holds there only while the
+// file is open or cached.
+func (s Stat) KernelIno() uint64 {
+	if s.node != 0 {
+		return s.node
+	}
+	return s.Ino
+}
+
+// Mtime returns the modification time in UTC, held within the years 1 to 9999, which a message can carry.
+func (s Stat) Mtime() time.Time {
+	const first, last = -62_135_596_800, 253_402_300_799
+	return time.Unix(min(max(s.mtimeSec, first), last), s.MtimeNS-s.mtimeSec*1e9).UTC() // both wrap alike
+}
+
+// Executable reports whether the owner may execute it.
+func (s Stat) Executable() bool { return s.Mode.IsRegular() && s.Mode&0o100 != 0 }
+
+// statAt describes base in the directory fd, or fd itself if base is empty. name is the same below the root.
+func (r *Root) statAt(fd int, base, name string) (Stat, error) {
+	const flags = unix.AT_SYMLINK_NOFOLLOW | unix.AT_EMPTY_PATH | unix.AT_NO_AUTOMOUNT
+	// FUSE and network file systems cache attributes by name, so without FORCE_SYNC a link, an unlink or a write through
+	// another name stays hidden for a second or longer.
+	var x unix.Statx_t
+	err := unix.Statx(fd, base, flags|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, &x)
+	if err == unix.ENOSYS || err == unix.EPERM { // a kernel before 4.11, or a sandbox of that time
+		x, err = oldStat(fd, base, flags)
+	}
+	if err != nil {
+		return Stat{}, err
+	}
+	s := statOf(&x)
+	if s.Dev != r.dev {
+		return s, nil
+	}
+	if s.FUSE = r.fsType == unix.FUSE_SUPER_MAGIC; r.numbersNames {
+		sum := sha256.Sum256([]byte(r.Path(name)))
+		s.node, s.Ino = s.Ino, binary.BigEndian.Uint64(sum[:])
+	}
+	return s, nil
+}
+
+func oldStat(fd int, base string, flags int) (unix.Statx_t, error) {
+	var st unix.Stat_t
+	err := unix.Fstatat(fd, base, &st, flags)
+	stamp := func(t unix.Timespec) unix.StatxTimestamp {
+		return unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
+	}
+	return unix.Statx_t{Dev_major: unix.Major(uint64(st.Dev)), Dev_minor: unix.Minor(uint64(st.Dev)), Ino: st.Ino, Size: uint64(st.Size),
+		Blocks: uint64(st.Blocks), Mtime: stamp(st.Mtim), Ctime: stamp(st.Ctim), Nlink: uint32(st.Nlink), Uid: st.Uid, Gid: st.Gid,
+		Mode: uint16(st.Mode)}, err
+}
+
+func statOf(x *unix.Statx_t) Stat {
+	nanos := func(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
+	s := Stat{Dev: unix.Mkdev(x.Dev_major, x.Dev_minor), Ino: x.Ino, Size: int64(x.Size), Allocated: int64(x.Blocks) * 512,
+		MtimeNS: nanos(x.Mtime), mtimeSec: x.Mtime.Sec, CtimeNS: nanos(x.Ctime), Nlink: x.Nlink, UID: x.Uid, GID: x.Gid,
+		UnixMode: uint32(x.Mode), Mode: fs.FileMode(x.Mode & 0o777)}
+	if x.Mode&unix.S_ISUID != 0 {
+		s.Special |= fs.ModeSetuid
+	}
+	if x.Mode&unix.S_ISGID != 0 {
+		s.Special |= fs.ModeSetgid
+	}
+	if x.Mode&unix.S_ISVTX != 0 {
+		s.Special |= fs.ModeSticky
+	}
+	switch x.Mode & unix.S_IFMT {
+	case unix.S_IFDIR:
+		s.Mode |= fs.ModeDir
+	case unix.S_IFLNK:
+		s.Mode |= fs.ModeSymlink
+	case unix.S_IFREG:
+	default:
+		s.Mode |= fs.ModeIrregular
+	}
+	return s
+}
+
+// NumbersNames reports a FUSE mount without use_ino. It numbers names as they are looked up, and anew whenever the kernel has
+// dropped them from its cache. Stat.Ino is then derived from the path, so that journals and caches can keep it; hard links look
+// like separate files.
+func (r *Root) NumbersNames() bool { return r.numbersNames }
+
+// countsLookups recognizes such a mount without writing: stat gives a counter, and the listing gives another number.
+func (r *Root) countsLookups() bool {
+	if r.fsType != unix.FUSE_SUPER_MAGIC || r.ino > math.MaxUint32 {
+		return false
+	}
+	fd, err := r.openat(".", unix.O_RDONLY|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	for buf := make([]byte, dirBuffer); ; {
+		n, err := retry(func() (int, error) { return unix.Getdents(fd, buf) })
+		if err != nil || n == 0 {
+			return false
+		}
+		for rest := buf[:n]; len(rest) > 0; {
+			entry, size := parseEntry(rest)
+			if size == 0 {
+				return false
+			}
+			if ino := binary.NativeEndian.Uint64(rest); entry.Name == "." {
+				return ino != 0 && ino != r.ino
+			}
+			rest = rest[size:]
+		}
+	}
+}
+
+// Fingerprint tells the directory from the mount point below it, also after a reboot. It stands in for the owner file in a root
+// that cannot be written to.
+func (r *Root) Fingerprint() string {
+	switch r.fsType {
+	case unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC:
+		return fmt.Sprintf("type %x", r.fsType) // their inode numbers may change with each mount
+	}
+	return fmt.Sprintf("type %x inode %d", r.fsType, r.ino)
+}
+
+// SplitsRenames reports a mergerfs pool that is set to refuse links and renames into directories which the file's disk lacks.
+func (r *Root) SplitsRenames() bool {
+	if r.fsType != unix.FUSE_SUPER_MAGIC {
+		return false
+	}
+	dir, err := filepath.EvalSymlinks(r.dir)
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		option := func(name string) string {
+			buf := make([]byte, 32)
+			n, _ := unix.Getxattr(filepath.Join(dir, ".mergerfs"), "user.mergerfs."+name, buf)
+			return string(buf[:max(n, 0)])
+		}
+		if policy := option("func.create"); policy != "" {
+			return (strings.HasPrefix(policy, "ep") || strings.HasPrefix(policy, "msp")) && option("ignorepponrename") != "true"
+		}
+	}
+	return false
+}

@@ -1,0 +1,127 @@
+package daemonhost
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/daemonconfig"
+)
+
+// The files of the data directory that hold knownRoots.
+const (
+	rootsFile    = "roots.json"
+	unmarkedFile = "roots-unmarked.json"
+)
+
+// knownRoots are the roots that this daemon has used. One of them that lacks its owner file is most likely an empty mount point.
+type knownRoots struct {
+	ids []string
+	// unmarked are the fingerprints of the roots that were read-only and so got no owner file, by ID.
+	unmarked map[string]string
+}
+
+func readKnown(dataDir string) (*knownRoots, error) {
+	k := &knownRoots{}
+	for name, into := range map[string]any{rootsFile: &k.ids, unmarkedFile: &k.unmarked} {
+		text, err := os.ReadFile(filepath.Join(dataDir, name))
+		if err == nil {
+			err = json.Unmarshal(text, into)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return &knownRoots{}, fmt.Errorf("%s: %w", filepath.Join(dataDir, name), err)
+		}
+	}
+	return k, nil
+}
+
+// write stores the fingerprints first: a root that is known without its fingerprint would be refused.
+func (k *knownRoots) write(dataDir string) error {
+	store := func(name string, v any) error {
+		text, err := json.Marshal(v)
+		if err != nil {
+			return err
+		}
+		return replaceFile(filepath.Join(dataDir, name), append(text, '\n'))
+	}
+	if k.unmarked != nil {
+		if err := store(unmarkedFile, k.unmarked); err != nil {
+			return err
+		}
+	}
+	return store(rootsFile, k.ids)
+}
+
+// mayLackOwner reports a root that is new, or is the read-only directory that it was.
+func (k *knownRoots) mayLackOwner(o opened) bool {
+	if was, ok := k.unmarked[o.ID]; ok {
+		return was == o.dir.Fingerprint()
+	}
+	return !slices.Contains(k.ids, o.ID)
+}
+
+// claim marks a root as this daemon's, or checks its mark.
+func (k *knownRoots) claim(c *daemonconfig.Config, o opened) error {
+	err := o.dir.Claim(beneath.Owner{Root: o.ID, Daemon: c.ClientID}, k.mayLackOwner(o))
+	if _, unreadable := o.dir.Owner(); unreadable == nil && mayStayReadOnly(c, o, err) {
+		return k.noteUnmarked(o)
+	}
+	if err == nil {
+		k.note(o.ID)
+	}
+	return err
+}
+
+// note records a root that has its owner file.
+func (k *knownRoots) note(id string) {
+	if delete(k.unmarked, id); !slices.Contains(k.ids, id) {
+		k.ids = append(k.ids, id)
+	}
+}
+
+func (k *knownRoots) noteUnmarked(o opened) error {
+	if err := refuseEmptyReadOnly(o.dir); err != nil {
+		return err
+	}
+	if k.note(o.ID); k.unmarked == nil {
+		k.unmarked = map[string]string{}
+	}
+	k.unmarked[o.ID] = o.dir.Fingerprint()
+	return nil
+}
+
+// mayStayReadOnly reports whether err refuses a write to a root from which content can be copied all the same.
+func mayStayReadOnly(c *daemonconfig.Config, o opened, err error) bool {
+	return beneath.CodeOf(err) == beneath.PermissionDenied && o.Kind == daemonconfig.Content && c.Role != "target"
+}
+
+// refuseEmptyReadOnly refuses what a mount point without its disk looks like to a daemon that is not root.
+func refuseEmptyReadOnly(dir *beneath.Root) error {
+	empty, err := isEmpty(dir)
+	if empty {
+		return &beneath.Error{Code: beneath.Unavailable, Op: beneath.OpVerify,
+			Err: errors.New("the directory is empty and read-only; mount its file system, or let the daemon write there")}
+	}
+	return err
+}
+
+// isEmpty reports a directory without any name but the daemon's own.
+func isEmpty(dir *beneath.Root) (bool, error) {
+	err := dir.ReadDir("", func(e beneath.Entry) error {
+		if strings.HasPrefix(e.Name, beneath.ControlDir) {
+			return nil
+		}
+		return io.EOF
+	})
+	if err == io.EOF {
+		return false, nil
+	}
+	return err == nil, err
+}
