@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -112,7 +113,9 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 		if err != nil {
 			return err
 		}
-		for _, x := range slices.Concat(c.Copies, hashing) {
+		all := slices.Concat(c.Copies, hashing)
+		slices.SortStableFunc(all, func(a, b *Copy) int { return cmp.Compare(a.Daemon, b.Daemon) })
+		for _, x := range all {
 			switch {
 			case daemon != uuid.Nil && x.DaemonID != daemon:
 			case !x.CanScrub:
