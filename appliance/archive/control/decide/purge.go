@@ -20,7 +20,7 @@ func (j *Job) AwaitsTargetCheck() bool {
 // proveTarget has the target read its copy when the last reading is too old, and then asks for its content tree. After a
 // failure the tree comes first as well: asking for it uses up no attempts, and a disk may be away for weeks.
 func (c *change) proveTarget() {
-	if !c.job.VerifyFresh && c.job.Failures == 0 {
+	if !c.job.VerifyFresh && c.job.Failures == 0 && !c.job.CopyLent {
 		c.execute(target, verify)
 		return
 	}

@@ -191,6 +191,9 @@ func (jt *jobTx) timeOf(was Job, c cause) error {
 	case waitRetention:
 		j.RetryAt = j.RetainUntil
 	}
+	if j.State == stateWaiting && !j.RetainUntil.IsZero() { // an eviction lends its reservations from now on
+		return jt.wakeWaiting()
+	}
 	return nil
 }
 

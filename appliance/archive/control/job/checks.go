@@ -18,7 +18,7 @@ func (jt *jobTx) runChecks() error {
 	if err != nil {
 		return err
 	}
-	holder, err := reserve(jt.tx, jt.row.No, names)
+	holder, err := jt.reserve(names)
 	if err != nil {
 		return err
 	}

@@ -195,9 +195,17 @@ func deleteReservation(tx *store.Tx, v Reservation) error {
 	return err
 }
 
+// releaseReservations frees all names of the job, and returns those that it has borrowed to their lenders.
 func releaseReservations(tx *store.Tx, jobNo int64) error {
-	_, err := tx.Exec(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND released_at IS NULL`, tx.Now(),
-		jobNo)
+	lent, err := selectLent(tx, jobNo)
+	if err == nil {
+		_, err = tx.Exec(`UPDATE archive_reservations SET released_at = ? WHERE job_no = ? AND released_at IS NULL`, tx.Now(), jobNo)
+	}
+	for _, v := range lent {
+		if err == nil {
+			err = insertReservation(tx, v)
+		}
+	}
 	return err
 }
 

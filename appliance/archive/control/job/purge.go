@@ -32,12 +32,16 @@ func (jt *jobTx) askTarget() {
 func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 	var asked *jobTx
 	var revision string
+	var found *pb.ErrorDetail
 	err := e.st.View(ctx, func(tx store.Reader) error {
 		row, err := jobByNo(tx, jobNo)
 		if err != nil {
 			return err
 		}
 		if asked, err = e.read(tx, row); err != nil {
+			return err
+		}
+		if found, err = asked.lent(); err != nil {
 			return err
 		}
 		proofs, err := asked.proofs()
@@ -53,10 +57,10 @@ func (e *Engine) checkTarget(ctx context.Context, jobNo int64) error {
 			return err
 		}
 	}
-	target := asked.peers[asked.row.TargetNo]
-	found, err := e.preflight.CheckKept(ctx, target, asked.def, revision)
-	if err != nil {
-		return err
+	if found == nil {
+		if found, err = e.preflight.CheckKept(ctx, asked.peers[asked.row.TargetNo], asked.def, revision); err != nil {
+			return err
+		}
 	}
 	if found == nil {
 		found = objection

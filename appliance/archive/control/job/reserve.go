@@ -9,7 +9,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
-	"signalbox/store"
 )
 
 // The kinds of a reservation.
@@ -60,8 +59,9 @@ func reservations(def *pb.JobDefinition, sourceNo, targetNo int64) []Reservation
 
 // reserve takes all the names for the job, or none: holder is the job that has one of them. The job's own names are no
 // obstacle.
-func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err error) {
-	var missing []Reservation
+func (jt *jobTx) reserve(names []Reservation) (holder int64, err error) {
+	tx, jobNo := jt.tx, jt.row.No
+	var missing, borrowed []Reservation
 	for _, r := range names {
 		no, err := selectHolder(tx, r)
 		if err != nil {
@@ -72,7 +72,16 @@ func reserve(tx *store.Tx, jobNo int64, names []Reservation) (holder int64, err 
 			missing = append(missing, r)
 		case jobNo:
 		default:
-			return no, nil
+			if borrows, err := jt.borrows(r, no); err != nil || !borrows {
+				return no, err
+			}
+			r.JobNo = no
+			missing, borrowed = append(missing, r), append(borrowed, r)
+		}
+	}
+	for _, r := range borrowed {
+		if err := deleteReservation(tx, r); err != nil {
+			return 0, err
 		}
 	}
 	for _, r := range missing {
@@ -163,6 +172,10 @@ func (jt *jobTx) release() error {
 	if err := releaseReservations(jt.tx, jt.row.No); err != nil {
 		return err
 	}
+	return jt.wakeWaiting()
+}
+
+func (jt *jobTx) wakeWaiting() error {
 	after := int64(0)
 	for {
 		waiting, err := jobsWaiting(jt.tx, int32(waitReserved), after, 100)

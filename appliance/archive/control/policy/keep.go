@@ -173,9 +173,12 @@ func (w *world) hasClient(daemonNo int64) bool {
 func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	target := pl.machine(p.Daemon)
 	there, from := c.At(target.No), pl.sender(c, target.No)
+	open, _ := pl.jobOn(c)
 	switch {
 	case target.No == 0:
 		return problemf("a daemon that the policy names is forgotten")
+	case open.trash && open.sourceNo == target.No:
+		return open.blocksCopy()
 	case there != nil && there.Verifying:
 		return waitf("the copy at %s is being verified", target.Name)
 	case there != nil && there.Summary.GetBackendState() == pb.BackendState_BACKEND_STATE_DOWNLOADING && there.Downloading():

@@ -241,7 +241,9 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 	case ok && !j.trash:
 		return waitf("job %s is working on it", j.id), true
 	case ok && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0):
-		return problemf("a copy is missing, and no job can begin while job %[1]s has the source's in its trash; `signalbox jobs restore %[1]s` restores that", j.id), true
+		if c.Independent() == 0 {
+			return j.blocksCopy(), true
+		} // else the copy that stays can be copied onward
 	case ok:
 		if due, _ := pl.due(c); due {
 			return waitf("job %s has another copy in its trash", j.id), true
@@ -259,6 +261,10 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 		}
 	}
 	return outcome{}, false
+}
+
+func (j openJob) blocksCopy() outcome {
+	return problemf("a copy is missing, and job %[1]s has the source's in its trash; `signalbox jobs restore %[1]s` restores that", j.id)
 }
 
 // unlisted is the daemon that should have the content after a recent transfer and does not list it; 0: none.

@@ -202,7 +202,25 @@ func TestPlan(t *testing.T) {
 		{"lost after the source", func(s *scene) { s.ripe(); s.giveUp(box); s.contents = nil }, Unmet, "-", "no daemon lists it"},
 		{"taken back by a person", func(s *scene) { s.ripe(); s.tried(evict, attic, batch.Cancelled, 90*day) }, Waiting, "-", "undone"},
 		{"a job has it", func(s *scene) { s.ripe(); s.open["film0"] = openJob{} }, Waiting, "-", "working on it"},
-		{"short while in the trash", func(s *scene) { s.ripe(); s.giveUp(box); s.lose(cellar); s.open["film0"] = openJob{trash: true} }, Unmet, "-", "jobs restore"},
+		{"short while in the trash", func(s *scene) {
+			s.ripe()
+			s.giveUp(box)
+			s.lose(cellar)
+			s.open["film0"] = openJob{trash: true, sourceNo: box}
+		}, Due, "transfer attic>cellar", "1 of 2"},
+		{"wanted where it is in the trash", func(s *scene) {
+			s.ripe()
+			s.lose(cellar)
+			s.rule.On = at(cellar)
+			s.open["film0"] = openJob{trash: true, sourceNo: cellar}
+		}, Unmet, "transfer box>shed", "jobs restore"},
+		{"only in the trash", func(s *scene) {
+			s.ripe()
+			s.giveUp(box)
+			s.lose(cellar)
+			s.contents[0].At(attic).Complete = false
+			s.open["film0"] = openJob{trash: true, sourceNo: box}
+		}, Unmet, "-", "jobs restore"},
 
 		{"just copied, not listed yet", func(s *scene) { s.tried(transfer, attic, batch.Done, time.Minute) }, Waiting, "-", "attic has yet to list"},
 		{"copied twice, gone twice", func(s *scene) {

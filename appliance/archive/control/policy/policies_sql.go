@@ -113,7 +113,7 @@ func deleteGivenUp(tx *store.Tx, policyNo int64, key string) error {
 	return err
 }
 
-// selectOpenJobs reads the identities that jobs have reserved.
+// selectOpenJobs reads the identities that jobs have reserved. Of two jobs on one, the one at work counts.
 func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
 	all := map[string]openJob{}
 	return all, store.Each(tx, func(row *store.Row) error {
@@ -121,11 +121,12 @@ func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
 			j    openJob
 			name string
 		)
-		err := row.Scan(&name, &j.id, &j.trash)
+		err := row.Scan(&name, &j.id, &j.trash, &j.sourceNo)
 		all[name] = j
 		return err
-	}, `SELECT r.name, j.id, j.operation = 3 AND j.committed = 1 FROM archive_reservations r JOIN archive_jobs j USING (job_no)
-		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree')`)
+	}, `SELECT r.name, j.id, j.operation = 3 AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
+		FROM archive_reservations r JOIN archive_jobs j USING (job_no)
+		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree') ORDER BY trash DESC`)
 }
 
 func selectListed(tx store.Reader) (map[int64]time.Time, error) {

@@ -70,8 +70,9 @@ type attempt struct {
 
 // openJob is a job that has reserved content.
 type openJob struct {
-	id    uuid.UUID
-	trash bool // an eviction whose content lies in the trash
+	id       uuid.UUID
+	trash    bool // an eviction whose content lies in the trash
+	sourceNo int64
 }
 
 // machine never returns nil: a daemon that is forgotten has the number 0.

@@ -154,7 +154,11 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 			f.Eviction = &e
 		}
 	}
-	h, ok, err := selectHolder(tx, names(f), o.jobNo)
+	var readAt int64 // the daemon whose copy the job only reads
+	if f.Operation == transfer {
+		readAt = f.Source.Ref.No
+	}
+	h, ok, err := selectHolder(tx, names(f), o.jobNo, readAt)
 	if ok {
 		f.Holder = &h
 	}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/term"
 	"signalbox/store"
@@ -36,16 +37,22 @@ func selectPeer(tx store.Reader, id uuid.UUID, jobNo int64) (p Peer, ok bool, er
 var reservedWords = map[string]string{"infohash_v1": "the same torrent", "infohash_v2": "the same torrent", "tree": "the same content",
 	"resource": "the same resource", "destination": "the same destination"}
 
-// selectHolder finds an active job other than jobNo that holds one of the names at a daemon.
-func selectHolder(tx store.Reader, names []Name, jobNo int64) (h Holder, ok bool, err error) {
+// selectHolder finds an active job other than jobNo that holds one of the names at a daemon, and does not lend it for
+// reading the copy at the daemon readAt.
+func selectHolder(tx store.Reader, names []Name, jobNo, readAt int64) (h Holder, ok bool, err error) {
 	for _, n := range names {
 		if n.Name == "" {
 			continue
 		}
-		err := tx.QueryRow(`SELECT j.id FROM archive_reservations v JOIN archive_jobs j ON j.job_no = v.job_no
+		var no int64
+		found, err := store.Found(tx.QueryRow(`SELECT j.id, j.job_no FROM archive_reservations v JOIN archive_jobs j ON j.job_no = v.job_no
 			WHERE v.daemon_no = ? AND v.kind = ? AND v.name = ? AND v.released_at IS NULL AND v.job_no <> ?`, n.DaemonNo, n.Kind, n.Name,
-			jobNo).Scan(&h.Job)
-		if found, err := store.Found(err); err != nil || found {
+			jobNo).Scan(&h.Job, &no))
+		lends := false
+		if found && n.DaemonNo == readAt {
+			lends, err = job.Lends(tx, no, readAt)
+		}
+		if err != nil || found && !lends {
 			if h.What = reservedWords[n.Kind]; n.Kind == "destination" && n.Name[0] == '/' {
 				h.What = "a torrent that shares these files"
 			}
@@ -57,9 +64,10 @@ func selectHolder(tx store.Reader, names []Name, jobNo int64) (h Holder, ok bool
 
 // selectEviction finds the latest EVICT that rests on a resource of a daemon, or has given up its source for it.
 func selectEviction(tx store.Reader, daemonNo int64, resourceID string) (e Eviction, ok bool, err error) {
-	ok, err = store.Found(tx.QueryRow(`SELECT j.id, v.released_at IS NULL AS active FROM archive_jobs j JOIN archive_reservations v ON v.job_no = j.job_no
+	ok, err = store.Found(tx.QueryRow(`SELECT j.id, v.released_at IS NULL OR j.state < 90 AND j.committed = 1 AS active
+		FROM archive_jobs j JOIN archive_reservations v ON v.job_no = j.job_no
 		WHERE j.operation = ?1 AND j.target_daemon_no = ?2 AND v.daemon_no = ?2 AND v.kind = 'resource' AND v.name = ?3
-			AND (v.released_at IS NULL OR j.state = ?4)
+			AND (active OR j.state = ?4)
 		ORDER BY active DESC, j.job_no DESC LIMIT 1`, int32(pb.JobOperation_JOB_OPERATION_EVICT), daemonNo, resourceID,
 		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&e.Job, &e.Active))
 	return e, ok, err

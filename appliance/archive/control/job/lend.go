@@ -1,0 +1,29 @@
+package job
+
+import (
+	"fmt"
+
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// An eviction reserves the copy that stays until its trash is purged, so that nothing changes or evicts it. A transfer from that
+// copy only reads it. While the eviction waits, it therefore lends its reservations at that daemon to such a transfer, and gets
+// them back in the transaction in which the transfer releases them. They are never free in between.
+
+// borrows reports whether the job may take a reservation over from its holder.
+func (jt *jobTx) borrows(r Reservation, holder int64) (bool, error) {
+	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || r.DaemonNo != jt.row.SourceNo {
+		return false, nil
+	}
+	return Lends(jt.rtx, holder, r.DaemonNo)
+}
+
+// lent is why the proof before a purge must wait, nil if it need not: a transfer adds and removes links to the copy, which the
+// proof would take for a change.
+func (jt *jobTx) lent() (*pb.ErrorDetail, error) {
+	id, lent, err := selectBorrower(jt.rtx, jt.row.No, jt.row.TargetNo)
+	if !lent {
+		return nil, err
+	}
+	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: fmt.Sprintf("job %s is copying from the remaining copy", id)}, nil
+}

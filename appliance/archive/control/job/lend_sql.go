@@ -1,0 +1,38 @@
+package job
+
+import (
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
+)
+
+// sqlInTrash selects the open evictions, as j, that have released their source.
+const sqlInTrash = `j.state < 90 AND j.operation = 3 AND j.committed = 1`
+
+// Lends reports whether a job lets a transfer from the daemon have its reservations there.
+func Lends(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.target_daemon_no = ? AND j.state = ? AND `+sqlInTrash+`)`,
+		jobNo, daemonNo, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&lends)
+	return lends, err
+}
+
+// selectBorrower finds the job that holds a former reservation of this one at the daemon.
+func selectBorrower(tx store.Reader, jobNo, daemonNo int64) (id uuid.UUID, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`SELECT j.id FROM archive_reservations lent INDEXED BY archive_reservations_by_job
+		CROSS JOIN archive_reservations held USING (daemon_no, kind, name) CROSS JOIN archive_jobs j ON j.job_no = held.job_no
+		WHERE lent.job_no = ?1 AND lent.daemon_no = ?2 AND held.released_at IS NULL AND held.job_no <> ?1`, jobNo, daemonNo).Scan(&id))
+	return id, found, err
+}
+
+// selectLent returns the reservations that a job has borrowed, each with the number of its lender.
+func selectLent(tx store.Reader, borrowerNo int64) ([]Reservation, error) {
+	return store.All(tx, func(row *store.Row) (v Reservation, err error) {
+		err = row.Scan(&v.JobNo, &v.DaemonNo, &v.Kind, &v.Name)
+		return v, err
+	}, `SELECT min(j.job_no), held.daemon_no, held.kind, held.name FROM archive_jobs j INDEXED BY archive_jobs_open
+		CROSS JOIN archive_reservations lent ON lent.job_no = j.job_no AND lent.daemon_no = j.target_daemon_no
+		CROSS JOIN archive_reservations held USING (daemon_no, kind, name)
+		WHERE `+sqlInTrash+` AND j.job_no <> ?1 AND lent.released_at IS NOT NULL AND held.released_at IS NULL AND held.job_no = ?1
+		GROUP BY 2, 3, 4`, borrowerNo)
+}
