@@ -149,6 +149,13 @@ func (w *watchedClient) Describe(ctx context.Context) (backend.Description, erro
 	return d, err
 }
 
+// FindResources implements backend.Finder.
+func (w *watchedClient) FindResources(ctx context.Context, wanted backend.Wanted) (*backend.Listing, error) {
+	list, err := w.Backend.FindResources(ctx, wanted)
+	w.saw(err)
+	return list, err
+}
+
 // ListResources implements backend.Backend.
 func (w *watchedClient) ListResources(ctx context.Context) (*backend.Listing, error) {
 	list, err := w.Backend.ListResources(ctx)

@@ -143,6 +143,8 @@ type TreeOptions struct {
 	// Thorough has shared_with name every resource that it should, however many there are to look at. It is for who is about to
 	// take the files away.
 	Thorough bool
+	// NoSharers allows shared_with to be left empty, unless Thorough is set. It spares a look at all other resources.
+	NoSharers bool
 	// BytesPerSecond bounds the hashing of whole files further than the backend's own limit does; 0: no further.
 	BytesPerSecond int64
 	// Progress is told how far the hashing is, if there is any.

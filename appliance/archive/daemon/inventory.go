@@ -185,6 +185,9 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 		t.revision, err = t.s.d.inventoryRevision(ctx)
 		return nil, err
 	}
+	if list, err := t.find(ctx, at); list != nil || err != nil {
+		return list, err
+	}
 	list, revision, err := t.s.d.Rescan(ctx)
 	t.revision = revision
 	return list, err

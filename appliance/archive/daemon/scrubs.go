@@ -19,8 +19,8 @@ type Scrubs interface {
 	GiveWay() (done func())
 	// Leave keeps scrubs off one resource until done is called: whoever hashes it would wait for their slow reading.
 	Leave(resourceID string) (done func())
-	// List calls list, and notes the copies that it lacks as missing.
-	List(ctx context.Context, list func(context.Context) (*backend.Listing, error)) (*backend.Listing, error)
+	// List calls list, and notes the copies that it lacks as missing: all of them, or those among only.
+	List(ctx context.Context, list func(context.Context) (*backend.Listing, error), only ...string) (*backend.Listing, error)
 	// Check replaces the summaries of copies that were read by ones that say how their files differ since, and queues scrubs of
 	// those that do. For a routine query it may go by what it has seen lately.
 	Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error

@@ -223,7 +223,13 @@ func (d *Driver) Get(ctx context.Context, handles ...string) (list []client.Torr
 type mirror struct {
 	mu       sync.Mutex
 	rid      int64
-	torrents map[string]info
+	torrents map[string]*mirrored
+}
+
+// mirrored is converted when it changes, so that a list of unchanged torrents is a mere copy.
+type mirrored struct {
+	info
+	converted *client.Torrent // nil: not valid
 }
 
 const maxTorrents = 500_000
@@ -240,8 +246,8 @@ func (d *Driver) List(ctx context.Context) ([]client.Torrent, error) {
 	}
 	list := make([]client.Torrent, 0, len(m.torrents))
 	for _, i := range m.torrents {
-		if i.valid() {
-			list = append(list, i.torrent())
+		if i.converted != nil {
+			list = append(list, *i.converted)
 		}
 	}
 	return list, nil
@@ -270,7 +276,7 @@ func (m *mirror) update(dec *json.Decoder, peer *torrenthttp.Peer) error {
 	}
 	var full bool
 	var removed []string
-	changed := map[string]info{}
+	changed := map[string]*mirrored{}
 	err := object(func(key string) error {
 		switch key {
 		case "rid":
@@ -281,15 +287,17 @@ func (m *mirror) update(dec *json.Decoder, peer *torrenthttp.Peer) error {
 			return dec.Decode(&removed)
 		case "torrents":
 			return object(func(hash string) error {
-				i, known := m.torrents[hash]
-				if !known {
-					i = blankInfo()
+				i := &mirrored{info: blankInfo()}
+				if was := m.torrents[hash]; was != nil {
+					i.info = was.info
 				}
 				if len(changed)+len(m.torrents) >= 2*maxTorrents {
 					return backend.Fail("LIMIT_EXCEEDED", "qBittorrent lists more than %d torrents", maxTorrents)
 				}
-				err := dec.Decode(&i)
-				i.Hash = hash
+				err := dec.Decode(&i.info)
+				if i.Hash = hash; i.valid() {
+					i.converted = new(i.torrent())
+				}
 				changed[hash] = i
 				return err
 			})

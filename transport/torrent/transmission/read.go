@@ -69,7 +69,7 @@ func (d *Driver) About(ctx context.Context) (client.About, error) {
 // info is a torrent in torrent-get. errorString is not asked for: it quotes trackers.
 type info struct {
 	HashString, Name, DownloadDir, TorrentFile string
-	Status, Error                              int
+	ID, Status, Error                          int
 	TotalSize, SizeWhenDone, LeftUntilDone     int64
 	Labels                                     []string
 	AddedDate, SecondsSeeding, UploadedEver    int64
@@ -82,7 +82,7 @@ type info struct {
 
 var infoFields = []string{"hashString", "name", "downloadDir", "torrentFile", "status", "error", "totalSize", "sizeWhenDone", "leftUntilDone", "labels",
 	"addedDate", "secondsSeeding", "uploadedEver", "downloadedEver", "uploadRatio", "seedRatioLimit", "seedIdleLimit", "seedRatioMode", "seedIdleMode",
-	"magnetLink", "isPrivate"}
+	"id", "magnetLink", "isPrivate"}
 
 // The modes of a share limit.
 const (
@@ -125,27 +125,24 @@ func (i *info) torrent() client.Torrent {
 	return t
 }
 
-func (d *Driver) torrents(ctx context.Context, args arguments, limit int64) ([]client.Torrent, error) {
-	var answer struct{ Torrents []info }
-	args["fields"] = infoFields
-	if err := d.call(ctx, "torrent-get", args, limit, &answer); err != nil {
-		return nil, err
-	}
-	if answer.Torrents == nil { // which is not "it has none"
-		return nil, d.peer.Stranger()
-	}
-	list := make([]client.Torrent, len(answer.Torrents))
-	for k := range list {
-		if list[k] = answer.Torrents[k].torrent(); !torrenthttp.IsHash(list[k].Handle, 40) {
-			return nil, d.peer.Stranger()
-		}
-	}
-	return list, nil
+// described is the answer to torrent-get.
+type described struct {
+	Torrents []info
+	Removed  []int
+	session  string
 }
 
-// List implements client.Driver.
-func (d *Driver) List(ctx context.Context) ([]client.Torrent, error) {
-	return d.torrents(ctx, arguments{}, torrenthttp.List)
+func (d *Driver) torrents(ctx context.Context, args arguments, limit int64) (answer described, err error) {
+	args["fields"] = infoFields
+	if err := d.call(ctx, "torrent-get", args, limit, &answer); err != nil {
+		return described{}, err
+	}
+	// No list is not "it has none".
+	if answer.Torrents == nil || slices.ContainsFunc(answer.Torrents, func(i info) bool { return !torrenthttp.IsHash(i.HashString, 40) }) {
+		return described{}, d.peer.Stranger()
+	}
+	answer.session, _ = d.state()
+	return answer, nil
 }
 
 // Get implements client.Driver.
@@ -153,8 +150,14 @@ func (d *Driver) Get(ctx context.Context, handles ...string) ([]client.Torrent, 
 	if err := torrenthttp.CheckHandles(handles...); err != nil {
 		return nil, err
 	}
-	list, err := d.torrents(ctx, arguments{"ids": handles}, torrenthttp.Small)
-	return slices.DeleteFunc(list, func(t client.Torrent) bool { return !slices.Contains(handles, t.Handle) }), err
+	answer, err := d.torrents(ctx, arguments{"ids": handles}, torrenthttp.Small)
+	var list []client.Torrent
+	for _, i := range answer.Torrents {
+		if slices.Contains(handles, i.HashString) {
+			list = append(list, i.torrent())
+		}
+	}
+	return list, err
 }
 
 // flag is true and false, or 1 and 0, by version.

@@ -31,6 +31,7 @@ type Driver struct {
 	peer *torrenthttp.Peer
 
 	version4 atomic.Bool // or later, by the latest About
+	mirror   mirror
 
 	greeting sync.Mutex // held until the password is known to be right, so that a wrong one is sent once
 	mu       sync.Mutex

@@ -23,6 +23,7 @@ import (
 	"encoding/hex"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
@@ -61,6 +62,7 @@ type Backend struct {
 	listing  disk.KeyLock // has one key
 	memory   memory
 	files    fileIndex
+	latest   atomic.Pointer[[]Torrent] // list of all torrents; never changed
 
 	mu      sync.Mutex
 	about   *About               // as last told
@@ -156,18 +158,7 @@ func hashOf(id string) (hash string, ok bool) {
 
 // find asks the client for a resource.
 func (b *Backend) find(ctx context.Context, id string) (Torrent, error) {
-	hash, ok := hashOf(id)
-	if !ok {
-		return Torrent{}, notFound(id)
-	}
-	handles := []string{hash[:40]}
-	if known := b.memory.handle(id); known != "" && known != handles[0] {
-		handles = append(handles, known)
-	}
-	list, err := b.o.Driver.Get(ctx, handles...)
-	if err == nil && len(list) == 0 { // qBittorrent finds a hybrid only by its v2 hash
-		list, err = b.all(ctx)
-	}
+	list, err := b.byID(ctx, []string{id})
 	if err != nil {
 		return Torrent{}, err
 	}
@@ -181,13 +172,7 @@ func (b *Backend) find(ctx context.Context, id string) (Torrent, error) {
 
 // holding asks the client for a torrent by both of its hashes.
 func (b *Backend) holding(ctx context.Context, m *torrent.Metainfo) (Torrent, bool, error) {
-	var handles []string
-	for _, hash := range []string{m.V1Hex(), m.V2Hex()} {
-		if hash != "" {
-			handles = append(handles, hash[:40])
-		}
-	}
-	list, err := b.o.Driver.Get(ctx, handles...)
+	list, err := b.o.Driver.Get(ctx, handlesOf(m.V1Hex(), m.V2Hex())...)
 	for _, t := range list {
 		if t.is(m) {
 			b.memory.met(t)

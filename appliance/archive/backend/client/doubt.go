@@ -20,27 +20,20 @@ import (
 // A routine call looks only at the directories of a torrent whose files were walked within a day, so that idle disks may sleep.
 // Those show every file that was removed, renamed or replaced, but not one that was cut short in its place.
 func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, routine bool) error {
-	b.memory.mu.Lock()
-	torrents := b.memory.torrents
-	b.memory.mu.Unlock()
-	byID := make(map[string]*Torrent, len(torrents))
-	for i := range torrents {
-		byID[torrents[i].id()] = &torrents[i]
-	}
-	if err := b.nameMembers(ctx, list, torrents, byID); err != nil {
+	if err := b.nameMembers(ctx, list); err != nil {
 		return err
 	}
 	for i, m := range list {
-		t := byID[m.Resource.ResourceId]
-		if t == nil || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
+		t, known := b.memory.torrent(m.Resource.ResourceId)
+		if !known || m.ContentRevision != "" || m.ContentRootId == "" || m.SelectedBytes == 0 || m.CompletedSelectedBytes < m.SelectedBytes {
 			continue // its files are watched, or it claims nothing
 		}
-		own, err := b.ownFiles(ctx, t, m, routine)
+		own, err := b.ownFiles(ctx, &t, m, routine)
 		if err := fatal(ctx, err); err != nil {
 			return err
 		}
 		m = proto.CloneOf(m)
-		if s, known := b.memory.shape(*t); known && m.PartialSelection {
+		if s, known := b.memory.shape(t); known && m.PartialSelection {
 			m.Selection = s.selection
 		}
 		if list[i] = m; err != nil {

@@ -27,6 +27,7 @@ type fileIndex struct {
 	mu       sync.Mutex
 	torrents map[string]indexed // by handle
 	owners   backend.Owners
+	list     *[]Torrent // the last that it was brought up to
 }
 
 type indexed struct {
@@ -36,38 +37,68 @@ type indexed struct {
 	files   []backend.FileKey
 }
 
-// withIndex brings the index up to the list and calls use under its lock.
-func (b *Backend) withIndex(ctx context.Context, list []Torrent, use func(*fileIndex)) error {
-	x, now := &b.files, b.o.Clock.Now()
+// withIndex brings the index up to the latest list of all torrents, and to some that were asked for since. It calls use under the
+// index's lock.
+func (b *Backend) withIndex(ctx context.Context, since []Torrent, use func(*fileIndex)) error {
+	x := &b.files
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.torrents == nil {
 		x.torrents, x.owners = map[string]indexed{}, backend.Owners{}
 	}
-	complete := make(map[string]bool, len(list))
+	if b.latest.Load() == nil {
+		if _, err := b.tracked(ctx); err != nil {
+			return err
+		}
+	}
+	if list := b.latest.Load(); list != x.list {
+		listed := make(map[string]bool, len(*list))
+		for i := range *list {
+			listed[(*list)[i].Handle] = true
+		}
+		for handle := range x.torrents {
+			if !listed[handle] {
+				x.remove(handle)
+			}
+		}
+		if err := b.index(ctx, *list); err != nil {
+			return err
+		}
+		x.list = list
+	}
+	if err := b.index(ctx, since); err != nil {
+		return err
+	}
+	use(x)
+	return nil
+}
+
+// index scans those of the torrents that are new or have changed. The caller holds the index's lock.
+func (b *Backend) index(ctx context.Context, list []Torrent) error {
+	x, now := &b.files, b.o.Clock.Now()
 	for i := range list {
 		t := &list[i]
-		old, known := x.torrents[t.Handle]
-		if complete[t.Handle] = t.Complete; !t.Complete ||
-			known && old.top == t.Top && old.wanted == t.WantedBytes && now.Sub(old.at).Abs() < walkedFor {
+		if !t.Complete {
+			x.remove(t.Handle)
+			continue
+		}
+		if old, known := x.torrents[t.Handle]; known && old.top == t.Top && old.wanted == t.WantedBytes && now.Sub(old.at).Abs() < walkedFor {
 			continue
 		}
 		files, err := b.fileKeys(ctx, t)
 		if err := fatal(ctx, err); err != nil {
 			return err
 		}
-		x.owners.Remove(old.id, old.files)
+		x.remove(t.Handle)
 		x.owners.Add(t.id(), files)
 		x.torrents[t.Handle] = indexed{t.id(), t.Top, t.WantedBytes, now, files}
 	}
-	for handle, old := range x.torrents {
-		if !complete[handle] {
-			x.owners.Remove(old.id, old.files)
-			delete(x.torrents, handle)
-		}
-	}
-	use(x)
 	return nil
+}
+
+func (x *fileIndex) remove(handle string) {
+	x.owners.Remove(x.torrents[handle].id, x.torrents[handle].files)
+	delete(x.torrents, handle)
 }
 
 // fatal keeps an error only if it is not the trouble of one torrent alone.
@@ -111,14 +142,14 @@ func (b *Backend) fileKeys(ctx context.Context, t *Torrent) (keys []backend.File
 }
 
 // nameMembers replaces the summaries of torrents that share files by ones that say with whom.
-func (b *Backend) nameMembers(ctx context.Context, list []*archivepb.ResourceSummary, torrents []Torrent, byID map[string]*Torrent) error {
+func (b *Backend) nameMembers(ctx context.Context, list []*archivepb.ResourceSummary) error {
+	torrents := make([]Torrent, len(list)) // one that is no longer known stays zero, and has no files
+	for i, m := range list {
+		torrents[i], _ = b.memory.torrent(m.Resource.ResourceId)
+	}
 	return b.withIndex(ctx, torrents, func(x *fileIndex) {
 		for i, m := range list {
-			t := byID[m.Resource.ResourceId]
-			if t == nil {
-				continue
-			}
-			if ids := x.owners.Members(x.torrents[t.Handle].files, m.Resource.ResourceId); len(ids) > 0 {
+			if ids := x.owners.Members(x.torrents[torrents[i].Handle].files, m.Resource.ResourceId); len(ids) > 0 {
 				list[i] = proto.CloneOf(m)
 				list[i].GroupMembers = ids
 			}
@@ -129,9 +160,9 @@ func (b *Backend) nameMembers(ctx context.Context, list []*archivepb.ResourceSum
 // Related implements backend.Grouper.
 func (b *Backend) Related(ctx context.Context, ids []string, linked []backend.FileKey) (out []backend.Holder, err error) {
 	if len(linked) > 0 {
-		list, err := b.recent(ctx)
+		_, err := b.tracked(ctx)
 		if err == nil {
-			err = b.withIndex(ctx, list, func(x *fileIndex) { ids = slices.Concat(ids, x.owners.Of(linked, "")) })
+			err = b.withIndex(ctx, nil, func(x *fileIndex) { ids = slices.Concat(ids, x.owners.Of(linked, "")) })
 		}
 		if err != nil {
 			return nil, err

@@ -32,6 +32,7 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"files of others keep their names":       filesOfOthersKeepTheirNames,
 		"diagnosis":                              diagnosis,
 		"selection with shared pieces":           selectionWithSharedPieces,
+		"finding follows the client":             findingFollowsTheClient,
 		"scripts are reported":                   scriptsAreReported,
 	}} {
 		for name, test := range tests {

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -17,12 +16,8 @@ import (
 	"signalbox/appliance/archive/files/torrent"
 )
 
-const (
-	// many is how many torrents a client may have and still be asked about each.
-	many = 2000
-	// recentFor is how long a list of more than that serves to find the neighbours of a torrent.
-	recentFor = 10 * time.Second
-)
+// many is how many torrents a client may have and still be asked about each.
+const many = 2000
 
 // all asks the client for its torrents. The list is shared: nobody changes it.
 func (b *Backend) all(ctx context.Context) ([]Torrent, error) {
@@ -32,18 +27,8 @@ func (b *Backend) all(ctx context.Context) ([]Torrent, error) {
 	}
 	list = slices.DeleteFunc(list, func(t Torrent) bool { return t.isProbe() })
 	b.memory.keep(list, b.o.Clock.Now())
+	b.latest.Store(&list)
 	return list, nil
-}
-
-// recent is all, but spares a client with many torrents.
-func (b *Backend) recent(ctx context.Context) ([]Torrent, error) {
-	b.memory.mu.Lock()
-	list, age := b.memory.torrents, b.o.Clock.Now().Sub(b.memory.listed)
-	b.memory.mu.Unlock()
-	if len(list) > many && age >= 0 && age < recentFor {
-		return list, nil
-	}
-	return b.all(ctx)
 }
 
 // ListResources implements backend.Backend with one call to the client, and one more for each torrent that is new to it. Of more
@@ -66,14 +51,23 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	if err != nil {
 		return nil, err
 	}
+	watches, disturbances := b.memory.undisturbed(list)
+	resources, err := b.summaries(ctx, a, list, watches)
+	if err != nil {
+		return nil, err
+	}
+	return &backend.Listing{Resources: resources, Token: token(resources, disturbances)}, nil
+}
+
+// summaries are sorted by resource ID.
+func (b *Backend) summaries(ctx context.Context, a *About, list []Torrent, watches map[string]*watch) (out []*archivepb.ResourceSummary, err error) {
 	newestFirst := make([]*Torrent, len(list))
 	for i := range list {
 		newestFirst[i] = &list[i]
 	}
 	slices.SortFunc(newestFirst, func(x, y *Torrent) int { return cmp.Or(y.Added.Compare(x.Added), cmp.Compare(x.Handle, y.Handle)) })
-	watches, disturbances := b.memory.undisturbed()
 	places := map[string]backend.Location{}
-	out := &backend.Listing{Resources: make([]*archivepb.ResourceSummary, len(list))}
+	out = make([]*archivepb.ResourceSummary, len(list))
 	for i, t := range newestFirst {
 		s, known := b.memory.shape(*t)
 		if !known {
@@ -90,12 +84,11 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 			at, _ = b.MapPath(t.Dir) // a torrent outside the roots is listed without a place
 			places[t.Dir] = at
 		}
-		out.Resources[i] = summarize(a, t, s, at, watches[t.Handle])
+		out[i] = summarize(a, t, s, at, watches[t.Handle])
 	}
-	slices.SortFunc(out.Resources, func(x, y *archivepb.ResourceSummary) int {
+	slices.SortFunc(out, func(x, y *archivepb.ResourceSummary) int {
 		return cmp.Compare(x.Resource.ResourceId, y.Resource.ResourceId)
 	})
-	out.Token = token(out.Resources, disturbances)
 	return out, nil
 }
 

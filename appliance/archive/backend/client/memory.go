@@ -15,12 +15,11 @@ import (
 // memory keeps between listings what would cost a call or a look at the disk for every torrent.
 type memory struct {
 	mu       sync.Mutex
-	torrents []Torrent // of the last listing; replaced, never changed
-	listed   time.Time
-	handles  map[string]string // by resource, where the ID does not tell
-	shapes   map[string]shape  // by handle
-	walks    map[string]*walk  // by handle
-	watches  []*watch          // the latest last
+	torrents map[string]Torrent     // by resource, as last listed
+	searches map[string]*linkSearch // by handle, since the last listing of all
+	shapes   map[string]shape       // by handle
+	walks    map[string]*walk       // by handle
+	watches  []*watch               // the latest last
 	// disturbances counts the times that watched files were found changed.
 	disturbances uint64
 }
@@ -60,37 +59,32 @@ const (
 	watchedFor = time.Hour
 )
 
-func (m *memory) handle(id string) string {
+func (m *memory) torrent(id string) (Torrent, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.handles[id]
+	t, ok := m.torrents[id]
+	return t, ok
 }
 
-func (m *memory) met(t Torrent) {
+func (m *memory) met(list ...Torrent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.noteHandle(t)
-}
-
-func (m *memory) noteHandle(t Torrent) {
-	if t.V1 == "" || t.V1 == t.Handle {
-		return
+	if m.torrents == nil {
+		m.torrents = map[string]Torrent{}
 	}
-	if m.handles == nil {
-		m.handles = map[string]string{}
+	for _, t := range list {
+		m.torrents[t.id()] = t
 	}
-	m.handles[t.id()] = t.Handle
 }
 
 // keep takes a listing, and forgets the torrents that are gone.
 func (m *memory) keep(list []Torrent, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.torrents, m.listed, m.handles = list, now, nil
+	m.torrents, m.searches = make(map[string]Torrent, len(list)), nil
 	there := make(map[string]bool, len(list))
 	for _, t := range list {
-		there[t.Handle] = true
-		m.noteHandle(t)
+		m.torrents[t.id()], there[t.Handle] = t, true
 	}
 	maps.DeleteFunc(m.shapes, func(handle string, _ shape) bool { return !there[handle] })
 	maps.DeleteFunc(m.walks, func(handle string, _ *walk) bool { return !there[handle] })
@@ -182,10 +176,14 @@ func (m *memory) looked(v *view, revision string, now time.Time) {
 	}
 }
 
-// undisturbed looks at the watched files. It returns the watches that still hold, by handle, and ends the others.
-func (m *memory) undisturbed() (holding map[string]*watch, disturbances uint64) {
+// undisturbed looks at the watched files of the torrents. It returns the watches that still hold, by handle, and ends the others.
+func (m *memory) undisturbed(list []Torrent) (holding map[string]*watch, disturbances uint64) {
+	listed := make(map[string]bool, len(list))
+	for i := range list {
+		listed[list[i].Handle] = true
+	}
 	m.mu.Lock()
-	watches := slices.Clone(m.watches)
+	watches := slices.DeleteFunc(slices.Clone(m.watches), func(w *watch) bool { return !listed[w.t.Handle] })
 	m.mu.Unlock()
 	holding = map[string]*watch{}
 	ended := map[*watch]bool{}

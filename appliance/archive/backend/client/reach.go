@@ -21,6 +21,7 @@ type reach struct {
 	// looks is how many more paths may be looked at in search of links; below 0: any number.
 	looks int
 	tops  map[string]bool // what leadsFrom has said
+	met   []inode         // by the searches so far
 }
 
 type inode struct{ dev, ino uint64 }
@@ -89,6 +90,8 @@ func (r *reach) leadsFrom(top string) bool {
 	return leads
 }
 
+func (r *reach) leadsTo(id inode) bool { return r.above[id] || len(r.names[id]) > 0 }
+
 func (r *reach) search(clientPath string, seen map[inode]bool) bool {
 	if r.looks == 0 {
 		return false
@@ -96,7 +99,7 @@ func (r *reach) search(clientPath string, seen map[inode]bool) bool {
 	r.looks--
 	for _, end := range r.b.ends(clientPath) {
 		id, info := statAt(end)
-		if r.above[id] || len(r.names[id]) > 0 {
+		if r.met = append(r.met, id); r.leadsTo(id) {
 			return true
 		}
 		if info == nil || !info.IsDir() || seen[id] {

@@ -24,7 +24,7 @@ const (
 // sharedWith lists the other torrents that would lose a file if those of this one that count were taken away: they name it, or
 // reach it through symbolic links, which is how one seeds the same files for another tracker.
 func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts func(file int) bool) (ids []string, err error) {
-	list, looks := b.recent, maxLooks
+	list, looks := b.tracked, maxLooks
 	if thorough {
 		list, looks = b.all, -1
 	}
@@ -57,8 +57,18 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts
 		case below && ours || within(dir, top):
 		case lookalikes < maxLookalikes && (t.Name == v.t.Name || t.Bytes == v.t.Bytes):
 			lookalikes++
-		case !r.leadsFrom(t.Top) && (t.Complete || !r.leadsFrom(t.Top+v.about.Suffix)):
+		case !r.leadsFromTorrent(v.about, &t, !thorough && len(all) > few):
 			continue
+		}
+		if _, stale := b.o.Driver.(Tracker); stale && !thorough { // it may have been given another location
+			now, err := b.o.Driver.Get(ctx, t.Handle)
+			if err != nil {
+				return nil, err
+			}
+			if len(now) == 0 {
+				continue
+			}
+			t = now[0]
 		}
 		files, err := b.o.Driver.Files(ctx, t.Handle)
 		if err != nil && !isNotFound(err) {
@@ -100,7 +110,7 @@ func (b *Backend) Seeding(ctx context.Context, rootID string, names []string, ex
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if t.id() == except || !r.leadsFrom(t.Top) && (t.Complete || !r.leadsFrom(t.Top+a.Suffix)) {
+		if t.id() == except || !r.leadsFromTorrent(a, &t, false) {
 			continue
 		}
 		files, err := b.o.Driver.Files(ctx, t.Handle)

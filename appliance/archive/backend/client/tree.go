@@ -38,8 +38,10 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 		h.Partfile = &archivepb.PartfileFacts{Present: true, Bytes: uint64(v.partfile.Size), PieceBytes: uint64(v.m.PieceBytes),
 			PieceCount: uint32(v.m.Pieces), PiecesStored: uint32(v.stored)}
 	}
-	if h.SharedWith, err = b.sharedWith(ctx, v, o.Thorough, func(int) bool { return true }); err != nil {
-		return nil, err
+	if o.Thorough || !o.NoSharers {
+		if h.SharedWith, err = b.sharedWith(ctx, v, o.Thorough, func(int) bool { return true }); err != nil {
+			return nil, err
+		}
 	}
 	if h.DeletedAtLimit, err = b.deletesAtLimit(ctx, &v.t); err != nil {
 		return nil, err

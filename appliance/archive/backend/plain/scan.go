@@ -297,8 +297,8 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	fresh := map[string]summary{}
 	owners, files := backend.Owners{}, map[string][]backend.FileKey{}
 	ix, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
-		if r.torrent == nil && (beneath.IsNotFound(err) || r.top() == "lost+found" && len(s.files) == 0) {
-			return nil // gone since the root was read, or the file system's own
+		if r.isNoContent(s, err) {
+			return nil
 		}
 		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
 		if err != nil {
@@ -321,7 +321,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	for id, sum := range fresh {
 		sum.message.GroupMembers = owners.Members(files[id], id)
 	}
-	out.Former = b.remember(fresh)
+	out.Former = b.remember(fresh, true)
 	h := sha256.New()
 	var n [8]byte
 	for _, m := range out.Resources {

@@ -126,7 +126,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 }
 
 // remember keeps the summaries for the next listing, and returns backend.Listing.Former.
-func (b *Backend) remember(fresh map[string]summary) map[string]*archivepb.ResourceSummary {
+func (b *Backend) remember(fresh map[string]summary, all bool) map[string]*archivepb.ResourceSummary {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	former := map[string]*archivepb.ResourceSummary{}
@@ -134,6 +134,13 @@ func (b *Backend) remember(fresh map[string]summary) map[string]*archivepb.Resou
 		if last := b.memo[id]; !sum.known && last.former != nil && last.written == sum.written {
 			sum.former, former[id] = last.former, last.former
 			fresh[id] = sum
+		}
+	}
+	if !all { // a listing under way may be reading the old map
+		for id, sum := range b.memo {
+			if _, listed := fresh[id]; !listed {
+				fresh[id] = sum
+			}
 		}
 	}
 	b.memo = fresh

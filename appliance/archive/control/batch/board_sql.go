@@ -121,18 +121,29 @@ func SelectCommits(tx store.Reader) (Commits, error) {
 	return NewCommits(list), err
 }
 
-// laneRow is a lane of a batch that has queued items.
-type laneRow struct {
-	lane
-	retryAt time.Time // the next time at which one that was put off is due
+// selectLanes returns the lanes of a batch that have queued items. It steps from each to the next, and reads none of the items
+// between.
+func selectLanes(tx store.Reader, batchNo int64) (lanes []lane, err error) {
+	for l := (lane{}); ; {
+		found, err := store.Found(tx.QueryRow(sqlNextLane, batchNo, l.sourceNo, l.targetNo, int32(l.operation)).Scan(&l.sourceNo, &l.targetNo, &l.operation))
+		if !found {
+			return lanes, err
+		}
+		lanes = append(lanes, l)
+	}
 }
 
-func selectLanes(tx store.Reader, batchNo int64) ([]laneRow, error) {
-	return store.All(tx, func(row *store.Row) (l laneRow, err error) {
-		err = row.Scan(&l.sourceNo, &l.targetNo, &l.operation, &l.retryAt)
-		return l, err
-	}, sqlLanes, tx.Now(), batchNo)
-}
+const (
+	sqlQueuedLanes = `SELECT source_daemon_no, target_daemon_no, operation FROM archive_batch_items WHERE state = 'queued' AND batch_no = ?1 AND `
+	// A comparison of all three columns at once would make SQLite pass over every item of the last lane.
+	sqlNextLane = `SELECT * FROM (` + sqlQueuedLanes + `source_daemon_no = ?2 AND target_daemon_no = ?3 AND operation > ?4 ORDER BY 3 LIMIT 1)
+		UNION ALL SELECT * FROM (` + sqlQueuedLanes + `source_daemon_no = ?2 AND target_daemon_no > ?3 ORDER BY 2, 3 LIMIT 1)
+		UNION ALL SELECT * FROM (` + sqlQueuedLanes + `source_daemon_no > ?2 ORDER BY 1, 2, 3 LIMIT 1) LIMIT 1`
+)
 
-const sqlLanes = `SELECT source_daemon_no, target_daemon_no, operation, min(retry_at) FILTER (WHERE retry_at > ?)
-	FROM archive_batch_items WHERE state = 'queued' AND batch_no = ? GROUP BY 1, 2, 3`
+// selectRetry is the next time at which an item of the lane that was put off is due; zero if there is none.
+func selectRetry(tx store.Reader, batchNo int64, l lane) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_batch_items WHERE state = 'queued' AND batch_no = ? AND source_daemon_no = ?
+		AND target_daemon_no = ? AND operation = ? AND retry_at > ?`, batchNo, l.sourceNo, l.targetNo, int32(l.operation), tx.Now()).Scan(&at)
+	return at, err
+}

@@ -193,7 +193,6 @@ func candidates(tx store.Reader, board *board, b *Batch, checking int) (items []
 		return nil, due, err
 	}
 	for _, l := range lanes {
-		due = Earlier(due, l.retryAt)
 		room := 1
 		if m := board.machines[l.sourceNo]; m != nil {
 			room = m.Limit - m.Working
@@ -201,11 +200,18 @@ func candidates(tx store.Reader, board *board, b *Batch, checking int) (items []
 		if room <= 0 {
 			continue
 		}
-		first, err := dueItems(tx, b.No, l.lane, room+checking)
+		first, err := dueItems(tx, b.No, l, room+checking)
 		if err != nil {
 			return nil, due, err
 		}
 		items = append(items, first...)
+		if len(first) < room+checking { // a lane with enough due items needs no more
+			at, err := selectRetry(tx, b.No, l)
+			if err != nil {
+				return nil, due, err
+			}
+			due = Earlier(due, at)
+		}
 	}
 	slices.SortFunc(items, func(a, b Item) int { return int(a.Position - b.Position) })
 	return items, due, nil

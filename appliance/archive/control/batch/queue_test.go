@@ -172,7 +172,7 @@ func TestThousandsOfItemsWaitCheaply(t *testing.T) {
 	r.tamper = nil
 	r.must(r.Pause(t.Context(), id, false))
 	r.running("r00000 r00001")
-	for _, statement := range []string{sqlDue, sqlLanes} {
+	for _, statement := range []string{sqlDue, sqlNextLane} {
 		if plan := strings.Join(storetest.Plan(t, r.db, statement), "; "); !strings.Contains(plan, "archive_batch_items_by_state") || strings.Contains(plan, "TEMP B-TREE") {
 			t.Errorf("%s: %s", statement, plan)
 		}

@@ -96,6 +96,9 @@ func selectResources(tx store.Reader, f Filter, after Place, limit int) ([]Resou
 		}
 		where = append(where, `(`+strings.Join(any, ` OR `)+`)`)
 	}
+	if f.Since != 0 {
+		where, args = append(where, `r.first_query >= ?`), append(args, f.Since)
+	}
 	if !f.Absent {
 		where = append(where, `r.absent = 0`)
 	}

@@ -23,7 +23,8 @@ type Filter struct {
 	DaemonNo int64
 	Text     string // part of the name, without regard to case
 	Identity *pb.ResourceIdentity
-	Absent   bool // also absent ones
+	Absent   bool  // also absent ones
+	Since    int64 // only those that a request with this first query, or a later one, has seen
 }
 
 // Place is a place in the list of resources.

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// restEach is the pause after a plan, for each piece of content: planning stays a small share of one processor while jobs
-	// end all the time.
-	restEach = 250 * time.Microsecond
+	// restEach is the pause after a plan, for each piece of content. A plan reads all content, so this keeps its share of the
+	// processor the same in any library while jobs end all the time. The queue goes on meanwhile, and Admit judges each item anew.
+	restEach = 10 * time.Millisecond
 	// slice is how many items one transaction adds or drops.
 	slice = 250
 	// tellEvery is the least time between two messages about one policy.
@@ -87,8 +87,19 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		}
 	}
 	next = batch.Earlier(next, s.glanceAt(ctx, w))
-	loop.Sleep(ctx, s.o.Clock, time.Duration(len(w.contents))*restEach)
+	s.rest(ctx, time.Duration(len(w.contents))*restEach)
 	return next, nil
+}
+
+// rest ends early when a user changes a policy.
+func (s *Service) rest(ctx context.Context, d time.Duration) {
+	timer := s.o.Clock.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C():
+	case <-s.changed:
+	case <-ctx.Done():
+	}
 }
 
 // difference is what makes the policy's queued items equal to the steps of its plan.

@@ -35,7 +35,8 @@ type Options struct {
 
 // Service keeps policies and carries them out. Safe for concurrent use.
 type Service struct {
-	o Options
+	o       Options
+	changed chan struct{} // by a user, since the last rest
 
 	// Of Run's goroutine, by daemon.
 	failedLook map[int64]time.Time
@@ -45,7 +46,8 @@ type Service struct {
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
+	s := &Service{o: o, changed: make(chan struct{}, 1),
+		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
 	o.Queue.SetWarden(s)
 	return s
 }
@@ -223,6 +225,12 @@ func (s *Service) change(ctx context.Context, ref string, fn func(*store.Tx, *wo
 		if err != nil {
 			return err
 		}
+		tx.Hint(func() {
+			select {
+			case s.changed <- struct{}{}:
+			default:
+			}
+		})
 		return save(ctx, tx, p)
 	})
 }

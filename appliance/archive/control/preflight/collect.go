@@ -446,18 +446,14 @@ func (p *collector) seen(ctx context.Context, peer *Peer, filter *pb.ResourceFil
 	if d != nil || err != nil || res.Entries == 0 {
 		return nil, d, err
 	}
-	stored.DaemonNo = peer.Ref.No
+	stored.DaemonNo, stored.Since = peer.Ref.No, res.FirstQuery
 	var out []inventory.Resource
 	for token := ""; ; {
 		page, err := p.o.Inventory.Resources(ctx, stored, token, inventory.MaxPage)
 		if err != nil {
 			return nil, nil, err
 		}
-		for _, r := range page.Resources {
-			if r.FirstQuery >= res.FirstQuery {
-				out = append(out, r)
-			}
-		}
+		out = append(out, page.Resources...)
 		if token = page.Next; token == "" {
 			return out, nil, nil
 		}

@@ -74,11 +74,11 @@ func (f *readFile) compare(root *beneath.Root) (state pb.ReadState, now fileStat
 }
 
 // List implements daemon.Scrubs.
-func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backend.Listing, error)) (*backend.Listing, error) {
+func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backend.Listing, error), only ...string) (*backend.Listing, error) {
 	// Read first: a copy that a job adds during the listing is not missing from it.
 	var expected map[string]int64
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		expected, err = selectExpected(tx)
+		expected, err = selectExpected(tx, only)
 		return err
 	}); err != nil {
 		return nil, err

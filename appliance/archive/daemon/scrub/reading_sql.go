@@ -29,16 +29,26 @@ func selectReadFiles(tx store.Reader, id string) ([]readFile, error) {
 
 // selectExpected returns the copies that a listing should have, with the versions of their readings. One that was
 // missing is back if a scrub was queued for it.
-func selectExpected(tx store.Reader) (map[string]int64, error) {
+func selectExpected(tx store.Reader, only []string) (map[string]int64, error) {
 	all := map[string]int64{}
-	return all, store.Each(tx, func(row *store.Row) error {
+	add := func(row *store.Row) error {
 		var id string
 		var version int64
 		err := row.Scan(&id, &version)
 		all[id] = version
 		return err
-	}, `SELECT resource_id, version FROM readings WHERE missing_at IS NULL OR state ->> 'queued' IS NOT NULL
-		UNION ALL SELECT resource_id, 0 FROM copies WHERE resource_id NOT IN (SELECT resource_id FROM readings)`)
+	}
+	const expected = `SELECT * FROM (SELECT resource_id, version FROM readings WHERE missing_at IS NULL OR state ->> 'queued' IS NOT NULL
+		UNION ALL SELECT resource_id, 0 FROM copies WHERE resource_id NOT IN (SELECT resource_id FROM readings))`
+	if len(only) == 0 {
+		return all, store.Each(tx, add, expected)
+	}
+	for _, id := range only {
+		if err := store.Each(tx, add, expected+` WHERE resource_id = ?`, id); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 func selectDueReadings(tx store.Reader, limit int) ([]string, error) {

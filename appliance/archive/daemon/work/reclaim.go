@@ -32,7 +32,7 @@ func (w *Worker) restartAdd(ctx context.Context, job *daemon.Job) error {
 	if err != nil || !ok || about.AsideDir == "" {
 		return err
 	}
-	list, err := w.o.Backend.ListResources(ctx)
+	list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{Identity: job.Definition.GetSource().GetIdentity()})
 	if err != nil {
 		return err
 	}

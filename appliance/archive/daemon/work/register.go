@@ -75,7 +75,11 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 
 // has reports whether the backend holds the content already: the torrent, or the same place.
 func (w *Worker) has(ctx context.Context, a backend.Addition, meta *torrent.Metainfo) (bool, error) {
-	list, err := w.o.Backend.ListResources(ctx)
+	wanted := backend.Wanted{Text: torrent.DisplayName(a.Name)}
+	if meta != nil {
+		wanted = backend.Wanted{Identity: meta.Identity()}
+	}
+	list, err := backend.Find(ctx, w.o.Backend, wanted)
 	if err != nil {
 		return false, err
 	}
@@ -136,7 +140,7 @@ func (w *Worker) unregister(ctx context.Context, job *daemon.Job) error {
 // also named if the client does not list it: it may yet, and the backend has a note of the addition, by which it would later take
 // anybody's torrent for half added.
 func (w *Worker) inClient(ctx context.Context, job *daemon.Job) (string, error) {
-	list, err := w.o.Backend.ListResources(ctx)
+	list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{Identity: job.Definition.GetSource().GetIdentity()})
 	if err != nil {
 		return "", err
 	}
@@ -228,7 +232,7 @@ func (w *Worker) notStarted(ctx context.Context, job *daemon.Job) error {
 	if err != nil || !known || e.State != daemon.Published || e.Method != newHere {
 		return err
 	}
-	list, err := w.o.Backend.ListResources(ctx)
+	list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{IDs: []string{string(e.Detail)}})
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 // nameOf is what a person calls a resource, or its ID if that cannot be found out.
 func (w *Worker) nameOf(ctx context.Context, resource string) string {
-	if list, err := w.o.Backend.ListResources(ctx); err == nil {
+	if list, err := backend.Find(ctx, w.o.Backend, backend.Wanted{IDs: []string{resource}}); err == nil {
 		for _, r := range list.Resources {
 			if r.GetResource().GetResourceId() == resource {
 				return r.GetResource().GetIdentity().GetDisplayName()

@@ -57,6 +57,8 @@ type Program struct {
 	// Downloads is its default folder and TorrentsDir its folder of torrent files, on this machine.
 	Downloads, TorrentsDir string
 	Driver                 client.Driver
+	// PID is that of the real program.
+	PID int
 	// Mock is nil for the real program.
 	Mock *Mocked
 

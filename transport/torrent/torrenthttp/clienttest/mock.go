@@ -39,6 +39,7 @@ type Mocked struct {
 	quota    bool
 	hook     func(call string) bool
 	later    []func() // what it does in the background, one at each call
+	activity
 
 	// Of qBittorrent: what sync/maindata told last, by session.
 	told       map[string]*maindata
@@ -51,6 +52,7 @@ type held struct {
 	m      *torrent.Metainfo
 	raw    []byte
 	handle string
+	number int // 0 until it is described
 	added  time.Time
 	dir    string
 	// incompleteDir is where it is moved when it is found incomplete, and diverted that it is there.

@@ -101,6 +101,7 @@ func (m *Mocked) readQBittorrent(w http.ResponseWriter, r *http.Request, route s
 				info := m.info(h)
 				info["hash"] = h.handle
 				list = append(list, info)
+				m.described++
 			}
 		}
 		answer = list
@@ -214,6 +215,7 @@ func (m *Mocked) maindata(session, rid string) map[string]any {
 		maps.DeleteFunc(fields, func(name string, value any) bool { return !full && last.torrents[h.handle][name] == value })
 		if len(fields) > 0 {
 			changed[h.handle] = fields
+			m.described++
 		}
 	}
 	for handle := range last.torrents {

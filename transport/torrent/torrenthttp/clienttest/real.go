@@ -59,6 +59,7 @@ func Real(t testing.TB, kind string, o Options) *Program {
 		cmd = exec.Command(args[0], args[1:]...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = slices.Concat(os.Environ(), env, []string{"HOME=" + profile, "LC_ALL=C.UTF-8"}), log, log
 		must(t, cmd.Start())
+		p.PID = cmd.Process.Pid
 		if !p.eventually(func() bool {
 			about, failed := p.Driver.About(t.Context())
 			if err = failed; p.Version == "" {

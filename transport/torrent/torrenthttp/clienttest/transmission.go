@@ -19,7 +19,8 @@ const sessionHeader = "X-Transmission-Session-Id"
 var rpcVersions = map[string]int{"2.94": 15, "3.00": 16, "4.0.6": 17, "4.1.0-beta.2": 18, "4.1.4": 19}
 
 type rpcArguments struct {
-	IDs, Fields, Labels            []string
+	IDs                            torrentIDs
+	Fields, Labels                 []string
 	Metainfo                       []byte
 	Dir                            string `json:"download-dir"`
 	Unwanted                       []int  `json:"files-unwanted"`
@@ -145,7 +146,7 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 	default:
 		return "method name not recognized"
 	}
-	for _, h := range m.named(a.IDs, len(a.IDs) == 0) {
+	for _, h := range m.chosen(method, a.IDs, answer) {
 		change(h)
 	}
 	return ""
@@ -286,6 +287,8 @@ func (m *Mocked) fields(h *held, names []string) map[string]any {
 		priorities[i] = priority
 	}
 	all["priorities"], all["magnetLink"], all["isPrivate"] = priorities, h.magnet(), h.m.Private
+	all["id"] = m.number(h)
+	m.described++
 	if m.from("4") {
 		all["group"] = ""
 	}

@@ -1,0 +1,72 @@
+package plain
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/torrent"
+)
+
+// FindResources implements backend.Finder. It reads the names at the top of the roots and the torrent files as every scan does,
+// but walks only the wanted trees. A tree fingerprint takes the whole listing: any tree may have come to have it.
+func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend.Listing, error) {
+	if w.Identity.GetTreeFingerprint() != "" {
+		return b.ListResources(ctx)
+	}
+	ix, err := b.scan(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	b.mu.Lock()
+	memo := b.memo
+	b.mu.Unlock()
+	out, fresh := &backend.Listing{Odd: map[string]bool{}}, map[string]summary{}
+	for _, r := range ix.order {
+		if !r.isWanted(w) {
+			continue
+		}
+		s, err := b.snapshot(ctx, r)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if r.isNoContent(s, err) {
+			continue
+		}
+		if err == nil && s.mayHaveMembers(ix) {
+			return b.ListResources(ctx)
+		}
+		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
+		if err != nil {
+			return nil, err
+		}
+		fresh[r.id], out.Odd[r.id], out.Resources = sum, sum.odd, append(out.Resources, sum.message)
+	}
+	out.Former = b.remember(fresh, false)
+	return out, nil
+}
+
+// mayHaveMembers reports a torrent whose files others may share, which only a listing of all can name.
+func (s *snapshot) mayHaveMembers(ix *index) bool {
+	return s.m != nil && (slices.ContainsFunc(s.files, func(f diskFile) bool { return f.there && f.stat.Nlink > 1 }) ||
+		slices.ContainsFunc(ix.order, func(r *resource) bool { return r.id != s.res.id && r.root >= 0 && overlap(r, s.res) }))
+}
+
+func (r *resource) isWanted(w backend.Wanted) bool {
+	if len(w.IDs) > 0 {
+		return slices.Contains(w.IDs, r.id)
+	}
+	if w.Identity != nil {
+		return r.id == disk.TorrentID(w.Identity.GetInfohashV1(), w.Identity.GetInfohashV2())
+	}
+	return strings.Contains(strings.ToLower(torrent.DisplayName(shown(r.name))), strings.ToLower(w.Text)) ||
+		strings.Contains(strings.ToLower(torrent.DisplayName(r.name)), strings.ToLower(w.Text))
+}
+
+// isNoContent reports a tree that is gone since the root was read, or is the file system's own.
+func (r *resource) isNoContent(s *snapshot, err error) bool {
+	return r.torrent == nil && (beneath.IsNotFound(err) || err == nil && r.top() == "lost+found" && len(s.files) == 0)
+}
