@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,9 +25,10 @@ import (
 // holds 2,000 torrents, over the same with 20. It runs once, whatever b.N says.
 func BenchmarkJobInALibrary(b *testing.B) {
 	binary := buildBinary(b)
-	for _, kind := range []string{clienttest.QBittorrent, clienttest.Transmission} {
-		b.Run(kind, func(b *testing.B) {
-			small, large := newLibraries(b, binary, kind, 20), newLibraries(b, binary, kind, 2000)
+	const qb, tr = clienttest.QBittorrent, clienttest.Transmission
+	for _, c := range []struct{ kind, suite string }{{qb, clienttest.Installed}, {qb, clienttest.Debian13}, {tr, clienttest.Installed}, {tr, clienttest.Debian13}} {
+		b.Run(c.kind+"-"+cmp.Or(c.suite, "installed"), func(b *testing.B) {
+			small, large := newLibraries(b, binary, c.kind, c.suite, 20), newLibraries(b, binary, c.kind, c.suite, 2000)
 			// Transmission reports a torrent as recently active for a minute after it was added.
 			<-time.After(time.Minute)
 			few, many := small.jobCost(), large.jobCost()
@@ -46,14 +48,14 @@ type libraries struct {
 	pids    map[string][]int
 }
 
-func newLibraries(b *testing.B, binary, kind string, size int) *libraries {
+func newLibraries(b *testing.B, binary, kind, suite string, size int) *libraries {
 	l := &libraries{b: b, control: newProcess(b, binary)}
 	l.control.start()
 	l.pids = map[string][]int{"server": {l.control.cmd.Process.Pid}}
 	var other *daemonProcess
 	for _, name := range []string{"nas", "vault"} {
 		d := bareMachine(b, l.control, name)
-		client := clienttest.Real(b, kind, clienttest.Options{Downloads: d.path("content", "")})
+		client := clienttest.Real(b, kind, clienttest.Options{Suite: suite, Downloads: d.path("content", "")})
 		l.fill(client, name, size)
 		password := filepath.Join(d.dir, "password")
 		l.must(os.WriteFile(password, []byte(client.Password), 0o600))
