@@ -31,8 +31,8 @@ func (d *Driver) List(ctx context.Context) ([]client.Torrent, error) {
 	return d.refresh(ctx, false)
 }
 
-// Track implements client.Tracker. Transmission counts a torrent as active when it is added, started, stopped or renamed, but not
-// when it gets another location or label.
+// Track implements client.Tracker. Transmission counts a torrent as active when it is added, renamed or given another
+// location. It promises nothing about other settings.
 func (d *Driver) Track(ctx context.Context) ([]client.Torrent, error) {
 	d.mirror.mu.Lock()
 	defer d.mirror.mu.Unlock()

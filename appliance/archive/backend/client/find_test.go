@@ -38,7 +38,7 @@ func findingFollowsTheClient(t *testing.T, start starter) {
 	if r.p.Mock != nil {
 		r.p.Mock.Idle()
 	}
-	if !r.qbittorrent() { // which Transmission does not report as activity
+	if !r.qbittorrent() {
 		r.p.Do(t, "torrent-set-location", map[string]any{"ids": []string{handle}, "location": r.dir + "/moved", "move": true})
 		finds(r, "moved", 1)
 	}

@@ -60,7 +60,7 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts
 		case !r.leadsFromTorrent(v.about, &t, !thorough && len(all) > few):
 			continue
 		}
-		if _, stale := b.o.Driver.(Tracker); stale && !thorough { // it may have been given another location
+		if _, stale := b.o.Driver.(Tracker); stale && !thorough { // its directory may be out of date
 			now, err := b.o.Driver.Get(ctx, t.Handle)
 			if err != nil {
 				return nil, err

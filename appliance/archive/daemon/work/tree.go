@@ -13,10 +13,11 @@ import (
 	"signalbox/appliance/archive/files/verify"
 )
 
-// treeOf reads a resource's content tree, hashing what the backend does not know yet. Only a RELEASE gets shared_with.
+// treeOf reads a resource's content tree, hashing what the backend does not know yet. Only those get shared_with who
+// take files away or write into them.
 func (w *Worker) treeOf(ctx context.Context, t *daemon.Task, resource string) (*backend.Tree, error) {
 	var m *meter
-	thorough := t.Execute.GetStep() == pb.JobStep_JOB_STEP_RELEASE
+	thorough := t.Execute.GetStep() == pb.JobStep_JOB_STEP_RELEASE || refreshOf(t.Job).GetInPlace() != nil
 	return w.o.Backend.ContentTree(ctx, resource, backend.TreeOptions{Thorough: thorough, NoSharers: true, Progress: func(p verify.Progress) {
 		if m == nil {
 			m = counting(t)

@@ -34,11 +34,11 @@ func (m *Mocked) number(h *held) int {
 	return h.number
 }
 
-// chosen returns the torrents that a call to Transmission is about. Another location or label is no activity.
+// chosen returns the torrents that a call to Transmission is about.
 func (m *Mocked) chosen(method string, ids torrentIDs, answer map[string]any) []*held {
 	if !slices.Contains(ids, recentlyActive) {
 		list := m.named(ids, len(ids) == 0)
-		if method != "torrent-get" && method != "torrent-set" && method != "torrent-set-location" {
+		if method != "torrent-get" && method != "torrent-set" {
 			for _, h := range list {
 				delete(m.idle, h)
 			}
