@@ -52,7 +52,7 @@ func TestJobAsksForItsOwnTorrent(t *testing.T) {
 	if lists > 2 {
 		t.Errorf("qBittorrent was asked for its changes %d times, want once for the preview and once for the start", lists)
 	}
-	if n := r.Count(fmt.Sprint(`SELECT count(*) FROM daemon_resources WHERE first_query > `, before)); n > 2 {
+	if n := r.Count(fmt.Sprint(`SELECT count(*) FROM daemon_resources WHERE first_query > `, before)); n > 4 { // both jobs' own
 		t.Errorf("the server has stored %d resources", n)
 	}
 }
