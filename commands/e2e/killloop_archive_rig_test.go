@@ -109,6 +109,13 @@ func (d *daemonProcess) setUp(control *process, other *daemonProcess, flags ...s
 	if err != nil {
 		t.Fatal(err)
 	}
+	d.watch()
+}
+
+// watch prepares the daemon's log and readiness socket, and kills it when the test ends.
+func (d *daemonProcess) watch() {
+	t, dir := d.t, d.dir
+	var err error
 	d.notify, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
