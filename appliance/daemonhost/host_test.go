@@ -164,7 +164,7 @@ func TestRefusedTorrentsAreTold(t *testing.T) {
 	m := machine(t)
 	m.Backend.MetainfoDir = filepath.Join(filepath.Dir(m.DataDir), "metainfo")
 	mkdir(t, m.Backend.MetainfoDir)
-	bad := torrenttest.Make(torrenttest.Options{Version: torrenttest.V1, Name: "evil"}, []torrenttest.Entry{{Path: "../out", Data: []byte("x")}})
+	bad := torrenttest.Make(torrenttest.Options{Version: torrenttest.V1, Name: "evil"}, []torrenttest.Entry{{Path: "a", Data: []byte("x")}, {Path: "out", Target: "../../out"}})
 	if err := os.WriteFile(filepath.Join(m.Backend.MetainfoDir, "evil.torrent"), bad, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -139,7 +139,7 @@ func sceneStaleVerification(r *archiveRig) {
 	}
 }
 
-// TestArchiveSharedTorrents: archive 9 row 40. Two torrents use the same files: they cannot be given up.
+// TestArchiveSharedTorrents: archive 9 row 40. Two torrents use the same files, which stay when one is evicted.
 func TestArchiveSharedTorrents(t *testing.T) {
 	t.Parallel()
 	r := torrentRig(t, false)
@@ -150,7 +150,10 @@ func TestArchiveSharedTorrents(t *testing.T) {
 	kept := untouched(t, r.nas.Path("content", ""))
 	request := r.evict(j.ID, "pack", nil)
 	r.nas.Put("metainfo", "again.torrent", torrenttest.Make(torrenttest.Options{Version: torrenttest.V2, Name: "pack"}, entries))
-	r.refused(r.preview(request), "unsafe_state", "uses the same files")
+	evict := r.awaitWait(r.startJob(r.preview(request)).ID, "retention")
+	kept()
+	r.endRetention()
+	r.hurry(evict.ID, "completed")
 	kept()
 }
 
