@@ -90,7 +90,7 @@ func (s *Service) Create(ctx context.Context, name, by string) (inv Invitation, 
 func checkFree(tx store.Reader, name string, self uuid.UUID) error {
 	names, err := selectNames(tx, self)
 	if slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }) {
-		return fault.New(fault.Conflict, "a daemon is already named %s; choose another name, or remove it with `signalbox daemons forget`", name).At("name")
+		return fault.New(fault.Conflict, "a daemon is already named %s; choose another name, or remove it with `signalbox daemons forget DAEMON`", name).At("name")
 	}
 	return err
 }
