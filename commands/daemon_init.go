@@ -21,6 +21,7 @@ import (
 // daemonInit are the flags of daemon init.
 type daemonInit struct {
 	control, name, role, dataDir, tokenFile, pin string
+	disk                                         string
 	allowPlain                                   bool
 	content, receive, outbox, shared             []string
 	listen                                       daemonconfig.Listen
@@ -87,6 +88,7 @@ func (in *daemonInit) addMachineFlags(cmd *cobra.Command) {
 	f.StringVar(&in.role, "role", "source_and_target", "source, target or source_and_target; content can be copied back only between daemons that are both")
 	f.StringVar(&in.dataDir, "state-dir", "", "directory of the daemon's database; default: the configuration file's name with -state")
 	f.StringArrayVar(&in.content, "content", nil, "content root, [ID=]PATH; may be repeated")
+	f.StringVar(&in.disk, "disk", "", "name of the disks below the content roots, where the daemon cannot see them; copies on differently named disks count as two")
 	f.StringArrayVar(&in.receive, "receive", nil, "receive root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.outbox, "outbox", nil, "outbox root, [ID=]PATH; may be repeated")
 	f.StringArrayVar(&in.shared, "shared", nil, "where this machine sees another one's outbox, MARKER=PATH; may be repeated")
@@ -164,6 +166,11 @@ func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemo
 	if e.Client = held; held.IsClient() {
 		if err := setup.complete(ctx, &e, file); err != nil {
 			return err
+		}
+	}
+	for i, r := range e.Roots {
+		if r.Kind == daemonconfig.Content {
+			e.Roots[i].Disk = in.disk
 		}
 	}
 	text := daemonconfig.Render(e.WithDefaultRoots())

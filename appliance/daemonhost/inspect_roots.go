@@ -90,6 +90,8 @@ func inspectContentRoot(c *daemonconfig.Config, o opened, writable bool) (out []
 		{o.dir.NumbersNames(), "this FUSE mount hides which names are hard links of one file, so each is copied by itself; mount it with use_ino"},
 		{writable && o.dir.SplitsRenames(), "this mergerfs pool refuses renames between its disks, so jobs and the trash need copies; mount it with " +
 			"ignorepponrename=true"},
+		{o.Disk == "" && o.dir.Remote(), "its disks may belong to another machine, so its copies stay unproven; name the disks of both " +
+			"copies with root.disk, or with --disk when you set a daemon up"},
 		{writable && c.Backend.IsClient() && o.StateDir == "", OrphanAdvice(o.Root)},
 	} {
 		if w.applies {

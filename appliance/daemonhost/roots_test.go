@@ -71,7 +71,7 @@ func TestCheckRunsAJob(t *testing.T) {
 	}{
 		"disk":     {nil, "", true, []string{"true test job: copied, verified and evicted a few files in content, outbox, receive"}},
 		"mergerfs": {beneathtest.Mergerfs, "", true, []string{"true test job", "ignorepponrename"}},
-		"bindfs":   {beneathtest.Bindfs, "", true, []string{"true test job"}},
+		"bindfs":   {beneathtest.Bindfs, "", true, []string{"true test job", "root.disk"}},
 		"no chmod": {beneathtest.NoChmod, "", true, []string{"true test job", "keeps no modes"}},
 		// Measuring the file system finds nothing wrong here.
 		"refused group": {beneathtest.NoChmod, "4242", false, []string{"true content root", "step MATERIALIZE", "chown"}},

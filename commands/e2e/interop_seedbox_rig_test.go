@@ -15,10 +15,9 @@ import (
 	"slices"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"signalbox/appliance/appliancetest/testkit"
 	torrents "signalbox/appliance/archive/backend/client"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
@@ -42,7 +41,7 @@ func newSeedboxWorld(t *testing.T) *seedboxWorld {
 		w.must(os.Remove(filepath.Join(s.dir, "daemon.token"))) // the link brings it
 		s.watch()
 	}
-	w.mountPool(w.nas.path("content", ""))
+	w.disks = beneathtest.MountFUSE(t, w.nas.path("content", ""), beneathtest.Mergerfs)
 	w.box.client = clienttest.Real(t, clienttest.QBittorrent, clienttest.Options{Downloads: w.box.path("content", "torrents")})
 	w.nas.client = clienttest.Real(t, clienttest.Transmission, clienttest.Options{Downloads: w.nas.path("content", "torrents")})
 	w.must(os.MkdirAll(w.box.client.Downloads, 0o755))
@@ -55,29 +54,19 @@ func newSeedboxWorld(t *testing.T) *seedboxWorld {
 	return w
 }
 
-// mountPool keeps mergerfs's default options, except that the disks are smaller than its 4 GB of reserve.
-func (w *seedboxWorld) mountPool(dir string) {
-	w.disks = []string{w.t.TempDir(), w.t.TempDir()}
-	if out, err := exec.Command("mergerfs", "-o", "minfreespace=1M", w.disks[0]+":"+w.disks[1], dir).CombinedOutput(); err != nil {
-		w.t.Fatalf("mergerfs: %v\n%s", err, out)
-	}
-	w.t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
-}
-
-// join sets the machine's daemon up with the line that `daemons invite` prints.
+// join sets the machine's daemon up with the line that `daemons invite` prints. Both daemons run on one machine here, so
+// their disks need names.
 func (w *seedboxWorld) join(s *seeder) {
 	var invited struct{ Invitations []struct{ Link string } }
 	w.must(w.run(&invited, "daemons", "invite", s.name))
 	password := filepath.Join(s.dir, "password")
 	w.must(os.WriteFile(password, []byte(s.client.Password), 0o600))
 	out, err := runProgram(context.Background(), []string{"HOME=" + s.dir}, s.binary, "daemon", "join", invited.Invitations[0].Link, "--config", s.config,
-		"--listen", "127.0.0.1:0", "--"+s.client.Kind, s.client.URL, "--client-user", s.client.Username, "--client-password-file", password)
+		"--disk", s.name, "--listen", "127.0.0.1:0",
+		"--"+s.client.Kind, s.client.URL, "--client-user", s.client.Username, "--client-password-file", password)
 	if err != nil {
 		w.t.Fatalf("daemon join: %v\n%s", err, out)
 	}
-	// Both daemons run on one machine here, so only the configuration can say that their disks differ.
-	config := testkit.Must(os.ReadFile(s.config))
-	w.must(os.WriteFile(s.config, bytes.ReplaceAll(config, []byte(`disk = ""`), fmt.Appendf(nil, "disk = %q", s.name)), 0o600))
 	s.start()
 }
 

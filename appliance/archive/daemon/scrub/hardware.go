@@ -21,11 +21,10 @@ func hardware(roots Roots, disks map[string]string) *pb.Hardware {
 	h := &pb.Hardware{BootSha256: digestOf("/proc/sys/kernel/random/boot_id"), MachineSha256: digestOf("/etc/machine-id")}
 	for _, id := range roots.ContentRoots() {
 		root, err := roots.Root(id)
-		var fs unix.Statfs_t
-		if err != nil || unix.Statfs(root.Dir(), &fs) != nil || len(h.Roots) == valid.MaxReports {
+		if err != nil || len(h.Roots) == valid.MaxReports {
 			continue
 		}
-		d := &pb.RootDisk{RootId: id, Name: disks[id], Remote: slices.Contains(remote, uint32(fs.Type))}
+		d := &pb.RootDisk{RootId: id, Name: disks[id], Remote: root.Remote()}
 		d.Device, _ = root.Identity()
 		names, known := drives(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(d.Device), unix.Minor(d.Device)))
 		if slices.Sort(names); known && len(names) <= valid.MaxDrives {
@@ -35,10 +34,6 @@ func hardware(roots Roots, disks map[string]string) *pb.Hardware {
 	}
 	return h
 }
-
-// remote are the file systems whose disks belong to another machine or program.
-var remote = []uint32{unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
-	unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC, unix.AFS_FS_MAGIC}
 
 // digestOf hides an identifier that is not to leave the machine; "" if there is none.
 func digestOf(file string) string {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -172,23 +170,4 @@ func (r *Root) Fingerprint() string {
 		return fmt.Sprintf("type %x", r.fsType) // their inode numbers may change with each mount
 	}
 	return fmt.Sprintf("type %x inode %d", r.fsType, r.ino)
-}
-
-// SplitsRenames reports a mergerfs pool that is set to refuse links and renames into directories which the file's disk lacks.
-func (r *Root) SplitsRenames() bool {
-	if r.fsType != unix.FUSE_SUPER_MAGIC {
-		return false
-	}
-	dir, err := filepath.EvalSymlinks(r.dir)
-	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		option := func(name string) string {
-			buf := make([]byte, 32)
-			n, _ := unix.Getxattr(filepath.Join(dir, ".mergerfs"), "user.mergerfs."+name, buf)
-			return string(buf[:max(n, 0)])
-		}
-		if policy := option("func.create"); policy != "" {
-			return (strings.HasPrefix(policy, "ep") || strings.HasPrefix(policy, "msp")) && option("ignorepponrename") != "true"
-		}
-	}
-	return false
 }

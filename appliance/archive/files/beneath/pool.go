@@ -1,0 +1,55 @@
+package beneath
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// remote are the file systems whose disks belong to another machine or program.
+var remote = []uint32{unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
+	unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC, unix.AFS_FS_MAGIC}
+
+func mayBeRemote(dir string) bool {
+	var fs unix.Statfs_t
+	return unix.Statfs(dir, &fs) != nil || slices.Contains(remote, uint32(fs.Type))
+}
+
+// Remote reports that the root's disks may belong to another machine. A mergerfs pool is local if all its branches are.
+func (r *Root) Remote() bool {
+	branches := r.poolOption("srcmounts")
+	if branches == "" {
+		return mayBeRemote(r.dir)
+	}
+	return slices.ContainsFunc(strings.Split(branches, ":"), mayBeRemote)
+}
+
+// SplitsRenames reports a mergerfs pool that is set to refuse links and renames into directories which the file's disk lacks.
+func (r *Root) SplitsRenames() bool {
+	policy := r.poolOption("func.create")
+	return (strings.HasPrefix(policy, "ep") || strings.HasPrefix(policy, "msp")) && r.poolOption("ignorepponrename") != "true"
+}
+
+// poolOption reads a setting of the mergerfs pool that the root lies on; "" if there is none.
+func (r *Root) poolOption(name string) string {
+	if r.fsType != unix.FUSE_SUPER_MAGIC {
+		return ""
+	}
+	buf := make([]byte, 64<<10) // the longest value that an attribute can have
+	dir, err := filepath.EvalSymlinks(r.dir)
+	// Above the root's own mount there may be another pool, which says nothing about this one.
+	for own := deviceOf(dir); err == nil && dir != filepath.Dir(dir) && deviceOf(dir) == own; dir = filepath.Dir(dir) {
+		if n, _ := unix.Getxattr(filepath.Join(dir, ".mergerfs"), "user.mergerfs."+name, buf); n > 0 {
+			return string(buf[:n])
+		}
+	}
+	return ""
+}
+
+func deviceOf(dir string) uint64 {
+	var st unix.Stat_t
+	_ = unix.Stat(dir, &st) // 0 is no device of a mount
+	return uint64(st.Dev)
+}
