@@ -309,6 +309,9 @@ func (b *Backend) remove(ctx context.Context, id, job string, chosen func(entryF
 	defer b.change.Unlock()
 	r, err := b.find(ctx, id, true)
 	if backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		for _, root := range b.o.Roots { // a crash in byCopy may have come after the last torrent file had gone
+			_ = root.Dir.Unlink(path.Join(trashDir, job, disk.TempPrefix+job))
+		}
 		return b.TrashedEntry(ctx, id, job)
 	}
 	if err != nil {
@@ -376,23 +379,23 @@ func (b *Backend) trashFile(r *resource, e entryFile, id, job string) error {
 	if r.root >= 0 && b.o.Roots[r.root].Dir != e.dir {
 		dirs = []*beneath.Root{b.o.Roots[r.root].Dir, e.dir}
 	}
-	var err error
 	for _, to := range dirs {
-		if err = moveTo(e.dir, e.name, to, trashDir+"/"+job, base); err == nil || !beneath.IsUnsupported(err) {
+		if err := moveTo(e.dir, e.name, to, job, base, (*beneath.Root).RenameNoReplace); !beneath.IsUnsupported(err) {
 			return err
 		}
 	}
-	return err
+	return moveTo(e.dir, e.name, dirs[0], job, base, byCopy(job))
 }
 
-// moveTo renames a file into a directory, under another name if the name is taken.
-func moveTo(from *beneath.Root, name string, to *beneath.Root, dir, base string) error {
+// moveTo moves a file into the trash of a job, under another name if the name is taken.
+func moveTo(from *beneath.Root, name string, to *beneath.Root, job, base string, move mover) error {
+	dir := trashDir + "/" + job
 	if err := disk.MakeDir(to, dir); err != nil {
 		return err
 	}
 	for n := 0; ; n++ {
 		target := fmt.Sprintf("%s/%s.%d.released", dir, base, n)
-		err := from.RenameNoReplace(name, to, target)
+		err := move(from, name, to, target)
 		if beneath.CodeOf(err) == beneath.PathConflict && n < 100 {
 			continue
 		}

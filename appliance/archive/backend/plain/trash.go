@@ -68,7 +68,7 @@ func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning str
 		return "", err
 	}
 	for _, f := range slices.Backward(files) { // sidecars before their torrents, and the library, which others watch, last
-		if err := b.untrash(f, id); err != nil {
+		if err := b.untrash(f, id, job); err != nil {
 			return "", err
 		}
 	}
@@ -76,7 +76,7 @@ func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning str
 	return "", err
 }
 
-func (b *Backend) untrash(f trashedFile, id string) error {
+func (b *Backend) untrash(f trashedFile, id, job string) error {
 	data, err := f.dir.ReadFile(f.Name, torrent.MaxMetainfoBytes)
 	if err != nil {
 		return err
@@ -94,8 +94,8 @@ func (b *Backend) untrash(f trashedFile, id string) error {
 	}
 	if same, _ := disk.SameFile(to, name, data); same { // somebody has added it again
 		err = f.dir.Unlink(f.Name)
-	} else {
-		err = f.dir.RenameNoReplace(f.Name, to, name)
+	} else if err = f.dir.RenameNoReplace(f.Name, to, name); beneath.IsCrossDevice(err) {
+		err = byCopy(job)(f.dir, f.Name, to, name)
 	}
 	if err != nil {
 		return err
@@ -105,6 +105,44 @@ func (b *Backend) untrash(f trashedFile, id string) error {
 	}
 	_, err = f.dir.SyncDir(path.Dir(f.Name))
 	return err
+}
+
+// mover gives a file another name, and replaces nothing.
+type mover func(from *beneath.Root, name string, to *beneath.Root, target string) error
+
+// byCopy moves a file of an entry where a pool of disks refuses the rename. The old name goes once the copy is durable and was
+// read back. The mtime is kept because it is the time at which the torrent was added.
+func byCopy(job string) mover {
+	return func(from *beneath.Root, name string, to *beneath.Root, target string) error {
+		st, err := from.Lstat(name)
+		if err != nil {
+			return err
+		}
+		data, err := from.ReadFile(name, torrent.MaxMetainfoBytes)
+		if err != nil {
+			return err
+		}
+		temp := path.Join(path.Dir(target), disk.TempPrefix+job)
+		_ = to.Unlink(temp) // left by a crash; if it stays, WriteNew says so
+		if same, _ := disk.SameFile(to, target, data); !same {
+			if err = disk.WriteNew(to, temp, data, st.Mode.Perm()); err == nil {
+				if err = to.SetTime(temp, st.Mtime()); err == nil || beneath.CannotKeep(err) {
+					err = to.RenameNoReplace(temp, to, target)
+				}
+			}
+			if err != nil {
+				_ = to.Unlink(temp)
+				return err
+			}
+		}
+		if _, err := to.SyncDir(path.Dir(target)); err != nil {
+			return err
+		}
+		if _, err := disk.SameFile(to, target, data); err != nil { // a client that watches the library may have taken it
+			return err
+		}
+		return from.Unlink(name)
+	}
 }
 
 // formerName reads origin and name out of what trashFile made of them. A name that was cut gets its ending back: a sidecar is
