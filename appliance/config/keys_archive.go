@@ -124,7 +124,7 @@ func bindArchive(a *Archive) []binding {
 			"Maximum number of jobs that one daemon takes part in at a time.",
 			"Lower it for small machines."),
 		key("archive.scrub_days", intValue{&a.ScrubDays, 0, 3650},
-			"Days after which a committed copy is scrubbed, and for which a scrub counts as proof; 0 scrubs only on request.",
+			"Days for which a verification counts; copies are scrubbed after nine tenths of them. 0 scrubs only on request.",
 			"Lower it for old disks; raise it to let disks spin down."),
 		key("archive.scrub_rate", sizeValue{&a.ScrubRate, 64 * KiB, 64 << 10 * MiB},
 			"Maximum bytes per second that a daemon reads for scrubs.",

@@ -111,7 +111,8 @@ type Copy struct {
 	DamagedSince time.Time
 	Report       *pb.CopyReport // nil: the daemon keeps no record of it
 
-	lacksSelected bool // it has all that it selects itself, and is not Complete only because more is wanted
+	// LacksSelected: it has all that it selects itself, and is not Complete only because more is wanted.
+	LacksSelected bool
 
 	identity *pb.ResourceIdentity
 	hardware *pb.Hardware

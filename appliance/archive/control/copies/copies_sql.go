@@ -251,18 +251,49 @@ func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err erro
 	return true, exec(tx, `UPDATE archive_copies SET outdated = 0 WHERE daemon_no = ? AND resource_id = ? AND outdated = ?`, daemonNo, c.resource, c.times)
 }
 
-// takeOverdue returns committed copies of a daemon that still are what was committed, and that were neither read nor ordered
-// to be since the time. It notes them as ordered.
-func takeOverdue(tx *store.Tx, daemonNo int64, before time.Time, limit int) ([]string, error) {
-	ids, err := store.Column[string](tx, `SELECT c.resource_id FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+// selectOverdue returns committed copies of a daemon that still are what was committed, and that were neither read nor ordered
+// to be since the time.
+func selectOverdue(tx store.Reader, daemonNo int64, before time.Time, limit int) ([]string, error) {
+	return store.Column[string](tx, `SELECT c.resource_id FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
 		WHERE c.daemon_no = ? AND max(c.verified_at, coalesce(c.scrubbed_at, 0), coalesce(c.ordered_at, 0)) < ? AND c.rotten_since IS NULL
 			AND r.absent = 0 AND substr(c.verified_key, 6) = `+digestOf+` LIMIT ?`, daemonNo, before, limit)
+}
+
+// selectDueSources returns readable copies that no job has committed and that their daemon does not scrub by itself: those that a
+// job carried before due, and others that an enabled policy counts beside a copy at another daemon. A single copy waits for the
+// job that will read it. An order that brought no report is repeated.
+func selectDueSources(tx store.Reader, daemonNo int64, due time.Time, limit int) (ids []string, err error) {
+	err = store.Each(tx, func(row *store.Row) error {
+		var b []byte
+		if err := row.Scan(&b); err != nil {
+			return err
+		}
+		m := &pb.ResourceSummary{}
+		_, err := archive.ReadStored(b, m)
+		if err == nil && readable(m) && len(ids) < limit {
+			ids = append(ids, m.GetResource().GetResourceId())
+		}
+		return err
+	}, `SELECT r.summary FROM daemon_resources r LEFT JOIN archive_copies c USING (daemon_no, resource_id)
+		WHERE r.daemon_no = ?1 AND r.absent = 0 AND c.rotten_since IS NULL AND substr(coalesce(c.verified_key, ''), 6) <> `+digestOf+`
+			AND coalesce(c.scrubbed_at, 0) < ?3 AND coalesce(c.ordered_at, 0) < iif(c.report IS NULL, ?4, ?3)
+			AND iif(substr(c.sent_key, 6) = `+digestOf+`, c.sent_at < ?2,
+				EXISTS (SELECT 1 FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
+					WHERE k.content = CASE WHEN r.infohash_v1 <> '' THEN 'btih:' WHEN r.infohash_v2 <> '' THEN 'btmh:' ELSE 'tree:' END || `+digestOf+`
+						AND p.enabled = 1
+						AND EXISTS (SELECT 1 FROM daemon_resources r WHERE `+digestOf+` = substr(k.content, 6) AND r.daemon_no <> ?1 AND r.absent = 0)))`,
+		daemonNo, due, due.Add(-grace), tx.Now().Add(-grace))
+	return ids, err
+}
+
+func markOrdered(tx *store.Tx, daemonNo int64, ids []string) error {
 	for _, id := range ids {
-		if err == nil {
-			err = exec(tx, `UPDATE archive_copies SET ordered_at = ? WHERE daemon_no = ? AND resource_id = ?`, tx.Now(), daemonNo, id)
+		if err := exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, ordered_at) VALUES (?1, ?2, ?3)
+			ON CONFLICT DO UPDATE SET ordered_at = ?3`, daemonNo, id, tx.Now()); err != nil {
+			return err
 		}
 	}
-	return ids, err
+	return nil
 }
 
 func forgetDaemon(tx *store.Tx, daemonNo int64) error {

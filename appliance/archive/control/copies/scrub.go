@@ -51,7 +51,7 @@ func (s *Service) Reports(ctx context.Context, link archive.Link, m *pb.CopyRepo
 	set := s.o.Settings
 	ack := &pb.CopyReportsAck{Sequence: m.GetSequence(), ScrubRate: uint64(set.Rate), ScrubHours: set.Hours}
 	if set.Age > 0 {
-		ack.ScrubAge = durationpb.New(set.Age)
+		ack.ScrubAge = durationpb.New(set.scrubAge())
 	}
 	return ack, nil
 }
@@ -241,8 +241,11 @@ func (s *Service) order(tx *store.Tx, d archive.DaemonRef, ids []string, atOnce 
 // grace is left to a daemon to scrub by its own record.
 const grace = 24 * time.Hour
 
-// OrderOverdue has committed copies scrubbed that their daemons keep no record of, because they were older or lost their
-// database. It returns how many.
+// scrubAge is the age at which a copy is read again: a tenth early, so that its verification is renewed before it expires.
+func (s Settings) scrubAge() time.Duration { return s.Age - s.Age/10 }
+
+// OrderOverdue has the copies scrubbed that their daemons keep no record of: those that no job made, such as sources, and
+// committed ones whose daemons were older or lost their database. From then on the daemons do it. It returns how many.
 func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
 	var machines []*Machine
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
@@ -254,7 +257,16 @@ func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
 	for _, m := range slices.DeleteFunc(machines, func(m *Machine) bool { return !m.Online || !m.CanScrub }) {
 		var ids []string
 		err := s.store.Update(ctx, "scrub overdue copies", func(tx *store.Tx) (err error) {
-			if ids, err = takeOverdue(tx, m.No, tx.Now().Add(-s.o.Settings.Age-grace), 10*perCommand); err != nil {
+			due := tx.Now().Add(-s.o.Settings.scrubAge())
+			if ids, err = selectOverdue(tx, m.No, due.Add(-grace), 10*perCommand); err != nil {
+				return err
+			}
+			sources, err := selectDueSources(tx, m.No, due, 10*perCommand)
+			if err != nil {
+				return err
+			}
+			ids = append(ids, sources...)
+			if err := markOrdered(tx, m.No, ids); err != nil {
 				return err
 			}
 			for some := range slices.Chunk(ids, perCommand) {

@@ -48,9 +48,9 @@ func (c *Content) want(files archive.IndexSet) {
 	c.Partial, c.Bytes = !files.Empty(), 0
 	for _, x := range c.Copies {
 		own := selection(x.Summary)
-		if !own.Empty() && (x.Complete || x.lacksSelected) {
+		if !own.Empty() && (x.Complete || x.LacksSelected) {
 			x.Complete = c.Partial && files.Minus(own).Empty()
-			x.lacksSelected = !x.Complete
+			x.LacksSelected = !x.Complete
 		}
 		if !c.Partial {
 			c.Bytes = max(c.Bytes, x.Summary.GetLogicalBytes())

@@ -80,7 +80,7 @@ func (c *Content) alone(one *Copy) (Verdict, string) {
 		if x.DaemonNo != one.DaemonNo && x.Verifying {
 			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is being verified", one.Daemon, x.Daemon)
 		}
-		if x.DaemonNo != one.DaemonNo && x.lacksSelected {
+		if x.DaemonNo != one.DaemonNo && x.LacksSelected {
 			return Single, fmt.Sprintf("only %s has a complete copy; fewer files are selected at %s", one.Daemon, x.Daemon)
 		}
 		if x.DaemonNo != one.DaemonNo && !x.Sound() {
