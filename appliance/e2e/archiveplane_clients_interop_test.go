@@ -88,4 +88,6 @@ func TestInteropGroupMovesBetweenRealClients(t *testing.T) {
 
 func TestInteropPolicyKeepsASelection(t *testing.T) { policyKeepsASelection(t, inRealClients) }
 
+func TestInteropMoreFilesAreSelected(t *testing.T) { moreFilesAreSelected(t, inRealClients) }
+
 func TestInteropPolicySelectsByTracker(t *testing.T) { policySelectsByTracker(t, inRealClients) }

@@ -97,11 +97,31 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 		if i := slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 }); i >= 0 && refusal == "" {
 			refusal = rotten(c.Copies[i].Daemon).problem
 		}
-		note(problemf("%s; %s", why, cmp.Or(refusal, "no other daemon may take one")))
+		note(problemf("%s; %s", why, cmp.Or(refusal, pl.noOtherDaemon())))
 		return out
 	}
 	out.step, out.why = best, why
 	return out
+}
+
+func (pl *planner) noOtherDaemon() string {
+	const invite = "no other daemon may take one (add a machine with `signalbox daemons invite`"
+	if len(pl.p.Rule.To) > 0 {
+		return invite + ", and name it among the policy's targets)"
+	}
+	return invite + ")"
+}
+
+// fewerSelected tells the user how to replace a copy that lacks selected files: no job changes a selection. The old files are
+// moved and not deleted, because the source may no longer select all of them.
+func (pl *planner) fewerSelected(c *copies.Content, there *copies.Copy) outcome {
+	steps := "remove the torrent from its client, move its files out of root " + there.Summary.GetContentRootId()
+	if !pl.hasClient(there.DaemonNo) {
+		steps = fmt.Sprintf("move its files and .archive-control/torrents/%s.* out of root %s",
+			cmp.Or(c.Identity.GetInfohashV1(), c.Identity.GetInfohashV2()), there.Summary.GetContentRootId())
+	}
+	return problemf("fewer files are selected at %[1]s, and jobs do not change a selection; to copy it anew, go to %[1]s, %[2]s, then run "+
+		term.RetryPolicy, there.Daemon, steps)
 }
 
 func rotten(daemon string) outcome {
@@ -185,9 +205,14 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return waitf("%s is downloading it", target.Name)
 	case there != nil && there.Damaged > 0:
 		return rotten(target.Name)
+	case there != nil && there.LacksSelected:
+		return pl.fewerSelected(c, there)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
 		return problemf("another policy has evicted it at %s; "+term.RetryPolicy+" copies it back", target.Name)
+	case from == nil && pl.p.source(c) == nil: // a policy creates routes only from its source
+		return problemf("no route leads from %[1]s to %[2]s (create one: `signalbox routes create NAME --from %[3]s --to %[2]s`)",
+			strings.Join(soundDaemons(c), " or "), target.Name, soundDaemons(c)[0])
 	case from == nil:
 		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)
 	}

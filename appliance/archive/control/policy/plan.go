@@ -280,7 +280,7 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 		if x == nil && no == a.sourceNo && w.members[heldKey{a.policyNo, c.Key}].dropped {
 			continue
 		}
-		if (x == nil || !x.Complete) && !w.wasGivenUp(c, no) {
+		if (x == nil || !x.Complete && !x.LacksSelected) && !w.wasGivenUp(c, no) {
 			return no
 		}
 	}
