@@ -208,3 +208,55 @@ func TestPolicyKeepsAFolderThatIsEditedAndDropped(t *testing.T) {
 	holds(third, now)
 	r.plans("papers met")
 }
+
+func TestPolicyNamesAbsentCopies(t *testing.T) {
+	for _, end := range []string{"dismiss", "forget"} {
+		t.Run(end, func(t *testing.T) { policyNamesAbsentCopies(t, end) })
+	}
+}
+
+func policyNamesAbsentCopies(t *testing.T, end string) {
+	needs.Time(t)
+	t.Parallel()
+	r := twoDisks(t, inClients)
+	p := r.seed(r.from, "pack", torrenttest.V1, clienttest.Torrent{})
+	is := func(copies, plan string) shape.Content {
+		t.Helper()
+		page := r.settles(copies, r.from.machine, r.to.machine)
+		r.plans(plan)
+		return page.Items[0]
+	}
+	remove := func(h *holder) {
+		must(t, h.program.Driver.Remove(t.Context(), p.hash))
+		must(t, os.RemoveAll(h.Path("content", "pack")))
+	}
+	r.enable(r.keepTwo(func(*shape.PolicyRule) {}))
+	is("pack safe", "pack met")
+
+	for _, h := range []*holder{r.from, r.to} {
+		was, _ := h.program.Torrent(t, p.hash)
+		h.program.SetLocation(t, p.hash, was.Dir+"-other")
+		outside := "at " + h.Name + " it lies outside the content roots"
+		if c := is("pack single "+h.Name+":outside", "pack unmet: "+outside); !strings.Contains(c.Reason, outside) {
+			t.Errorf("reason %q", c.Reason)
+		}
+		h.program.SetLocation(t, p.hash, was.Dir)
+		r.plans("pack met")
+	}
+	r.neverAlarmed()
+
+	remove(r.to)
+	is("pack single to:gone!", "pack unmet: its files are gone from to: 1 of 2 copies; the copy at to is made again")
+	must(t, os.Truncate(r.from.Path("content", "pack/c"), 10))
+	is("pack incomplete from:lacking! to:gone!", "files are missing or resized at from: no copy is complete")
+	remove(r.from)
+	c := is("pack lost from:gone! to:gone!", "no copy is left")
+	r.Eventually("the alert", func() bool { return r.Count(`SELECT unmet FROM archive_policies`) == 1 })
+	if end == "forget" {
+		r.Do("POST", keepPolicy+"/forget", map[string]any{}, 200, nil)
+	} else {
+		r.Do("POST", "/copies/"+c.Key+"/dismiss", nil, 204, nil)
+	}
+	r.Eventually("its end", func() bool { return r.Count(`SELECT unmet FROM archive_policies`) == 0 })
+	r.plans()
+}

@@ -31,7 +31,7 @@ type AbsentCopy struct {
 	ResourceID  string  `json:"resource_id"`
 	Root        string  `json:"root"`
 	RelativeDir string  `json:"relative_dir"`
-	State       string  `json:"state" doc:"gone, lacking (files are missing or resized), unlisted, hashing or trash"`
+	State       string  `json:"state" doc:"gone, lacking (files are missing or resized), unlisted, outside (the content roots), hashing or trash"`
 	Alert       *string `json:"alert" doc:"lost or missing"`
 	Since       Time    `json:"since"`
 	JobID       *string `json:"job_id" doc:"The eviction that can restore it from the trash"`
@@ -43,6 +43,8 @@ func (a AbsentCopy) Label() string {
 	switch a.State {
 	case "lacking":
 		return "files missing"
+	case "outside":
+		return "outside the roots"
 	case "trash":
 		return "in the trash"
 	}

@@ -145,7 +145,7 @@ func (s Selection) Gaps(daemon string, tells bool, u inventory.Unhashed, listed 
 		}
 	}
 	placeless := slices.DeleteFunc(slices.Clone(listed), func(r *pb.ResourceSummary) bool {
-		return r.GetContentRootId() != "" || len(s.Paths) > 0 || !s.fitsTorrent(r)
+		return r.GetContentRootId() != "" || len(s.Paths) > 0 || !s.FitsTorrent(r)
 	})
 	if len(placeless) > 0 {
 		gaps = append(gaps, fmt.Sprintf("torrents with no content in a content root of daemon %s are left out: %d, such as %s", daemon, len(placeless),

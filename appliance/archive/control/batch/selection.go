@@ -73,7 +73,7 @@ func PathOf(r *pb.ResourceSummary) string {
 
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
-	return r.GetContentRootId() != "" && s.fitsTorrent(r) &&
+	return r.GetContentRootId() != "" && s.FitsTorrent(r) &&
 		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...)) && !s.Excludes(r)
 }
 
@@ -94,8 +94,8 @@ func (s Selection) fitsTracker(host string) bool {
 	return slices.ContainsFunc(s.Trackers, func(t string) bool { return host == t || strings.HasSuffix(host, "."+t) })
 }
 
-// fitsTorrent looks at labels, category and trackers alone.
-func (s Selection) fitsTorrent(r *pb.ResourceSummary) bool {
+// FitsTorrent looks at labels, category and trackers alone.
+func (s Selection) FitsTorrent(r *pb.ResourceSummary) bool {
 	return (len(s.Labels) == 0 || slices.ContainsFunc(s.Labels, func(l string) bool { return slices.Contains(r.GetLabels(), l) })) &&
 		(len(s.Categories) == 0 || slices.Contains(s.Categories, r.GetCategory())) &&
 		(len(s.Trackers) == 0 || slices.ContainsFunc(r.GetTrackers(), s.fitsTracker))

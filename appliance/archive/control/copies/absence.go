@@ -85,6 +85,8 @@ func (a *absence) judge(see sighting) (finding, due) {
 	case see.hashing, now != nil && inFlux(now):
 		return a.state, dueLater
 	case now == nil, broken:
+	case outside(now) && now.GetCompletedSelectedBytes() >= now.GetSelectedBytes(): // its old place says nothing about it
+		return unlisted, notDue
 	case a.isTree() && now.GetLogicalBytes() > 0:
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
 		if a.archived && (now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()) {

@@ -172,6 +172,7 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	if err != nil {
 		return err
 	}
+	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 	return s.weighAbsences(tx, a.key)
 }
 
@@ -249,6 +250,7 @@ func (s *Service) Dismiss(ctx context.Context, key string) error {
 		if err := deleteAbsences(tx, key); err != nil {
 			return err
 		}
+		tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 		return audit.RecordAct(ctx, tx, key)
 	})
 }

@@ -23,12 +23,44 @@ const (
 	Gone      AbsentState = "gone"     // its daemon has checked the disk
 	Lacking   AbsentState = "lacking"  // files are missing or resized
 	NotListed AbsentState = "unlisted" // its daemon does not list it, and its files are on disk or cannot be checked
+	Outside   AbsentState = "outside"  // its torrent client has moved it out of the content roots
 	Hashing   AbsentState = "hashing"  // its daemon will list it once it has hashed it
 	InTrash   AbsentState = "trash"    // an eviction can still restore it
 )
 
 // Dismissible reports a state that does not end by itself.
 func (s AbsentState) Dismissible() bool { return s != Hashing && s != InTrash }
+
+var absentTexts = map[AbsentState]string{Gone: "its files are gone from %s", Lacking: "files are missing or resized at %s",
+	NotListed: "%s no longer lists it, but may still have its files", Outside: "at %s it lies outside the content roots, where its files cannot be checked",
+	Hashing: "a copy at %s is being hashed", InTrash: "it can be restored from the trash of %s"}
+
+// Text says that the copies of these daemons are in this state.
+func (s AbsentState) Text(daemons string) string { return fmt.Sprintf(absentTexts[s], daemons) }
+
+// Absence is a copy that was listed intact, no longer is, and was not dismissed.
+type Absence struct {
+	DaemonNo         int64
+	ResourceID, Name string
+	State            AbsentState // Gone, Lacking or NotListed; "" while there is no evidence
+}
+
+// AbsencesKey is woken when the Absences of some content have changed.
+type AbsencesKey struct{}
+
+// Absences reads those of a key, or all for "", by key.
+func Absences(tx store.Reader, key string) (map[string][]Absence, error) {
+	list, err := selectAbsences(tx, key)
+	all := map[string][]Absence{}
+	for _, a := range list {
+		x := Absence{DaemonNo: a.daemonNo, ResourceID: a.resource, Name: inventory.NameOf(a.was)}
+		if a.state != unconfirmed {
+			x.State = AbsentState(a.state)
+		}
+		all[a.key] = append(all[a.key], x)
+	}
+	return all, err
+}
 
 // AbsentCopy is a copy that does not count, and that is not listed as it was.
 type AbsentCopy struct {
@@ -42,7 +74,7 @@ type AbsentCopy struct {
 	PurgeAt    time.Time // at the earliest
 }
 
-// withAbsent adds the absent copies of a key, or of all for "", and the content that has no others. Planners go by Load alone.
+// withAbsent adds the absent copies of a key, or of all for "", and the content that has no others.
 func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machine) ([]*Content, error) {
 	absences, err := selectAbsences(tx, only)
 	if err != nil {
@@ -79,7 +111,7 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 	for _, a := range absences {
 		state := AbsentState(a.state)
 		if a.state == unconfirmed {
-			if state = NotListed; a.isTree() || byKey[a.key].lists(a.place) {
+			if state = NotListed; a.isTree() || byKey[a.key].listed(a.place) != nil {
 				if _, listed, err := selectSummary(tx, a.place); err != nil {
 					return nil, err
 				} else if !listed && a.due != dueNow {
@@ -87,6 +119,9 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 				}
 				continue
 			}
+		}
+		if x := byKey[a.key].listed(a.place); state == NotListed && x != nil && x.Outside() {
+			state = Outside
 		}
 		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Alert: a.alert, Since: a.since})
 	}
@@ -98,7 +133,7 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: Hashing, Since: a.since})
 	}
 	for _, x := range committed {
-		if !byKey[x.key].lists(x.place) {
+		if byKey[x.key].listed(x.place) == nil {
 			add(x.daemonNo, x.key, &AbsentCopy{ResourceID: x.resource, State: Hashing, Since: x.at})
 		}
 	}
@@ -111,8 +146,13 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 	return list, nil
 }
 
-func (c *Content) lists(p place) bool {
-	return c != nil && slices.ContainsFunc(c.Copies, func(x *Copy) bool { return p == place{x.DaemonNo, x.ResourceID} })
+func (c *Content) listed(p place) *Copy {
+	if c != nil {
+		if i := slices.IndexFunc(c.Copies, func(x *Copy) bool { return p == place{x.DaemonNo, x.ResourceID} }); i >= 0 {
+			return c.Copies[i]
+		}
+	}
+	return nil
 }
 
 func (c *Content) dismissible() bool {
@@ -147,15 +187,14 @@ func (c *Content) judgeAbsent() {
 		if c.Verdict == Unlisted && in(Lacking) != "" || c.Verdict == Downloading && in(Lacking)+in(Gone) != "" {
 			c.Verdict, c.Reason = Incomplete, "no copy is complete"
 		}
-		for _, part := range [][2]string{{in(Gone), "; its files are gone from %s"}, {in(Lacking), "; files are missing or resized at %s"},
-			{in(NotListed), "; %s no longer lists it, but may still have its files"}, {in(Hashing), "; a copy at %s is being hashed"}} {
-			if part[0] != "" {
-				c.Reason += fmt.Sprintf(part[1], part[0])
+		for _, state := range []AbsentState{Gone, Lacking, NotListed, Hashing} {
+			if daemons := in(state); daemons != "" {
+				c.Reason += "; " + state.Text(daemons)
 			}
 		}
 	}
 	if trash := in(InTrash); trash != "" && c.Verdict != Rotten && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
-		c.Reason += "; it can be restored from the trash of " + trash
+		c.Reason += "; " + InTrash.Text(trash)
 	}
 }
 

@@ -129,6 +129,12 @@ type place struct {
 // Sound reports whether the copy counts.
 func (x *Copy) Sound() bool { return x.Complete && x.Damaged == 0 }
 
+// Outside reports a torrent that its client keeps outside the content roots, where no daemon can check its files.
+func (x *Copy) Outside() bool { return outside(x.Summary) }
+
+// Only a client counts seeding. Without one, a torrent without a root is a torrent file without content.
+func outside(s *pb.ResourceSummary) bool { return s.GetContentRootId() == "" && s.GetSeeding() != nil }
+
 // At returns the best copy at a daemon, nil if it has none.
 func (c *Content) At(daemonNo int64) (best *Copy) {
 	for _, x := range c.Copies {

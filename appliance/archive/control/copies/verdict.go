@@ -37,6 +37,9 @@ func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string)
 		if i := slices.IndexFunc(c.Copies, (*Copy).Downloading); i >= 0 {
 			return Downloading, c.Copies[i].Daemon + " has not finished downloading it"
 		}
+		if i := slices.IndexFunc(c.Copies, (*Copy).Outside); i >= 0 {
+			return Incomplete, "no copy counts; " + Outside.Text(c.Copies[i].Daemon)
+		}
 		return Incomplete, "no copy is complete"
 	}
 	n := c.Independent()
@@ -82,6 +85,9 @@ func (c *Content) alone(one *Copy) (Verdict, string) {
 		}
 		if x.DaemonNo != one.DaemonNo && x.LacksSelected {
 			return Single, fmt.Sprintf("only %s has a complete copy; fewer files are selected at %s", one.Daemon, x.Daemon)
+		}
+		if x.DaemonNo != one.DaemonNo && x.Outside() {
+			return Single, fmt.Sprintf("only the copy at %s counts; %s", one.Daemon, Outside.Text(x.Daemon))
 		}
 		if x.DaemonNo != one.DaemonNo && !x.Sound() {
 			return Single, fmt.Sprintf("only %s has a complete copy; the one at %s is not", one.Daemon, x.Daemon)

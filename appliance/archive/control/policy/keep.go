@@ -203,6 +203,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return waitf("the copy at %s is being verified", target.Name)
 	case there != nil && there.Summary.GetBackendState() == pb.BackendState_BACKEND_STATE_DOWNLOADING && there.Downloading():
 		return waitf("%s is downloading it", target.Name)
+	case there != nil && there.Outside():
+		return problemf("move it into a content root with the torrent client of %s", target.Name)
 	case there != nil && there.Damaged > 0:
 		return rotten(target.Name)
 	case there != nil && there.LacksSelected:

@@ -44,6 +44,9 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 	if w.members, err = selectMembers(tx, key); err != nil {
 		return err
 	}
+	if w.absent, err = copies.Absences(tx, key); err != nil {
+		return err
+	}
 	w.open, err = selectOpenJobs(tx)
 	return err
 }

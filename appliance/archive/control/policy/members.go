@@ -26,7 +26,13 @@ type memberChange struct {
 
 // dropped reports content that the policy selected, that its source no longer has, and that another daemon has.
 func (w *world) dropped(p *Policy, c *copies.Content) bool {
-	return w.members[heldKey{p.No, c.Key}].dropped && len(c.Copies) > 0 && c.At(w.machine(p.Rule.Source).No) == nil
+	return w.members[heldKey{p.No, c.Key}].dropped && len(c.Copies) > 0 && !p.stillAt(c.At(w.machine(p.Rule.Source).No))
+}
+
+// stillAt reports whether the source has content as this copy, which may be nil. A torrent that the rule would still choose,
+// had it not left the content roots, is as good as dropped.
+func (p *Policy) stillAt(x *copies.Copy) bool {
+	return x != nil && !(x.Outside() && p.Rule.Selection.FitsTorrent(x.Summary))
 }
 
 // track brings the policy's members up to date with the inventories, and returns what is to be stored.
@@ -46,7 +52,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 	for _, c := range w.contents {
 		listed[c.Key] = c
 		for _, x := range c.Copies {
-			if x.DaemonNo == sourceNo {
+			if x.DaemonNo == sourceNo && p.stillAt(x) {
 				atSource[x.ResourceID] = true
 			}
 		}
@@ -63,10 +69,10 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 			continue
 		}
 		switch c := listed[k.content]; {
-		case c == nil && hashing, c != nil && p.source(c) != nil:
+		case c == nil && (hashing || len(w.absent[k.content]) > 0), c != nil && p.source(c) != nil:
 			continue
-		case c == nil, atSource[m.resourceID], c.At(sourceNo) != nil, w.wasGivenUp(c, sourceNo):
-			m = member{} // it is gone everywhere, edited into other content, no longer selected, or evicted
+		case c == nil, atSource[m.resourceID], p.stillAt(c.At(sourceNo)), w.wasGivenUp(c, sourceNo):
+			m = member{} // it is gone everywhere and dismissed, edited into other content, no longer selected, or evicted
 		default:
 			if m.missingAt.IsZero() {
 				m.missingAt = w.now

@@ -67,6 +67,8 @@ const (
 	settling = time.Hour
 	// patientTries is how often a step may be put off before a person is told.
 	patientTries = 5
+
+	forgetAdvice = "; " + term.ForgetContent + " stops keeping it"
 )
 
 var (
@@ -105,9 +107,10 @@ func (w *world) plan(p *Policy) Plan {
 	}
 	for key, list := range w.givenUp {
 		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] {
-			plan.Decisions = append(plan.Decisions, w.missed(key, list[i].name))
+			plan.Decisions, seen[key] = append(plan.Decisions, w.missed(key, list[i].name)), true
 		}
 	}
+	plan.Decisions = append(plan.Decisions, pl.lost(seen)...)
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
 	})
@@ -115,7 +118,7 @@ func (w *world) plan(p *Policy) Plan {
 	return plan
 }
 
-// missed is the decision about content whose source was given up, and that no daemon lists.
+// missed is the decision about content that no daemon lists any more, as after its source was evicted.
 func (w *world) missed(key, name string) Decision {
 	for _, a := range w.attempts[key] {
 		if a.state == batch.Running || w.unlisted(a, nil) != 0 {
@@ -142,7 +145,7 @@ func (pl *planner) notes(covered int) term.Sentences {
 	if source := pl.machine(r.Source); source.No != 0 {
 		var listed []*pb.ResourceSummary
 		for _, c := range pl.contents {
-			if x := c.At(source.No); x != nil {
+			if x := c.At(source.No); x != nil && !pl.dropped(pl.p, c) {
 				listed = append(listed, x.Summary)
 			}
 		}
@@ -193,8 +196,11 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	switch {
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
+		if cause := pl.cause(c); cause != "" {
+			d.Why = cause + ": " + d.Why
+		}
 		if d.Dropped {
-			d.Why = fmt.Sprintf("%s no longer has it: %s; "+term.ForgetContent+" stops keeping it", pl.nameOf(pl.p.Rule.Source), d.Why)
+			d.Why += forgetAdvice
 		}
 	case o.step != nil:
 		d.Verdict, d.Why = Due, o.why
@@ -273,11 +279,14 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 		return 0
 	}
 	for _, no := range []int64{a.targetNo, a.sourceNo} {
+		if w.vanished(a, no) {
+			return 0
+		}
 		if c == nil {
 			return no
 		}
 		x := c.At(no)
-		if x == nil && no == a.sourceNo && w.members[heldKey{a.policyNo, c.Key}].dropped {
+		if x != nil && x.Outside() || x == nil && no == a.sourceNo && w.members[heldKey{a.policyNo, c.Key}].dropped {
 			continue
 		}
 		if (x == nil || !x.Complete && !x.LacksSelected) && !w.wasGivenUp(c, no) {
@@ -318,7 +327,7 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")
 	}
-	if pl.dropped(pl.p, c) && !slices.ContainsFunc(c.Copies, func(x *copies.Copy) bool { return x.Verifying }) {
+	if pl.cause(c) != "" && !slices.ContainsFunc(c.Copies, func(x *copies.Copy) bool { return x.Verifying }) {
 		return problemf("no copy is complete")
 	}
 	return waitf("it is not complete yet")
@@ -390,6 +399,9 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 	o.retryAt = last.endedAt.Add(afterFailure.Delay(n-1, 1))
 	if last.state != batch.Failed {
 		o = problemf("its last %s succeeded, but the inventories do not show it", archive.Word(operation))
+		if m := pl.machines[targetNo]; operation == transfer && pl.vanished(last, targetNo) {
+			o = problemf("the copy at %s is made again after a pause, or at once with "+term.RetryPolicy, m.Name)
+		}
 		if pl.keptOlder(last, c) {
 			o = problemf("new files were copied to %s, which keeps its versions of those that were edited or removed; to update it and keep "+
 				"the old versions in its trash, use "+term.RefreshPolicy, pl.machines[targetNo].Name)

@@ -61,13 +61,10 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	all := map[string][]attempt{}
 	only, args := ofContent("i.content", key)
 	return all, store.Each(tx, func(row *store.Row) error {
-		var (
-			a   attempt
-			key string
-		)
-		err := row.Scan(&key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
+		var a attempt
+		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
 			&a.addOnly)
-		all[key] = append(all[key], a)
+		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.state = 92, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,

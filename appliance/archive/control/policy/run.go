@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -32,7 +33,7 @@ func (s *Service) Run(ctx context.Context) error {
 		default:
 		}
 	}
-	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}} {
+	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}, copies.AbsencesKey{}} {
 		defer s.o.Hub.Notify(key, wake).Stop()
 	}
 	loop.Loop{Clock: s.o.Clock, Hint: hint, Trouble: s.o.Trouble, Pause: 5 * time.Second, MaxPause: 5 * time.Minute,

@@ -29,9 +29,10 @@ type world struct {
 	policies []*Policy
 	contents []*copies.Content
 	commits  batch.Commits
-	givenUp  map[string][]givenUp // by the key of the content
-	attempts map[string][]attempt // by that key, oldest first
-	open     map[string]openJob   // by each identity of the content
+	givenUp  map[string][]givenUp        // by the key of the content
+	attempts map[string][]attempt        // by that key, oldest first
+	open     map[string]openJob          // by each identity of the content
+	absent   map[string][]copies.Absence // by the key of the content
 	restore  restoreHolds
 	members  map[heldKey]member
 	unstored map[int64][]memberChange // by policy: how members differs from the database
@@ -56,6 +57,7 @@ type givenUp struct {
 
 // attempt is an item of a policy.
 type attempt struct {
+	key                string // of the content
 	policyNo, itemNo   int64
 	operation          pb.JobOperation
 	sourceNo, targetNo int64

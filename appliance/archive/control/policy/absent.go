@@ -1,0 +1,64 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/control/copies"
+)
+
+// vanished reports that a daemon has listed the copy which an attempt read or made there, and has lost it since.
+func (w *world) vanished(a attempt, daemonNo int64) bool {
+	id := a.resourceID
+	if commit := w.commits.OfJob(a.jobNo); commit != nil && daemonNo == a.targetNo {
+		id = commit.Copy.GetResourceId()
+	}
+	return slices.ContainsFunc(w.absent[a.key], func(x copies.Absence) bool { return x.DaemonNo == daemonNo && x.ResourceID == id && x.State != "" })
+}
+
+// cause says what has become of the copies that no longer count; "" if nothing is known.
+func (pl *planner) cause(c *copies.Content) string {
+	var parts []string
+	said, sourceNo := map[int64]bool{}, pl.machine(pl.p.Rule.Source).No
+	say := func(no int64, text string) {
+		if x := c.At(no); !said[no] && (x == nil || !x.Sound()) {
+			said[no], parts = true, append(parts, text)
+		}
+	}
+	for _, x := range c.Copies {
+		if x.Outside() {
+			say(x.DaemonNo, copies.Outside.Text(x.Daemon))
+		}
+	}
+	if pl.dropped(pl.p, c) && !said[sourceNo] {
+		say(sourceNo, pl.nameOf(pl.p.Rule.Source)+" no longer has it")
+	}
+	for _, a := range pl.absent[c.Key] {
+		if m := pl.machines[a.DaemonNo]; m != nil && a.State != "" {
+			say(m.No, a.State.Text(m.Name))
+		}
+	}
+	if x := pl.p.source(c); x != nil && c.Independent() > 0 && !x.Verifying && !x.Downloading() && x.Damaged == 0 {
+		say(sourceNo, "the copy at "+x.Daemon+" is incomplete")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// lost decides about the members that no daemon lists any more, and whose absence nobody has dismissed.
+func (pl *planner) lost(decided map[string]bool) (list []Decision) {
+	for key, absent := range pl.absent {
+		if _, member := pl.members[heldKey{pl.p.No, key}]; !member || decided[key] {
+			continue
+		}
+		d := pl.missed(key, absent[0].Name)
+		if d.Verdict == Unmet {
+			cause := pl.cause(&copies.Content{Key: key})
+			if cause == "" { // its daemons have yet to check their disks
+				continue
+			}
+			d.Dropped, d.Why = true, cause+": no copy is left in any inventory"+forgetAdvice
+		}
+		list = append(list, d)
+	}
+	return list
+}
