@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -124,7 +125,7 @@ func (o *options) showCopies(r record[shape.Content]) error {
 			o.archiveLabel(scrubText(x)), free, o.out.when(&x.SeenAt)})
 		if x.Scrub != nil {
 			for _, f := range x.Scrub.Findings {
-				findings = append(findings, []string{x.Daemon, o.archiveLabel(f.Kind), f.Path})
+				findings = append(findings, []string{x.Daemon, o.archiveLabel(f.Kind), cmp.Or(f.Name, f.Path)})
 			}
 			if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
 				findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})

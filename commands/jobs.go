@@ -42,6 +42,7 @@ func newJobsListCommand(opts *options) *cobra.Command {
 		f                 filters
 		open              bool
 		daemon, operation string
+		qualifiers        map[string]string
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -63,11 +64,16 @@ func newJobsListCommand(opts *options) *cobra.Command {
 				if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
 					return nil, err
 				}
-				return fetchPages[shape.Job](ctx, c, "/jobs", bind.Values(query), &f)
+				p, err := fetchPages[shape.Job](ctx, c, "/jobs", bind.Values(query), &f)
+				if err == nil && !opts.json {
+					qualifiers = jobQualifiers(ctx, c, p.Items)
+				}
+				return p, err
 			},
 			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
 			row: func(r shape.Job) []string {
-				return []string{r.ID, opts.archiveLabel(jobOperation(&r)), truncate.FitRunes(r.Title, 40), jobWay(&r), jobState(&r),
+				title := shape.Qualified(truncate.FitRunes(r.Title, 40), qualifiers[r.ID])
+				return []string{r.ID, opts.archiveLabel(jobOperation(&r)), title, jobWay(&r), jobState(&r),
 					dash(text(r.Step)), percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
 			},
 		}),

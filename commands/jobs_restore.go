@@ -95,8 +95,9 @@ func (o *options) theEviction(ctx context.Context, args []string) (*client, reco
 		return o.theJob(ctx, found[0].V.ID)
 	}
 	var candidates []string
+	qualifiers := jobQualifiers(ctx, c, found)
 	for _, j := range found {
-		candidates = append(candidates, j.V.ID+" "+oneLine(j.V.Title))
+		candidates = append(candidates, j.V.ID+" "+oneLine(shape.Qualified(j.V.Title, qualifiers[j.V.ID])))
 	}
 	return nil, none, ambiguous("eviction", name, candidates)
 }

@@ -1,6 +1,11 @@
 package commands
 
 import (
+	"cmp"
+	"context"
+
+	"signalbox/appliance/kit/truncate"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -52,4 +57,36 @@ func keepFreeText(bytes uint64) string {
 		return "nothing"
 	}
 	return sizeText(bytes)
+}
+
+// jobQualifiers tells apart, by job id, the jobs that have one title and different content: by the category or place that
+// `copies` shows, or by the resource's id if the server no longer knows the content.
+func jobQualifiers(ctx context.Context, c *client, jobs []record[shape.Job]) map[string]string {
+	first, asked, byResource := map[string]string{}, map[string]bool{}, map[string]string{}
+	for _, j := range values(jobs) {
+		if j.ResourceID == "" || asked[j.Title] {
+			continue
+		}
+		if first[j.Title] = cmp.Or(first[j.Title], j.ResourceID); first[j.Title] == j.ResourceID {
+			continue
+		}
+		asked[j.Title] = true
+		found, _, _ := list[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: j.Title}), 200) // ids do without it
+		for _, content := range values(found) {
+			qualifier := cmp.Or(content.Qualifier, shortKey(content.Key))
+			for _, x := range content.Copies {
+				byResource[x.DaemonID+x.ResourceID] = qualifier
+			}
+			for _, x := range content.Absent {
+				byResource[x.DaemonID+x.ResourceID] = qualifier
+			}
+		}
+	}
+	out := map[string]string{}
+	for _, j := range values(jobs) {
+		if holder := cmp.Or(j.Source, j.Target); asked[j.Title] && holder != nil {
+			out[j.ID] = cmp.Or(byResource[holder.DaemonID+j.ResourceID], truncate.FitRunes(j.ResourceID, 24))
+		}
+	}
+	return out
 }

@@ -155,7 +155,7 @@ func (a *Archive) rot(ctx context.Context, named bool, add func(Concern)) error 
 			}
 			label := content.Name
 			if files := archive.RottenFiles(x.Report); len(files) > 0 {
-				label = files[0].GetPath()
+				label = copies.FileName(files[0])
 			}
 			c := told(notify.RotConcern(x.DaemonID, label+" at "+x.Daemon), AtRisk, x.DamagedSince, x.RotText())
 			c.Key, c.Count = "rot-"+uuid.NewSHA1(x.DaemonID, []byte(x.ResourceID)).String(), int64(x.Damaged)

@@ -1,6 +1,7 @@
 package daemonhost
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -53,7 +54,7 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 			return r, err
 		}
 		if err := known.claim(c, opened{root, dir}); err != nil {
-			return r, fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(root.ID, err))
+			return r, fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(root, err))
 		}
 	}
 	for _, s := range c.Shared {
@@ -67,13 +68,13 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 }
 
 // remedy adds what to do about a root of another daemon, or of none.
-func remedy(id string, err error) error {
+func remedy(root daemonconfig.Root, err error) error {
 	if errors.Is(err, beneath.ErrNoOwner) {
 		return fmt.Errorf("%w; mount it, or if another program has removed %s, mark the root again: signalbox daemon accept %s",
-			err, beneath.ControlDir, id)
+			err, cmp.Or(root.StateDir, beneath.ControlDir), root.ID)
 	}
 	if errors.Is(err, beneath.ErrOtherDaemon) {
-		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: signalbox daemon accept %s", err, id)
+		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: signalbox daemon accept %s", err, root.ID)
 	}
 	return err
 }

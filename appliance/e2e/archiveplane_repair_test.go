@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,7 +61,16 @@ func repairUnderOtherNames(t *testing.T, kind holding) {
 		want := listing(t, h.Path("content", ""))
 		want[c.file] = string(r.pack.entries[2].Data)
 
-		p := r.mendPreview(r.scrubFindsRot(h))
+		found := r.scrubFindsRot(h)
+		if !slices.ContainsFunc(found.Copies, func(x shape.Copy) bool {
+			return x.Daemon == h.Name && slices.ContainsFunc(x.Scrub.Findings, func(f shape.Finding) bool { return f.Name == h.Path("content", c.file) })
+		}) || !strings.HasPrefix(found.Reason, h.Path("content", "")) {
+			t.Errorf("the file is not named as on disk: %s", found.Reason)
+		}
+		p := r.mendPreview(found)
+		if n := p.Summary["refresh"].(map[string]any)["new"]; n != 0.0 {
+			t.Errorf("the preview promises %v new entries", n)
+		}
 		r.warns(p, "are repaired too, after the corrupt bytes are saved in the trash (1): \""+link, true)
 		job := r.await(r.startJob(p).ID, "completed").ID
 		r.rest()

@@ -178,7 +178,7 @@ func showCopy(x *copies.Copy) shape.Copy {
 	if r := x.Report; r != nil {
 		out.Scrub = &shape.Scrub{Running: r.GetScrubbing(), DoneBytes: r.GetDoneBytes(), TotalBytes: r.GetTotalBytes(), EndedAt: stampOrNull(r.GetEndedAt()),
 			EditedFiles: r.GetEditedCount(), Problem: optional.Of(r.GetProblem()), Findings: each(r.GetFindings(), func(f **pb.FileFinding) shape.Finding {
-				return shape.Finding{Path: (*f).GetPath(), Kind: enumText((*f).GetKind())}
+				return shape.Finding{Path: (*f).GetPath(), Name: copies.FileName(*f), Kind: enumText((*f).GetKind())}
 			})}
 	}
 	return out

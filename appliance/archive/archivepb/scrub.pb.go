@@ -382,7 +382,7 @@ type FileFinding struct {
 	FoundState string `protobuf:"bytes,34,opt,name=found_state,json=foundState,proto3" json:"found_state,omitempty"`
 	// Beside found_state, the digest of the damaged bytes if the scrub took one.
 	FoundSha256 string `protobuf:"bytes,35,opt,name=found_sha256,json=foundSha256,proto3" json:"found_sha256,omitempty"`
-	// Absolute paths of other names of a rotten file, spelled; at most 10 of at most 1024 bytes. This and the next field are only in
+	// Absolute paths of a renamed or linked rotten file, its own first, spelled; at most 10 of at most 1024 bytes. This and the next field are only in
 	// reports, and only with content.repair_in_place.
 	Links []string `protobuf:"bytes,36,rep,name=links,proto3" json:"links,omitempty"`
 	// The client could overwrite the rotten file and set its mtime.

@@ -224,7 +224,7 @@ type JobDetail struct {
 type OldVersions struct {
 	Daemon string `json:"daemon"`
 	Root   string `json:"root"`
-	Dir    string `json:"dir"`
+	Dir    string `json:"dir" doc:"Below the root. If the root has a state_dir, that stands for .archive-control"`
 	Files  uint32 `json:"files"`
 	Bytes  uint64 `json:"bytes"`
 }

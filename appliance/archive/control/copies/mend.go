@@ -54,16 +54,28 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 			return nil, fault.Field("daemon", "is required: the copies at %s and %s are both corrupt", rotten.Daemon, x.Daemon)
 		}
 	}
+	edited := slices.IndexFunc(c.Copies, func(x *Copy) bool {
+		return x.Report.GetEditedCount() > 0 && (daemon == uuid.Nil || x.DaemonID == daemon)
+	})
 	switch {
-	case rotten == nil && !plain(c.Identity) && slices.ContainsFunc(c.Copies, func(x *Copy) bool { return x.Report.GetEditedCount() > 0 }):
-		return nil, fault.New(fault.Conflict, "no file is corrupt, but some are missing or differ in size; move those that differ away, "+
-			"then copy the missing files with `signalbox jobs transfer SOURCE RESOURCE TARGET`")
+	case rotten == nil && !plain(c.Identity) && edited >= 0:
+		return nil, c.refill(c.Copies[edited])
 	case rotten == nil:
 		return nil, fault.New(fault.Conflict, "no corrupt file is known there, so there is nothing to repair; `signalbox copies scrub CONTENT` checks for bit rot")
 	case !rotten.CanScrub:
 		return nil, Unable(rotten.Daemon)
 	}
 	return rotten, nil
+}
+
+// refill tells how a torrent's copy gets back the files that are missing or resized, which a repair does not replace.
+func (c *Content) refill(x *Copy) error {
+	next := "no other daemon has a complete copy to take them from"
+	if i := slices.IndexFunc(c.Copies, func(o *Copy) bool { return o.DaemonNo != x.DaemonNo && o.Sound() }); i >= 0 {
+		next = "move those that differ away, then copy the missing files with " +
+			TransferCommand(c.Copies[i].Daemon, c.Copies[i].ResourceID, x.Daemon, x.Summary)
+	}
+	return fault.New(fault.Conflict, "no file is corrupt at %s, but some are missing or differ in size; %s", x.Daemon, next)
 }
 
 func sources(rotten *Copy, others []*Copy, from uuid.UUID) (list []Mend, err error) {

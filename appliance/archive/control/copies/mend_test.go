@@ -20,8 +20,14 @@ func TestALoneRottenCopyPointsToTheTrash(t *testing.T) {
 
 func TestATorrentThatLacksAFilePointsToATransfer(t *testing.T) {
 	t.Parallel()
-	c := &Content{Identity: &pb.ResourceIdentity{InfohashV1: strings.Repeat("a", 40)}, Copies: []*Copy{{Report: &pb.CopyReport{EditedCount: 1}}}}
-	if _, err := c.toMend(uuid.Nil); err == nil || !strings.Contains(err.Error(), "signalbox jobs transfer") {
+	c := &Content{Identity: &pb.ResourceIdentity{InfohashV1: strings.Repeat("a", 40)}, Copies: []*Copy{{DaemonNo: 1, Daemon: "box",
+		Report: &pb.CopyReport{EditedCount: 1}, Summary: &pb.ResourceSummary{ContentRootId: "torrents", RelativeDir: "my music"}}}}
+	if _, err := c.toMend(uuid.Nil); err == nil || !strings.Contains(err.Error(), "no other daemon has a complete copy") {
+		t.Errorf("got %v", err)
+	}
+	c.Copies = append(c.Copies, &Copy{DaemonNo: 2, Daemon: "nas", ResourceID: "torrent:a", Complete: true})
+	const want = "`signalbox jobs transfer nas torrent:a box --root torrents --dir 'my music'`"
+	if _, err := c.toMend(uuid.Nil); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -18,7 +18,17 @@ func (s *Service) OnFailure(tx *store.Tx, jobNo int64, step pb.JobStep, failure 
 	if err != nil || j.sourceNo == 0 || j.targetNo == 0 { // a job that only a daemon knew
 		return err
 	}
+	if r := j.def.GetTree().GetRefresh(); step == pb.JobStep_JOB_STEP_VERIFY && len(r.GetMends()) > 0 {
+		// The files that a repair keeps may be corrupt too.
+		if err := s.distrust(tx, j.targetNo, &pb.ResourceRef{ClientId: j.def.GetTargetClientId(), ResourceId: r.GetResourceId()}); err != nil {
+			return err
+		}
+	}
 	daemonNo, suspect := j.suspect(step)
+	return s.distrust(tx, daemonNo, suspect)
+}
+
+func (s *Service) distrust(tx *store.Tx, daemonNo int64, suspect *pb.ResourceRef) error {
 	id, malformed := uuid.Parse(suspect.GetClientId())
 	if malformed != nil { // no suspect
 		return nil

@@ -102,9 +102,9 @@ func (x *Copy) RotText() string {
 	case len(rotten) == 0:
 		return fmt.Sprintf("the copy at %s has corrupt files", x.Daemon)
 	case x.Damaged == 1:
-		return fmt.Sprintf("%s is corrupt at %s", rotten[0].GetPath(), x.Daemon)
+		return fmt.Sprintf("%s is corrupt at %s", FileName(rotten[0]), x.Daemon)
 	default:
-		return fmt.Sprintf("%s and %d more are corrupt at %s", rotten[0].GetPath(), x.Damaged-1, x.Daemon)
+		return fmt.Sprintf("%s and %d more are corrupt at %s", FileName(rotten[0]), x.Damaged-1, x.Daemon)
 	}
 }
 

@@ -61,7 +61,8 @@ func (j *Job) MayRestore() error {
 		return fault.New(fault.Conflict, "the job has ended without putting anything into the trash")
 	case terminal(j.State) || j.Placeholder || j.Undone || j.Party(source) != nil && j.Party(source).Closed:
 		return fault.New(fault.Conflict, "the source no longer takes commands for the job: what it released and has neither purged nor "+
-			"restored is in .archive-control/trash/%s of its content root, under its own names; move it back by hand", j.ID)
+			"restored is in trash/%s of its content root's .archive-control, or of root.state_dir if that is set, under its own names; "+
+			"move it back by hand", j.ID)
 	case !j.Committed && (j.State != manual || !j.commitSent(source)):
 		return fault.New(fault.Conflict, "nothing is in the trash yet: `signalbox jobs cancel %s` keeps the content where it is", j.ID)
 	}

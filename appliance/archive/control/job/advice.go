@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/term"
 )
@@ -161,26 +162,18 @@ func (jt *jobTx) adviceFailed(d Detail) term.Sentence {
 	}
 	asked := d.Asked()
 	const again = "Fix the cause, then preview it again: %s. A retry is a new job."
-	source, target, resource := asked.Source.String(), asked.Target.String(), quoted(asked.ResourceID)
+	source, target, resource := asked.Source.String(), asked.Target.String(), copies.ShellWord(asked.ResourceID)
 	switch jt.row.Operation {
 	case pb.JobOperation_JOB_OPERATION_ADOPT:
 		return jt.does(again, "jobs preview adopt", target, resource)
 	case pb.JobOperation_JOB_OPERATION_EVICT:
 		if foundSourceEdited(d) {
 			return jt.does("If the file was edited, save the edited file elsewhere. Put the original back and evict again; a preview does not "+
-				"read the source, but a scrub is queued, and %s has its result.", "copies show", quoted(jt.row.Title))
+				"read the source, but a scrub is queued, and %s has its result.", "copies show", copies.ShellWord(jt.row.Title))
 		}
 		return jt.does(again, "jobs preview evict", source, resource, "--job", asked.Parent.String())
 	}
 	return jt.does(again, "jobs preview transfer", source, resource, target)
-}
-
-// quoted is an argument as a shell takes it.
-func quoted(s string) string {
-	if strings.Trim(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=@") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // daemonIn is the id of the first daemon that must act in a state, "" when there is none.

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/term"
 )
 
@@ -276,15 +277,19 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 	}
 	r := f.TargetResource
 	empty := countFiles(f.TargetTree, func(t *File) bool { return t.Disk > 0 || t.Completed > 0 }) == 0
+	there := "choose that place as the destination"
+	if r.GetContentRootId() != "" {
+		there += ": " + known.TransferCommand(f.Source.Name, f.Resource.GetResource().GetResourceId(), f.Target.Name, r)
+	}
 	switch {
 	case f.atDestination(r):
 	case empty && r.GetContentRootId() == "": // a torrent file alone, which finds its content wherever that arrives
 	case empty:
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "choose that place as the destination",
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, there,
 			fmt.Sprintf("daemon %s has no bytes of this content, but expects it in root %s, directory %s", f.Target.Name, r.GetContentRootId(), quote(r.GetRelativeDir())),
 			"resource_id", r.GetResource().GetResourceId(), "found", r.GetContentRootId()+"/"+r.GetRelativeDir())
 	default:
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "adopt it where it is, or choose that place as the destination",
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "adopt it where it is, or "+there,
 			fmt.Sprintf("daemon %s has this content already, in root %s, directory %s", f.Target.Name, r.GetContentRootId(), quote(r.GetRelativeDir())),
 			"resource_id", r.GetResource().GetResourceId(), "found", r.GetContentRootId()+"/"+r.GetRelativeDir())
 	}
@@ -380,7 +385,7 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 		case f.Operation == adopt && (s.Present != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME && s.Logical > 0 || s.Disk != s.Logical):
 			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "leave it out, or complete it first",
 				fmt.Sprintf("file %s has %d of %d bytes", quote(s.Path), s.Disk, s.Logical), "path", s.Path, "expected", fmt.Sprint(s.Logical), "found", fmt.Sprint(s.Disk))
-		case f.Operation == transfer && !s.complete():
+		case f.Operation == transfer && !s.complete() && !(f.fromCorruptTorrent() && s.Disk == s.Logical):
 			asked := s
 			s, doubt := f.SourceTree.blame(s)
 			if doubt == "" && !f.Requested.Contains(s.Index) {

@@ -52,7 +52,8 @@ func (f *Facts) planLinks(c *comparison) {
 		if why == "" {
 			c.backupBytes += t.Logical
 		}
-		byReason[why] = links{append(l.names, r.GetLinks()[:min(len(r.GetLinks()), others)]...), l.count + others}
+		names := r.GetLinks()[min(len(r.GetLinks()), 1):] // the first is the file's own
+		byReason[why] = links{append(l.names, names[:min(len(names), others)]...), l.count + others}
 	}
 	c.inPlace = archive.Indices(inPlace...)
 	for _, why := range reasons {

@@ -31,7 +31,7 @@ func TestWhichHardLinksARepairReaches(t *testing.T) {
 		"old source": {func(f *Facts, _ *pb.FileFinding, _ *File) { f.Source = Peer{} }, "too old"},
 	} {
 		file := File{Path: "a", Kind: kindRegular, Logical: 7, Links: 3, Mtime: day(1).UnixMicro(), Present: pb.DiskPresence_DISK_PRESENCE_FINAL_NAME}
-		finding := &pb.FileFinding{Path: "a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Links: []string{"/tv/a"}, Writable: true}
+		finding := &pb.FileFinding{Path: "a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Links: []string{"/torrents/a", "/tv/a"}, Writable: true}
 		peer := Peer{Capabilities: []string{archive.CapRepairInPlace}}
 		f := &Facts{Mend: "r", Source: peer, Target: peer, Requested: archive.Indices(0), SourceTree: &Tree{Files: []File{file}},
 			TargetTree: &Tree{Files: []File{file}}, TargetReport: &pb.CopyReport{Findings: []*pb.FileFinding{finding}}}

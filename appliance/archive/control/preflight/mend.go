@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -40,16 +41,16 @@ func rotten(p *Peer, r *pb.CopyReport, next string) *pb.ErrorDetail {
 		return nil
 	}
 	if list := archive.RottenFiles(r); len(list) > 0 {
-		return rottenFile(p, list[0].GetPath(), next)
+		return rottenFile(p, list[0], next)
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found corrupt files at daemon %s",
 		p.Name), "daemon", p.Name)
 }
 
-func rottenFile(p *Peer, path, next string) *pb.ErrorDetail {
+func rottenFile(p *Peer, r *pb.FileFinding, next string) *pb.ErrorDetail {
 	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("a scrub found file %s corrupt at daemon %s",
-		quote(path), p.Name),
-		"path", path, "daemon", p.Name)
+		quote(known.FileName(r)), p.Name),
+		"path", r.GetPath(), "daemon", p.Name)
 }
 
 // checkRot keeps a rotten copy from being the one that stays, and rotten bytes from spreading.
@@ -67,11 +68,32 @@ func checkRot(f *Facts) *pb.ErrorDetail {
 	}
 	at := f.SourceTree.byPath()
 	for _, r := range named {
-		if s := at[r.GetPath()]; s != nil && f.Requested.Contains(s.Index) {
-			return rottenFile(&f.Source, s.Path, next+", or leave the file out")
+		switch s := at[r.GetPath()]; {
+		case s == nil || !f.Requested.Contains(s.Index):
+		case f.Mend == "":
+			return rottenFile(&f.Source, r, next+", or leave the file out")
+		case !f.repairsDespite(r, s):
+			return rottenFile(&f.Source, r, fmt.Sprintf("repair that copy first (`signalbox copies repair %s --daemon %s`), or repair from another",
+				known.KeyOf(f.SourceTree.Header.GetResource().GetIdentity()), known.ShellWord(f.Source.Name)))
 		}
 	}
 	return nil
+}
+
+// fromCorruptTorrent reports a repair whose source is corrupt too, by daemons that leave the proof to the torrent's pieces.
+func (f *Facts) fromCorruptTorrent() bool {
+	return f.Mend != "" && !f.SourceTree.plain() && f.SourceReport.GetRottenCount() > 0 &&
+		f.Source.Has(archive.CapRepairInPlace) && f.Target.Has(archive.CapRepairInPlace)
+}
+
+// repairsDespite reports whether a repair can go on although the source has this finding. A file that the target keeps is not
+// sent. One that was only found in a bad piece may be sound, and the target's digest decides that before anything is replaced.
+func (f *Facts) repairsDespite(r *pb.FileFinding, s *File) bool {
+	if !f.fromCorruptTorrent() || r.GetKind() != pb.FindingKind_FINDING_KIND_ROTTEN { // STAGE reads every requested file
+		return false
+	}
+	return f.compared.present.Contains(s.Index) || r.GetSha256() == "" &&
+		slices.ContainsFunc(f.mends(), func(m *pb.FileFinding) bool { return m.GetPath() == s.Path && m.GetSha256() != "" })
 }
 
 // mends are the rotten files that the job replaces; none for a job that is no mend.
@@ -161,7 +183,7 @@ func (f *Facts) mendComparison() *comparison {
 		case bad[s.Path] && (t.Kind == kindUncarried || t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME):
 			retired, c.again[s.Index] = append(retired, t.Index), "it is corrupt"
 		case t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME && t.Disk == s.Disk:
-			present = append(present, s.Index) // also one that only shares a piece with a rotten file; MATERIALIZE compares it
+			present = append(present, s.Index) // also one that only shares a piece with a rotten file; VERIFY proves it
 		}
 	}
 	c.present, c.retired = archive.Indices(present...), archive.Indices(retired...)

@@ -26,7 +26,9 @@ func (f *Facts) resolve() {
 	}
 	f.leftOut = map[uint32]omission{}
 	if f.Mend != "" {
-		f.directories, f.compared = f.takenDirectories(), f.mendComparison()
+		if f.compared = f.mendComparison(); f.SourceTree.plain() { // a torrent's folders are those that the target's client has
+			f.directories = f.takenDirectories()
+		}
 		return
 	}
 	f.allDirectories = f.SourceTree.plain() && f.Choice.everything()

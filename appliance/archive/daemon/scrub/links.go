@@ -4,6 +4,7 @@ import (
 	"context"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -29,8 +30,9 @@ func (p *pass) writable(f *file) bool {
 	return err == nil && (os.Geteuid() == 0 || os.Geteuid() == int(st.UID))
 }
 
-// findLinks adds the other names of corrupt files to their findings. A library usually lies beside the client's folder, so the
-// search widens from the copy's directory to the top of its file system, and ends when every name is found. It opens no file.
+// findLinks adds the names of corrupt files that are renamed or have hard links to their findings, a file's own name first.
+// A library usually lies beside the client's folder, so the search widens from the copy's directory to the top of its file system,
+// and ends when every name is found. It opens no file.
 func (p *pass) findLinks(ctx context.Context) {
 	base, err := filepath.EvalSymlinks(p.root.Dir())
 	if err != nil {
@@ -43,6 +45,9 @@ func (p *pass) findLinks(ctx context.Context) {
 		if !archive.IsRot(p.Findings[f.Path].Kind) {
 			continue
 		}
+		if f.Disk != path.Join(p.Dir, f.Path) {
+			corrupt[f] = 0 // renamed in its client
+		}
 		if st, err := p.root.Lstat(f.Disk); err == nil && st.Nlink > 1 {
 			if corrupt[f], s.device = st.Ino, st.Dev; s.names[st.Ino] == nil {
 				s.names[st.Ino], s.missing = []string{}, s.missing+int(st.Nlink)
@@ -54,8 +59,11 @@ func (p *pass) findLinks(ctx context.Context) {
 	}
 	for f, inode := range corrupt {
 		x, own := p.Findings[f.Path], pathrule.Spell(base)+"/"+f.Disk
-		x.Links = slices.DeleteFunc(slices.Clone(s.names[inode]), func(name string) bool { return name == own || len(name) > valid.MaxDetailValue })
-		x.Links = x.Links[:min(len(x.Links), valid.MaxLinks)]
+		if len(own) > valid.MaxDetailValue {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(s.names[inode]), func(name string) bool { return name == own || len(name) > valid.MaxDetailValue })
+		x.Links = append([]string{own}, others[:min(len(others), valid.MaxLinks-1)]...)
 		p.Findings[f.Path] = x
 	}
 }

@@ -296,6 +296,8 @@ func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error
 		return nil
 	case uint64(st.Size) != f.file.GetLogicalBytes() || want == nil:
 		return conflict("with other content")
+	case keptByRepair(m.job, m.manifest, f.file):
+		return nil
 	}
 	if origin := m.origins[f.file.GetLinkGroup()]; origin != nil && same(origin.entry, st) {
 		return nil // read under its other name
@@ -317,6 +319,9 @@ const symlinked = pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED
 func (m *build) entryOf(f *target, method pb.MaterializeMethod) daemon.JournalEntry {
 	e := daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Index: int64(f.file.GetIndex()), RootID: m.toID, Name: f.final,
 		TempName: f.built, Method: method, State: daemon.Intent, SHA256: f.file.GetSha256()}
+	if keptByRepair(m.job, m.manifest, f.file) {
+		e.SHA256 = ""
+	}
 	if f.file.GetPayload() != "" {
 		e.Detail = []byte(path.Join(m.jobDir, f.file.GetPayload()))
 	}

@@ -15,6 +15,13 @@ import (
 // mends reports a refresh that replaces rotten files and changes nothing else (archive 11.3).
 func mends(job *daemon.Job) bool { return len(refreshOf(job).GetMends()) > 0 }
 
+// keptByRepair reports a file that the repair of a torrent leaves alone. The torrent's pieces prove it, and not the source's
+// digest: the source may be corrupt in just this file.
+func keptByRepair(job *daemon.Job, m *pb.TransferManifest, f *pb.ManifestFile) bool {
+	return mends(job) && m.GetTorrent() != nil && f.GetAction() == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET &&
+		job.Definition.GetPolicies().GetPartfileMode() != pb.PartfileMode_PARTFILE_MODE_DROP
+}
+
 // provenGood holds what the source has just read against the digests that the rotten files had: its copy may be rotten too.
 // A file of a torrent that has no digest is proven by VERIFY, and the rollback puts the old one back.
 func (m *build) provenGood() error {

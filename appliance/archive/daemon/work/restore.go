@@ -77,7 +77,7 @@ func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string) 
 		warning = fmt.Sprintf("%s is back with its changes%s, which the copy lacks", changed[0], othersToo(len(changed)))
 		if id := job.Definition.GetSource().GetIdentity(); id.GetInfohashV1() != "" || id.GetInfohashV2() != "" {
 			return warning + "; the torrent was not added again, because a client would overwrite them. Its torrent file stays in " +
-				layout.TrashDir(job.ID.String()), nil
+				w.trashPaths(job), nil
 		}
 	}
 	lost, err := w.restoreEntry(ctx, job)

@@ -366,8 +366,8 @@ func (w *Worker) noTrash(job *daemon.Job) error {
 			return err
 		}
 		if there {
-			return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, fmt.Sprintf("%s exists below content root %s and this daemon has no record of releasing "+
-				"anything into it", name, id), "path", name, "root_id", id)
+			return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, fmt.Sprintf("%s of content root %s exists and this daemon has no record of releasing "+
+				"anything into it", r.Path(name), id), "path", name, "root_id", id)
 		}
 	}
 	return nil

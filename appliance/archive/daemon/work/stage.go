@@ -155,7 +155,8 @@ func (s *staging) source(ctx context.Context) error {
 		f := tree.Files.Entry(i)
 		whole := f.GetCompletedBytes() == f.GetLogicalBytes()
 		complete = complete && (whole || f.GetKind() == pb.FileKind_FILE_KIND_PADDING)
-		if want.Contains(f.GetIndex()) && !whole {
+		// The source of a repair may have bad pieces of its own. The target proves the files that it takes.
+		if want.Contains(f.GetIndex()) && !whole && !(mends(s.job) && tree.Header.GetMetainfoAvailable()) {
 			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, fmt.Sprintf("%s is not complete at the source", f.GetPath()), "path", f.GetPath(),
 				"expected", strconv.FormatUint(f.GetLogicalBytes(), 10), "found", strconv.FormatUint(f.GetCompletedBytes(), 10))
 		}

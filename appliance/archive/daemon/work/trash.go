@@ -1,10 +1,12 @@
 package work
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
@@ -56,4 +58,18 @@ func (c counted) once(e daemon.JournalEntry) uint64 {
 	}
 	c[id] = true
 	return e.Size
+}
+
+// trashPaths names the job's trash directories as they are on this machine, for a message.
+func (w *Worker) trashPaths(job *daemon.Job) string {
+	var paths []string
+	name := layout.TrashDir(job.ID.String())
+	for _, id := range w.o.Roots.ContentRoots() {
+		if r, err := w.root(id, "content root"); err == nil {
+			if _, there, _ := found(r, name); there {
+				paths = append(paths, r.Path(name))
+			}
+		}
+	}
+	return cmp.Or(strings.Join(paths, " or "), "the job's trash")
 }

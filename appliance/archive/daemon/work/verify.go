@@ -381,7 +381,9 @@ func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Meta
 	}
 	byIndex := map[int]*pb.ManifestFile{}
 	for _, f := range m.GetFiles() {
-		byIndex[int(f.GetIndex())] = f
+		if !keptByRepair(job, m, f) {
+			byIndex[int(f.GetIndex())] = f
+		}
 	}
 	set, _ := archive.ReadIndexSet("requested", job.Definition.GetRequested()) // read before, by whoever accepted the job
 	return verify.Content{Torrent: meta, Selected: func(i int) bool { return set.Contains(uint32(i)) },

@@ -22,16 +22,28 @@ type Error struct {
 	UID    int
 	Denied string
 	Mode   string // octal; empty when it could not be read
+
+	root *Root // nil: not known
+}
+
+// shown is a name for a message. One that lies in a state directory is not below the root, so it gets its whole path.
+func (e *Error) shown(name string) string {
+	if e.root != nil {
+		if at, _ := e.root.start(name); at != e.root {
+			return e.root.Path(name)
+		}
+	}
+	return name
 }
 
 // Error names the operation, the file and the reason.
 func (e *Error) Error() string {
-	name := e.Path
+	name := e.shown(e.Path)
 	if name == "" {
 		name = "."
 	}
 	if e.From != "" {
-		name = e.From + " to " + name
+		name = e.shown(e.From) + " to " + name
 	}
 	text := fmt.Sprintf("%s %s: %v", e.Op, name, e.Err)
 	if e.Code != PermissionDenied {
@@ -40,7 +52,7 @@ func (e *Error) Error() string {
 	if e.Mode == "" {
 		return fmt.Sprintf("%s (uid %d)", text, e.UID)
 	}
-	return fmt.Sprintf("%s (uid %d, mode %s of %s)", text, e.UID, e.Mode, e.Denied)
+	return fmt.Sprintf("%s (uid %d, mode %s of %s)", text, e.UID, e.Mode, e.shown(e.Denied))
 }
 
 // Unwrap returns the cause.
@@ -149,7 +161,7 @@ func (r *Root) fail(op Op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	e := &Error{Code: codeOf(op, err), Op: op, Path: name, Err: err}
+	e := &Error{Code: codeOf(op, err), Op: op, Path: name, Err: err, root: r}
 	if e.Code == PermissionDenied {
 		e.UID = os.Geteuid()
 		e.Denied, e.Mode = r.refuser(op, name)

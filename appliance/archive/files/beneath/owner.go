@@ -127,7 +127,7 @@ func (r *Root) checkOwner(o Owner) error {
 	default:
 		return nil
 	}
-	return &Error{Code: Unavailable, Op: OpVerify, Path: OwnerFile, Err: err}
+	return &Error{Code: Unavailable, Op: OpVerify, Path: OwnerFile, Err: err, root: r}
 }
 
 // writeOwner writes the file whole: the temporary one is flushed before it gets the name.
