@@ -144,7 +144,7 @@ func sceneOwnHashWins(r *archiveRig) {
 	r.forget("other")
 }
 
-// sceneEvilTorrents: archive 9 row 28. Paths that leave their place are refused where they are found.
+// sceneEvilTorrents: archive 9 row 28. Links that leave a torrent are refused where they are found.
 func sceneEvilTorrents(r *archiveRig) {
 	outside := filepath.Join(r.nas.Dir, "outside")
 	for i, path := range []string{"../../outside", "/etc/passwd", "a/../../b"} {
@@ -153,7 +153,8 @@ func sceneEvilTorrents(r *archiveRig) {
 		for _, c := range strings.Split(path, "/") {
 			list = append(list, c)
 		}
-		tree["info"].(map[string]any)["files"] = []any{map[string]any{"length": 4, "path": list}}
+		tree["info"].(map[string]any)["files"] = []any{map[string]any{"length": 4, "path": []any{"x"}},
+			map[string]any{"length": 0, "attr": "l", "path": []any{"link"}, "symlink path": list}}
 		r.nas.Put("metainfo", fmt.Sprintf("evil%d.torrent", i), torrenttest.Encode(tree))
 	}
 	torrenttest.Lay(r.t, r.nas.Path("content", "links"), []torrenttest.Entry{{Path: "a", Data: []byte("inside")}})
