@@ -16,3 +16,8 @@ func RottenFiles(r *pb.CopyReport) (list []*pb.FileFinding) {
 	}
 	return list
 }
+
+// Runs reports a torrent that a repair must stop and start again. A client that has found the corrupt piece itself downloads.
+func Runs(s pb.BackendState) bool {
+	return s == pb.BackendState_BACKEND_STATE_SEEDING || s == pb.BackendState_BACKEND_STATE_DOWNLOADING
+}

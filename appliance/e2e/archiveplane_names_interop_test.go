@@ -21,6 +21,10 @@ import (
 
 func TestInteropRepairUsesTheClientsNames(t *testing.T) { repairUnderOtherNames(t, inRealClients) }
 
+func TestInteropRepairAfterTheClientsCheck(t *testing.T) {
+	repairAfterTheClientsCheck(t, inRealClients)
+}
+
 // oddTorrent has two files, and perhaps BitComet's padding between them.
 type oddTorrent struct {
 	name             string

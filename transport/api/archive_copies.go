@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
@@ -141,7 +142,7 @@ func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUI
 func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
 	p := &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}, KeepFreeBytes: 1,
 		Activation: pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED}
-	if m.Rotten.Summary.GetBackendState() == pb.BackendState_BACKEND_STATE_SEEDING {
+	if archive.Runs(m.Rotten.Summary.GetBackendState()) {
 		p.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_START
 	}
 	return job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: m.Good.DaemonID, ResourceID: m.Good.ResourceID,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
@@ -66,7 +67,7 @@ func (m *build) asScrubbed(ctx context.Context, path, name string, st beneath.St
 
 // stopSeeding has a torrent client let go of the rotten files. COMMIT starts it again; after a failure it stays stopped.
 func (m *build) stopSeeding(ctx context.Context, tree *backend.Tree) error {
-	if !mends(m.job) || tree.Header.GetBackendState() != pb.BackendState_BACKEND_STATE_SEEDING {
+	if !mends(m.job) || !archive.Runs(tree.Header.GetBackendState()) {
 		return nil
 	}
 	return m.w.o.Backend.Quiesce(ctx, refreshOf(m.job).GetResourceId())
