@@ -90,21 +90,24 @@ func TestRepairAfterTheClientsCheck(t *testing.T) { repairAfterTheClientsCheck(t
 func repairAfterTheClientsCheck(t *testing.T, kind holding) {
 	t.Parallel()
 	r := newSafeRig(t, kind)
-	h, p := r.to, r.to.program
-	r.rot(h.machine, "pack/c")
-	got, _ := p.Torrent(t, r.pack.hash)
-	must(t, p.Driver.Stop(t.Context(), got.Handle))
-	p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Stopped })
-	must(t, p.Driver.Recheck(t.Context(), got.Handle))
-	p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return !t.Complete && t.Activity == torrents.Stopped })
-	must(t, p.Driver.Start(t.Context(), got.Handle))
-	p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Running })
+	for _, pair := range [][2]*holder{{r.from, r.to}, {r.to, r.from}} {
+		h, p := pair[1], pair[1].program
+		r.between(pair[0], h)
+		r.rot(h.machine, "pack/c")
+		got, _ := p.Torrent(t, r.pack.hash)
+		must(t, p.Driver.Stop(t.Context(), got.Handle))
+		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Stopped })
+		must(t, p.Driver.Recheck(t.Context(), got.Handle))
+		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return !t.Complete && t.Activity == torrents.Stopped })
+		must(t, p.Driver.Start(t.Context(), got.Handle))
+		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Running })
 
-	r.await(r.startJob(r.mendPreview(r.scrubFindsRot(h))).ID, "completed")
-	r.rest()
-	r.hasBytes(h.Path("content", "pack/c"), r.pack.entries[2].Data)
-	p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Complete && t.Activity == torrents.Running })
-	r.content("pack", "safe", func(c shape.Content) bool { return c.Verdict == "safe" })
+		r.await(r.startJob(r.mendPreview(r.scrubFindsRot(h))).ID, "completed")
+		r.rest()
+		r.hasBytes(h.Path("content", "pack/c"), r.pack.entries[2].Data)
+		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Complete && t.Activity == torrents.Running })
+		r.content("pack", "safe", func(c shape.Content) bool { return c.Verdict == "safe" })
+	}
 }
 
 func TestRepairNamesTheLinkOfAnEditedFile(t *testing.T) {

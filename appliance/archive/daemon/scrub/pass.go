@@ -127,6 +127,9 @@ func (p *pass) begin(ctx context.Context) error {
 		f.Earlier = true
 		next.Findings[path] = f
 	}
+	if next.files, err = p.withFilesThatWereRead(ctx, tree); err != nil {
+		return err
+	}
 	if _, err := next.follow(root, tree, func(int) (string, bool) { return "", false }); err != nil {
 		return err
 	}
@@ -134,6 +137,34 @@ func (p *pass) begin(ctx context.Context) error {
 	next.noteStats(root)
 	*p.record, p.newFiles = next, true
 	return p.save(paused)
+}
+
+// withFilesThatWereRead adds to the recorded files those that a job has read whole and that the torrent client no longer counts as
+// complete. A source has no record before its first scrub, so a file in which the client found a bad piece would pass for a download.
+func (p *pass) withFilesThatWereRead(ctx context.Context, tree *backend.Tree) ([]file, error) {
+	lacking := map[string]int64{}
+	for i := range tree.Files.Len() {
+		if e := tree.Files.Entry(i); e.GetSelected() && e.GetCompletedBytes() < e.GetLogicalBytes() && tree.Header.GetTorrent() != nil {
+			lacking[e.GetPath()] = int64(e.GetLogicalBytes())
+		}
+	}
+	for _, f := range p.files {
+		delete(lacking, f.Path)
+	}
+	files := slices.Clip(p.files)
+	err := p.o.Store.View(ctx, func(tx store.Reader) error {
+		if len(lacking) == 0 {
+			return nil
+		}
+		read, err := selectReadFiles(tx, p.id)
+		for _, f := range read {
+			if size, ok := lacking[f.path]; ok && size == f.Size {
+				files = append(files, file{Path: f.path, Disk: f.disk, Size: f.Size, Mtime: f.Mtime})
+			}
+		}
+		return err
+	})
+	return files, err
 }
 
 // look asks the backend, which hashes the files whose inodes have changed: that too is reading for a scrub.
