@@ -147,7 +147,7 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 	}
 	if server.CA != nil {
 		j.caFile = j.beside("-ca.pem")
-		if err := replaceFile(j.caFile, server.CA); err != nil {
+		if err := fsync.Replace(j.caFile, server.CA); err != nil {
 			return nil, err
 		}
 	}
@@ -206,7 +206,7 @@ func (j *join) begin(marker string) error {
 	if err := os.MkdirAll(filepath.Dir(j.file), 0o700); err != nil {
 		return err
 	}
-	return replaceFile(marker, []byte(j.in.clientID+" "+server))
+	return fsync.Replace(marker, []byte(j.in.clientID+" "+server))
 }
 
 // redeem trades the link for the token. A link that is used up will do if an earlier run has saved the token.
@@ -247,7 +247,7 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	if saved, _ := input.ReadFile(tokenFile, maxSecretFile); strings.TrimSpace(saved) == got.Token {
 		return nil
 	}
-	if err := replaceFile(tokenFile, []byte(got.Token+"\n")); err != nil {
+	if err := fsync.Replace(tokenFile, []byte(got.Token+"\n")); err != nil {
 		return err
 	}
 	j.out.say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
@@ -263,17 +263,4 @@ func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 		return nil
 	}
 	return j.showDaemonCheck(j.findings)
-}
-
-// replaceFile writes a file of mode 0600 so that a crash leaves its old content or the new.
-func replaceFile(path string, text []byte) error {
-	temp := path + ".new"
-	_ = os.Remove(temp) // left by a crash
-	if err := writeNew(temp, text); err != nil {
-		return err
-	}
-	if err := os.Rename(temp, path); err != nil {
-		return err
-	}
-	return fsync.Path(filepath.Dir(path))
 }

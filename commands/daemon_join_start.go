@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/loop"
 )
 
@@ -130,7 +131,7 @@ func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit
 		unit = "signalbox-daemon-" + c.ClientID + ".service"
 	}
 	path := filepath.Join(filepath.Dir(j.file), unit)
-	if err := replaceFile(path, []byte(serviceUnit(program, j.file, systemdScope()))); err != nil {
+	if err := fsync.Replace(path, []byte(serviceUnit(program, j.file, systemdScope()))); err != nil {
 		return "", err
 	}
 	if err := systemctl(ctx, "enable", "--now", path); err != nil {

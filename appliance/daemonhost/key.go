@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/input"
 )
 
@@ -59,7 +60,7 @@ func (h *Host) ownKey() (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, replaceFile(filepath.Join(dir, KeyFile), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	return key, fsync.Replace(filepath.Join(dir, KeyFile), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 }
 
 // publicText is a key as routes name it.

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/kit/fsync"
 )
 
 // The files of the data directory that hold knownRoots.
@@ -49,7 +50,7 @@ func (k *knownRoots) write(dataDir string) error {
 		if err != nil {
 			return err
 		}
-		return replaceFile(filepath.Join(dataDir, name), append(text, '\n'))
+		return fsync.Replace(filepath.Join(dataDir, name), append(text, '\n'))
 	}
 	if k.unmarked != nil {
 		if err := store(unmarkedFile, k.unmarked); err != nil {

@@ -214,18 +214,3 @@ func (r *roots) engineRoots() (list []daemon.Root, shares []daemon.Share) {
 	}
 	return list, shares
 }
-
-// replaceFile writes a private file whole: the temporary file is flushed before it gets the name.
-func replaceFile(path string, content []byte) error {
-	temp := path + ".tmp"
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
-}

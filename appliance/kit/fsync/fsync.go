@@ -4,6 +4,7 @@ package fsync
 import (
 	"errors"
 	"os"
+	"path/filepath"
 )
 
 // Path flushes a file's content, or a directory's entries, to disk. Its errors name the path.
@@ -13,4 +14,22 @@ func Path(path string) error {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close())
+}
+
+// Replace writes a file of mode 0600 so that a crash leaves its old content or the new, and the new once Replace has returned.
+func Replace(path string, content []byte) error {
+	temp := path + ".tmp"
+	_ = os.Remove(temp) // left by a crash; if it stays, OpenFile says so
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(temp, path); err != nil {
+		return err
+	}
+	return Path(filepath.Dir(path))
 }
