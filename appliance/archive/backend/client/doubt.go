@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"hash/maphash"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -57,8 +56,8 @@ func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.Resourc
 		return ownFiles{}, err
 	}
 	var found onDisk
-	top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/")
-	if own = own && top != ""; own {
+	top, own := t.ownTop()
+	if own {
 		found, err = b.outlineAt(ctx, t.Handle, place{root.Dir, m.RelativeDir, top}, routine)
 		own = err == nil
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -126,7 +125,7 @@ func (b *Backend) fileKeys(ctx context.Context, t *Torrent) (keys []backend.File
 			keys, bytes = append(keys, backend.KeyOf(st)), bytes+st.Size
 		}
 	}
-	if top, own := strings.CutPrefix(t.Top, strings.TrimSuffix(t.Dir, "/")+"/"); own && top != "" {
+	if top, own := t.ownTop(); own {
 		if err := disk.Walk(ctx, root.Dir, path.Join(at.Dir, pathrule.Spell(top)), add); err != nil || bytes == t.WantedBytes || bytes == 0 {
 			return keys, err
 		}
