@@ -14,7 +14,7 @@ func newDaemonAcceptCommand(opts *options, load func() (*daemonconfig.Config, er
 	cmd := &cobra.Command{
 		Use:   "accept ROOT",
 		Short: "Mark a root as this daemon's, after its disk was moved here or its owner file was removed",
-		Long: `Mark a root as this daemon's. The file .archive-control/owner in every root has the ids of the root and of its daemon. A
+		Long: `Mark a root as this daemon's. Its owner file, in .archive-control or root.state_dir, has the ids of the root and of its daemon. A
 daemon refuses to start with a disk from another machine, even if the root ids match, and with a root that has lost the file.
 
 If another program has removed .archive-control, this marks the root again and recreates the outbox and receive roots in it;
