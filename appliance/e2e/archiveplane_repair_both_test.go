@@ -50,7 +50,7 @@ func TestCorruptCopiesRepairEachOther(t *testing.T) {
 			content := r.scrubFindsRot(r.to)
 			order := []*holder{r.from, r.to}
 			if c.offset == 70_000 { // the source has no digests, so it suspects c too, and has to wait for a sound one
-				r.refused(r.repairPreview(content, r.from), "integrity_failure", "pack/c", "--daemon to")
+				r.refused(r.repairPreview(content, r.from), "integrity_failure", "pack/c", "at daemon to; repair that copy first")
 				slices.Reverse(order)
 			}
 			for _, h := range order {

@@ -73,8 +73,7 @@ func checkRot(f *Facts) *pb.ErrorDetail {
 		case f.Mend == "":
 			return rottenFile(&f.Source, r, next+", or leave the file out")
 		case !f.repairsDespite(r, s):
-			return rottenFile(&f.Source, r, fmt.Sprintf("repair that copy first (`signalbox copies repair %s --daemon %s`), or repair from another",
-				known.KeyOf(f.SourceTree.Header.GetResource().GetIdentity()), known.ShellWord(f.Source.Name)))
+			return rottenFile(&f.Source, r, "repair that copy first "+term.Repair+", or repair from another")
 		}
 	}
 	return nil
