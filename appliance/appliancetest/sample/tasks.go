@@ -28,7 +28,7 @@ func (s *Shop) FillTasks() {
 	s.web = s.connect("web-1", "celery", s.health)
 	away := s.connect("reports-1", "rq", func() object { return object{"rq.broker_type": "redis"} })
 	exported := s.run(export, end.Add(-day-time.Minute))
-	stuck := s.failing(export, tooSlow, end.Add(-day-time.Hour))
+	stuck := s.failing(export, tooSlow, end.Add(-day-2*time.Hour))
 	exported.id, exported.engine, stuck.engine = TaskID, "rq", "rq"
 	away.report(append(stuck.events(), exported.events()...))
 	away.leave()
@@ -105,7 +105,8 @@ func (s *Shop) schedule(name, engine, task, cron string) string {
 		"expression": cron, "timezone": "Europe/Berlin", "task_name": s.name(task), "kwargs": object{"warehouse": s.text("north")}})
 }
 
-// mishaps are the day's failures, oldest first.
+// mishaps are the day's failures, oldest first. The groups that stay open failed moments ago, because the random successes
+// after an older failure amount to a recovery at some hours of the day.
 func (s *Shop) mishaps(end time.Time) (runs []run) {
 	deadlockAge := 17 * time.Hour
 	if s.clock != nil {
@@ -118,7 +119,7 @@ func (s *Shop) mishaps(end time.Time) (runs []run) {
 		last, apart time.Duration
 	}{
 		{charge, refused, 37, 2 * time.Minute, 220 * time.Second},
-		{sendReceipt, noAddress, 6, 48 * time.Minute, 190 * time.Minute},
+		{sendReceipt, noAddress, 6, time.Minute, 190 * time.Minute},
 		{thumbnail, badImage, 4, 3 * time.Hour, 5 * time.Hour},
 		{reserve, deadlock, 3, deadlockAge, time.Minute},
 	} {
