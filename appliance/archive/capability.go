@@ -38,7 +38,7 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
-	CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
+	CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning}
@@ -48,6 +48,14 @@ const CapScrub = "content.scrub"
 
 // CapRepairInPlace gates the hard links of findings, and repairs that reach them.
 const CapRepairInPlace = "content.repair_in_place"
+
+// CapExtendSelection gates transfers that add files to the selection of a torrent that the target has.
+const CapExtendSelection = "content.extend_selection"
+
+// ExtendsSelection reports such a transfer.
+func ExtendsSelection(def *pb.JobDefinition) bool {
+	return def.GetTree().GetRefresh() != nil && slices.Contains(def.GetRequiredCapabilities(), CapExtendSelection)
+}
 
 // CapSourceCheck says that RELEASE and PURGE prove the source's files to be those that were copied.
 const CapSourceCheck = "resource.source_check"

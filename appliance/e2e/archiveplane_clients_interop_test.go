@@ -88,6 +88,33 @@ func TestInteropGroupMovesBetweenRealClients(t *testing.T) {
 
 func TestInteropPolicyKeepsASelection(t *testing.T) { policyKeepsASelection(t, inRealClients) }
 
-func TestInteropMoreFilesAreSelected(t *testing.T) { moreFilesAreSelected(t, inRealClients) }
+func TestInteropMoreFilesAreSelected(t *testing.T) {
+	for _, suite := range clienttest.Suites() {
+		for name, c := range map[string]struct {
+			kind        string
+			preferences map[string]any
+		}{
+			"Transmission":     {kind: clienttest.Transmission},
+			"qBittorrent":      {kind: clienttest.QBittorrent},
+			"incomplete names": {clienttest.QBittorrent, map[string]any{"incomplete_files_ext": true, "use_unwanted_folder": true}},
+		} {
+			t.Run(suite+" "+name, func(t *testing.T) {
+				moreFilesAreSelected(t, func() *safeRig {
+					r := &safeRig{clientRig: beforeScrubHours(t)}
+					r.from = r.mocked("from", "transmission 4.0.6")
+					r.to = r.holder("to", func(m *machine) *clienttest.Program {
+						return clienttest.Real(t, c.kind, clienttest.Options{Downloads: m.Path("content", ""), Suite: suite})
+					})
+					if c.preferences != nil {
+						r.to.program.Prefer(t, c.preferences)
+					}
+					return r.startOnTwoDisks()
+				})
+			})
+		}
+	}
+}
+
+func TestInteropCancelledExtension(t *testing.T) { cancelledExtension(t, inRealClients) }
 
 func TestInteropPolicySelectsByTracker(t *testing.T) { policySelectsByTracker(t, inRealClients) }

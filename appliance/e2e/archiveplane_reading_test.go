@@ -63,6 +63,10 @@ func twoDisks(t *testing.T, kind holding, prepare ...func(*holder)) *safeRig {
 	default:
 		r.from, r.to = r.holder("from", nil), r.holder("to", nil)
 	}
+	return r.startOnTwoDisks(prepare...)
+}
+
+func (r *safeRig) startOnTwoDisks(prepare ...func(*holder)) *safeRig {
 	r.to.Options.Dialer = mounting{r.to.Options.Dialer}
 	for _, h := range r.holders {
 		h.Config.Roots[0].Disk = h.Name

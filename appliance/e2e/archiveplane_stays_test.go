@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -38,60 +36,6 @@ func TestCopiesStaySafeWithoutARequest(t *testing.T) {
 	})
 	pass(10 * 24 * time.Hour)
 	r.is("safe [ ]")
-}
-
-func TestMoreFilesAreSelected(t *testing.T) {
-	for name, kind := range map[string]holding{"client": inClients, "directory": toADirectory} {
-		t.Run(name, func(t *testing.T) { moreFilesAreSelected(t, kind) })
-	}
-}
-
-// moreFilesAreSelected follows the steps that the policy's reason names.
-func moreFilesAreSelected(t *testing.T, kind holding) {
-	needs.Time(t)
-	t.Parallel()
-	r := twoDisks(t, kind)
-	r.pack = r.seed(r.from, "pack", torrenttest.V1, clienttest.Torrent{Unwanted: []int{1}})
-	r.enable(r.keepTwo(func(*shape.PolicyRule) {}))
-	r.plans("pack met: 2 copies of the selected files")
-	r.rest()
-
-	r.removeTorrent(r.from) // without peers, this is how a client comes to have the other file
-	whole := r.seed(r.from, "pack", torrenttest.V1, clienttest.Torrent{})
-	steps, aside := "remove the torrent from its client, move its files", t.TempDir()
-	if r.to.program == nil {
-		steps = "move its files and .archive-control/torrents/" + whole.hash + ".*"
-	}
-	r.plans("pack unmet: 1 of 2 copies; fewer files are selected at to, and jobs do not change a selection; to copy it anew, go to to, " +
-		steps + " out of root to-content, then run `signalbox policies retry NAME`")
-	if n := r.Count(`SELECT count(*) FROM archive_batch_items`); n != 1 {
-		t.Errorf("%d items, want no second one that is bound to fail", n)
-	}
-
-	if r.to.program != nil {
-		r.removeTorrent(r.to)
-	}
-	names, err := filepath.Glob(r.to.Path("content", ".archive-control/torrents/"+whole.hash+".*"))
-	must(t, err)
-	if r.to.program != nil {
-		names = nil
-	}
-	for _, name := range append(names, r.to.Path("content", "pack")) {
-		must(t, os.Rename(name, filepath.Join(aside, filepath.Base(name))))
-	}
-	r.Do("POST", keepPolicy+"/retry", map[string]any{}, 200, nil)
-	r.plans("pack met: 2 copies")
-	r.rest()
-	r.scrubsBegin() // the source's files have changed since they were read
-	if c := r.hasVerdict("pack", "safe"); c.Partial {
-		t.Errorf("content %+v", c)
-	}
-	there := listing(t, r.to.Path("content", "pack"))
-	for _, e := range whole.entries {
-		if there[e.Path] != string(e.Data) {
-			t.Errorf("the new copy has other bytes of %s", e.Path)
-		}
-	}
 }
 
 // The steps are those that the reasons name, one after the other.

@@ -5,8 +5,8 @@
 //
 //   - Every call has a timeout of its own beside ctx where it talks to another program, tries again only reads, and
 //     reads back after each change before it reports success.
-//   - Nothing moves, renames, overwrites or deletes content, whatever is asked.
-//   - Nothing starts a torrent but Activate, Unquiesce and RestoreEntry, and nothing lets one download.
+//   - Nothing overwrites or deletes content, whatever is asked, and nothing but Select renames it.
+//   - Nothing starts a torrent but Activate, Select, Unquiesce and RestoreEntry, and nothing lets one download.
 //   - Errors are fault errors with the daemon protocol's code in their details, or errors of beneath and pathrule;
 //     Detail turns all of them into an ErrorDetail. None holds an announce URL or a credential (archive 8.7).
 package backend
@@ -14,6 +14,7 @@ package backend
 import (
 	"context"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -46,6 +47,11 @@ type Backend interface {
 	// and never moves or renames content. A resource that exists at another place or with another selection is
 	// RESOURCE_CONFLICT and stays as it is. It returns the resource's ID.
 	AddStopped(ctx context.Context, a Addition) (resourceID string, err error)
+
+	// Select adds complete files to the selection of a torrent, and deselects none. It may leave the torrent stopped; one that was
+	// forced to seed is forced again. The files may pass through the names that the client gives to unselected ones. Repeating it
+	// is harmless, and finishes an interrupted call.
+	Select(ctx context.Context, resourceID string, files archive.IndexSet) error
 
 	// Check reads all selected content and returns what it found, file by file in the order of the tree. Bad content
 	// is a finding, not an error. progress may be nil.

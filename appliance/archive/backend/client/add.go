@@ -256,25 +256,7 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	if _, err := b.idle(ctx, handle); err != nil {
 		return err
 	}
-	c, err := b.changes(ctx, v, a)
-	if err != nil {
-		return err
-	}
-	reselected, err := v.recordReselection(c.Wanted)
-	if err != nil {
-		return err
-	}
-	if err := b.o.Driver.Arrange(ctx, handle, a, c); err != nil {
-		return err
-	}
-	err = b.poll(ctx, func(waited time.Duration) (bool, error) {
-		left, err := b.changes(ctx, v, a)
-		done := len(left.Wanted)+len(left.Unwanted)+len(left.Renames) == 0
-		if err == nil && !done && waited > patience {
-			err = backend.Fail("UNSAFE_STATE", "%s does not accept the file selection or file names of %q", v.about.Name, shown(v.m.Name))
-		}
-		return done, err
-	})
+	c, reselected, err := b.arrange(ctx, v, a)
 	if err != nil {
 		return err
 	}
@@ -305,6 +287,30 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	}
 	v.restoreMtimes(reselected)
 	return nil
+}
+
+// arrange gives the client's torrent the selection and the names of the view, and returns what that took.
+func (b *Backend) arrange(ctx context.Context, v *view, a Add) (Changes, reselection, error) {
+	c, err := b.changes(ctx, v, a)
+	if err != nil {
+		return c, nil, err
+	}
+	reselected, err := v.recordReselection(c.Wanted)
+	if err != nil {
+		return c, nil, err
+	}
+	if err := b.o.Driver.Arrange(ctx, v.t.Handle, a, c); err != nil {
+		return c, nil, err
+	}
+	err = b.poll(ctx, func(waited time.Duration) (bool, error) {
+		left, err := b.changes(ctx, v, a)
+		done := len(left.Wanted)+len(left.Unwanted)+len(left.Renames) == 0
+		if err == nil && !done && waited > patience {
+			err = backend.Fail("UNSAFE_STATE", "%s does not accept the file selection or file names of %q", v.about.Name, shown(v.m.Name))
+		}
+		return done, err
+	})
+	return c, reselected, err
 }
 
 // changes compares the client's list of files with the view, in both directions.

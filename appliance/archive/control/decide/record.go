@@ -41,7 +41,10 @@ func (r Record) commitClaims(c *pb.CommitEvidence) []claim {
 		{"resource.client_id", c.GetResource().GetClientId(), def.GetTargetClientId()},
 		{"resource.identity.infohash_v1", said.GetInfohashV1(), asked.GetInfohashV1()},
 		{"resource.identity.infohash_v2", said.GetInfohashV2(), asked.GetInfohashV2()},
-		{"content_revision", c.GetContentRevision(), r.Verified.GetVerify().GetContentRevision()},
+	}
+	// The selection is part of the revision. A COMMIT that extends it reads the copy again, and compares the revision itself.
+	if !archive.ExtendsSelection(def) {
+		out = append(out, claim{"content_revision", c.GetContentRevision(), r.Verified.GetVerify().GetContentRevision()})
 	}
 	if r.Verified != nil {
 		out = append(out, claim{"verify_evidence_sha256", c.GetVerifyEvidenceSha256(), archive.EvidenceDigest(r.Verified)})

@@ -101,6 +101,8 @@ type Request struct {
 	Refresh bool
 	// AddOnly has a TRANSFER leave out the files of which the copy at its destination has another version, instead of refusing.
 	AddOnly bool
+	// Selection is the backend.SelectionToken that the source had when a policy planned the TRANSFER.
+	Selection string
 	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
 	Mend string
 
@@ -135,6 +137,7 @@ type requestJSON struct {
 	LeaveOut          bool            `json:"leave_out,omitempty"`
 	Refresh           bool            `json:"refresh,omitempty"`
 	AddOnly           bool            `json:"add_only,omitempty"`
+	Selection         string          `json:"selection,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
 	Origin            Origin          `json:"origin,omitzero"`
 }
@@ -144,7 +147,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, Mend: r.Mend, Origin: r.Origin}
+		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, Selection: r.Selection, Mend: r.Mend, Origin: r.Origin}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -176,7 +179,8 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
-		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, Mend: in.Mend, Origin: in.Origin}
+		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly,
+		Selection: in.Selection, Mend: in.Mend, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -112,33 +113,27 @@ func (pl *planner) noOtherDaemon() string {
 	return invite + ")"
 }
 
-// fewerSelected tells the user how to replace a copy that lacks selected files: no job changes a selection. The old files are
-// moved and not deleted, because the source may no longer select all of them.
-func (pl *planner) fewerSelected(c *copies.Content, there *copies.Copy) outcome {
-	steps := "remove the torrent from its client, move its files out of root " + there.Summary.GetContentRootId()
-	if !pl.hasClient(there.DaemonNo) {
-		steps = fmt.Sprintf("move its files and .archive-control/torrents/%s.* out of root %s",
-			cmp.Or(c.Identity.GetInfohashV1(), c.Identity.GetInfohashV2()), there.Summary.GetContentRootId())
-	}
-	return problemf("fewer files are selected at %[1]s, and jobs do not change a selection; to copy it anew, go to %[1]s, %[2]s, then run "+
-		term.RetryPolicy, there.Daemon, steps)
-}
-
 func rotten(daemon string) outcome {
 	return problemf("the copy at %s is corrupt; "+term.RepairContent+" fixes that", daemon)
 }
 
-// better prefers a daemon that is online; then the one that is queued already, so that a plan holds still; then the order of To,
-// or without that the most room.
+// better prefers a daemon that is online; then one that has a part of the selection; then the one that is queued already,
+// so that a plan holds still; then the order of To, or without that the most room.
 func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	queued := func(s *Step) bool {
 		return slices.ContainsFunc(pl.attempts[c.Key], func(t attempt) bool {
 			return t.policyNo == pl.p.No && t.state == batch.Queued && t.targetNo == s.Target.No
 		})
 	}
+	hasPart := func(s *Step) bool {
+		x := c.At(s.Target.No)
+		return x != nil && x.LacksSelected
+	}
 	switch {
 	case a.Target.Online != b.Target.Online:
 		return a.Target.Online
+	case hasPart(a) != hasPart(b):
+		return hasPart(a)
 	case queued(a) != queued(b):
 		return queued(a)
 	}
@@ -207,8 +202,6 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return problemf("move it into a content root with the torrent client of %s", target.Name)
 	case there != nil && there.Damaged > 0:
 		return rotten(target.Name)
-	case there != nil && there.LacksSelected:
-		return pl.fewerSelected(c, there)
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
 		return problemf("another policy has evicted it at %s; "+term.RetryPolicy+" copies it back", target.Name)
@@ -239,7 +232,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	}
 	s := &Step{Source: pl.machines[from.DaemonNo], Target: target, Root: d.ContentRootId, Bytes: max(c.Bytes, copies.OwnBytes(from.Summary)),
 		Request: job.Request{Operation: transfer, Source: from.DaemonID, Target: target.ID, ResourceID: from.ResourceID, Destination: d,
-			Policies: &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
+			Selection: backend.SelectionToken(from.Summary),
+			Policies:  &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
 	if old := pl.occupant(target.No, place); old != nil && old.Key == c.Key {
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -275,7 +276,8 @@ func (j openJob) blocksCopy() outcome {
 
 // unlisted is the daemon that should have the content after a recent transfer and does not list it; 0: none.
 func (w *world) unlisted(a attempt, c *copies.Content) int64 {
-	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) || w.keptOlder(a, c) {
+	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) ||
+		w.keptOlder(a, c) || a.ofOtherSelection(c) {
 		return 0
 	}
 	for _, no := range []int64{a.targetNo, a.sourceNo} {
@@ -289,7 +291,7 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 		if x != nil && x.Outside() || x == nil && no == a.sourceNo && w.members[heldKey{a.policyNo, c.Key}].dropped {
 			continue
 		}
-		if (x == nil || !x.Complete && !x.LacksSelected) && !w.wasGivenUp(c, no) {
+		if (x == nil || !x.Complete) && !w.wasGivenUp(c, no) {
 			return no
 		}
 	}
@@ -300,6 +302,15 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 func (w *world) keptOlder(a attempt, c *copies.Content) bool {
 	commit := w.commits.OfJob(a.jobNo)
 	return a.addOnly && c != nil && commit != nil && copies.KeyOf(commit.Copy.GetIdentity()) != c.Key
+}
+
+// ofOtherSelection reports a transfer whose source has selected other files since. Its outcome says nothing about the next one.
+func (a attempt) ofOtherSelection(c *copies.Content) bool {
+	if c == nil || a.operation != transfer {
+		return false
+	}
+	x := c.At(a.sourceNo)
+	return x != nil && backend.SelectionToken(x.Summary) != a.selection
 }
 
 // outdated reports an attempt that was made without refreshing, which the rule allows by now.
@@ -388,7 +399,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true
 			return o, true
-		case a.policyNo == pl.p.No && !pl.outdated(a) && (targetNo == 0 || a.targetNo == targetNo):
+		case a.policyNo == pl.p.No && !pl.outdated(a) && !a.ofOtherSelection(c) && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
 		}
 	}

@@ -63,12 +63,12 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly)
+			&a.addOnly, &a.selection)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.state = 92, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
-			coalesce(i.request ->> 'add_only', 0)
+			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'selection', '')
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at)`+only+`
 		ORDER BY i.item_no`, args...)

@@ -42,13 +42,19 @@ func TestPoliciesProtectWhatThereIs(t *testing.T) {
 		{"a selection", func(s *scene) { selects(s.film.At(box), 0, 2) }, "due transfer box>attic"},
 		{"the same selection", func(s *scene) { selects(s.film.At(box), 0, 2); selects(s.copied(attic), 0, 2) }, "met - 2 copies of the selected files"},
 		{"a whole copy holds it", func(s *scene) { selects(s.film.At(box), 0); s.copied(attic) }, "met - 2 copies"},
-		{"another selection does not", func(s *scene) { selects(s.film.At(box), 0, 1); selects(s.copied(attic), 0, 2) }, "unmet transfer box>cellar fewer files"},
+		{"another selection does not", func(s *scene) { selects(s.film.At(box), 0, 1); selects(s.copied(attic), 0, 2) }, "due transfer box>attic"},
 		{"more selected right after the copy", func(s *scene) {
 			selects(s.film.At(box), 0, 1)
 			selects(s.copied(attic), 0)
 			s.tried(transfer, attic, batch.Done, time.Minute)
 			s.rule.To = at(attic)
-		}, "unmet - fewer files are selected at attic"},
+		}, "due transfer box>attic"},
+		{"the extended copy is not listed yet", func(s *scene) {
+			selects(s.film.At(box), 0, 1)
+			selects(s.copied(attic), 0)
+			s.tried(transfer, attic, batch.Done, time.Minute)
+			s.attempts[s.film.Key][0].selection = "files 0-1"
+		}, "waiting - daemon attic has yet to list it"},
 		{"a selection is never evicted", func(s *scene) { s.ripe(); selects(s.film.At(box), 0) }, "met - 3 copies of the selected files; the source stays"},
 		{"and frees no whole source", func(s *scene) { s.ripe(); selects(s.film.At(cellar), 0); s.rule.To = at(shed) }, "due transfer box>shed"},
 		{"nor stands in for one", func(s *scene) { s.ripe(); s.giveUp(box); selects(s.film.At(attic), 0); selects(s.film.At(cellar), 0) },

@@ -63,6 +63,7 @@ type attempt struct {
 	sourceNo, targetNo int64
 	resourceID         string
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
+	selection          string          // as in job.Request
 	addOnly            bool
 	detail             string
 	tries              int

@@ -299,11 +299,13 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "wait for it, or stop it there",
 			fmt.Sprintf("the client of daemon %s is busy with this content (%s)", f.Target.Name, stateText(state)))
 	}
+	if f.extends() {
+		return nil
+	}
 	if state != pb.BackendState_BACKEND_STATE_NOT_MANAGED {
 		for index := range f.Requested.All() {
 			if t, ok := f.TargetTree.find(index); ok && !t.Selected {
-				return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "select the file there, or leave it out",
-					fmt.Sprintf("daemon %s has this content with another selection: file %s is not wanted there", f.Target.Name, quote(t.Path)), "path", t.Path)
+				return f.unselectedAtTarget(t)
 			}
 		}
 	}

@@ -45,6 +45,10 @@ func draft(f *Facts) *pb.JobDefinition {
 	if f.WithTree {
 		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, KeptDirectoriesSha256: f.keptDirectories()}
 	}
+	if f.extends() {
+		def.Tree.Refresh = &pb.Refresh{ResourceId: f.TargetResource.GetResource().GetResourceId(), ContentRevision: f.TargetTree.Revision,
+			ShapeRevision: f.TargetTree.Header.GetShapeRevision()}
+	}
 	if c := f.compared; c != nil {
 		def.Baseline.BackendHasResource, def.Baseline.TargetContentRevision = true, c.tree.Revision
 		if f.Refresh {
@@ -61,6 +65,9 @@ func draft(f *Facts) *pb.JobDefinition {
 // required are the capabilities that both sides must have when they are assigned.
 func required(f *Facts) []string {
 	both, _, _ := needed(f)
+	if f.extends() {
+		both = append(both, archive.CapExtendSelection)
+	}
 	if f.compared != nil && !f.compared.inPlace.Empty() {
 		both = append(both, archive.CapRepairInPlace)
 	}

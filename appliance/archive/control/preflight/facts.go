@@ -92,7 +92,7 @@ type Facts struct {
 	ChoseStage, ChoseMaterialize  bool
 	AcceptDrop                    bool
 	LeaveOut, Refresh, EvictAfter bool
-	AddOnly, OfPolicy             bool
+	AddOnly, OfPolicy, OfBatch    bool
 	WithTree                      bool // the job gets a TreePlan
 
 	// PreviewedSource and PreviewedTarget are the content revisions of the preview that the job was started from;
@@ -165,13 +165,10 @@ func (f *Facts) present() archive.IndexSet {
 	if f.compared != nil {
 		return f.compared.present
 	}
-	if !f.held.Empty() {
-		return f.held
-	}
 	if f.Operation != transfer || f.TargetTree == nil || f.TargetResource == nil ||
 		!archive.IdentityMatch(f.SourceTree.Header.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) ||
 		!f.atDestination(f.TargetResource) {
-		return archive.IndexSet{}
+		return f.held
 	}
 	var have []uint32
 	for index := range f.Requested.All() {
@@ -180,11 +177,12 @@ func (f *Facts) present() archive.IndexSet {
 			continue
 		}
 		if t, ok := f.TargetTree.find(index); ok && t.Path == s.Path && t.Logical == s.Logical && t.Kind == s.Kind && t.complete() &&
+			(t.Selected || t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME) &&
 			t.Present != pb.DiskPresence_DISK_PRESENCE_ABSENT { // an empty file is complete without being there
 			have = append(have, index)
 		}
 	}
-	return archive.Indices(have...)
+	return archive.Indices(have...).Union(f.held)
 }
 
 // atDestination reports whether a resource of the target stands where the job is to put it.

@@ -109,9 +109,9 @@ func checkStart(f *Facts) *pb.ErrorDetail {
 	return nil
 }
 
-// checkSelection refuses a part of a torrent of which the target wants more: its selection is never changed.
+// checkSelection refuses a part of a torrent of which the target wants more: no job deselects a file.
 func checkSelection(f *Facts) *pb.ErrorDetail {
-	if f.TargetTree == nil || !f.TargetTree.Header.GetMetainfoAvailable() {
+	if f.TargetTree == nil || !f.TargetTree.Header.GetMetainfoAvailable() || f.extends() {
 		return nil
 	}
 	i := slices.IndexFunc(f.TargetTree.Files, func(t File) bool { return t.Selected && !f.Requested.Contains(t.Index) })

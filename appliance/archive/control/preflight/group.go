@@ -99,7 +99,7 @@ func formerMembers(tx store.Reader, targetNo int64, resourceID string) (members 
 
 // groupAtTarget finds the requested files that members have at the target already. The target compares their digests.
 func (p *collector) groupAtTarget(ctx context.Context, f *Facts) (*pb.ErrorDetail, error) {
-	if !f.Source.Has(archive.CapGroups) || !f.Target.Has(archive.CapGroups) || f.TargetTree != nil {
+	if !f.Source.Has(archive.CapGroups) || !f.Target.Has(archive.CapGroups) || f.TargetTree != nil && !f.extends() {
 		return nil, nil
 	}
 	// Read after the source's tree, so that a member which leaves meanwhile is in one of the two.
@@ -168,10 +168,11 @@ func (f *Facts) takeFrom(m *pb.GroupMember, at *pb.ResourceSummary, tree *Tree) 
 	adopts := f.Policies.GetConflictPolicy() == pb.ConflictPolicy_CONFLICT_POLICY_ADOPT_IDENTICAL
 	giver := &pb.GroupMember{ResourceId: m.GetResourceId(), Name: m.GetName()}
 	var held, toLink []uint32
+	present := f.present()
 	for index, theirs := range archive.Shared(m) {
 		s, ok := f.SourceTree.find(index)
 		t, there := tree.find(theirs)
-		if !ok || !there || !f.Requested.Contains(index) || f.held.Contains(index) || s.Kind != kindRegular || t.Kind != kindRegular ||
+		if !ok || !there || !f.Requested.Contains(index) || present.Contains(index) || s.Kind != kindRegular || t.Kind != kindRegular ||
 			t.Logical != s.Logical || !t.complete() || t.Present != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME || len(giver.Files) == valid.MaxSharedRuns {
 			continue
 		}

@@ -64,7 +64,7 @@ func (f *Facts) resolve() {
 }
 
 // skipUnwantedLinks does without those links of a torrent that the target has not selected, as in every copy that an older
-// daemon made. A selection is never changed, so asking for them would keep such a copy from being mended.
+// daemon made. A link alone extends no selection, so asking for them would keep such a copy from being mended.
 func (f *Facts) skipUnwantedLinks() {
 	if f.Choice.ByIndex || f.TargetTree == nil || f.SourceTree.plain() {
 		return

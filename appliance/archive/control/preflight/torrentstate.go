@@ -91,7 +91,7 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 			}
 		}
 	}
-	if asked.GetActivation() == 0 && r.GetStopped() {
+	if asked.GetActivation() == 0 && (r.GetStopped() || f.knownToClient() && f.TargetResource.GetStopped() && f.extends()) {
 		f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
 	}
 	if asked.GetQuiesce() == 0 && f.sourceClient() != nil {
@@ -275,6 +275,9 @@ func (f *Facts) stateWarnings() (out term.Sentences) {
 			add("repairs_shared_files", "other torrents of daemon %s use files of this copy, %s for one: the corrupt ones are replaced for them too",
 				f.Target.Name, shared[0])
 		}
+	}
+	if n := f.newlySelected(); n > 0 {
+		add("extends_selection", "the selection at daemon %s grows by %s; partial files that are replaced go to its trash", f.Target.Name, human.Count(n, "file"))
 	}
 	if f.seedsTwice() {
 		add("private_seeds_twice", "the torrent is private and would seed from both daemon %s and daemon %s, which its tracker may forbid; "+

@@ -128,7 +128,7 @@ func (m *build) one(ctx context.Context, f *target) error {
 		return m.symlink(f)
 	}
 	if f.synthesized() {
-		return m.synthesize(f)
+		return m.synthesize(ctx, f)
 	}
 	if f.member != nil {
 		return m.linkToMember(ctx, f)

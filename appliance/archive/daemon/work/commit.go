@@ -53,6 +53,10 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	if err != nil {
 		return nil, err
 	}
+	reread, err := w.extendSelection(ctx, t.Job, resource)
+	if err != nil {
+		return nil, err
+	}
 	var state pb.BackendState
 	if t.Job.Definition.GetPolicies().GetActivation() != pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
 		if state, err = w.o.Backend.Activate(ctx, resource); err != nil {
@@ -76,6 +80,9 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	}
 	if err := w.asPlanned(ctx, t.Job, tree, held); err != nil {
 		return nil, err
+	}
+	if extends(t.Job) && tree.Header.GetContentRevision() != reread {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the content has changed since it was read"+touched(tree))
 	}
 	if err := w.committed(ctx, t.Job, tree); err != nil {
 		return nil, err
@@ -159,6 +166,7 @@ func (w *Worker) mayStart(job *daemon.Job, tree *backend.Tree) error {
 		f := tree.Files.Entry(i)
 		switch {
 		case f.GetKind() != pb.FileKind_FILE_KIND_REGULAR:
+		case extends(job) && want.Contains(f.GetIndex()) && !f.GetSelected(): // VERIFY has read it, and the backend has yet to.
 		case want.Contains(f.GetIndex()) && f.GetCompletedBytes() != f.GetLogicalBytes():
 			return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s shares pieces with files that are not there, and starting it would "+
 				"download them%s", f.GetPath(), remedy), "path", f.GetPath())

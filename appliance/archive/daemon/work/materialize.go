@@ -70,6 +70,7 @@ type target struct {
 	done  bool // stands under its final name
 
 	fragments []fragment  // of a synthesized one
+	partial   string      // the file that it replaces in an extension
 	member    *memberFile // of one that another torrent has brought
 }
 

@@ -21,7 +21,7 @@ func (w *Worker) finalNames(ctx context.Context, job *daemon.Job, m *pb.Transfer
 	}
 	switch {
 	case meta == nil:
-	case mends(job): // the copy may be renamed, or lack its top folder
+	case mends(job), extends(job): // the copy may be renamed, or lack its top folder
 		tree, err := w.o.Backend.ContentTree(ctx, refreshOf(job).GetResourceId(), backend.TreeOptions{})
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			err = staleCopy("", "the copy is gone since the preview")
@@ -29,8 +29,16 @@ func (w *Worker) finalNames(ctx context.Context, job *daemon.Job, m *pb.Transfer
 		if err != nil {
 			return nil, err
 		}
+		want, err := requestedSet(job)
+		if err != nil {
+			return nil, err
+		}
 		for i := 0; tree.FinalPath != nil && i < tree.Files.Len(); i++ {
-			rename(tree.Files.Entry(i).GetPath(), tree.FinalPath(i))
+			f := tree.Files.Entry(i)
+			rename(f.GetPath(), tree.FinalPath(i))
+			if extends(job) && !want.Contains(f.GetIndex()) { // A partial file stays where the client has put it.
+				names[f.GetPath()] = tree.Files.DiskPath(i)
+			}
 		}
 	case meta.NamesReplaced:
 		about, err := w.o.Backend.Describe(ctx)

@@ -32,9 +32,9 @@ func (w *Worker) asPlanned(ctx context.Context, job *daemon.Job, tree *backend.T
 		f, problem := tree.Files.Entry(i), ""
 		switch requested := want.Contains(f.GetIndex()); {
 		case f.GetKind() == pb.FileKind_FILE_KIND_PADDING:
-		case requested && !f.GetSelected():
+		case requested && !f.GetSelected() && (!extends(job) || job.Record != nil):
 			problem = "the torrent client has deselected %s, which the job has delivered"
-		case !requested && f.GetSelected():
+		case !requested && f.GetSelected() && !extends(job):
 			problem = "the torrent client has selected %s, which is not part of the job"
 		case requested && f.GetPresent() == pb.DiskPresence_DISK_PRESENCE_ABSENT && !neverMade(f):
 			problem = "%s, which the job has delivered, is no longer where the torrent client expects it"

@@ -61,7 +61,11 @@ func (w *Worker) wake(ctx context.Context, job *daemon.Job) error {
 	if err != nil || !known || e.State != daemon.Published {
 		return err
 	}
-	err = w.o.Backend.Unquiesce(ctx, job.Definition.GetSource().GetResourceId(), pb.BackendState(e.Size))
+	resource := job.Definition.GetSource().GetResourceId()
+	if extends(job) && job.Role == pb.ParticipantRole_PARTICIPANT_ROLE_TARGET {
+		resource = refreshOf(job).GetResourceId()
+	}
+	err = w.o.Backend.Unquiesce(ctx, resource, pb.BackendState(e.Size))
 	if err != nil && backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		return err
 	}

@@ -42,7 +42,7 @@ func staleCopy(name, what string) error {
 // earlierCopy reads the tree that is to be refreshed, which must be the one that the preview spoke of.
 func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	plan := refreshOf(m.job)
-	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: !mends(m.job)})
+	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: mirrors(m.job)})
 	if err != nil {
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			err = staleCopy("", "the copy is gone since the preview")
@@ -52,7 +52,7 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	switch h := tree.Header; {
 	case h.GetContentRevision() != plan.GetContentRevision() || h.GetShapeRevision() != plan.GetShapeRevision():
 		return nil, staleCopy(h.GetTouchedLast(), "the copy has changed since the preview"+touched(tree))
-	case h.GetMetainfoAvailable() && !mends(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && len(m.files) > 0 &&
+	case h.GetMetainfoAvailable() && mirrors(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && len(m.files) > 0 &&
 		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, top(m.files[0].file.GetPath())):
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
 			"the job's destination", "resource_id", plan.GetResourceId())
@@ -63,7 +63,7 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 // notShared refuses a copy whose files another resource uses, a torrent for one, wherever that lies itself.
 func (m *build) notShared(ctx context.Context, tree *backend.Tree) error {
 	shared := tree.Header.GetSharedWith()
-	if len(shared) == 0 || mends(m.job) { // a mend brings back the bytes that all of them had
+	if len(shared) == 0 || !mirrors(m.job) { // Repairs and extensions take no good bytes from anyone.
 		return nil
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, m.w.nameOf(ctx, shared[0])+" also uses files of the copy, so it is not refreshed",
@@ -100,6 +100,12 @@ func (m *build) openRefresh(ctx context.Context) error {
 	all := slices.Concat(m.refresh.files, m.refresh.dirs)
 	if uint64(len(all)) != retired.Count() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")
+	}
+	if extends(m.job) {
+		if err := m.findPartials(ctx, tree); err != nil {
+			return err
+		}
+		all = m.refresh.files
 	}
 	if err := m.provenGood(); err != nil {
 		return err
@@ -190,6 +196,9 @@ func (m *build) retire(ctx context.Context) error {
 	if err := m.stopSeeding(ctx, tree); err != nil {
 		return err
 	}
+	if err := m.prepareExtension(ctx, tree); err != nil {
+		return err
+	}
 	m.w.o.Reached("refresh: checked")
 	r := &m.refresh
 	intents := []daemon.JournalEntry{{Step: retiredStep, Index: thing, RootID: m.toID, Name: refreshEntry, State: daemon.Intent}}
@@ -278,7 +287,7 @@ func syncRetired(job *daemon.Job, r *beneath.Root, retired []daemon.JournalEntry
 
 // finishRefresh gives the files and directories that stayed the mode, owner and time of the source.
 func (m *build) finishRefresh(ctx context.Context) error {
-	if refreshOf(m.job) == nil || mends(m.job) {
+	if !mirrors(m.job) {
 		return nil
 	}
 	files, before, err := m.toRedress()

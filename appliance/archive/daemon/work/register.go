@@ -45,6 +45,11 @@ func addition(job *daemon.Job, m *pb.TransferManifest, metainfo []byte) backend.
 
 // register has the backend hold the content, stopped, and remembers under which name.
 func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Addition, meta *torrent.Metainfo) (string, error) {
+	if extends(job) { // The backend has it, and COMMIT selects the new files.
+		id := refreshOf(job).GetResourceId()
+		return id, job.Journal.Put(ctx, daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_VERIFY, Index: thing, RootID: a.Location.RootID,
+			Name: resourceEntry, State: daemon.Published, Method: hadBefore, Detail: []byte(id)})
+	}
 	e, known, err := registered(ctx, job)
 	if err != nil {
 		return "", err

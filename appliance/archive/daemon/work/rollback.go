@@ -22,9 +22,6 @@ func (w *Worker) undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPo
 	if err := w.lookForEffects(ctx, job); err != nil {
 		return err
 	}
-	if err := w.wake(ctx, job); err != nil {
-		return err
-	}
 	if err := w.notSeededByOthers(ctx, job); err != nil {
 		return err
 	}
@@ -32,6 +29,9 @@ func (w *Worker) undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPo
 		return err
 	}
 	if err := w.rollback(ctx, job); err != nil {
+		return err
+	}
+	if err := w.wake(ctx, job); err != nil {
 		return err
 	}
 	if err := w.removeTrees(ctx, job, "", pb.JobStep_JOB_STEP_VERIFY); err != nil { // the mark of an EVICT

@@ -86,7 +86,7 @@ func (p *shapeProof) made(name string) bool {
 
 // refreshed reports a name that must have the source's attributes after a refresh, because the daemon may change it.
 func (p *shapeProof) refreshed(st beneath.Stat) bool {
-	return refreshOf(p.job) != nil && !mends(p.job) && p.w.owns(st)
+	return mirrors(p.job) && p.w.owns(st)
 }
 
 func (p *shapeProof) stat(name string, kind fs.FileMode, what string) (beneath.Stat, error) {

@@ -26,7 +26,7 @@ func (w *Worker) nameOf(ctx context.Context, resource string) string {
 // link to whatever appears. A mend gives every name its old file again.
 func (w *Worker) notSeededByOthers(ctx context.Context, job *daemon.Job) error {
 	seeder, ok := w.o.Backend.(backend.Seeder)
-	if !ok || refreshOf(job) != nil {
+	if !ok || refreshOf(job) != nil && !extends(job) {
 		return nil
 	}
 	var made []daemon.JournalEntry

@@ -103,12 +103,12 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 }
 
 // synthesize builds one. VERIFY proves the fragments by the torrent's hashes.
-func (m *build) synthesize(f *target) error {
+func (m *build) synthesize(ctx context.Context, f *target) error {
 	to, err := m.to.Create(f.built, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(m.pour(f, to), to.Close()); err != nil {
+	if err := cmp.Or(m.copyPartial(ctx, f, to), m.pour(f, to), to.Close()); err != nil {
 		return err
 	}
 	st, err := m.dress(f, beneath.Stat{})
@@ -118,11 +118,15 @@ func (m *build) synthesize(f *target) error {
 	return m.build(f, pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED, st)
 }
 
+func (m *build) openFragments() (*beneath.File, error) {
+	return m.from.Open(path.Join(m.jobDir, layout.Fragments))
+}
+
 func (m *build) pour(f *target, to *beneath.File) error {
 	if err := to.Truncate(int64(f.file.GetLogicalBytes())); err != nil || len(f.fragments) == 0 {
 		return err
 	}
-	from, err := m.from.Open(path.Join(m.jobDir, layout.Fragments))
+	from, err := m.openFragments()
 	if err != nil {
 		return err
 	}

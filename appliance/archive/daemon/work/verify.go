@@ -113,6 +113,9 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err := w.confirm(ctx, t, tree, result, meta != nil, e); err != nil {
 		return nil, err
 	}
+	if extends(t.Job) { // The reading of the old selection stays in force until COMMIT.
+		return e, nil
+	}
 	return e, w.verified(ctx, tree, content, result)
 }
 
@@ -174,7 +177,11 @@ func (w *Worker) confirm(ctx context.Context, t *daemon.Task, tree *backend.Tree
 	}
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
-		if f.GetKind() == pb.FileKind_FILE_KIND_PADDING || indexed && !want.Contains(f.GetIndex()) {
+		due := !indexed || want.Contains(f.GetIndex())
+		if extends(t.Job) { // The backend confirms the new files in COMMIT, and here that the old ones have lost nothing.
+			due = f.GetSelected() && !neverMade(f)
+		}
+		if f.GetKind() == pb.FileKind_FILE_KIND_PADDING || !due {
 			continue
 		}
 		if f.GetPresent() != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME {

@@ -1,6 +1,7 @@
 package valid
 
 import (
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -46,7 +47,7 @@ func (c *checker) definition(m *pb.JobDefinition) {
 		required(c, "eviction", m.Eviction, (*checker).eviction)
 	}
 	optional(c, "eviction", m.Eviction, (*checker).eviction)
-	optional(c, "tree", m.Tree, (*checker).treePlan)
+	optional(c, "tree", m.Tree, func(c *checker, t *pb.TreePlan) { c.treePlan(t, archive.ExtendsSelection(m)) })
 	c.must(m.Tree.GetRefresh() == nil || m.Operation == transfer, "tree.refresh", "must be set for TRANSFER only")
 }
 

@@ -229,9 +229,9 @@ func Message(m proto.Message) error {
 	case *pb.BackendTraits:
 		return run(m, (*checker).traits)
 	case *pb.TreePlan:
-		return run(m, (*checker).treePlan)
+		return run(m, func(c *checker, t *pb.TreePlan) { c.treePlan(t, false) })
 	case *pb.Refresh:
-		return run(m, (*checker).refresh)
+		return run(m, func(c *checker, r *pb.Refresh) { c.refresh(r, false) })
 	case *pb.ManifestDirectory:
 		return run(m, (*checker).manifestDirectory)
 	case *pb.FilesystemProfile, *pb.ContentTotals, *pb.JournalSummary, *pb.PartfileFormat, *pb.ManifestTotals, *pb.Trace:

@@ -32,16 +32,16 @@ func (c *checker) publishing(m *pb.Publishing) {
 	c.must(len(m.Gids) <= MaxGroups, "gids", "must have at most "+itoa(MaxGroups)+" elements")
 }
 
-func (c *checker) treePlan(m *pb.TreePlan) {
+func (c *checker) treePlan(m *pb.TreePlan, extends bool) {
 	c.hashOrEmpty("source_shape_revision", m.SourceShapeRevision)
 	c.hashOrEmpty("kept_directories_sha256", m.KeptDirectoriesSha256)
-	optional(c, "refresh", m.Refresh, (*checker).refresh)
+	optional(c, "refresh", m.Refresh, func(c *checker, r *pb.Refresh) { c.refresh(r, extends) })
 }
 
-func (c *checker) refresh(m *pb.Refresh) {
+func (c *checker) refresh(m *pb.Refresh, extends bool) {
 	c.size("resource_id", m.ResourceId, 1, MaxResourceID)
 	c.hash("content_revision", m.ContentRevision)
-	if len(m.Mends) == 0 || m.ShapeRevision != "" {
+	if len(m.Mends) == 0 && !extends || m.ShapeRevision != "" {
 		c.hash("shape_revision", m.ShapeRevision)
 	}
 	c.findings("mends", m.Mends)
