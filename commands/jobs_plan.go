@@ -20,7 +20,7 @@ type jobPlan struct {
 	evictAfter, acceptDrop, stopped, start, libraryLinks, copies bool
 	parent                                                       string
 	retention, maxVerifyAge, wait                                time.Duration
-	listFiles, watch, leaveOut, refresh, unchecked               bool
+	listFiles, watch, leaveOut, refresh, unchecked, keepDir      bool
 	confirm                                                      confirmation
 	given                                                        func(flag string) bool
 }
@@ -67,7 +67,7 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 	f := cmd.Flags()
 	p.addPatterns(cmd)
 	f.StringVar(&p.indices, "indices", "", "only files of these indices, such as 0-3,7; inventory tree shows them")
-	f.StringVar(&p.dir, "dir", "", "directory below the target's content root")
+	f.StringVar(&p.dir, "dir", "", "directory below the target's content root (default for a transfer: the top of the root)")
 	f.StringVar(&p.category, "category", "", "category in the target's torrent client; default: as at the source")
 	f.StringArrayVar(&p.labels, "label", nil, "label in the target's torrent client; repeatable; default: as at the source")
 	f.BoolVar(&p.stopped, "leave-stopped", false, "do not start it in the target's torrent client")
@@ -82,6 +82,7 @@ func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *options) {
 	f := cmd.Flags()
 	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
 	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
+	f.BoolVar(&p.keepDir, "keep-dir", false, "use the directory that it has below the source's root, as batches and policies do")
 	f.BoolVar(&p.evictAfter, "evict-after", false, "evict the source afterwards, which makes this a move")
 	p.addEviction(cmd)
 	f.BoolVar(&p.copies, "copy", false, "copy the data even if source and target share a file system and could use links")
@@ -133,7 +134,9 @@ func newJobsTransferCommand(opts *options, preview bool) *cobra.Command {
 		Short: "Copy a resource from one daemon to another, or move it with --evict-after",
 		Long: `Copy a resource from one daemon to another: staged at the source, sent over the route, put in place without ever replacing
 a file, read back and verified, and only then committed. The source stays as it is, unless --evict-after makes it a move: then
-the source's copy is evicted once the target's is verified and committed.` + confirmLong,
+the source's copy is evicted once the target's is verified and committed.
+
+The copy goes to the top of the target's root, unless you give --dir or --keep-dir.` + confirmLong,
 		Example: `  signalbox jobs transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,

@@ -62,6 +62,9 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	if err := p.checkEviction(p.evictAfter); err != nil {
 		return nil, err
 	}
+	if p.keepDir && p.given("dir") {
+		return nil, usagef("--dir and --keep-dir exclude each other")
+	}
 	r := &jobRequest{}
 	var err error
 	if r.source, err = c.named(ctx, kindDaemon, args[0]); err != nil {
@@ -81,7 +84,18 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 	if err != nil {
 		return nil, err
 	}
-	return r, r.setBody(p, shape.NewPreview{Operation: "transfer", Route: shape.UUID(route.ID), Destination: p.destination(root, p.dir)})
+	dir := p.dir
+	if p.keepDir {
+		known, err := c.resourceRow(ctx, r.source, r.resource)
+		if err != nil {
+			return nil, err
+		}
+		if known.ResourceID == "" {
+			return nil, notFound("--keep-dir: daemon %s does not list %s yet; use --dir", r.source.Name, oneLine(args[1]))
+		}
+		dir = known.RelativeDir
+	}
+	return r, r.setBody(p, shape.NewPreview{Operation: "transfer", Route: shape.UUID(route.ID), Destination: p.destination(root, dir)})
 }
 
 // sourceResource finds what a job copies or gives up. Content is not listed once it was moved.

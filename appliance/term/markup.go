@@ -27,6 +27,7 @@ const (
 	LibraryLinks       = "--allow-library-links"
 	AllowUnchecked     = "--allow-unchecked"
 	DropPieces         = "DROP: --accept-drop --leave-stopped"
+	KeepDir            = "use --keep-dir"
 	LeaveStopped       = "--leave-stopped"
 	LeaveStoppedPolicy = "--leave-stopped, activation LEAVE_STOPPED"
 	Start              = "--start starts it"
@@ -44,7 +45,7 @@ const (
 )
 
 // Hints lists them all, the longer of two with the same prefix first.
-var Hints = []string{LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, AllowUnchecked, DropPieces, LeaveStoppedPolicy, LeaveStopped,
+var Hints = []string{KeepDir, LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, AllowUnchecked, DropPieces, LeaveStoppedPolicy, LeaveStopped,
 	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent}
 
 // Role names stand for daemons in the reason why a transport does not work: its author, the target, does not know the source's

@@ -13,6 +13,7 @@ const (
 	labelCopyBytes     = "Copy the data instead of using hard links"
 	labelLibraryLinks  = "Also evict files that have hard links elsewhere"
 	labelUnchecked     = "Evict even if the daemon is too old to check for edits"
+	labelDir           = "Directory below that root"
 	labelLeaveStopped  = "Do not start torrents at the target"
 	labelStart         = "Start torrents at the target even if they are stopped at the source"
 	labelRefreshCopies = "Update copies when the source changes"
@@ -28,6 +29,7 @@ var pageTerms = map[string]string{
 	term.AllowUnchecked:     inQuotes(labelUnchecked),
 	term.DropPieces:         inQuotes(labelAcceptDrop) + " and " + inQuotes(labelLeaveStopped),
 	term.LeaveStoppedPolicy: inQuotes(labelLeaveStopped),
+	term.KeepDir:            "enter it as " + inQuotes(labelDir),
 	term.LeaveStopped:       inQuotes(labelLeaveStopped),
 	term.Start:              inQuotes(labelStart) + " changes that",
 	term.CopyOnly:           "choose Copy instead of Move",

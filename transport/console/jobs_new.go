@@ -130,7 +130,7 @@ func (v *visit) resourceName(daemon, resource string) (string, error) {
 func jobOptionFields() []field {
 	fields := slices.Concat([]field{
 		{Name: "destination.root", Label: "Root at the target", Help: "Needed only if it has several content roots."},
-		{Name: "destination.dir", Label: "Directory below that root"},
+		{Name: "destination.dir", Label: labelDir},
 		{Name: "destination.category", Label: "Category in the target's torrent client", Help: "Leave empty to keep the source's."},
 		{Name: "stopped", Label: labelLeaveStopped, Kind: "checkbox"},
 		{Name: "start", Label: labelStart, Kind: "checkbox"},

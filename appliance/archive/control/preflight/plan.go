@@ -288,6 +288,10 @@ func warnings(f *Facts) (out term.Sentences) {
 	}
 	if f.Operation == transfer {
 		out = append(out, f.stateWarnings()...)
+		if dir := f.Resource.GetRelativeDir(); dir != "" && f.Destination.GetRelativeDir() == "" && !f.OfBatch && !f.Refresh && f.TargetTree == nil {
+			add("directory_dropped", "it is in directory %s at daemon %s, but goes to the top of root %s; to keep the directory, as batches and policies do, "+
+				term.KeepDir, quote(dir), f.Source.Name, f.Destination.GetContentRootId())
+		}
 		if sparse := countFiles(f.SourceTree, func(s *File) bool { return s.Sparse && f.Requested.Contains(s.Index) }); sparse > 0 && !f.sparseKept(f.contentRoot()) {
 			add("holes_lost", "%d files have holes, which the target does not keep", sparse)
 		}
