@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/control/job"
 	"signalbox/store"
 )
 
@@ -92,8 +93,10 @@ func selectSetbacks(tx store.Reader, since time.Time, limit int) ([]Setback, err
 	return store.All(tx, func(row *store.Row) (s Setback, err error) {
 		err = row.Scan(&s.ID, &s.Title, &s.At, &s.Failed)
 		return s, err
-	}, `SELECT id, title, ended_at, (SELECT count(*) FROM archive_batch_items i WHERE i.state = 'failed' AND i.batch_no = b.batch_no) AS failed
-		FROM archive_batches b WHERE state = 'finished' AND ended_at >= ? AND failed > 0 ORDER BY ended_at DESC LIMIT ?`, since, limit)
+	}, job.SQLSucceeded+`, failure AS (SELECT i.batch_no, i.ended_at, coalesce(j.request, i.request) AS request
+			FROM archive_batch_items i LEFT JOIN archive_jobs j USING (job_no) WHERE i.state = 'failed')
+		SELECT id, title, ended_at, (SELECT count(*) FROM failure WHERE failure.batch_no = b.batch_no AND NOT `+job.SQLRedone+`) AS failed
+		FROM archive_batches b WHERE state = 'finished' AND ended_at >= ?1 AND failed > 0 ORDER BY ended_at DESC LIMIT ?2`, since, limit)
 }
 
 // pruneBatches deletes batches that ended before the time or were never started, items first.

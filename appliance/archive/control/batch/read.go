@@ -258,7 +258,7 @@ func (q *Queue) Overview(ctx context.Context) (out Overview, err error) {
 	return out, err
 }
 
-// Setbacks lists those since the time, newest first.
+// Setbacks lists those since the time, newest first. An item whose work a later job has done no longer counts.
 func (q *Queue) Setbacks(ctx context.Context, since time.Time, limit int) (list []Setback, err error) {
 	err = q.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		list, err = selectSetbacks(tx, since, limit)

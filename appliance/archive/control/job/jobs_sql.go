@@ -87,12 +87,13 @@ func jobsAtWork(tx store.Reader, before int64) ([]Job, error) {
 }
 
 // The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.
-const sqlJobsStopped = `SELECT id, title, operation, state, wait_reason, wait_detail, error, coalesce(ended_at,
+const sqlJobsStopped = SQLSucceeded + `SELECT id, title, operation, state, wait_reason, wait_detail, error, coalesce(ended_at,
 		(SELECT at FROM archive_timeline t WHERE t.job_no = j.job_no AND event = 'state' ORDER BY entry_no DESC LIMIT 1), created_at)
 	FROM archive_jobs j WHERE job_no IN (
-		SELECT job_no FROM archive_jobs WHERE state < 90 AND state IN (40, 60) AND (state = 60 OR wait_reason IN (?, ?))
-		UNION ALL SELECT job_no FROM archive_jobs WHERE state = 91 AND ended_by_person = 0 AND ended_at >= ?)
-	ORDER BY state = 91, job_no DESC LIMIT ?`
+		SELECT job_no FROM archive_jobs WHERE state < 90 AND state IN (40, 60) AND (state = 60 OR wait_reason IN (?2, ?3))
+		UNION ALL SELECT job_no FROM archive_jobs failure WHERE state = 91 AND ended_by_person = 0 AND ended_at >= ?1
+			AND (placeholder OR NOT ` + SQLRedone + `))
+	ORDER BY state = 91, job_no DESC LIMIT ?4`
 
 // selectStops returns what Engine.Stops lists.
 func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
@@ -109,7 +110,7 @@ func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
 		s := j.stop()
 		s.Since, s.Why = at, cmp.Or(j.WaitDetail, failure.GetMessage())
 		return s, nil
-	}, sqlJobsStopped, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), since, limit)
+	}, sqlJobsStopped, since, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), limit)
 }
 
 func insertJob(tx *store.Tx, j *Job) error {

@@ -38,7 +38,7 @@ func (jt *jobTx) tellStop(was *Job) error {
 	return nil
 }
 
-// Stops lists up to limit jobs: those that are held, then those that have failed since the time; newest first.
+// Stops lists up to limit jobs: those that are held, then those that have failed since the time and were not redone; newest first.
 func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []Stop, err error) {
 	err = e.st.View(ctx, func(tx store.Reader) error {
 		list, err = selectStops(tx, since, limit)
