@@ -39,6 +39,28 @@ func (d *Daemon) watchClient() {
 	}
 }
 
+// reportClientBack follows a successful listing. It sends a heartbeat ahead of the answer if the server may still have an alert
+// about the torrent client, which would contradict that answer until the next regular one.
+func (s *session) reportClientBack() error {
+	if s.d.o.Client == nil {
+		return nil
+	}
+	if problem, _ := s.backendProblem(); problem != "" {
+		if _, err := s.d.o.Client(s.ctx); err != nil {
+			return nil // the alert is still true
+		}
+		s.d.mu.Lock()
+		s.d.clientProblem, s.d.rootProblem = "", false
+		s.d.mu.Unlock()
+	}
+	s.beating.Lock()
+	defer s.beating.Unlock()
+	if s.reportedUsable {
+		return nil
+	}
+	return s.sendHeartbeat()
+}
+
 // backendProblem is what a heartbeat says of the torrent client, and whether a content root is to blame.
 func (s *session) backendProblem() (problem string, ofRoot bool) {
 	if !s.accepts(archive.CapBackendProblem) {

@@ -189,8 +189,11 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 		return list, err
 	}
 	list, revision, err := t.s.d.Rescan(ctx)
+	if err != nil {
+		return nil, err
+	}
 	t.revision = revision
-	return list, err
+	return list, t.s.reportClientBack()
 }
 
 // Rescan lists the backend's resources and raises the inventory revision when they differ from the last list (archive 5.4).

@@ -38,6 +38,9 @@ type session struct {
 	answered map[string]bool // command IDs of queries that this connection answers or has answered
 	queries  int             // inventory answers at work
 
+	beating        sync.Mutex // keeps heartbeats in sequence
+	reportedUsable bool       // the last one named no problem of the torrent client
+
 	dirty       chan struct{} // the outboxes have something to send
 	routesDirty chan struct{} // so has the route outbox
 	reportsAcks chan *pb.CopyReportsAck
@@ -131,20 +134,30 @@ func (s *session) beat() error {
 	for loop.Sleep(s.ctx, s.d.o.Clock, s.heartbeat) {
 		s.mu.Lock()
 		missing := s.beats - s.acked
-		s.beats++
-		sequence := s.beats
 		s.mu.Unlock()
 		if missing >= missedBeats {
 			return fault.New(fault.Timeout, "the server did not acknowledge %d heartbeats", missing)
 		}
-		hb := &pb.Heartbeat{Sequence: sequence, SentAt: timestamppb.New(s.d.o.Clock.Now()), OutboxDepth: s.d.outboxDepth(s.ctx),
-			BusyWorkers: s.d.busyWorkers()}
-		hb.BackendProblem, hb.RootProblem = s.backendProblem()
-		if err := s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: hb}}, Urgent, ""); err != nil {
+		s.beating.Lock()
+		err := s.sendHeartbeat()
+		s.beating.Unlock()
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sendHeartbeat needs s.beating.
+func (s *session) sendHeartbeat() error {
+	hb := &pb.Heartbeat{SentAt: timestamppb.New(s.d.o.Clock.Now()), OutboxDepth: s.d.outboxDepth(s.ctx), BusyWorkers: s.d.busyWorkers()}
+	s.mu.Lock()
+	s.beats++
+	hb.Sequence = s.beats
+	s.mu.Unlock()
+	hb.BackendProblem, hb.RootProblem = s.backendProblem()
+	s.reportedUsable = hb.BackendProblem == ""
+	return s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_Heartbeat{Heartbeat: hb}}, Urgent, "")
 }
 
 // outboxDepth is the number of unconfirmed events; the last known one when the database does not answer.
