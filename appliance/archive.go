@@ -117,6 +117,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"daemon inventory", p.inventory.Run},
 			{"copies", p.copies.Run},
 			{"absent copies", p.copies.RunTraces},
+			{"regular listings", p.copies.RunListings},
 			{"preflights", p.preflight.Run},
 			{"archive jobs", p.jobs.Run},
 			{"archive queue", p.batches.Run},

@@ -23,6 +23,7 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		Settings:  copies.Settings{Age: time.Duration(c.ScrubDays) * 24 * time.Hour, Rate: c.ScrubRate.Bytes(), Hours: c.ScrubHours},
 		Inventory: p.inventory,
 		Commands:  p.commands,
+		ListEvery: c.InventoryInterval.Std(),
 		Fence:     p.daemons.Fence,
 		Clock:     p.clock,
 		Hub:       p.hub,

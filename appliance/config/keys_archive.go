@@ -30,6 +30,8 @@ type Archive struct {
 	MaxOutboundEnvelopes int  `toml:"max_outbound_envelopes"`
 	MaxOutboundSize      Size `toml:"max_outbound_size"`
 	MaxActiveJobs        int  `toml:"max_active_jobs"`
+	// InventoryInterval bounds how long a lost copy goes unnoticed.
+	InventoryInterval Duration `toml:"inventory_interval"`
 	// When and how fast daemons read their copies back (archive 11).
 	ScrubDays  int    `toml:"scrub_days"`
 	ScrubRate  Size   `toml:"scrub_rate"`
@@ -52,6 +54,7 @@ func defaultArchive() Archive {
 		MaxOutboundEnvelopes: 256,
 		MaxOutboundSize:      8 * MiB,
 		MaxActiveJobs:        256,
+		InventoryInterval:    Duration(time.Hour),
 		ScrubDays:            90,
 		ScrubRate:            20 * MiB,
 	}
@@ -123,6 +126,9 @@ func bindArchive(a *Archive) []binding {
 		key("archive.max_active_jobs", intValue{&a.MaxActiveJobs, 16, 512},
 			"Maximum number of jobs that one daemon takes part in at a time.",
 			"Lower it for small machines."),
+		key("archive.inventory_interval", durationValue{&a.InventoryInterval, seconds(60), seconds(7 * 86400)},
+			"How often the server has each daemon list its content, to notice lost copies and missing files.",
+			"Raise it to let disks spin down."),
 		key("archive.scrub_days", intValue{&a.ScrubDays, 0, 3650},
 			"Days for which a verification counts; copies are scrubbed after nine tenths of them. 0 scrubs only on request.",
 			"Lower it for old disks; raise it to let disks spin down."),

@@ -92,7 +92,7 @@ func AbsenceConcern(daemon uuid.UUID, label string, lost bool) Concern {
 	c := Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: daemon, Label: label, Group: "missing-",
 		Title: "a copy in the archive has missing or resized files", Next: "signalbox copies --missing"}
 	if lost {
-		c.Group, c.Title, c.Next = "lost-", "content is lost: its last copy is gone", "signalbox copies --verdict lost"
+		c.Group, c.Title, c.Next = "lost-", "content is lost: its last copy was deleted, or its disk is not mounted", "signalbox copies --verdict lost"
 	}
 	return c
 }

@@ -78,6 +78,8 @@ func (a *absence) judge(see sighting) (finding, due) {
 	switch {
 	case intact(now) && keyOfSummary(now) == a.key:
 		return noLoss, notDue
+	case a.state == gone && a.isTree() && see.hashing: // it may be back
+		return gone, dueLater
 	case a.state == gone && a.isTree(): // other content may have taken its place
 		return gone, notDue
 	case see.hashing && !a.archived: // an edit raises no alert, so the next list is soon enough

@@ -69,7 +69,8 @@ func anyAbsence(tx store.Reader) (some bool, err error) {
 	return some, err
 }
 
-// insertAbsence counts a torrent as archived also when it has lost its verification, as it does when its client restarts.
+// insertAbsence counts a copy as archived also when it has lost its verification, as it does when its client restarts or its disk
+// was unmounted. A folder must still be the content of its job.
 func insertAbsence(tx *store.Tx, a *absence) error {
 	was, err := archive.Stored(a.was)
 	if err != nil {
@@ -77,8 +78,10 @@ func insertAbsence(tx *store.Tx, a *absence) error {
 	}
 	return exec(tx, `INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
 		VALUES (?1, ?2, ?3, ?4, EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ?1 AND resource_id = ?2
-			AND (verified_key = ?3 OR NOT ?5 AND origin_daemon_no <> 0)), 'unconfirmed', 0, '', ?6) ON CONFLICT DO NOTHING`,
-		a.daemonNo, a.resource, a.key, was, a.isTree(), tx.Now())
+			AND (verified_key = ?3 OR NOT ?5 AND origin_daemon_no <> 0
+				OR ?5 AND EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = verified_job_no AND instr(definition, ?7) > 0))),
+			'unconfirmed', 0, '', ?6) ON CONFLICT DO NOTHING`,
+		a.daemonNo, a.resource, a.key, was, a.isTree(), tx.Now(), digestIn(a.key))
 }
 
 func updateAbsence(tx *store.Tx, a *absence) error {
@@ -199,23 +202,4 @@ func selectAlerts(tx store.Reader) ([]AlertSum, error) {
 		return a, err
 	}, `SELECT a.alert, d.id, d.name, count(*), min(a.since), a.summary FROM archive_absences a CROSS JOIN daemons d USING (daemon_no)
 		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no`)
-}
-
-// selectListingProblem says why a daemon's content cannot be listed: an open alert, or else the failure of the last attempt.
-func selectListingProblem(tx store.Reader, daemonNo int64) (problem string, err error) {
-	if open, err := store.Found(tx.QueryRow(`SELECT detail FROM archive_alerts WHERE cleared_at IS NULL AND kind IN (?, ?) AND daemon_no = ?`,
-		string(archive.AlertTorrentClient), string(archive.AlertContentRoot), daemonNo).Scan(&problem)); err != nil || open {
-		return problem, err
-	}
-	var b []byte
-	if _, err := store.Found(tx.QueryRow(`SELECT error FROM inventory_requests WHERE daemon_no = ? AND scope = ? AND state <> 'open'
-		ORDER BY request_no DESC LIMIT 1`, daemonNo, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)).Scan(&b)); err != nil {
-		return "", err
-	}
-	failure := &pb.ErrorDetail{}
-	_, err = archive.ReadStored(b, failure)
-	if code := failure.GetCode(); code == pb.ErrorCode_ERROR_CODE_BUSY || code == pb.ErrorCode_ERROR_CODE_STALE_REVISION { // it did answer
-		return "", err
-	}
-	return failure.GetMessage(), err
 }

@@ -178,7 +178,7 @@ func (c *Content) judgeAbsent() {
 	in := func(state AbsentState) string { return c.holders(func(a *AbsentCopy) bool { return a.State == state }) }
 	lost := c.holders(func(a *AbsentCopy) bool { return a.Alert == AlertLost })
 	if lost != "" && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
-		c.Verdict, c.Reason = Lost, fmt.Sprintf("its files are gone from %s, and no other daemon has a copy", lost)
+		c.Verdict, c.Reason = Lost, fmt.Sprintf("its files are gone from %s (deleted, or their disk is not mounted), and no other daemon has a copy", lost)
 	} else {
 		if len(c.Copies) == 0 {
 			c.Verdict, c.Reason = Unlisted, "no daemon lists a copy"

@@ -30,6 +30,8 @@ type Options struct {
 	Settings  Settings
 	Inventory *inventory.Inventory
 	Commands  *command.Queue
+	// ListEvery is the age at which an inventory is renewed.
+	ListEvery time.Duration
 	// Fence refuses the write of a link that no longer owns its generation.
 	Fence func(tx *store.Tx, link archive.Link) error
 	Clock clock.Clock

@@ -87,6 +87,8 @@ func (i *Inventory) end(tx *store.Tx, r *Request, state State, detail *pb.ErrorD
 		i.o.Hub.Wake(archive.QueryKey(no))
 		if state == Complete {
 			i.o.Hub.Wake(ViewKey{daemonNo})
+		} else if scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES {
+			i.o.Hub.Wake(FailureKey{})
 		}
 	})
 	tx.AfterCommit(func() {

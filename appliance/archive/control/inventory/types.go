@@ -46,6 +46,9 @@ const (
 // ViewKey is the key under which watchers of a daemon's stored inventory are woken.
 type ViewKey struct{ DaemonNo int64 }
 
+// FailureKey is woken when a request for resources has failed.
+type FailureKey struct{}
+
 // Request is one view that control wants of a daemon.
 type Request struct {
 	No         int64
