@@ -72,6 +72,7 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 			prepare(nas, w.machines["attic"])
 			env.Values[worldKey{}], env.Values[servedKey{}] = w, env.T()
 			env.Setenv("SIGNALBOX_DATA_DIR", w.Config.DataDir)
+			env.Setenv("URL", w.URL())
 			for name, m := range w.machines {
 				env.Setenv(strings.ToUpper(name), m.Dir)
 				w.roots[name] = m.Config.Roots

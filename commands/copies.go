@@ -22,13 +22,15 @@ type copiesView struct {
 	fresh  freshness
 	maxAge time.Duration
 	check  bool
+	// failures are of the listings that this command asked for, by daemon ID.
+	failures map[string]error
 }
 
 func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
 	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "exit with 1 unless all selected content is safe or still downloading, and its daemons and clients can be asked")
+	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe or still downloading and its daemons respond")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -73,7 +75,8 @@ it. Both are read again by a scrub.
 
 Content is "lost" when the files of its last copy are gone. It stays listed until it is back or you dismiss it.
 
-The list uses each daemon's last inventory; --refresh requests a new one. A missing inventory is requested automatically.`,
+The list uses each daemon's last inventory, which the server renews every archive.inventory_interval. --refresh and --check request
+a new one. A missing inventory is requested automatically.`,
 		Example: `  signalbox copies list --unsafe
   signalbox copies list holiday --refresh --json
   signalbox copies list --daemon attic --max-age 30d --check`,
@@ -102,7 +105,7 @@ The list uses each daemon's last inventory; --refresh requests a new one. A miss
 			if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
 				return err
 			}
-			if err := opts.askHolders(ctx, c, view.fresh); err != nil {
+			if err := opts.askHolders(ctx, c, &view); err != nil {
 				return err
 			}
 			pages := &contentPages{client: c}
@@ -113,7 +116,7 @@ The list uses each daemon's last inventory; --refresh requests a new one. A miss
 			if err := opts.printContents(p, &pages.totals); err != nil || !view.check {
 				return err
 			}
-			return cmp.Or(checkAsked(&pages.totals), checkCounts(&pages.totals, verdicts, unsafe))
+			return cmp.Or(view.checkAsked(&pages.totals), checkCounts(&pages.totals, verdicts, unsafe))
 		},
 	}
 	view.add(cmd)
@@ -159,7 +162,7 @@ func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 }
 
 // checkAsked fails --check when the verdicts rest on a report that its daemon cannot renew.
-func checkAsked(t *shape.ContentTotals) error {
+func (v *copiesView) checkAsked(t *shape.ContentTotals) error {
 	var why []string
 	for _, d := range t.Unasked {
 		switch {
@@ -171,12 +174,16 @@ func checkAsked(t *shape.ContentTotals) error {
 			why = append(why, d.Name+" has never listed its content")
 		}
 	}
+	for _, d := range t.Daemons {
+		// The server knows of no problem with a daemon that is only slow or busy.
+		if err := v.failures[d.ID]; err != nil && d.Online && d.Problem == nil {
+			why = append(why, err.Error())
+		}
+	}
 	if len(why) == 0 {
 		return nil
 	}
-	exit := exitf(ExitFailed, "not known to be safe: %s", oneLine(strings.Join(why, "; ")))
-	exit.hint = "--refresh asks again"
-	return exit
+	return exitf(ExitFailed, "not known to be safe: %s", oneLine(strings.Join(why, "; ")))
 }
 
 // checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
@@ -214,31 +221,39 @@ func (p *contentPages) get(ctx context.Context, path string, query url.Values, o
 	return err
 }
 
-// askHolders has the daemons that are online tell their resources: all of them for --refresh, else those that never did.
-func (o *options) askHolders(ctx context.Context, c *client, fresh freshness) error {
+// askHolders has the daemons that are online list their resources: all of them for --refresh and --check, else those that never did.
+func (o *options) askHolders(ctx context.Context, c *client, v *copiesView) error {
 	var daemons []shape.Daemon
 	if err := c.get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
+	v.failures = map[string]error{}
 	for _, d := range daemons {
 		if d.State != "online" {
 			continue
 		}
-		if !fresh.refresh {
+		if !v.fresh.refresh && !v.check {
 			if view, err := resourceView(ctx, c, apiPath("daemons", d.ID, "resources")); err != nil {
 				return err
 			} else if view != nil {
 				continue
 			}
 		}
+		var err error
 		for _, scope := range []string{"resources", "storage"} {
-			_, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: scope}, fresh.wait)
-			if err != nil && fresh.refresh {
-				return err
+			if err == nil {
+				_, err = o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: scope}, v.fresh.wait)
 			}
-			if err != nil { // a viewer may not ask, and is told below what is missing
-				break
-			}
+		}
+		switch {
+		case err == nil:
+		case v.fresh.refresh:
+			return err
+		case v.check && exitCode(err) == ExitAuth:
+			o.out.say("this key may not refresh inventories, so the check uses the last ones; the server renews them every archive.inventory_interval")
+			return nil
+		default:
+			v.failures[d.ID] = err
 		}
 	}
 	return nil
@@ -278,6 +293,7 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 		o.out.say("%s", strings.Join(sums, ", "))
 	}
 	if t.Counts["lost"] > 0 {
+		o.out.say("lost: if a disk is not mounted, mount it, and the next listing ends the alert")
 		o.out.say("lost: if it was deleted on purpose, `signalbox copies dismiss KEY` or `signalbox copies dismiss --all` ends the alert")
 	}
 	if t.Counts["shared"] > 0 {

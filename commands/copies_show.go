@@ -32,7 +32,7 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := opts.askHolders(cmd.Context(), c, view.fresh); err != nil {
+			if err := opts.askHolders(cmd.Context(), c, &view); err != nil {
 				return err
 			}
 			content, err := theContent(cmd.Context(), c, args[0], query, nil)
@@ -49,7 +49,7 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 			if err := c.get(cmd.Context(), "/copies", bind.Values(shape.CopiesQuery{Text: content.V.Key}), &totals); err != nil {
 				return err
 			}
-			return checkAsked(&totals)
+			return view.checkAsked(&totals)
 		},
 	}
 	view.add(cmd)
