@@ -158,18 +158,6 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 	return err
 }
 
-// Relinked follows files whose ctime has moved only because a job of this daemon added or removed a name.
-func (s *Scrubber) Relinked(ctx context.Context, before, after []hashcache.Key) error {
-	return s.o.Store.Update(ctx, "scrub.relinked", func(tx *store.Tx) error {
-		for i, k := range before {
-			if err := moveCtime(tx, k, after[i].CtimeNS); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
 // Unlinked takes the ctime of files as they are now that the source of their job has removed its names for them.
 func (s *Scrubber) Unlinked(ctx context.Context, now []hashcache.Key) error {
 	return s.o.Store.Update(ctx, "scrub.unlinked", func(tx *store.Tx) error {

@@ -20,11 +20,22 @@ func selectReading(tx store.Reader, id string) (*reading, error) {
 	return r, store.FromJSON(text, &r.readingState)
 }
 
+func scanReadFile(row *store.Row) (f readFile, err error) {
+	err = row.Scan(&f.path, &f.disk, &f.Size, &f.Mtime, &f.Inode, &f.Ctime)
+	return f, err
+}
+
+func selectReadFilesByCtime(tx store.Reader, root string, ctimes []int64) ([]readFile, error) {
+	list, err := json.Marshal(ctimes)
+	if err != nil {
+		return nil, err
+	}
+	return store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files CROSS JOIN readings USING (resource_id)
+		WHERE ctime_ns IN (SELECT value FROM json_each(?)) AND state ->> 'root' = ?`, string(list), root)
+}
+
 func selectReadFiles(tx store.Reader, id string) ([]readFile, error) {
-	return store.All(tx, func(row *store.Row) (f readFile, err error) {
-		err = row.Scan(&f.path, &f.disk, &f.Size, &f.Mtime, &f.Inode, &f.Ctime)
-		return f, err
-	}, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files WHERE resource_id = ? ORDER BY path`, id)
+	return store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files WHERE resource_id = ? ORDER BY path`, id)
 }
 
 // selectExpected returns the copies that a listing should have, with the versions of their readings. One that was

@@ -17,11 +17,12 @@ type inodes struct {
 	after    []hashcache.Key
 }
 
-// changed notes one change of a file's inode.
+// changed notes one change of a file's inode. after may describe it under the name that it was given.
 func (n *inodes) changed(ctx context.Context, before, after beneath.Stat) error {
-	if n.cache == nil || !before.Unchanged(after) || before.CtimeNS == after.CtimeNS {
+	if n.cache == nil || !after.Renamed(before) || before.CtimeNS == after.CtimeNS {
 		return nil
 	}
+	after.Ino = before.Ino
 	n.before, n.after = append(n.before, hashcache.KeyOf(before)), append(n.after, hashcache.KeyOf(after))
 	if len(n.before) < hashcache.MaxBatch {
 		return nil

@@ -86,7 +86,7 @@ func (m *build) keepMembersVerified(ctx context.Context) error {
 		if f.member == nil {
 			continue
 		}
-		if after, err := m.to.Lstat(f.final); err == nil {
+		if after, err := f.member.root.Lstat(f.member.name); err == nil && after.SameFile(f.member.before) {
 			if err := linked.changed(ctx, f.member.before, after); err != nil {
 				return err
 			}
