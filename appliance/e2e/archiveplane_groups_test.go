@@ -301,7 +301,10 @@ func TestGroupKeepsItsLimits(t *testing.T) {
 func TestLinkingKeepsMembersVerified(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	g := mockedGroup(t, "qbittorrent 5.0.4")
+	linkingKeepsMembersVerified(t, mockedGroup(t, "qbittorrent 5.0.4"))
+}
+
+func linkingKeepsMembersVerified(t *testing.T, g *crossSeeds) {
 	for _, member := range groupMembers {
 		g.copy(member)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/verify"
@@ -154,7 +155,7 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (places map[string][]
 		walk = func(dir string, depth int) error {
 			var below []string
 			err := r.Dir.ReadDir(dir, func(e beneath.Entry) error {
-				if dir == "" && e.Name == controlDir {
+				if dir == "" && (e.Name == controlDir || strings.HasPrefix(e.Name, disk.TempPrefix)) {
 					return nil
 				}
 				if dir == "" && (e.Type == 0 || e.Type.IsDir()) {

@@ -38,19 +38,20 @@ func (p *pass) findLinks(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	s := linkSearch{names: map[uint64][]string{}, budget: maxSearched}
-	corrupt := map[*file]uint64{}
+	s := linkSearch{root: p.root, sizes: map[int64]bool{}, names: map[beneath.FileID][]string{}, budget: maxSearched}
+	corrupt := map[*file]beneath.FileID{}
 	for i := range p.files {
 		f := &p.files[i]
 		if !archive.IsRot(p.Findings[f.Path].Kind) {
 			continue
 		}
 		if f.Disk != path.Join(p.Dir, f.Path) {
-			corrupt[f] = 0 // renamed in its client
+			corrupt[f] = beneath.FileID{} // renamed in its client
 		}
 		if st, err := p.root.Lstat(f.Disk); err == nil && st.Nlink > 1 {
-			if corrupt[f], s.device = st.Ino, st.Dev; s.names[st.Ino] == nil {
-				s.names[st.Ino], s.missing = []string{}, s.missing+int(st.Nlink)
+			id := p.root.FileID(f.Disk, st)
+			if corrupt[f], s.device, s.sizes[st.Size] = id, st.Dev, true; s.names[id] == nil {
+				s.names[id], s.missing = []string{}, s.missing+int(st.Nlink)
 			}
 		}
 	}
@@ -70,7 +71,9 @@ func (p *pass) findLinks(ctx context.Context) {
 
 type linkSearch struct {
 	device          uint64
-	names           map[uint64][]string // by inode
+	root            *beneath.Root
+	sizes           map[int64]bool // of the corrupt files
+	names           map[beneath.FileID][]string
 	missing, budget int
 }
 
@@ -94,8 +97,11 @@ func (s *linkSearch) search(ctx context.Context, dir, done string) (goOn bool) {
 		if e.IsDir() && (!here || name == done) {
 			return fs.SkipDir
 		}
-		if here && e.Type().IsRegular() && s.names[st.Ino] != nil {
-			s.names[st.Ino], s.missing = append(s.names[st.Ino], pathrule.Spell(name)), s.missing-1
+		if !here || !e.Type().IsRegular() || !s.sizes[st.Size] {
+			return nil
+		}
+		if id := s.root.FileIDAt(name, beneath.FileID{s.device, st.Ino}); s.names[id] != nil {
+			s.names[id], s.missing = append(s.names[id], pathrule.Spell(name)), s.missing-1
 		}
 		return nil
 	})
@@ -105,10 +111,10 @@ func (s *linkSearch) search(ctx context.Context, dir, done string) (goOn bool) {
 // repairedToo finds the other copies that use a file which a job has repaired, by the same path or a hard link. Their findings end
 // where the digest shows the file to be right. The rest is for the scrub that follows, which must not go on from corrupt bytes.
 func (s *Scrubber) repairedToo(ctx context.Context, id string, root *beneath.Root, repaired []file) (others []*record, err error) {
-	byInode := map[[2]uint64]file{}
+	byInode := map[beneath.FileID]file{}
 	for _, f := range repaired {
 		if st, err := root.Lstat(f.Disk); err == nil {
-			byInode[[2]uint64{st.Dev, st.Ino}] = f
+			byInode[root.FileID(f.Disk, st)] = f
 		}
 	}
 	if len(byInode) == 0 {
@@ -130,7 +136,7 @@ func (s *Scrubber) repairedToo(ctx context.Context, id string, root *beneath.Roo
 		for i := range c.files {
 			f := &c.files[i]
 			st, err := root.Lstat(f.Disk)
-			good, same := byInode[[2]uint64{st.Dev, st.Ino}]
+			good, same := byInode[root.FileID(f.Disk, st)]
 			if err != nil || !same {
 				continue
 			}

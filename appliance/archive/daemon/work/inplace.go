@@ -26,12 +26,16 @@ import (
 //	inode         backup  new file  being overwritten
 //	-             backup  inode     repaired
 //	backup        -       inode     done
+//
+// A pinned inode is under its pinName until it is done, and its backup is in the trash from the start.
 type inPlace struct {
 	w      *Worker
+	job    *daemon.Job
 	root   *beneath.Root
 	old    daemon.JournalEntry // the corrupt file as it was moved to the trash
 	good   daemon.JournalEntry // the file that VERIFY has proven
 	saved  string
+	pinned bool
 	path   string       // in the content
 	proven beneath.Stat // of the inode, if this call has repaired it
 }
@@ -97,7 +101,14 @@ func (w *Worker) inPlaceFiles(ctx context.Context, job *daemon.Job) (files []*in
 		if chosen.Contains(uint32(e.Index)) {
 			good := published[e.Name]
 			saved := path.Join(path.Dir(layout.RefreshMark(job.ID.String())), fmt.Sprint("saved-", e.Index))
-			files = append(files, &inPlace{w: w, root: root, old: e, good: good, saved: saved,
+			pinned, err := findPin(ctx, job, root, e)
+			if err != nil {
+				return nil, err
+			}
+			if pinned {
+				saved, e.TempName = e.TempName, pinName(job, e)
+			}
+			files = append(files, &inPlace{w: w, job: job, root: root, old: e, good: good, saved: saved, pinned: pinned,
 				path: strings.TrimPrefix(good.TempName, workTree(job)+"/")})
 		}
 	}
@@ -116,7 +127,7 @@ func (f *inPlace) explain(ctx context.Context, err error) error {
 	}
 	old := f.root.Path(f.old.TempName)
 	return held(d.GetCode(), fmt.Sprintf("the hard links of %s are not repaired: %s. They are the other names of %s (`find DIR -samefile` lists them); "+
-		"to leave them as they are, move that file out of the trash and resume the job", f.old.Name, d.GetMessage(), old), "path", f.old.Name)
+		"to leave them as they are, move that file elsewhere and resume the job", f.old.Name, d.GetMessage(), old), "path", f.old.Name)
 }
 
 // backUp saves the corrupt bytes if something else uses the inode. shared tells that another torrent may have it open.
@@ -151,10 +162,10 @@ func (f *inPlace) finish(ctx context.Context) error {
 		return err
 	}
 	_, inTrash, err := found(f.root, f.old.TempName)
-	if err == nil && inTrash {
+	if err == nil && (inTrash || f.pinned) {
 		err = f.repair(ctx)
 	}
-	if err != nil {
+	if err != nil || f.pinned {
 		return err
 	}
 	return f.rename(f.saved, f.old.TempName)
@@ -181,6 +192,11 @@ func (f *inPlace) repair(ctx context.Context) error {
 	}
 	if now, err := f.root.Lstat(f.old.Name); err != nil || hashcache.KeyOf(now) != hashcache.KeyOf(good) {
 		return cmp.Or(err, editedDuringRepair(f.old.Name))
+	}
+	if f.pinned {
+		if err := notePin(ctx, f.job, f.old, daemon.Removed); err != nil {
+			return err
+		}
 	}
 	if err := f.rename(f.old.TempName, f.old.Name); err != nil {
 		return err

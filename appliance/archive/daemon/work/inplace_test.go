@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/sweep"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/layout"
 )
 
@@ -96,4 +98,54 @@ func TestRepairInPlaceKeepsAnEditAtEveryPoint(t *testing.T) {
 		hasBytes(t, r.dst.at("content", "t/a"), soundBytes)
 		return r
 	})
+}
+
+func TestRepairInPlaceWithTheTrashOnAnotherDisk(t *testing.T) {
+	t.Parallel()
+	p := newPooled(t, beneathtest.Mergerfs)
+	disk := p.disks[1][1]
+	link := filepath.Join(disk, "film")
+	prepare := func() {
+		p.reset(t, []string{"a=" + soundBytes}, []string{"a=" + corruptBytes})
+		must(t, os.Link(disk+"/content/t/a", link))
+		p.refresh(nil, []string{"a"}, func(plan *pb.Refresh) {
+			plan.InPlace, plan.Mends = plan.Retired, []*pb.FileFinding{{Path: "t/a", Sha256: fmt.Sprintf("%x", sha256.Sum256([]byte(soundBytes)))}}
+		})
+	}
+	for _, want := range []string{soundBytes, corruptBytes} {
+		for n, stopped := 1, true; stopped; n += sweep.Length(23, 1) {
+			stop := &stopper{n: n}
+			prepare()
+			if want == soundBytes {
+				p.do(stop, materialize, verifying, commit)
+				hasBytes(t, p.dst.at("content", layout.TrashDir(p.def.GetJobId())+"/t/a"), corruptBytes)
+			} else {
+				p.until(stop, []pb.JobStep{materialize})
+				p.restart(nil)
+				must(t, p.undoTarget())
+			}
+			p.close()
+			left, _ := filepath.Glob(disk + "/content/.archive-control-tmp-*")
+			if !os.SameFile(hasBytes(t, link, want), hasBytes(t, disk+"/content/t/a", want)) || len(left) > 0 {
+				t.Fatalf("killed at change %d, %s: the link is broken, or names are left: %v", n, stop.what(), left)
+			}
+			must(t, os.Remove(link))
+			stopped = stop.stopped()
+		}
+	}
+
+	// An orphan cleaner takes the job's link, and the user puts it back.
+	prepare()
+	p.steps(materialize, verifying)
+	pins, _ := filepath.Glob(p.dst.at("content", ".archive-control-tmp-*"))
+	if len(pins) != 1 {
+		t.Fatalf("pins: %v", pins)
+	}
+	orphan := filepath.Join(p.mounts[1], "orphan")
+	must(t, os.Rename(pins[0], orphan))
+	_, err := p.run(commit)
+	held(t, err, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT)
+	must(t, os.Rename(orphan, pins[0]))
+	p.steps(commit)
+	hasBytes(t, link, soundBytes)
 }

@@ -248,7 +248,11 @@ func (m *build) trashOldVersions(ctx context.Context) error {
 		if !unchanged {
 			return staleCopy(f.Name, f.Name+" has changed since the preview")
 		}
-		if err := m.w.move(ctx, m.job, m.to, f.Name, f.TempName); err != nil {
+		renamed, err := m.renameOrPin(ctx, f, st)
+		if err == nil && !renamed {
+			err = m.w.move(ctx, m.job, m.to, f.Name, f.TempName)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -130,6 +130,9 @@ func (w *Worker) unretireOne(ctx context.Context, job *daemon.Job, r *beneath.Ro
 	if err := dropTemp(r, moveTemp(job, e.TempName)); err != nil {
 		return err
 	}
+	if err := unpin(ctx, job, r, e); err != nil {
+		return err
+	}
 	if _, there, err := found(r, e.TempName); err != nil || !there {
 		return err
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/archive/files/pathrule"
 )
 
 // remote are the file systems whose disks belong to another machine or program.
@@ -52,4 +54,26 @@ func deviceOf(dir string) uint64 {
 	var st unix.Stat_t
 	_ = unix.Stat(dir, &st) // 0 is no device of a mount
 	return uint64(st.Dev)
+}
+
+// FileID is the device and inode number that all hard links of a file share.
+type FileID [2]uint64
+
+// FileID identifies the file that st describes, also in a mergerfs pool that hides its inode numbers.
+func (r *Root) FileID(name string, st Stat) FileID {
+	return r.FileIDAt(pathrule.Raw(r.Path(name)), FileID{st.Dev, st.Ino})
+}
+
+// FileIDAt is FileID for any path on the root's file system. It returns what the mount has shown if the pool's branches are out of
+// sight, as in a container.
+func (r *Root) FileIDAt(path string, shown FileID) FileID {
+	if !r.numbersNames {
+		return shown
+	}
+	var st unix.Stat_t
+	buf := make([]byte, unix.PathMax)
+	if n, err := unix.Lgetxattr(path, "user.mergerfs.fullpath", buf); err != nil || unix.Lstat(string(buf[:n]), &st) != nil {
+		return shown
+	}
+	return FileID{uint64(st.Dev), st.Ino}
 }
