@@ -137,6 +137,8 @@ WebUI\Password_PBKDF2="@ByteArray(%s)"
 	return []string{"qbittorrent-nox", "--profile=" + dir}
 }
 
+// transmissionProfile binds to loopback. Transmission 4.1 still calls connect on a UDP socket with a public address at start, to
+// learn its source address. That call sends no packet, and the socket is bound to loopback too.
 func transmissionProfile(t testing.TB, dir string, port int, o Options) []string {
 	settings, err := json.Marshal(map[string]any{
 		"dht-enabled": false, "lpd-enabled": false, "pex-enabled": false, "utp-enabled": false, "port-forwarding-enabled": false,
