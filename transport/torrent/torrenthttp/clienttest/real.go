@@ -137,12 +137,12 @@ WebUI\Password_PBKDF2="@ByteArray(%s)"
 	return []string{"qbittorrent-nox", "--profile=" + dir}
 }
 
-// transmissionProfile binds to loopback. Transmission 4.1 still calls connect on a UDP socket with a public address at start, to
-// learn its source address. That call sends no packet, and the socket is bound to loopback too.
+// transmissionProfile binds the peer sockets to addresses reserved for documentation, so that binding fails. After a successful
+// bind, even to loopback, Transmission 4.1 connects a UDP socket to a public address to learn its own source address.
 func transmissionProfile(t testing.TB, dir string, port int, o Options) []string {
 	settings, err := json.Marshal(map[string]any{
 		"dht-enabled": false, "lpd-enabled": false, "pex-enabled": false, "utp-enabled": false, "port-forwarding-enabled": false,
-		"bind-address-ipv4": "127.0.0.1", "bind-address-ipv6": "::1", "peer-port": freePort(t), "scrape-paused-torrents-enabled": false,
+		"bind-address-ipv4": "192.0.2.1", "bind-address-ipv6": "2001:db8::1", "peer-port": freePort(t), "scrape-paused-torrents-enabled": false,
 		"rpc-bind-address": host, "rpc-port": port, "rpc-whitelist-enabled": false,
 		"rpc-authentication-required": true, "rpc-username": username, "rpc-password": password,
 		"download-dir": o.Downloads, "incomplete-dir": o.Incomplete, "incomplete-dir-enabled": o.Incomplete != "",
