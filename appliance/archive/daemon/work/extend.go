@@ -3,6 +3,7 @@ package work
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 
@@ -77,9 +78,11 @@ func (m *build) hasFragments(f *target, name string) (bool, error) {
 	}
 	defer func() { _ = brought.Close() }()
 	for _, p := range f.fragments {
-		got, err1 := io.ReadAll(io.NewSectionReader(have, p.Offset, p.Bytes))
-		want, err2 := io.ReadAll(io.NewSectionReader(brought, p.at, p.Bytes))
-		if err := errors.Join(err1, err2); err != nil || !bytes.Equal(got, want) {
+		// A fragment can be nearly as large as a piece, so it is not held in memory.
+		got, want := sha256.New(), sha256.New()
+		_, err1 := io.Copy(got, io.NewSectionReader(have, p.Offset, p.Bytes))
+		_, err2 := io.Copy(want, io.NewSectionReader(brought, p.at, p.Bytes))
+		if err := errors.Join(err1, err2); err != nil || !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
 			return false, err
 		}
 	}
