@@ -13,12 +13,14 @@ import (
 )
 
 // Doubt holds what the client says is complete against the names and sizes on disk, and replaces the summaries by ones that say what
-// is lacking and when a file was last written: a client goes on saying "100 %" of files that were deleted. It reads no content, and asks the client
-// only where the files below a torrent's top are not just those that it has selected.
+// is lacking and when a file was last written: a client goes on saying "100 %" of files that were deleted. It reads no content.
 //
 // A routine call looks only at the directories of a torrent whose files were walked within a day, so that idle disks may sleep.
 // Those show every file that was removed, renamed or replaced, but not one that was cut short in its place.
 func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, routine bool) error {
+	if err := b.refreshSelections(ctx, list, routine); err != nil {
+		return err
+	}
 	if err := b.nameMembers(ctx, list); err != nil {
 		return err
 	}
@@ -32,9 +34,6 @@ func (b *Backend) Doubt(ctx context.Context, list []*archivepb.ResourceSummary, 
 			return err
 		}
 		m = proto.CloneOf(m)
-		if s, known := b.memory.shape(t); known && m.PartialSelection {
-			m.Selection = s.selection
-		}
 		if list[i] = m; err != nil {
 			m.BackendState, m.Problem = archivepb.BackendState_BACKEND_STATE_ERROR, backend.Detail(err).GetMessage()
 		} else if m.NewestMtime = own.newest.Message(); own.lacking > 0 {
@@ -63,7 +62,6 @@ func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.Resourc
 	}
 	s, known := b.memory.shape(*t)
 	switch {
-	case m.PartialSelection && !routine: // the client's sums do not show that other files of the same size were selected
 	case own && found.bytes == m.SelectedBytes && (!known || s.wanted == outline{} || s.wanted == found.outline):
 		return ownFiles{newest: found.newest}, nil
 	case own && known && s.disk != nil && *s.disk == found:
@@ -75,10 +73,6 @@ func (b *Backend) ownFiles(ctx context.Context, t *Torrent, m *archivepb.Resourc
 	}
 	if err != nil {
 		return ownFiles{}, err
-	}
-	if now := shapeOf(v, v.totals()); known && !proto.Equal(now.selection, s.selection) {
-		s = now
-		b.memory.keepShape(*t, s)
 	}
 	s.own = v.own()
 	// Files that are there under other names lack no more once the client is told those, and the disk does not show that.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	"signalbox/appliance/archive/backend/client"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
@@ -30,4 +31,37 @@ func TestAFileUnderAnotherNameIsLacking(t *testing.T) {
 		must(t, os.Rename(r.dir+"/show/a", r.dir+"/show/A1"))
 		lacks(r, 50_000, "renamed after its tree was read")
 	})
+}
+
+func TestListingsFollowTheSelection(t *testing.T) { eachMock(t, "", listingsFollowTheSelection) }
+
+func listingsFollowTheSelection(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	s := r.lay("")
+	r.p.Seed(t, s.raw, clienttest.Torrent{})
+	r.list()
+	for _, watched := range []bool{false, true} {
+		for _, c := range []struct {
+			change  client.Changes
+			routine bool
+			bytes   uint64
+		}{
+			{client.Changes{Unwanted: []int{1}}, false, 80_000},
+			{client.Changes{Wanted: []int{1}}, true, 150_001}, // as when a killed client has lost the change
+		} {
+			if watched {
+				r.tree(s)
+			}
+			partial := c.change.Unwanted != nil
+			must(t, r.p.Driver.Arrange(t.Context(), s.hash, client.Add{Dir: r.dir}, c.change))
+			r.p.Eventually(t, "the selection", func() bool { return r.p.Files(t, s.hash)[1].Wanted != partial })
+			for range 2 {
+				list := r.list().Resources
+				must(t, r.Doubt(t.Context(), list, c.routine))
+				if m := list[0]; m.SelectedBytes != c.bytes || m.CompletedSelectedBytes != c.bytes || m.PartialSelection != partial {
+					t.Fatalf("watched %v, %+v: %v", watched, c, m)
+				}
+			}
+		}
+	}
 }

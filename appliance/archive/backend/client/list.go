@@ -109,7 +109,7 @@ func (b *Backend) askShape(ctx context.Context, a *About, t Torrent, rough shape
 		b.memory.keepShape(t, rough)
 		return rough, nil
 	}
-	s := shape{files: uint32(len(files))}
+	s := shape{files: uint32(len(files)), listDigest: digestFiles(files)}
 	var selection backend.Selection
 	for _, f := range files {
 		selection.Add(f.Bytes, f.Wanted)

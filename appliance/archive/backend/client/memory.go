@@ -24,9 +24,11 @@ type memory struct {
 	disturbances uint64
 }
 
-// shape is what only the list of its files tells about a torrent. It holds while the client's sums stay the same.
+// shape is what only the list of its files tells about a torrent. It is kept until the client's sums change, or
+// refreshSelections finds another list.
 type shape struct {
 	bytes, wantedBytes int64
+	listDigest         uint64 // zero: the client did not give the list
 	v2                 string
 	files              uint32
 	logical, selected  uint64
@@ -127,6 +129,7 @@ func (m *memory) keepShape(t Torrent, s shape) {
 
 func shapeOf(v *view, sum *archivepb.ContentTotals) shape {
 	s := shape{v2: v.m.V2Hex(), files: uint32(sum.FileCount), logical: sum.Logical, selected: sum.Selected, privacy: backend.Privacy(&v.m.Private)}
+	s.listDigest = v.listDigest
 	var selection backend.Selection
 	for i, t := range v.m.Files {
 		if t.Kind != torrent.Padding {
@@ -174,6 +177,12 @@ func (m *memory) looked(v *view, revision string, now time.Time) {
 			break
 		}
 	}
+}
+
+func (m *memory) unwatch(handle string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.watches = slices.DeleteFunc(m.watches, func(w *watch) bool { return w.t.Handle == handle })
 }
 
 // undisturbed looks at the watched files of the torrents. It returns the watches that still hold, by handle, and ends the others.

@@ -19,14 +19,15 @@ import (
 
 // view is one torrent at one time: what its file, the client and the disk say.
 type view struct {
-	id    string
-	about *About
-	t     Torrent // zero while the client does not have it
-	raw   []byte
-	m     *torrent.Metainfo
-	at    backend.Location
-	root  *beneath.Root
-	files []file // as in m
+	id         string
+	about      *About
+	t          Torrent // zero while the client does not have it
+	raw        []byte
+	m          *torrent.Metainfo
+	at         backend.Location
+	root       *beneath.Root
+	files      []file // as in m
+	listDigest uint64 // of the client's file list
 	// halfAdded: the client may have put files aside that are still to be selected again.
 	halfAdded bool
 
@@ -106,6 +107,7 @@ func (b *Backend) describe(ctx context.Context, t Torrent) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	v.listDigest = digestFiles(list)
 	for k, i := range v.listed() {
 		f := &v.files[i]
 		if m.Files[i].Kind != torrent.Padding {

@@ -241,10 +241,11 @@ func (h *held) completed(i int) int64 {
 	return h.m.GoodBytes(i, states)
 }
 
-// sums gives the bytes of the wanted files, and those that it lacks of them.
+// sums gives the bytes of the wanted files, and those that it lacks of them. With every piece there, all files count as wanted.
 func (m *Mocked) sums(h *held) (wanted, left int64) {
+	whole := !slices.Contains(h.have, false)
 	for i, f := range h.m.Files {
-		if m.counts(h, i) && !h.unwanted[i] {
+		if m.counts(h, i) && (whole || !h.unwanted[i]) {
 			wanted, left = wanted+f.Bytes, left+f.Bytes-h.completed(i)
 			if f.Bytes == 0 && m.kind == Transmission && !h.have[h.m.Span(i).First] { // it wants the piece that an empty file lies in
 				wanted, left = wanted+h.m.PieceBytes, left+h.m.PieceBytes
