@@ -74,7 +74,7 @@ type About struct {
 	Manages bool
 	// ExcludesNames: it deselects files of new torrents by their names.
 	ExcludesNames bool
-	// SavesLate: it saves a torrent's state minutes after a change, so a kill loses the latest changes.
+	// SavesLate: it saves a torrent's state minutes after a change, or when the torrent stops, so a kill loses the latest changes.
 	SavesLate bool
 	// Scripts say when it runs a program of its user's.
 	Scripts []string

@@ -1,8 +1,11 @@
 package client_test
 
 import (
+	"os"
+	"slices"
 	"testing"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -47,4 +50,41 @@ func forgottenAdditionIsDropped(t *testing.T, start starter) {
 	r.add(a)
 	r.p.SetLocation(t, s.hash, r.dir) // where a killed 3.00 has it too, but with its files
 	r.wantDropped(s, a, true, false)
+}
+
+func TestStartedCopySurvivesAKill(t *testing.T) {
+	eachMock(t, "transmission", startedCopySurvivesAKill)
+}
+
+func startedCopySurvivesAKill(t *testing.T, start starter) {
+	r := newRig(t, start, clienttest.Options{})
+	r.dir += "/root" // not the default folder
+	s := r.lay("")
+	r = r.with(func(o *client.Options) { o.Roots = rootAt(t, r.dir) })
+	a, partial := r.withoutTheMiddle(s)
+	a.Labels = []string{"keep"}
+	survives := func(when string, middle bool) {
+		t.Helper()
+		r.p.Kill(t, func() {})
+		got := r.p.Await(t, s.hash, func(t client.Torrent) bool { return t.Activity != client.Checking })
+		if list := r.p.Files(t, s.hash); got.Dir != r.dir || !slices.Equal(got.Labels, a.Labels) || list[1].Wanted != middle {
+			t.Fatalf("killed after %s: %+v with the files %+v", when, got, list)
+		}
+		r.p.Await(t, s.hash, func(t client.Torrent) bool { return t.Complete })
+	}
+	r.add(a)
+	r.activate(s)
+	survives("the addition", false)
+
+	name := r.dir + "/show/" + files()[1].Path
+	must(t, os.Remove(partial), os.WriteFile(name, files()[1].Data, 0o644), os.Chtimes(name, old, old))
+	must(t, r.Select(t.Context(), s.id, archive.Indices(1)))
+	must(t, r.p.Driver.Start(t.Context(), s.hash)) // as an interrupted Activate leaves it
+	r.activate(s)
+	survives("a wider selection", true)
+
+	r.activate(s)
+	_, err := r.RemoveEntry(t.Context(), s.id, "job")
+	must(t, err, r.restore(s))
+	survives("a restore", true)
 }

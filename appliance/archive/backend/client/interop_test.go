@@ -34,6 +34,7 @@ func interop(t *testing.T, kind string, tests map[string]func(*testing.T, starte
 		"selection with shared pieces":           selectionWithSharedPieces,
 		"finding follows the client":             findingFollowsTheClient,
 		"scripts are reported":                   scriptsAreReported,
+		"listings follow the selection":          listingsFollowTheSelection,
 	}} {
 		for name, test := range tests {
 			for _, suite := range clienttest.Suites() {
@@ -72,5 +73,6 @@ func TestInteropTransmission(t *testing.T) {
 	interop(t, clienttest.Transmission, map[string]func(*testing.T, starter){"empty file is named": emptyFileIsNamed,
 		"free space finds directories":       freeSpaceFindsDirectories,
 		"forgotten addition is dropped":      forgottenAdditionIsDropped,
+		"started copy survives a kill":       startedCopySurvivesAKill,
 		"group and queue place are restored": groupAndQueuePlaceAreRestored})
 }

@@ -53,7 +53,21 @@ func (b *Backend) activate(ctx context.Context, id string, forced bool) (archive
 			return 0, err
 		}
 	}
+	if v.about.SavesLate && v.t.Activity == Running { // also one that ran already: an interrupted call may have started it
+		if v.t, err = b.saveState(ctx, v.t.Handle); err != nil {
+			return 0, err
+		}
+	}
 	return v.t.state(true), b.dropNotes(id, stoppedNote)
+}
+
+// saveState stops a running torrent and starts it again. Transmission has no call that saves a torrent's location, selection and
+// labels, but it does save them when the torrent stops.
+func (b *Backend) saveState(ctx context.Context, handle string) (Torrent, error) {
+	if err := b.stop(ctx, handle); err != nil {
+		return Torrent{}, err
+	}
+	return b.start(ctx, handle, false)
 }
 
 // Quiesce implements backend.Backend. A torrent that is forced to seed runs on: it writes nothing, and once stopped it is under

@@ -126,8 +126,10 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 	case "torrent-stop":
 		change = func(h *held) {
 			if h.running {
-				h.loseUnsaved = nil
-				h.steps = append(h.steps, func() {}, func() { h.running = false })
+				h.steps = append(h.steps, func() {}, func() {
+					h.running = false
+					h.save()
+				})
 			}
 		}
 	case "torrent-verify":
@@ -150,6 +152,18 @@ func (m *Mocked) rpc(method string, a *rpcArguments, answer map[string]any) stri
 		change(h)
 	}
 	return ""
+}
+
+// save writes the resume file: a kill loses every later change, including a start.
+func (h *held) save() {
+	clone := func(from, to *held) {
+		to.dir, to.labels, to.running = from.dir, from.labels, from.running
+		to.names, to.unwanted, to.have = slices.Clone(from.names), slices.Clone(from.unwanted), slices.Clone(from.have)
+		to.settings, to.priorities = maps.Clone(from.settings), maps.Clone(from.priorities)
+	}
+	var saved held
+	clone(h, &saved)
+	h.loseUnsaved = func() { clone(&saved, h) }
 }
 
 // inQueue is the queue without the torrents that were removed.
