@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -165,14 +166,14 @@ func (o *options) showCopies(r record[shape.Content]) error {
 			o.out.say("`signalbox jobs restore %s` restores it from the trash of %s", shortID(*a.JobID), oneLine(a.Daemon))
 		}
 	}
-	if c.Dismissible() {
+	if c.Dismissible() && !slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return a.Cause == "other_folder" }) {
 		o.out.say("if what is missing was removed on purpose, `signalbox copies dismiss %s` forgets it", shortKey(c.Key))
 	}
 	if c.Verdict == "rotten" {
 		o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
 			"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
 	} else if remedy := c.Remedy(); remedy != "" {
-		o.out.say("%s", remedy)
+		o.out.say("%s", oneLine(remedy))
 	}
 	return nil
 }

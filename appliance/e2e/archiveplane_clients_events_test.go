@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
@@ -56,12 +58,13 @@ func jobOutlivesAKilledClient(t *testing.T, start clientStarter) {
 		name, point, dir string
 		as               clienttest.Torrent
 		// rewritten stands for peers that have delivered a file's own bytes again.
-		rewritten, staysDown, cancel bool
+		rewritten, staysDown, cancel, stopped bool
 	}{
 		{name: "verifying", point: "register: effect", dir: "tv", as: clienttest.Torrent{Settings: settings}},
 		{name: "bare", point: "commit: before the record", dir: "tv", staysDown: true},
 		{name: "selection", point: "commit: after the record", dir: "tv", as: clienttest.Torrent{Settings: settings, Unwanted: []int{1}}},
-		{name: "rewritten", point: "commit: active", as: clienttest.Torrent{Settings: settings}, rewritten: true},
+		{name: "rewritten", point: "commit: after the record", as: clienttest.Torrent{Settings: settings}, rewritten: true},
+		{name: "saved", point: "commit: active", dir: "tv", as: clienttest.Torrent{Settings: settings}, stopped: true},
 		{name: "cancelled", point: "register: effect", dir: "tv", as: clienttest.Torrent{Settings: settings}, cancel: true},
 		{name: "cancelled late", point: "commit: before the record", cancel: true},
 	} {
@@ -99,11 +102,48 @@ func jobOutlivesAKilledClient(t *testing.T, start clientStarter) {
 		to.reset()
 		r.intact(to, p)
 		r.holds(to, torrentState{Name: c.name, Category: c.as.Settings.Category, Labels: append([]string{}, c.as.Settings.Labels...),
-			ShareLimits: c.as.Settings.Limits, PartialSelection: c.as.Unwanted != nil})
-		if got, _ := to.program.Torrent(t, p.hash); got.Dir != to.Path("content", c.dir) || !got.Complete || got.Activity != torrents.Running {
+			ShareLimits: c.as.Settings.Limits, PartialSelection: c.as.Unwanted != nil, Stopped: c.stopped})
+		if got, _ := to.program.Torrent(t, p.hash); got.Dir != to.Path("content", c.dir) || !got.Complete || (got.Activity == torrents.Running) == c.stopped {
 			t.Errorf("%s: the client says %+v", c.name, got)
 		}
 	}
+}
+
+func TestClientThatLooksInAnotherFolder(t *testing.T) {
+	eachMockOf(t, clientThatLooksInAnotherFolder, "transmission 3.00")
+}
+
+// A copy that was left stopped is not saved, so a killed Transmission 3.00 looks for it in its default folder.
+func clientThatLooksInAnotherFolder(t *testing.T, start clientStarter) {
+	r, from, to, _ := towards(t, start)
+	if to.program.Version >= "4" {
+		t.Skip("it saves the location when a torrent is added")
+	}
+	p := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+	r.await(r.startJob(r.preview(r.transfer("pack", map[string]any{"destination": map[string]any{"root": "to-content", "dir": "tv"},
+		"policies": map[string]any{"keep_free_bytes": 1, "activation": "leave_stopped"}}))).ID, "completed")
+	r.rest()
+	before := verdicts(r.copiesNow(from.machine, to.machine))
+	says := func(reason, remedy string) {
+		t.Helper()
+		var c shape.Content
+		r.Eventually(reason, func() bool {
+			c = r.settles("pack single to:lacking!", from.machine, to.machine).Items[0]
+			return strings.Contains(c.Reason, reason)
+		})
+		if strings.Contains(c.Reason, "missing") || !strings.Contains(c.Remedy(), remedy) {
+			t.Errorf("reason %q, remedy %q", c.Reason, c.Remedy())
+		}
+	}
+	to.program.Kill(t, func() {})
+	says("the torrent client at to now looks for it in another folder", `"tv" in the content root to-content, set its location`)
+
+	must(t, to.program.Driver.Stop(t.Context(), p.hash))
+	to.program.Await(t, p.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Stopped })
+	to.program.Do(t, "torrent-set-location", map[string]any{"ids": []string{p.hash}, "location": to.Path("content", "tv"), "move": false})
+	says("now reports it as incomplete", "verify it")
+	must(t, to.program.Driver.Recheck(t.Context(), p.hash))
+	r.settles(before, from.machine, to.machine)
 }
 
 func TestSetLocationDuringTheRetention(t *testing.T) {

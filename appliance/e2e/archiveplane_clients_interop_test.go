@@ -67,6 +67,11 @@ func TestInteropJobOutlivesAKilledClient(t *testing.T) {
 	eachReal(t, clienttest.Transmission, clienttest.Suites(), jobOutlivesAKilledClient)
 }
 
+func TestInteropClientThatLooksInAnotherFolder(t *testing.T) {
+	t.Parallel()
+	eachReal(t, clienttest.Transmission, []string{clienttest.Installed}, clientThatLooksInAnotherFolder)
+}
+
 func TestInteropSetLocationDuringTheRetention(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{clienttest.QBittorrent, clienttest.Transmission} {

@@ -163,7 +163,7 @@ func showAbsentCopy(absent **copies.AbsentCopy) shape.AbsentCopy {
 	return shape.AbsentCopy{DaemonID: x.Machine.ID.String(), Daemon: x.Machine.Name, Online: x.Machine.Online, ResourceID: x.ResourceID,
 		Root:        x.Summary.GetContentRootId(),
 		RelativeDir: x.Summary.GetRelativeDir(), State: string(x.State), Alert: optional.Of(string(x.Alert)), Since: shape.Time(x.Since),
-		JobID: idOrNull(x.Job), PurgeAt: instant(x.PurgeAt)}
+		JobID: idOrNull(x.Job), PurgeAt: instant(x.PurgeAt), Cause: string(x.Cause)}
 }
 
 func showCopies(list []*copies.Copy) []shape.Copy {

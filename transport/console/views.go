@@ -67,7 +67,7 @@ func tone(state any) string {
 		return "good"
 	case "failure", "failed", "failing", "open", "timeout", "expired", "offline", "lost", "rejected", "deny", "denied", "error", "degraded",
 		"at risk", "held", "manual", "missed", "not sent", "not submitted", "overdue", "stopped", "corrupt", "incomplete", "unmet", "refused", "left out",
-		"no worker", "gone", "files missing":
+		"no worker", "gone", "files missing", "wrong folder":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
 		"no help", "single", "shared", "unread", "unproven", "unlisted", "needs consent":

@@ -32,6 +32,7 @@ type AbsentCopy struct {
 	Root        string  `json:"root"`
 	RelativeDir string  `json:"relative_dir"`
 	State       string  `json:"state" doc:"gone, lacking (files are missing or resized), unlisted, outside (the content roots), hashing or trash"`
+	Cause       string  `json:"cause,omitempty" doc:"With lacking, when the files may be intact: other_folder (its torrent client looks elsewhere) or client_incomplete"`
 	Alert       *string `json:"alert" doc:"lost or missing"`
 	Since       Time    `json:"since"`
 	JobID       *string `json:"job_id" doc:"The eviction that can restore it from the trash"`
@@ -40,6 +41,12 @@ type AbsentCopy struct {
 
 // Label is the state as users see it.
 func (a AbsentCopy) Label() string {
+	switch copies.Cause(a.Cause) {
+	case copies.OtherFolder:
+		return "wrong folder"
+	case copies.ClientIncomplete:
+		return "incomplete"
+	}
 	switch a.State {
 	case "lacking":
 		return "files missing"
@@ -114,6 +121,11 @@ func (c Content) Label() string { return VerdictLabel(c.Verdict) }
 
 // Remedy says what would make the content safer, where the reason does not; "" otherwise.
 func (c Content) Remedy() string {
+	for _, a := range c.Absent {
+		if a.Cause != "" {
+			return copies.Cause(a.Cause).Advice(a.Daemon, a.Root, a.RelativeDir)
+		}
+	}
 	switch c.Verdict {
 	case "single":
 		return "to be safe, it needs a second copy on another disk"

@@ -43,6 +43,8 @@ type Absence struct {
 	DaemonNo         int64
 	ResourceID, Name string
 	State            AbsentState // Gone, Lacking or NotListed; "" while there is no evidence
+	Cause            Cause
+	Root, Dir        string // where it was last intact
 }
 
 // AbsencesKey is woken when the Absences of some content have changed.
@@ -53,7 +55,11 @@ func Absences(tx store.Reader, key string) (map[string][]Absence, error) {
 	list, err := selectAbsences(tx, key)
 	all := map[string][]Absence{}
 	for _, a := range list {
-		x := Absence{DaemonNo: a.daemonNo, ResourceID: a.resource, Name: inventory.NameOf(a.was)}
+		x := Absence{DaemonNo: a.daemonNo, ResourceID: a.resource, Name: inventory.NameOf(a.was), Root: a.was.GetContentRootId(), Dir: a.was.GetRelativeDir()}
+		var err error
+		if x.Cause, err = a.cause(tx); err != nil {
+			return nil, err
+		}
 		if a.state != unconfirmed {
 			x.State = AbsentState(a.state)
 		}
@@ -68,6 +74,7 @@ type AbsentCopy struct {
 	ResourceID string
 	Summary    *pb.ResourceSummary // as it was last intact; nil for one that was never listed
 	State      AbsentState
+	Cause      Cause
 	Alert      Alert
 	Since      time.Time
 	Job        uuid.UUID // the eviction
@@ -123,7 +130,11 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		if x := byKey[a.key].listed(a.place); state == NotListed && x != nil && x.Outside() {
 			state = Outside
 		}
-		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Alert: a.alert, Since: a.since})
+		cause, err := a.cause(tx)
+		if err != nil {
+			return nil, err
+		}
+		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Cause: cause, Alert: a.alert, Since: a.since})
 	}
 	for _, t := range trash {
 		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Since: t.at, Job: t.job,
@@ -188,9 +199,7 @@ func (c *Content) judgeAbsent() {
 			c.Verdict, c.Reason = Incomplete, "no copy is complete"
 		}
 		for _, state := range []AbsentState{Gone, Lacking, NotListed, Hashing} {
-			if daemons := in(state); daemons != "" {
-				c.Reason += "; " + state.Text(daemons)
-			}
+			c.Reason += c.absentReasons(state)
 		}
 	}
 	if trash := in(InTrash); trash != "" && c.Verdict != Rotten && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/store"
 )
 
 // FileName is the path of a finding, or where the file is on its daemon's disk if the torrent client has renamed it.
@@ -30,4 +31,65 @@ func ShellWord(s string) string {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// Cause explains a Lacking copy that its torrent client reports as incomplete. Its files may well be intact.
+type Cause string
+
+// The causes.
+const (
+	OtherFolder      Cause = "other_folder"      // the client looks for the files somewhere else than before
+	ClientIncomplete Cause = "client_incomplete" // it looks in the same place
+)
+
+// cause is "" unless the client's report is why the copy is lacking.
+func (a *absence) cause(tx store.Reader) (Cause, error) {
+	if a.state != lacking {
+		return "", nil
+	}
+	now, listed, err := selectSummary(tx, a.place)
+	switch {
+	case err != nil || !listed || !now.GetUnfinished():
+		return "", err
+	case now.GetContentRootId() != a.was.GetContentRootId() || now.GetRelativeDir() != a.was.GetRelativeDir():
+		return OtherFolder, nil
+	}
+	return ClientIncomplete, nil
+}
+
+// Text says what has happened to the copies of these daemons. Without a cause, it is the text of their state.
+func (c Cause) Text(state AbsentState, daemons string) string {
+	switch c {
+	case OtherFolder:
+		return "the torrent client at " + daemons + " now looks for it in another folder"
+	case ClientIncomplete:
+		return "the torrent client at " + daemons + " now reports it as incomplete"
+	}
+	return state.Text(daemons)
+}
+
+// Advice says how to fix a copy that was last intact in a root and directory; "" without a cause.
+func (c Cause) Advice(daemon, root, dir string) string {
+	stop := "stop the torrent in the client at " + daemon
+	switch c {
+	case OtherFolder:
+		where := "the content root " + root
+		if dir != "" {
+			where = fmt.Sprintf("%q in %s", dir, where)
+		}
+		return stop + "; if its files are still in " + where + ", set its location to that without moving data, verify it and start it"
+	case ClientIncomplete:
+		return stop + " and verify it there; its files may be intact"
+	}
+	return ""
+}
+
+// absentReasons is what a verdict's reason says about the absent copies in a state.
+func (c *Content) absentReasons(state AbsentState) (text string) {
+	for _, cause := range []Cause{"", OtherFolder, ClientIncomplete} {
+		if daemons := c.holders(func(a *AbsentCopy) bool { return a.State == state && a.Cause == cause }); daemons != "" {
+			text += "; " + cause.Text(state, daemons)
+		}
+	}
+	return text
 }

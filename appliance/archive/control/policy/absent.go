@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 )
 
@@ -14,6 +15,16 @@ func (w *world) vanished(a attempt, daemonNo int64) bool {
 		id = commit.Copy.GetResourceId()
 	}
 	return slices.ContainsFunc(w.absent[a.key], func(x copies.Absence) bool { return x.DaemonNo == daemonNo && x.ResourceID == id && x.State != "" })
+}
+
+// misplaced is the advice for a copy whose torrent client now looks in another folder; "" if the daemon has no such copy.
+func (w *world) misplaced(c *copies.Content, m *batch.Machine) string {
+	for _, a := range w.absent[c.Key] {
+		if a.DaemonNo == m.No && a.Cause == copies.OtherFolder {
+			return a.Cause.Advice(m.Name, a.Root, a.Dir)
+		}
+	}
+	return ""
 }
 
 // cause says what has become of the copies that no longer count; "" if nothing is known.
@@ -35,7 +46,7 @@ func (pl *planner) cause(c *copies.Content) string {
 	}
 	for _, a := range pl.absent[c.Key] {
 		if m := pl.machines[a.DaemonNo]; m != nil && a.State != "" {
-			say(m.No, a.State.Text(m.Name))
+			say(m.No, a.Cause.Text(a.State, m.Name))
 		}
 	}
 	if x := pl.p.source(c); x != nil && c.Independent() > 0 && !x.Verifying && !x.Downloading() && x.Damaged == 0 {

@@ -51,6 +51,11 @@ func TestPlanNamesAbsentCopies(t *testing.T) {
 		{"and dismissed", func(s *scene) { s.film.At(box).Complete, s.attempts = false, nil }, "unmet - the copy at box is incomplete: 1 of 2 copies"},
 		{"resized everywhere", func(s *scene) { s.absentAt(box, copies.Lacking); s.absentAt(attic, copies.Lacking) }, "unmet - files are missing"},
 
+		{"its client looks elsewhere", func(s *scene) {
+			s.absentAt(attic, copies.Lacking)
+			s.absent[s.film.Key][0].Cause, s.film.At(attic).Summary.BackendState = copies.OtherFolder, pb.BackendState_BACKEND_STATE_DOWNLOADING
+		}, "unmet - the torrent client at attic now looks for it in another folder: stop the torrent"},
+
 		{"the source left the roots", func(s *scene) { moveOutside(s.film.At(box)) }, "unmet - at box it lies outside the content roots"},
 		{"and its category", func(s *scene) { moveOutside(s.film.At(box)); s.rule.Selection.Categories = []string{"tv"} }, ""},
 		{"a third daemon takes it", func(s *scene) { moveOutside(s.film.At(box)); s.rule.To = at(cellar) }, "due transfer attic>cellar"},

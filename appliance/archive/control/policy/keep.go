@@ -197,6 +197,9 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	case there != nil && there.Verifying:
 		return waitf("the copy at %s is being verified", target.Name)
 	case there != nil && there.Summary.GetBackendState() == pb.BackendState_BACKEND_STATE_DOWNLOADING && there.Downloading():
+		if advice := pl.misplaced(c, target); advice != "" {
+			return problemf("%s", advice)
+		}
 		return waitf("%s is downloading it", target.Name)
 	case there != nil && there.Outside():
 		return problemf("move it into a content root with the torrent client of %s", target.Name)
