@@ -231,7 +231,7 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 			i, out.Work = len(out.Work), append(out.Work, work)
 		}
 		out.Work[i].Items++
-		out.Work[i].Bytes += d.Bytes
+		out.Work[i].Bytes += d.Bytes - d.Step.Shared
 	}
 	return out
 }

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -111,13 +113,71 @@ func mayShare(c *copies.Content, from *copies.Copy, occupant *copies.Content) bo
 }
 
 // broughtByGroup estimates the bytes of a copy that a member has at the target, or brings there in an earlier step of the plan.
-func (pl *planner) broughtByGroup(from *copies.Copy, targetNo int64) (bytes uint64) {
-	for _, m := range from.Members {
-		if x := m.Content.At(targetNo); x != nil && x.Sound() || pl.bringing[spot{targetNo, m.Content.Key}] {
-			bytes = max(bytes, m.Content.Bytes)
+func (pl *planner) broughtByGroup(from *copies.Copy, targetNo int64) uint64 {
+	return sharedBytes(from, func(c *copies.Content) bool {
+		x := c.At(targetNo)
+		return x != nil && x.Sound() || pl.bringing[spot{targetNo, c.Key}]
+	})
+}
+
+// sharedBytes estimates what a copy shares with those of its members that count; it may exceed the copy's size. Inventories say
+// only who shares files, so the smaller of two members is taken to be part of the larger. Members that share nothing with each
+// other add up, as the episodes of a season do.
+func sharedBytes(x *copies.Copy, counts func(*copies.Content) bool) (bytes uint64) {
+	largestFirst := func(a, b copies.Member) int { return cmp.Compare(b.Content.Bytes, a.Content.Bytes) }
+	covered := map[*copies.Copy]bool{}
+	for _, m := range slices.SortedStableFunc(slices.Values(x.Members), largestFirst) {
+		if !covered[m.Copy] && counts(m.Content) {
+			bytes += m.Content.Bytes
+			for _, other := range m.Copy.Members {
+				covered[other.Copy] = true
+			}
 		}
 	}
 	return bytes
+}
+
+// countShared sets the shared bytes of a step, and returns a clause that names its group, if it has one.
+func (pl *planner) countShared(c *copies.Content, s *Step) string {
+	x := c.At(s.Source.No)
+	if x == nil || len(x.Members) == 0 {
+		return ""
+	}
+	switch s.Request.Operation {
+	case transfer:
+		s.Shared = min(c.Bytes, pl.broughtByGroup(x, s.Target.No))
+	case evict:
+		s.Shared = min(c.Bytes, sharedBytes(x, func(m *copies.Content) bool { return pl.evicting[m.Key] }))
+		pl.evicting[c.Key] = true
+	}
+	const named = 3
+	var names []string
+	for _, m := range x.Members[:min(len(x.Members), named)] {
+		name := m.Content.Name
+		if m.Content.Qualifier != "" {
+			name += " (" + m.Content.Qualifier + ")"
+		}
+		names = append(names, name)
+	}
+	clause := "; shares files with " + strings.Join(names, ", ")
+	if len(x.Members) > named {
+		clause += fmt.Sprintf(" and %d more", len(x.Members)-named)
+	}
+	return clause
+}
+
+// sharedNotes explains totals that are less than the sum of the sizes.
+func sharedNotes(decisions []Decision) term.Sentences {
+	var bytes uint64
+	for _, d := range decisions {
+		if d.Step != nil {
+			bytes += d.Step.Shared
+		}
+	}
+	if bytes == 0 {
+		return nil
+	}
+	return term.Sentences{term.Say("files that torrents share count once, which takes an estimated %s off the totals", human.Size(bytes))}
 }
 
 // groupNotes says what an old policy would take on if it were enabled again.

@@ -38,6 +38,7 @@ type Step struct {
 	Request        job.Request
 	Root           string // that it fills at the target; may be empty
 	Bytes          uint64 // by so much
+	Shared         uint64 // bytes of the content that the job of another member of its group accounts for; an estimate
 }
 
 // Decision is what a policy makes of one piece of content.
@@ -85,10 +86,11 @@ type planner struct {
 	others   []Place
 	promised map[spot]uint64 // by the steps so far; the path is the id of a root
 	bringing map[spot]bool   // likewise; the path is the key of the content
+	evicting map[string]bool // likewise: the keys of members of groups
 }
 
 func (w *world) planner(p *Policy) *planner {
-	return &planner{world: w, p: p, others: w.others(&p.Rule), promised: map[spot]uint64{}, bringing: map[spot]bool{}}
+	return &planner{world: w, p: p, others: w.others(&p.Rule), promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}}
 }
 
 func (w *world) plan(p *Policy) Plan {
@@ -115,7 +117,7 @@ func (w *world) plan(p *Policy) Plan {
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
 	})
-	plan.Notes = append(pl.notes(len(plan.Decisions)), privateNotes(plan.Decisions)...)
+	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
 	return plan
 }
 
@@ -189,6 +191,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why, Groups: pl.p.Rule.Groups}
 		pl.bringing[spot{d.Step.Target.No, c.Key}] = d.Step.Request.Operation == transfer
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
+		o.why += pl.countShared(c, d.Step)
 		d.seeder = pl.otherSeeder(c, d.Step)
 	}
 	if source := pl.p.source(c); o.step != nil || o.why != "" && (source == nil || !source.Downloading()) {
