@@ -148,7 +148,7 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
 		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
-		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", restoreWarning(j)}, [2]string{"reason", text(j.Reason)},
+		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", jobWarning(j)}, [2]string{"reason", text(j.Reason)},
 		[2]string{"cancel", text(j.CancelEffect)}, [2]string{"evict", text(j.EvictJobID)},
 		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", principalText(j.CreatedBy, j.CreatedByName)},
 		[2]string{"policy", jobPolicyText(j.Policy)},
@@ -185,6 +185,16 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		return o.alertTable(j.Alerts)
 	}
 	return nil
+}
+
+// jobWarning is what a job that has ended could not do as planned.
+func jobWarning(j *shape.JobDetail) string {
+	for _, s := range j.Explanation.Sentences {
+		if warning, ok := strings.CutPrefix(s, "Warning: "); ok {
+			return strings.TrimSuffix(warning, ".")
+		}
+	}
+	return restoreWarning(j)
 }
 
 func newJobsExplainCommand(opts *options) *cobra.Command {

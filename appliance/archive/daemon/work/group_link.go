@@ -45,6 +45,9 @@ func (m *build) findInMembers(ctx context.Context) error {
 		for index, theirs := range archive.Shared(member) {
 			if f := byIndex[index]; f != nil && int(theirs) < tree.Files.Len() {
 				f.member = &memberFile{root: root, name: tree.Files.DiskPath(int(theirs))}
+				if root == m.to {
+					f.twin = f.member.name
+				}
 			}
 		}
 	}
@@ -64,6 +67,10 @@ func (m *build) linkToMember(ctx context.Context, f *target) error {
 			"scrub that torrent's copy, then make a new preview", f.final, from.name), "path", from.name)
 	}
 	err = from.root.Link(from.name, m.to, f.built)
+	if m.deferLink(f, err) {
+		from.before = got.Source
+		return nil
+	}
 	if beneath.IsUnsupported(err) {
 		return m.place(ctx, f, from.root, from.name, copying(m.methods()))
 	}

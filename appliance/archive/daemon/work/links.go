@@ -44,13 +44,18 @@ func (m *build) offer(f *target) {
 func (m *build) hardlink(ctx context.Context, f, origin *target) error {
 	name := origin.built
 	if origin.done {
-		name = origin.final
+		name, f.twin = origin.final, origin.final
+	} else if origin.deferred {
+		name, f.twin = origin.twin, origin.twin
 	}
 	before, err := m.to.Lstat(name)
 	if err != nil {
 		return err
 	}
 	err = m.to.Link(name, m.to, f.built)
+	if (origin.deferred || same(origin.entry, before)) && m.deferLink(f, err) {
+		return nil
+	}
 	if beneath.IsUnsupported(err) {
 		m.origins[f.file.GetLinkGroup()] = f // the inode may only have as many names as it can have
 		return m.place(ctx, f, m.to, name, copying(m.methods()))

@@ -59,6 +59,9 @@ type build struct {
 	refresh  refresh
 	meter    *meter
 	dropped  bool // pieces that files share with unselected ones cannot be had, and the job accepts it
+
+	splitPool bool               // the content root SplitsRenames
+	links     map[string]*target // see largestLinks
 }
 
 // target is one requested file with its names.
@@ -72,6 +75,8 @@ type target struct {
 	fragments []fragment  // of a synthesized one
 	partial   string      // the file that it replaces in an extension
 	member    *memberFile // of one that another torrent has brought
+	twin      string      // a published file below the content root, to which this one is to be a hard link
+	deferred  bool        // it has no name in the work area: see deferLink
 }
 
 // workTree is where a job builds what it publishes.
@@ -96,6 +101,7 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 	if m.to, m.toID, err = w.contentRoot(t.Job); err != nil {
 		return nil, err
 	}
+	m.splitPool = m.to.SplitsRenames()
 	files := map[int64]daemon.JournalEntry{}
 	err = t.Job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
 		if e.Index == thing {

@@ -125,8 +125,11 @@ func (w *Worker) twins(ctx context.Context, r *beneath.Root, from, to string) (b
 
 // publishFile moves a built file to its final name. Its entry has the file that is about to appear there before it does.
 func (m *build) publishFile(ctx context.Context, f *target) error {
-	err := m.to.RenameNoReplace(f.built, m.to, f.final)
-	if beneath.IsCrossDevice(err) {
+	var err error
+	if !f.deferred {
+		err = m.to.RenameNoReplace(f.built, m.to, f.final)
+	}
+	if f.deferred || beneath.IsCrossDevice(err) {
 		err = m.publishCopy(ctx, f)
 	}
 	if err != nil {
@@ -143,8 +146,13 @@ func (m *build) publishFile(ctx context.Context, f *target) error {
 func (m *build) publishCopy(ctx context.Context, f *target) error {
 	temp := publishTemp(m.job, f.entry)
 	origin := m.origins[f.file.GetLinkGroup()]
-	if origin == nil || !origin.done || m.to.Link(origin.final, m.to, temp) != nil {
-		if err := m.w.duplicate(ctx, m.to, f.built, temp); err != nil {
+	from := f.built
+	if f.deferred {
+		from = f.twin
+	}
+	linked := f.deferred && m.to.Link(from, m.to, temp) == nil || origin != nil && origin.done && m.to.Link(origin.final, m.to, temp) == nil
+	if !linked {
+		if err := m.w.duplicate(ctx, m.to, from, temp); err != nil {
 			return err
 		}
 		if f.entry.Method != symlinked {

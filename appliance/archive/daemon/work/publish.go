@@ -20,6 +20,7 @@ import (
 // publish moves what was built to its final names (archive 7.4). Content below one new top-level directory
 // appears whole, by one rename; otherwise file by file.
 func (m *build) publish(ctx context.Context) error {
+	m.links = m.largestLinks()
 	if err := m.makeDirs(ctx, []string{m.job.Definition.GetDestination().GetRelativeDir()}); err != nil {
 		return err
 	}
@@ -58,11 +59,11 @@ func (m *build) publish(ctx context.Context) error {
 	return m.flush()
 }
 
-// publishWhole renames a top-level directory. It reports false where there is none to rename: for a single or a renamed
+// publishWhole renames a top-level directory. It reports false where there is none to rename: for a single, renamed or deferred
 // file, for a directory that exists, and on a file system that cannot promise not to replace one.
 func (m *build) publishWhole(ctx context.Context, name string, files []*target) (bool, error) {
-	renamed := func(f *target) bool { return f.final != finalName(m.job, f.file.GetPath()) }
-	if len(files) == 1 && files[0].file.GetPath() == name || slices.ContainsFunc(files, renamed) {
+	apart := func(f *target) bool { return f.deferred || f.final != finalName(m.job, f.file.GetPath()) }
+	if len(files) == 1 && files[0].file.GetPath() == name || slices.ContainsFunc(files, apart) {
 		return false, nil
 	}
 	final, built := finalName(m.job, name), path.Join(m.work, name)
@@ -244,7 +245,7 @@ func (m *build) someDirs(ctx context.Context, some []daemon.JournalEntry) error 
 	for _, e := range some {
 		err := m.to.RenameNoReplace(e.TempName, m.to, e.Name)
 		if beneath.IsUnsupported(err) {
-			e, err = m.plainDir(e)
+			e, err = m.plainDir(ctx, e)
 		}
 		if isTaken(err) {
 			continue // somebody else's, made since we looked; the entry has another inode and takes nothing back
@@ -264,16 +265,23 @@ func (m *build) someDirs(ctx context.Context, some []daemon.JournalEntry) error 
 }
 
 // plainDir makes a directory where it belongs, on a file system that cannot rename one without replacing another.
-func (m *build) plainDir(e daemon.JournalEntry) (daemon.JournalEntry, error) {
-	mode := m.w.dirMode()
-	if m.dirs[e.Name] != nil {
-		mode = usable // until it has its own, which may be as private
+func (m *build) plainDir(ctx context.Context, e daemon.JournalEntry) (daemon.JournalEntry, error) {
+	made, err := m.dirForLinks(ctx, e)
+	if err == nil && !made {
+		err = m.to.Mkdir(e.Name, m.newDirMode(e.Name))
 	}
-	if err := m.to.Mkdir(e.Name, mode); err != nil {
+	if err != nil {
 		return e, err
 	}
 	st, err := m.dressDir(e.Name, e.Name)
 	return identify(e, st), err
+}
+
+func (m *build) newDirMode(final string) fs.FileMode {
+	if m.dirs[final] != nil {
+		return usable // until it has its own, which may be as private
+	}
+	return m.w.dirMode()
 }
 
 // syncBelow flushes the directories of the content in the work area.

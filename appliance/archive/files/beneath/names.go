@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,6 +106,17 @@ func (r *Root) RenameDir(old, name string) error {
 		return err
 	}
 	return r.pair(OpRename, old, r, name, unix.Renameat)
+}
+
+// RenameEmptyDir is Mkdir by moving an empty directory of our own, which keeps its disk in a pool. An existing name is PATH_CONFLICT.
+// All that it can replace is an empty directory that is made during the call.
+func (r *Root) RenameEmptyDir(old, name string) error {
+	return r.pair(OpRename, old, r, name, func(fd int, base string, dfd int, dbase string) error {
+		if _, err := r.statAt(dfd, dbase, name); err != unix.ENOENT {
+			return cmp.Or[error](err, unix.EEXIST)
+		}
+		return unix.Renameat(fd, base, dfd, dbase)
+	})
 }
 
 func (r *Root) renameNoReplace(fd int, base string, dfd int, dbase string) error {
