@@ -50,7 +50,7 @@ func (r *archiveRig) alarms(lost, missing float64) {
 	r.t.Helper()
 	_, status := r.Admin("GET", "/status", nil)
 	got := fmt.Sprint(r.Metric("signalbox_archive_lost_copies"), r.Metric("signalbox_archive_missing_copies"),
-		strings.Contains(string(status), "content is lost"), strings.Contains(string(status), "missing or resized"))
+		strings.Contains(string(status), "content is lost"), strings.Contains(string(status), "is no longer complete"))
 	if want := fmt.Sprint(lost, missing, lost > 0, missing > 0); got != want {
 		r.t.Fatalf("lost and missing copies, and whether the status has them: %s, want %s", got, want)
 	}
@@ -58,7 +58,7 @@ func (r *archiveRig) alarms(lost, missing float64) {
 
 func (r *archiveRig) neverAlarmed() {
 	r.t.Helper()
-	if logs := r.logs.String(); strings.Contains(logs, "content is lost") || strings.Contains(logs, "missing or resized") {
+	if logs := r.logs.String(); strings.Contains(logs, "content is lost") || strings.Contains(logs, "is no longer complete") {
 		r.t.Fatal("an alert was raised")
 	}
 }

@@ -90,7 +90,7 @@ func RotConcern(daemon uuid.UUID, label string) Concern {
 // AbsenceConcern is content whose last copy is gone from a daemon, or else a copy there that is gone or lacks files.
 func AbsenceConcern(daemon uuid.UUID, label string, lost bool) Concern {
 	c := Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: daemon, Label: label, Group: "missing-",
-		Title: "a copy in the archive has missing or resized files", Next: "signalbox copies --missing"}
+		Title: "a copy in the archive is no longer complete", Next: "signalbox copies --missing"}
 	if lost {
 		c.Group, c.Title, c.Next = "lost-", "content is lost: its last copy was deleted, or its disk is not mounted", "signalbox copies --verdict lost"
 	}

@@ -71,6 +71,10 @@ func keyOfSummary(s *pb.ResourceSummary) string { return KeyOf(s.GetResource().G
 
 func (a *absence) isTree() bool { return plain(a.was.GetResource().GetIdentity()) }
 
+func (a *absence) relocated(now *pb.ResourceSummary) bool {
+	return now.GetContentRootId() != a.was.GetContentRootId() || now.GetRelativeDir() != a.was.GetRelativeDir()
+}
+
 // judge decides what an absence is. A copy is gone only when its daemon has checked the disk: a list can lack it for many reasons.
 func (a *absence) judge(see sighting) (finding, due) {
 	now := see.listed
@@ -95,6 +99,7 @@ func (a *absence) judge(see sighting) (finding, due) {
 			return lacking, notDue
 		}
 		return noLoss, notDue
+	case now.GetCompletedSelectedBytes() == 0 && a.relocated(now): // a client that forgets a location forgets the selection too
 	case !a.isTree() && now.GetSelectedBytes() != a.was.GetSelectedBytes(): // somebody has selected other files
 		return noLoss, notDue
 	case now.GetCompletedSelectedBytes() > 0:

@@ -68,6 +68,8 @@ func TestWhatAnAbsenceIs(t *testing.T) {
 		{"torrent", "outside half", nil, lacking, notDue},
 		{"torrent", "outside moving", nil, unconfirmed, dueLater},
 		{"torrent", "reselected", nil, noLoss, notDue},
+		{"torrent", "reselected nothing", nil, noLoss, notDue},
+		{"torrent", "reselected nothing outside", all, lacking, notDue},
 		{"torrent", "error", all, unconfirmed, notDue},
 		{"torrent", "error", &pb.Trace{Bytes: 60}, lacking, notDue},
 		{"torrent", "error", empty, gone, notDue},

@@ -51,7 +51,7 @@ func (a *absence) cause(tx store.Reader) (Cause, error) {
 	switch {
 	case err != nil || !listed || !now.GetUnfinished():
 		return "", err
-	case now.GetContentRootId() != a.was.GetContentRootId() || now.GetRelativeDir() != a.was.GetRelativeDir():
+	case a.relocated(now):
 		return OtherFolder, nil
 	}
 	return ClientIncomplete, nil
