@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,7 +66,7 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 }
 
 // theEviction finds the job that the arguments mean. Content in the trash is in no inventory, so its name is looked for among
-// the source's open evictions.
+// the source's open evictions, and its key or path among the copies.
 func (o *options) theEviction(ctx context.Context, args []string) (*client, record[shape.JobDetail], error) {
 	if len(args) == 1 {
 		return o.theJob(ctx, args[0])
@@ -83,9 +84,14 @@ func (o *options) theEviction(ctx context.Context, args []string) (*client, reco
 	name := args[1]
 	open = keep(open, len(open), func(j shape.Job) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
 	found := keep(open, len(open), func(j shape.Job) bool { return j.Title == name || j.ResourceID == name })
-	if len(found) == 0 {
+	if len(found) == 0 && len(open) > 0 {
+		named, _, err := list[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: name, Daemon: shape.UUID(source.ID)}), math.MaxInt)
+		if err != nil {
+			return nil, none, err
+		}
 		found = keep(open, len(open), func(j shape.Job) bool {
-			return strings.Contains(strings.ToLower(j.Title), strings.ToLower(name)) || len(name) >= 4 && strings.HasPrefix(j.ResourceID, name)
+			return strings.Contains(strings.ToLower(j.Title), strings.ToLower(name)) || len(name) >= 4 && strings.HasPrefix(j.ResourceID, name) ||
+				slices.ContainsFunc(named, func(c record[shape.Content]) bool { return evicts(&j, &c.V) })
 		})
 	}
 	switch len(found) {
@@ -100,6 +106,14 @@ func (o *options) theEviction(ctx context.Context, args []string) (*client, reco
 		candidates = append(candidates, j.V.ID+" "+oneLine(shape.Qualified(j.V.Title, qualifiers[j.V.ID])))
 	}
 	return nil, none, ambiguous("eviction", name, candidates)
+}
+
+// evicts reports whether an eviction is about the content.
+func evicts(j *shape.Job, c *shape.Content) bool {
+	if j.Committed { // other content may have taken its place
+		return slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return text(a.JobID) == j.ID })
+	}
+	return slices.ContainsFunc(c.Copies, sameCopy(&shape.Copy{DaemonID: j.Source.DaemonID, ResourceID: j.ResourceID}))
 }
 
 // contentBack is the goal of a restore.

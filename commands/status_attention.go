@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -56,8 +55,14 @@ func (o *options) showHealth(projects []shape.ProjectSummary) error {
 
 func (o *options) showOutages(s shape.Status, outages []shape.Concern) error {
 	var rows [][]string
+	shown := map[string]bool{}
 	for _, c := range outages {
-		rows = append(rows, []string{c.Title, dash(truncate.FitRunes(text(c.Name), 40)), dash(o.out.when(c.Since)), c.Next})
+		// The concerns about one job have the same next step, and the gravest comes first.
+		if text(c.Of) == "job" && shown[c.Next] {
+			continue
+		}
+		shown[c.Next] = true
+		rows = append(rows, []string{c.Title, dash(text(c.Name)), dash(o.out.when(c.Since)), c.Next})
 	}
 	// An older server does not count failure groups, and does not say which part it has cut.
 	if s.MoreOutages || s.MoreAttention && s.Failures.Failing == 0 {

@@ -48,7 +48,7 @@ func (s *Service) ofArchive(ctx context.Context, q Query, l *List) error {
 			return err
 		}
 		for _, alert := range alerts {
-			c := told(notify.AlertConcern(alert.JobID, string(kind), kind.Alarm()), AtRisk, alert.RaisedAt, alert.Detail)
+			c := told(notify.AlertConcern(alert.JobID, alert.JobTitle, kind.Alarm()), AtRisk, alert.RaisedAt, alert.Detail)
 			c.Key = string(kind) + "-" + alert.JobID.String()
 			if kind == archive.AlertPurgeWaits {
 				c.Level = Held
@@ -172,6 +172,9 @@ func (a *Archive) rot(ctx context.Context, named bool, add func(Concern)) error 
 func (a *Archive) absences(ctx context.Context, add func(Concern)) error {
 	sums, err := a.Copies.Alerts(ctx)
 	for _, s := range sums {
+		if s.Repeated {
+			continue
+		}
 		label := inventory.NameOf(s.First)
 		if s.Count > 1 {
 			label += fmt.Sprintf(" and %d more", s.Count-1)

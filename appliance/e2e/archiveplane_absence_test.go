@@ -193,3 +193,19 @@ func (r *clientRig) losesTorrents() {
 		is("")
 	}
 }
+
+func TestContentIsLostOnce(t *testing.T) {
+	t.Parallel()
+	r := newSafeRig(t, inClients)
+	must(t, os.RemoveAll(r.to.Path("content", "pack")))
+	r.settles("pack single to:gone!", r.to.machine)
+	must(t, os.RemoveAll(r.from.Path("content", "pack")))
+	r.settles("pack lost from:gone! to:gone!", r.from.machine)
+	r.alarms(2, 0)
+	var status shape.Status
+	r.Do("GET", "/status", nil, 200, &status)
+	lost := slices.DeleteFunc(status.Attention, func(c shape.Concern) bool { return !strings.HasPrefix(c.Key, "lost-") })
+	if told := strings.Count(r.logs.String(), "content is lost"); len(lost) != 1 || *lost[0].Name != "pack at from" || told > 1 {
+		t.Errorf("told %d times; in the status: %+v", told, lost)
+	}
+}

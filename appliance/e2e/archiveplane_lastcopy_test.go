@@ -132,6 +132,9 @@ func TestArchiveRestoresWithoutItsTarget(t *testing.T) {
 	})
 	told("a purge waits", id, "alert:purge_waits")
 	r.listed("system_trouble", id, true)
+	if _, status := r.Admin("GET", "/status", nil); !strings.Contains(string(status), `"name":"films"`) {
+		t.Errorf("the status does not name the content: %s", status)
+	}
 	r.restores(id, had)
 	r.vault.Start()
 	r.clean()

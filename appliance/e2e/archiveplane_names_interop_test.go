@@ -21,6 +21,8 @@ import (
 
 func TestInteropRepairUsesTheClientsNames(t *testing.T) { repairUnderOtherNames(t, inRealClients) }
 
+func TestInteropRepairFromARestoredCopy(t *testing.T) { repairFromARestoredCopy(t, inRealClients) }
+
 func TestInteropRepairAfterTheClientsCheck(t *testing.T) {
 	repairAfterTheClientsCheck(t, inRealClients)
 }

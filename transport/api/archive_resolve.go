@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/transport/api/shape"
@@ -83,7 +85,7 @@ func matchDaemonCommands(ctx context.Context, s *Archive, m *matcher) error {
 	return err
 }
 
-// matchResources looks at what is known of a daemon's resources: by id, name, path, part of the name, or beginning of a digest.
+// matchResources looks at what is known of a daemon's resources: by id, name, path, part of the name, or beginning of a key.
 func matchResources(ctx context.Context, s *Archive, daemonNo int64, m *matcher) (shape.Matches, error) {
 	token, places := "", map[string]string{}
 	text := strings.ToLower(m.text)
@@ -99,9 +101,10 @@ func matchResources(ctx context.Context, s *Archive, daemonNo int64, m *matcher)
 			hit := shape.Named{ID: id, Name: name}
 			switch {
 			case id == m.text || name == m.text || inventory.HasPath(r.Summary, m.text) ||
-				text == identity.GetInfohashV1() || text == identity.GetInfohashV2():
+				slices.Contains(copies.KeySpellings(identity), text):
 				m.exact = append(m.exact, hit)
 			case len(m.begins) < maxMatches && (strings.Contains(strings.ToLower(name), text) || strings.HasPrefix(id, m.text) ||
+				copies.HasKeyPrefix(identity, text) ||
 				m.hex != "" && (strings.HasPrefix(identity.GetInfohashV1(), m.hex) || strings.HasPrefix(identity.GetInfohashV2(), m.hex))):
 				m.begins = append(m.begins, hit)
 			default:

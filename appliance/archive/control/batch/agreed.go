@@ -109,11 +109,12 @@ type Space struct {
 
 // Remark is said of some items, in the words that it has for the first; with no items, of the batch.
 type Remark struct {
-	Items int    `json:"items"`
-	First string `json:"first"`
-	Text  string `json:"text"`
-	Code  string `json:"code,omitempty"` // of a warning
-	key   string
+	Items  int    `json:"items"`
+	First  string `json:"first"`
+	Text   string `json:"text"`
+	Code   string `json:"code,omitempty"` // of a warning
+	key    string
+	varies bool // the others have other numbers or names, and Text says so
 }
 
 // maxConflicts is how many kinds of conflict get a line; one more line counts the rest.
@@ -129,7 +130,10 @@ func conflict(list []Remark, it *Item) []Remark {
 
 func remark(list []Remark, key, name, text, code string) []Remark {
 	if i := slices.IndexFunc(list, func(r Remark) bool { return r.key == key }); i >= 0 {
-		list[i].Items++
+		r := &list[i]
+		if r.Items++; text != r.Text && !r.varies {
+			r.Text, r.varies = fmt.Sprintf("details differ by item; for %s: %s", r.First, r.Text), true
+		}
 		return list
 	}
 	return append(list, Remark{Items: 1, First: name, Text: text, Code: code, key: key})

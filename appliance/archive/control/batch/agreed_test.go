@@ -77,3 +77,13 @@ func TestEveryWarningAndConflictIsCounted(t *testing.T) {
 		t.Errorf("%d warnings; %d items in %d conflicts", len(s.Warnings), refused, len(s.Conflicts))
 	}
 }
+
+func TestARemarkSaysWhoseDetailsItHas(t *testing.T) {
+	var list []Remark
+	const varies = "details differ by item; for a: 2 links"
+	for _, c := range [][3]string{{"a", "2 links", "2 links"}, {"b", "2 links", "2 links"}, {"c", "3 links", varies}, {"d", "4 links", varies}} {
+		if list = remark(list, "links", c[0], c[1], "links"); len(list) != 1 || list[0].Text != c[2] {
+			t.Errorf("after %s: %+v", c[0], list)
+		}
+	}
+}

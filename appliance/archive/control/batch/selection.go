@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
@@ -185,12 +186,15 @@ func (s Selection) choose(all []*pb.ResourceSummary) (out []choice) {
 
 // nameIndex finds resources by what a line may say. Its keys are in normal form C, since macOS lists names in form D.
 type nameIndex struct {
-	whole  map[string][]*pb.ResourceSummary
-	places map[string][]*pb.ResourceSummary // by the path with the root's id, and without
+	whole      map[string][]*pb.ResourceSummary
+	places     map[string][]*pb.ResourceSummary // by the path with the root's id, and without
+	keys       map[string][]*pb.ResourceSummary
+	categories map[string][]*pb.ResourceSummary // by CATEGORY/NAME
 }
 
 func indexNames(all []*pb.ResourceSummary) nameIndex {
-	x := nameIndex{map[string][]*pb.ResourceSummary{}, map[string][]*pb.ResourceSummary{}}
+	type index = map[string][]*pb.ResourceSummary
+	x := nameIndex{index{}, index{}, index{}, index{}}
 	for _, r := range all {
 		add := func(m map[string][]*pb.ResourceSummary, keys ...string) {
 			for _, key := range keys {
@@ -200,8 +204,11 @@ func indexNames(all []*pb.ResourceSummary) nameIndex {
 			}
 		}
 		id, name := r.GetResource().GetIdentity(), inventory.NameOf(r)
-		add(x.whole, name, r.GetResource().GetResourceId(), id.GetInfohashV1(), id.GetInfohashV2(),
-			strings.ToUpper(id.GetInfohashV1()), strings.ToUpper(id.GetInfohashV2()))
+		add(x.whole, name, r.GetResource().GetResourceId())
+		add(x.keys, copies.KeySpellings(id)...)
+		if r.GetCategory() != "" {
+			add(x.categories, r.GetCategory()+"/"+name)
+		}
 		add(x.places, PathOf(r), path.Join(r.GetRelativeDir(), name))
 	}
 	return x
@@ -218,6 +225,9 @@ func (x nameIndex) find(line string) []*pb.ResourceSummary {
 		if found := x.places[form]; found != nil {
 			return found
 		}
+	}
+	if found := slices.Concat(x.keys[strings.ToLower(bare)], x.categories[bare]); len(found) > 0 {
+		return found
 	}
 	// Control does not know where roots are mounted, so of an absolute path the longest end counts that is a place.
 	rest := strings.ReplaceAll(bare, `\`, "/")

@@ -39,6 +39,7 @@ func TestChoose(t *testing.T) {
 		{names("Cafe\u0301", "linux.iso", "ABCDEF0123", "  linux.iso\t"), "media/finished/old/Café|media/linux.iso"},
 		{names(" odd ", "#1", "# a remark", "", `'it'\''s'`, `"[Grp] Show"`), "spare/ odd |spare/#1|spare/it's|media/finished/[Grp] Show"},
 		{names("./tv/Pilot/", "/srv/data/finished/old/Café", `"D:\torrents\finished-not\Pilot"`), "media/tv/Pilot|media/finished/old/Café|media/finished-not/Pilot"},
+		{names("btih:ABCDEF0123", "os/linux.iso", "btih:abc"), "media/linux.iso|none: btih:abc"},
 		{names("Pilot"), "several: Pilot"},
 		{Selection{Names: []string{"Pilot", "linux.iso"}, Labels: []string{"done"}}, "media/tv/Pilot"},
 		{names("other/linux.iso", "/srv/elsewhere/Café", "linux", "linux"), "none: other/linux.iso|none: /srv/elsewhere/Café|none: linux"},

@@ -23,12 +23,12 @@ func queryAbsences(tx store.Reader, rest string, args ...any) ([]*absence, error
 	}, `SELECT daemon_no, resource_id, content, summary, archived, state, due, alert, since FROM archive_absences `+rest, args...)
 }
 
-// selectAbsences reads those of a key, or all for "".
+// selectAbsences reads those of a key, the latest first, or all for "".
 func selectAbsences(tx store.Reader, key string) ([]*absence, error) {
 	if key == "" {
 		return queryAbsences(tx, ``)
 	}
-	return queryAbsences(tx, `WHERE content = ?`, key)
+	return queryAbsences(tx, `WHERE content = ? ORDER BY since DESC, daemon_no DESC`, key)
 }
 
 func selectAbsencesAt(tx store.Reader, p place) ([]*absence, error) {
@@ -195,11 +195,14 @@ func selectTrash(tx store.Reader, key string) ([]trashed, error) {
 func selectAlerts(tx store.Reader) ([]AlertSum, error) {
 	return store.All(tx, func(row *store.Row) (a AlertSum, err error) {
 		var b []byte
-		if err := row.Scan(&a.Alert, &a.DaemonID, &a.Daemon, &a.Count, &a.Since, &b); err != nil {
+		if err := row.Scan(&a.Alert, &a.DaemonID, &a.Daemon, &a.Count, &a.Since, &b, &a.Repeated); err != nil {
 			return a, err
 		}
 		a.First, err = readSummary(b)
 		return a, err
-	}, `SELECT a.alert, d.id, d.name, count(*), min(a.since), a.summary FROM archive_absences a CROSS JOIN daemons d USING (daemon_no)
-		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no`)
+	}, `SELECT a.alert, d.id, d.name, count(*), min(a.since), a.summary, a.alert = 'lost' AND EXISTS (SELECT 1 FROM archive_absences b
+			WHERE b.content = a.content AND b.alert = 'lost'
+				AND (b.since, b.daemon_no, b.resource_id) > (a.since, a.daemon_no, a.resource_id)) AS repeated
+		FROM archive_absences a CROSS JOIN daemons d USING (daemon_no)
+		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no, repeated`)
 }

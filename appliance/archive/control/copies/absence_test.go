@@ -142,3 +142,11 @@ func TestEqualNamesAreToldApart(t *testing.T) {
 		}
 	}
 }
+
+func TestLostContentKeepsItsSize(t *testing.T) {
+	c := &Content{Copies: []*Copy{{}}, Absent: []*AbsentCopy{{Machine: &Machine{Name: "nas"}, State: Gone, Alert: AlertLost,
+		Summary: &pb.ResourceSummary{LogicalBytes: 7, FileCount: 2}}}}
+	if c.judgeAbsent(); c.Verdict != Lost || c.Bytes != 7 || c.Files != 2 {
+		t.Errorf("got %+v", c)
+	}
+}

@@ -191,7 +191,10 @@ func (s *Service) weighAbsences(tx *store.Tx, key string) error {
 		case !keep:
 			err = deleteAbsence(tx, a, false)
 		case alert != a.alert:
-			worse := alert == AlertLost || a.alert == ""
+			worse := a.alert == ""
+			if alert == AlertLost { // content is lost once, however many copies it had
+				worse = !slices.ContainsFunc(all, func(b *absence) bool { return b.alert == AlertLost })
+			}
 			a.alert = alert
 			if err = updateAbsence(tx, a); err == nil && worse {
 				err = s.raise(tx, a)

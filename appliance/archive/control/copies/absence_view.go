@@ -137,8 +137,13 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Cause: cause, Alert: a.alert, Since: a.since})
 	}
 	for _, t := range trash {
+		was, _, err := selectSummary(tx, place{t.daemonNo, t.source.GetResourceId()})
+		if err != nil {
+			return nil, err
+		}
 		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Since: t.at, Job: t.job,
-			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.release.GetTrashBytes(), FileCount: t.release.GetTrashEntries()}})
+			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.release.GetTrashBytes(), FileCount: t.release.GetTrashEntries(),
+				ContentRootId: was.GetContentRootId(), RelativeDir: was.GetRelativeDir(), Category: was.GetCategory()}})
 	}
 	for _, a := range hashing {
 		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: Hashing, Since: a.since})
@@ -186,6 +191,11 @@ func (c *Content) judgeAbsent() {
 	if len(c.Absent) == 0 {
 		return
 	}
+	for _, a := range c.Absent {
+		if c.Bytes == 0 { // a torrent whose files are gone may be listed without a size
+			c.Bytes, c.Files = OwnBytes(a.Summary), max(c.Files, a.Summary.GetFileCount())
+		}
+	}
 	in := func(state AbsentState) string { return c.holders(func(a *AbsentCopy) bool { return a.State == state }) }
 	lost := c.holders(func(a *AbsentCopy) bool { return a.Alert == AlertLost })
 	if lost != "" && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
@@ -213,6 +223,8 @@ type AlertSum struct {
 	DaemonID uuid.UUID
 	Daemon   string
 	Count    int64
+	// Repeated: the content is lost, and another sum has the copy that went last.
+	Repeated bool
 	// Since and First are about the one that has been absent longest.
 	Since time.Time
 	First *pb.ResourceSummary

@@ -33,6 +33,8 @@ const (
 	unchanged    = iota
 	readingEnded // and no scrub was ordered for that
 	scrubOrdered
+	restored // from the trash, and not listed as readable yet
+	restoredScrubOrdered
 )
 
 // stateOf is what a summary says of the files, unless a scrub has read them since.
@@ -49,7 +51,7 @@ func (s *Service) OnListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, l
 	if err := s.reviewListed(tx, d.No, list); err != nil {
 		return err
 	}
-	var due []string
+	var due, back []string
 	for _, m := range list {
 		at := place{d.No, m.GetResource().GetResourceId()}
 		k, err := selectKnown(tx, at, m.GetChangeId() != 0)
@@ -65,11 +67,17 @@ func (s *Service) OnListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, l
 				return err
 			}
 		}
+		if k.changed == restored && readable(m) {
+			back = append(back, at.resource)
+		}
 		if k.changed == readingEnded && state != stateChanged && state != stateTouched && len(k.readings(m)) == 0 && readable(m) {
 			due = append(due, at.resource)
 		}
 	}
-	return s.orderAgain(tx, d, due)
+	if err := s.orderAgain(tx, d, back, restoredScrubOrdered); err != nil {
+		return err
+	}
+	return s.orderAgain(tx, d, due, scrubOrdered)
 }
 
 // OnAbsent is told of resources that a request of that time should have shown and did not. A plain tree is also left out while
@@ -124,7 +132,8 @@ func readable(m *pb.ResourceSummary) bool {
 	return m.GetContentRootId() != "" && settled(m) && selectionKnown(m) && m.GetBackendState() != pb.BackendState_BACKEND_STATE_CHECKING
 }
 
-func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string) error {
+// orderAgain does not keep a restored copy waiting for the hours of scrubs: somebody needs it now.
+func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string, mark int) error {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -132,12 +141,12 @@ func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string) er
 		return err
 	}
 	for some := range slices.Chunk(ids, perCommand) {
-		if err := s.order(tx, d, some, false); err != nil {
+		if err := s.order(tx, d, some, mark == restoredScrubOrdered); err != nil {
 			return err
 		}
 	}
 	for _, id := range ids {
-		if err := setChanged(tx, place{d.No, id}, scrubOrdered); err != nil {
+		if err := setChanged(tx, place{d.No, id}, mark); err != nil {
 			return err
 		}
 	}

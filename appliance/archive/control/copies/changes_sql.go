@@ -42,3 +42,12 @@ func canScrub(tx store.Reader, daemonNo int64) (can bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, archive.CapScrub).Scan(&can)
 	return can, err
 }
+
+// selectRestoring returns the online daemons that have restored a copy and not listed it since.
+func selectRestoring(tx store.Reader) ([]*Machine, error) {
+	return store.All(tx, func(row *store.Row) (*Machine, error) {
+		m := &Machine{}
+		return m, row.Scan(&m.No, &m.ID, &m.Name)
+	}, `SELECT daemon_no, id, name FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
+		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0 AND c.changed = ?)`, restored)
+}

@@ -101,8 +101,9 @@ type Copy struct {
 	// the server has ordered a scrub because it doubts the copy.
 	Claimed bool
 	// ReadAt is when every byte was last read back and found good; zero: never. ReadBy is the job that did, uuid.Nil for a scrub.
-	ReadAt time.Time
-	ReadBy uuid.UUID
+	ReadAt   time.Time
+	ReadBy   uuid.UUID
+	restored bool // from the trash, and not read since
 	// SinceRead is how its files differ from those that were read, and ChangedFile the first that does, if that is known.
 	SinceRead   Change
 	ChangedFile string
@@ -213,6 +214,8 @@ func (c *Content) Doubt(n int, keep func(*Copy) bool) string {
 	i := slices.IndexFunc(c.Copies, func(x *Copy) bool { return x.Sound() && keep(x) && x.Claimed })
 	if x := c.Copies[i]; x.SinceRead == Changed {
 		return x.ChangeText()
+	} else if x.restored {
+		return fmt.Sprintf("the one at %s was restored from the trash, and its scrub has not verified it yet", x.Daemon)
 	}
 	return fmt.Sprintf("only its torrent client says that the one at %s is complete (a scrub finds out)", c.Copies[i].Daemon)
 }
@@ -238,6 +241,6 @@ func KeyOf(id *pb.ResourceIdentity) string {
 }
 
 // ShortKey is enough of the key for a person to name the content by.
-func (c *Content) ShortKey() string { return c.Key[:min(len(c.Key), len("tree:")+12)] }
+func (c *Content) ShortKey() string { return c.Key[:min(len(c.Key), len("tree:")+shownDigits)] }
 
 func plain(id *pb.ResourceIdentity) bool { return id.GetInfohashV1() == "" && id.GetInfohashV2() == "" }

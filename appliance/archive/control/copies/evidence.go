@@ -53,6 +53,11 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			}
 		}
 		return s.outdate(tx, at)
+	case pb.JobStep_JOB_STEP_RESTORE:
+		if err := s.outdate(tx, source); err != nil || !news {
+			return err
+		}
+		return setChanged(tx, source, restored)
 	case pb.JobStep_JOB_STEP_RELEASE:
 		if news {
 			if err := markGone(tx, source); err != nil {

@@ -17,7 +17,7 @@ import (
 
 // Filter chooses content. Empty fields choose all.
 type Filter struct {
-	Text     string    // a part of the name in any case, a path, or the beginning of the key or its digest
+	Text     string    // a part of the name in any case, a path, a resource id, or the beginning of the key or its digest
 	Daemon   uuid.UUID // has a copy
 	Verdicts []Verdict
 	Missing  bool          // has a copy that can be dismissed
@@ -114,13 +114,8 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 	return p, nil
 }
 
-// shortestDigest is the fewest digits that are taken for the beginning of a digest.
-const shortestDigest = 6
-
 func (c *Content) named(text string) bool {
-	_, digest, _ := strings.Cut(c.Key, ":")
-	return text == "" || strings.Contains(strings.ToLower(c.Name), text) ||
-		len(text) >= shortestDigest && (strings.HasPrefix(c.Key, text) || strings.HasPrefix(digest, text))
+	return text == "" || strings.Contains(strings.ToLower(c.Name), text) || HasKeyPrefix(c.Identity, text)
 }
 
 func (s *Service) maxAge(asked time.Duration) time.Duration {

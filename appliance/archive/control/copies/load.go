@@ -167,6 +167,8 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 	// A daemon without a torrent client has hashed what it calls complete. Only a client counts seeding.
 	x.Claimed = x.Complete && s.GetSeeding() != nil && !x.ReadAt.After(since) && !sentAt.After(since)
 	switch {
+	case !proven && r.changed >= restored && (state != stateChanged || s.GetChangedPath() == ""): // it was missing only by our eviction
+		x.restored = true
 	case !proven && (r.changed != unchanged || state == stateChanged):
 		x.SinceRead, x.ChangedFile = Changed, s.GetChangedPath()
 		// Nor do a daemon's cached digests count against what only the server has noticed, such as a step's mismatch.

@@ -1,12 +1,16 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -16,7 +20,31 @@ type Mend struct{ Rotten, Good *Copy }
 // Mends lists the ways to mend the rotten copy of some content at a daemon, the most recently read source first; uuid.Nil
 // stands for the only rotten copy. Whether the source's files are good is for the job to prove. Conflict: there is nothing
 // to mend, or nothing to mend it from.
-func (s *Service) Mends(ctx context.Context, key string, daemon, from uuid.UUID) (list []Mend, err error) {
+func (s *Service) Mends(ctx context.Context, key string, daemon, from uuid.UUID) ([]Mend, error) {
+	waiting, cancel := context.WithTimeout(ctx, restorePatience)
+	defer cancel()
+	for {
+		list, restoring, err := s.knownMends(ctx, key, daemon, from)
+		switch {
+		case len(restoring) == 0, waiting.Err() != nil && len(list) > 0:
+			return list, err
+		case waiting.Err() != nil:
+			return nil, fault.New(fault.Conflict, "no copy to repair from is listed yet: daemon %s is still reading restored content; "+
+				"try again when `signalbox copies` shows it", restoring[0].Name)
+		}
+		for _, m := range restoring {
+			if s.ask(waiting, archive.DaemonRef{No: m.No, ID: m.ID}) != nil {
+				loop.Sleep(waiting, s.o.Clock, askAgain.Initial)
+			}
+		}
+	}
+}
+
+// restorePatience is how long a repair waits for a restored copy to be listed.
+const restorePatience = 10 * time.Second
+
+// knownMends goes by the inventories as they are. Without a sound source, it also returns the daemons that may be about to list one.
+func (s *Service) knownMends(ctx context.Context, key string, daemon, from uuid.UUID) (list []Mend, restoring []*Machine, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) error {
 		c, err := s.find(tx, key, 0)
 		if err != nil {
@@ -38,10 +66,13 @@ func (s *Service) Mends(ctx context.Context, key string, daemon, from uuid.UUID)
 				}
 			}
 		}
-		list, err = sources(rotten, others, from)
-		return err
+		var refusal error
+		if list, refusal = sources(rotten, others, from); refusal != nil || !list[0].Good.Sound() {
+			restoring, err = selectRestoring(tx)
+		}
+		return cmp.Or(err, refusal)
 	})
-	return list, err
+	return list, restoring, err
 }
 
 func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {

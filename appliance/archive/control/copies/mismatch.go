@@ -40,7 +40,7 @@ func (s *Service) distrust(tx *store.Tx, daemonNo int64, suspect *pb.ResourceRef
 	if err := endReadings(tx, at, tx.Now()); err != nil {
 		return err
 	}
-	return s.orderAgain(tx, archive.DaemonRef{No: daemonNo, ID: id}, []string{at.resource})
+	return s.orderAgain(tx, archive.DaemonRef{No: daemonNo, ID: id}, []string{at.resource}, scrubOrdered)
 }
 
 func foundMismatch(step pb.JobStep, failure *pb.ErrorDetail) bool {

@@ -71,13 +71,13 @@ func qualifyNamesakes(group []*Content) {
 	}
 }
 
-// at reports whether a text such as tv/Season 1 names one of the places of the content.
+// at reports whether a text such as tv/Season 1, or a resource id, names one of the places of the content.
 func (c *Content) at(text string) bool {
-	if !strings.Contains(text, "/") {
+	if !strings.ContainsAny(text, "/:") {
 		return false
 	}
 	for _, w := range c.whereabouts() {
-		if inventory.HasPath(w.resource, strings.TrimPrefix(text, w.daemon+":")) {
+		if w.resource.GetResource().GetResourceId() == text || inventory.HasPath(w.resource, strings.TrimPrefix(text, w.daemon+":")) {
 			return true
 		}
 	}

@@ -312,10 +312,10 @@ func warnings(f *Facts) (out term.Sentences) {
 				add("pieces_dropped", "%d pieces can be neither verified nor seeded, as you accepted", gaps)
 			case f.Operation == adopt:
 			case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
-				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along (EXPLODE), into files of those names that are "+
+				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along, into files of those names that are "+
 					"empty for the rest", gaps)
 			default:
-				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along (%s)", gaps, trimPrefix(mode.String(), "PARTFILE_MODE_"))
+				add("shared_pieces", "%d pieces also hold bytes of files that are not requested; these bytes go along in the client's part file", gaps)
 			}
 		}
 	}

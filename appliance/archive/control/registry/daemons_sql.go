@@ -245,7 +245,7 @@ func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
 	return store.List(tx, func(row *store.Row) (a Alert, err error) {
 		var daemon, job uuid.NullUUID
 		if err := row.Scan(&a.No, &a.DaemonNo, &daemon, &a.JobNo, &job, &a.Kind, &a.Detail, &a.RaisedAt, &a.LastAt, &a.Times,
-			&a.ClearedAt); err != nil {
+			&a.ClearedAt, &a.JobTitle); err != nil {
 			return a, err
 		}
 		a.DaemonID, a.JobID = daemon.UUID, job.UUID
@@ -260,7 +260,7 @@ func alertsQuery(cleared bool) string {
 		index, open = "", ""
 	}
 	return `SELECT a.alert_no, coalesce(a.daemon_no, 0), d.id, coalesce(a.job_no, 0), j.id, a.kind, a.detail,
-			a.raised_at, a.last_at, a.times, a.cleared_at
+			a.raised_at, a.last_at, a.times, a.cleared_at, coalesce(j.title, '')
 		FROM archive_alerts a` + index + ` LEFT JOIN daemons d ON d.daemon_no = a.daemon_no LEFT JOIN archive_jobs j ON j.job_no = a.job_no
 		WHERE (?1 = 0 OR a.daemon_no = ?1) AND (?2 = 0 OR a.job_no = ?2) AND ?4 IN ('', a.kind) AND (?5 = 0 OR a.alert_no < ?5)` + open + `
 		ORDER BY a.alert_no DESC LIMIT ?3`

@@ -71,6 +71,7 @@ type Alert struct {
 	DaemonID  uuid.UUID // uuid.Nil: none
 	JobNo     int64     // 0: none
 	JobID     uuid.UUID // uuid.Nil: none
+	JobTitle  string
 	Kind      archive.AlertKind
 	Detail    string
 	RaisedAt  time.Time

@@ -1,0 +1,18 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"signalbox/transport/api/shape"
+)
+
+func TestStatusHasOneRowForAJobAndWholeNames(t *testing.T) {
+	var out strings.Builder
+	name := strings.Repeat("directory/", 9) + "film.mkv"
+	held := shape.Concern{Of: new("job"), Name: &name, Next: "signalbox jobs explain 1"}
+	err := newOptions(Stdio{Out: &out}, Assets{}).showOutages(shape.Status{}, []shape.Concern{held, held})
+	if err != nil || strings.Count(out.String(), name) != 1 {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
