@@ -533,10 +533,16 @@ CREATE TABLE rooms (
   deleted_at       INTEGER,                 -- members and events are gone; its log is being removed
   created_at       INTEGER NOT NULL,
   updated_at       INTEGER NOT NULL,
+  turn_limit       INTEGER NOT NULL DEFAULT 0, -- 0: none
+  turns            INTEGER NOT NULL DEFAULT 0, -- messages in which an agent addressed an agent, since a person last posted
+  turns_since      INTEGER,                    -- the first of them
+  last_turn_at     INTEGER,
+  turns_paused     INTEGER NOT NULL DEFAULT 0, -- the limit has stopped a turn, and the room has been notified
   CHECK (write_visibility = 'private' OR read_visibility = 'public')
 ) STRICT;
 
 CREATE INDEX rooms_deleted ON rooms (room_no) WHERE deleted_at IS NOT NULL;
+CREATE INDEX rooms_unattended ON rooms (turns_since) WHERE turns_since IS NOT NULL;
 
 CREATE TABLE room_members (
   room_no         INTEGER NOT NULL REFERENCES rooms (room_no),
@@ -594,12 +600,21 @@ CREATE TABLE room_items (
   request_digest BLOB    CHECK (length(request_digest) = 32),
   created_at     INTEGER NOT NULL,
   ahead          INTEGER NOT NULL DEFAULT 0, -- of the clock created_at was, so that the item has a millisecond of its own
+  over_turn_limit INTEGER NOT NULL DEFAULT 0, -- an agent posted it after the room's last allowed turn
   UNIQUE (room_no, position),
   CHECK ((request_id IS NULL) = (request_digest IS NULL))
 ) STRICT;
 
 CREATE UNIQUE INDEX room_items_request ON room_items (room_no, sender_kind, sender_no, request_id) WHERE request_id IS NOT NULL;
 CREATE INDEX room_items_thread ON room_items (thread_root_no, item_no) WHERE thread_root_no IS NOT NULL;
+
+-- The root of the thread that takes the notifications about one thing, such as a failure group.
+CREATE TABLE room_topics (
+  item_no INTEGER PRIMARY KEY REFERENCES room_items (item_no) ON DELETE CASCADE,
+  room_no INTEGER NOT NULL,
+  topic   TEXT    NOT NULL,
+  UNIQUE (room_no, topic)
+) STRICT;
 
 -- What waits for each agent: the place in its numbering and what was decided for it when it was queued. A row is the first
 -- event of a run: the numbers up to last_sequence stand for the next items of its room, with the same kind and flag. Only an
@@ -1666,6 +1681,7 @@ CREATE TABLE automation_runs (
   acted_at   INTEGER,
   ended_at   INTEGER,
   on_hold    INTEGER NOT NULL DEFAULT 0,    -- it was due at a restore, and nobody has chosen to run it
+  failure_id TEXT    NOT NULL DEFAULT '',   -- the failure group of its cause; '': none
   CHECK ((state IN ('waiting', 'acting')) = (due_at IS NOT NULL)),
   CHECK ((due_at IS NULL) = (ended_at IS NOT NULL))
 ) STRICT;

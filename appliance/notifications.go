@@ -19,6 +19,7 @@ type notifications struct {
 	*base
 	service *notify.Service
 	sender  *notifysend.Sender
+	toRooms roomChannel
 	probes  []notify.Probe // later planes add theirs while they are built
 }
 
@@ -40,7 +41,8 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	if public := b.cfg.Server.PublicURL; public != "" {
 		consoleURL = public + "/console"
 	}
-	p.service = notify.New(b.db, b.db.Upkeep(), p.sender.Kinds(), box, b.auditLog, b.hub, notify.Options{
+	kinds := append(p.sender.Kinds(), p.toRooms.kind())
+	p.service = notify.New(b.db, b.db.Upkeep(), kinds, box, b.auditLog, b.hub, notify.Options{
 		ConsoleURL: consoleURL,
 		Grace:      b.cfg.Agent.OfflineAlertGrace.Std(),
 		Clock:      b.clock,

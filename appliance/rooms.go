@@ -57,6 +57,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 	}
 	p.buildTransports()
 	s.rooms = p
+	s.notifications.toRooms.rooms = p
 	return plane{
 		routes:    p.routes,
 		bodyLimit: p.bodyLimits(),

@@ -94,11 +94,14 @@ func newChannelsCreateCommand(opts *options) *cobra.Command {
 		Short: "Create a channel",
 		Long: `Create a channel. Its settings are stored encrypted and never shown again. A webhook gets a signing secret, which is printed
 only once; docs/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
-slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover://…, teams+https://… and others.`,
+slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover://…, teams+https://… and others.
+
+A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.`,
 		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox > ops.secret
   signalbox notifications channels create mail --kind email --host mail.example.com --username bot --password-file bot.password \
     --from signalbox@example.com --to ops@example.com
-  signalbox notifications channels create phone --kind service --url-file ntfy.url`,
+  signalbox notifications channels create phone --kind service --url-file ntfy.url
+  signalbox notifications channels create team --kind room --room plaza --mention build-bot`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if kind == "" {

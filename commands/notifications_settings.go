@@ -13,7 +13,9 @@ import (
 )
 
 // kindsOfChannels lists the kinds that this binary knows; the command line uses only their names and fields.
-func kindsOfChannels() []notify.ChannelKind { return notifysend.New(notifysend.Options{}).Kinds() }
+func kindsOfChannels() []notify.ChannelKind {
+	return append(notifysend.New(notifysend.Options{}).Kinds(), notify.RoomKind())
+}
 
 func channelKindNames() (names []string) {
 	for _, k := range kindsOfChannels() {

@@ -101,11 +101,15 @@ func (o *options) showRoom(r record[shape.RoomDetail]) error {
 	if o.json {
 		return o.out.object("room", r)
 	}
+	turnLimit := "none"
+	if r.V.TurnLimit > 0 {
+		turnLimit = fmt.Sprint(r.V.TurnLimit)
+	}
 	err := o.out.facts(
 		[2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"description", r.V.Description},
 		[2]string{"state", roomState(r.V.Room)}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V.Room)},
 		[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", itoa(r.V.Head)},
-		[2]string{"created", o.out.when(&r.V.CreatedAt)})
+		[2]string{"turn limit", turnLimit}, [2]string{"created", o.out.when(&r.V.CreatedAt)})
 	if err != nil {
 		return err
 	}
@@ -191,6 +195,7 @@ func nameOf(n *shape.Named) string {
 // roomFlags are the settable fields of a room; only flags that were given are sent.
 type roomFlags struct {
 	name, description, instructions, channel, read, write, group string
+	turnLimit                                                    int
 }
 
 func (f *roomFlags) add(cmd *cobra.Command) {
@@ -208,7 +213,8 @@ func (f *roomFlags) patch(cmd *cobra.Command) (shape.RoomPatch, error) {
 	instructions, err := textOrFile("--instructions", f.instructions)
 	return shape.RoomPatch{Name: ifChanged(cmd, "name", f.name), Description: ifChanged(cmd, "description", f.description),
 		Instructions: ifChanged(cmd, "instructions", instructions), Group: ifChanged(cmd, "group", f.group),
-		ReadVisibility: ifChanged(cmd, "read", f.read), WriteVisibility: ifChanged(cmd, "write", f.write)}, err
+		ReadVisibility: ifChanged(cmd, "read", f.read), WriteVisibility: ifChanged(cmd, "write", f.write),
+		TurnLimit: ifChanged(cmd, "turn-limit", f.turnLimit)}, err
 }
 
 func newRoomsCreateCommand(opts *options) *cobra.Command {
@@ -275,7 +281,7 @@ func newRoomsUpdateCommand(opts *options) *cobra.Command {
 	var flags roomFlags
 	cmd := &cobra.Command{
 		Use:   "update ROOM",
-		Short: "Change a room's name, description, instructions or visibility",
+		Short: "Change a room's name, description, instructions, visibility or turn limit",
 		Example: `  signalbox rooms update plaza --description 'where builds are discussed'
   signalbox rooms update plaza --instructions @plaza.md --json`,
 		Args:              cobra.ExactArgs(1),
@@ -301,6 +307,7 @@ func newRoomsUpdateCommand(opts *options) *cobra.Command {
 	}
 	flags.add(cmd)
 	cmd.Flags().StringVar(&flags.name, "name", "", "new name, 1 to 200 characters")
+	cmd.Flags().IntVar(&flags.turnLimit, "turn-limit", 0, "how often agents may address each other before a person must post; 0: no limit")
 	return cmd
 }
 

@@ -53,6 +53,7 @@ func (l Level) String() string {
 const (
 	CommandWaiting notify.Trigger = "command_waiting"
 	RoomAgentDeaf  notify.Trigger = "room_agent_deaf"
+	RoomAgentLoop  notify.Trigger = "room_agent_loop"
 	ChannelFailing notify.Trigger = "channel_failing"
 	DaemonPaused   notify.Trigger = "daemon_paused"
 	SetupFault     notify.Trigger = "setup_fault"

@@ -20,6 +20,7 @@ func TestNoReadGrowsWithHistory(t *testing.T) {
 		}
 	}
 	storetest.Indexed(t, db, sqlAwaitedAgents, "agents_name", "commands_open")
+	storetest.Indexed(t, db, sqlAgentLoops, "rooms_unattended")
 	storetest.Indexed(t, db, sqlOldestFire, "pending_fires_replay")
 	storetest.Indexed(t, db, sqlBrokenSchedules, "schedules_broken")
 	storetest.Indexed(t, db, sqlUndelivered, "notifications_due", "notifications_dead")

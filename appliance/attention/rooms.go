@@ -10,12 +10,15 @@ import (
 	"signalbox/store"
 )
 
-// ofRooms finds the agents that were addressed in a room and do not listen to it.
+// ofRooms finds agents that keep addressing each other, and those that were addressed in a room and do not listen to it.
 func (s *Service) ofRooms(ctx context.Context, q Query, l *List) error {
 	if q.InRooms == nil {
 		return nil
 	}
 	return s.src.Store.View(ctx, func(tx store.Reader) error {
+		if err := ofAgentLoops(tx, *q.InRooms, l); err != nil {
+			return err
+		}
 		agents, err := selectAgentsWithEvents(tx)
 		for i := 0; err == nil && i < len(agents) && len(l.Concerns) <= maxConcerns; i++ {
 			err = s.ofRoomAgent(tx, *q.InRooms, agents[i], l)

@@ -13,10 +13,15 @@ type Said struct {
 	RuleID        uuid.UUID
 	RuleName      string
 	Title, Detail string
+	FailureID     string // of the failure group that it is about; may be empty
 }
 
 func (m *Said) links() map[string]string {
-	return map[string]string{"automation_rule_id": m.RuleID.String(), "automation_rule": m.RuleName}
+	links := map[string]string{"automation_rule_id": m.RuleID.String(), "automation_rule": m.RuleName}
+	if m.FailureID != "" {
+		links["failure_id"] = m.FailureID
+	}
+	return links
 }
 
 // ChannelNames returns the names of a project's channels by their ids.

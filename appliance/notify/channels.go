@@ -54,7 +54,7 @@ func checkName(s string) error {
 }
 
 // settle checks settings and seals them into the channel.
-func (s *Service) settle(m *Made, settings Settings) error {
+func (s *Service) settle(ctx context.Context, who access.Principal, m *Made, settings Settings) error {
 	kind, err := s.Kind(m.Channel.Kind)
 	if err != nil {
 		return err
@@ -65,6 +65,11 @@ func (s *Service) settle(m *Made, settings Settings) error {
 	settings = maps.Clone(settings) // Check fills in defaults
 	if m.Checked, err = kind.Check(settings); err != nil {
 		return err
+	}
+	if kind.Guard != nil {
+		if err := kind.Guard.Resolve(ctx, who, settings); err != nil {
+			return err
+		}
 	}
 	m.Channel.Target = cut(kind.Target(settings), 500)
 	m.Channel.Sealed, err = kind.seal(s.box, m.Channel.ID, settings)
@@ -81,7 +86,7 @@ func (s *Service) CreateChannel(ctx context.Context, who access.Principal, proje
 		return Made{}, err
 	}
 	m := Made{Channel: Channel{ID: id, ProjectNo: projectNo, Name: n.Name, Kind: n.Kind, IsEnabled: n.IsEnabled, SettingsBy: who.ID}}
-	if err := s.settle(&m, n.Settings); err != nil {
+	if err := s.settle(ctx, who, &m, n.Settings); err != nil {
 		return Made{}, err
 	}
 	err = s.st.Update(ctx, "create notification channel", func(tx *store.Tx) error {
@@ -110,7 +115,7 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 	}
 	m := Made{Channel: before}
 	if p.Settings.Set { // sealed outside the transaction; the kind never changes
-		if err := s.settle(&m, p.Settings.To); err != nil {
+		if err := s.settle(ctx, who, &m, p.Settings.To); err != nil {
 			return Made{}, err
 		}
 	}
@@ -140,6 +145,11 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 		m.Channel = c
 		if len(fields) == 0 {
 			return nil
+		}
+		if onlyDisables := len(fields) == 1 && p.IsEnabled.Set && !c.IsEnabled; !onlyDisables {
+			if err := s.mayChange(tx, who, &c); err != nil {
+				return err
+			}
 		}
 		if err := updateChannel(tx, c); err != nil {
 			return taken(err, "channel", c.Name)

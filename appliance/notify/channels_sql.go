@@ -217,3 +217,8 @@ func markOffline(tx *store.Tx, agentNo int64, since time.Time) error {
 	_, err := tx.Exec(`UPDATE agents SET offline_told = ? WHERE agent_no = ?`, since, agentNo)
 	return err
 }
+
+func selectProjectID(tx store.Reader, projectNo int64) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT id FROM projects WHERE project_no = ?`, projectNo).Scan(&id)
+	return id, err
+}

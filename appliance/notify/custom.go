@@ -51,6 +51,13 @@ func (s *Service) Send(ctx context.Context, who access.Principal, p access.Proje
 		b.Text = title + "\n\n" + text
 	}
 	err = s.st.Update(ctx, "send notification", func(tx *store.Tx) error {
+		c, err := selectChannel(tx, p.No, channel)
+		if err != nil {
+			return unknown(err, "channel")
+		}
+		if err := s.maySend(tx, who, &c, Custom); err != nil {
+			return err
+		}
 		now := tx.Now().UTC()
 		b.Timestamp, b.FirstAt, b.LastAt = now, now, now
 		if n, err = s.queue(tx, &p, channel, id, &b); err != nil {

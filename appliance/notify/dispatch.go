@@ -247,6 +247,7 @@ func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
 			err = &SendError{Msg: "the message could not be sent: internal error"}
 		}
 	}()
+	m.Owner = c.SettingsBy
 	return kind.Send(ctx, settings, m)
 }
 

@@ -27,6 +27,8 @@ type ChannelKind struct {
 	// Send blocks until the receiver has confirmed or refused the message, or ctx ends, and sends nothing after that. Of
 	// its errors only a *SendError is shown.
 	Send func(ctx context.Context, s Settings, m Message) error
+	// Guard is set for a destination inside this server, which has permissions of its own.
+	Guard Guard
 }
 
 // Checked is what the author of settings is told once.

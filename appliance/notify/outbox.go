@@ -53,6 +53,9 @@ func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int
 		if !c.IsEnabled {
 			return fault.New(fault.Conflict, "channel %s is disabled", c.Name)
 		}
+		if err := s.maySend(tx, who, &c, n.Trigger); err != nil {
+			return err
+		}
 		ok, err := reviveNotification(tx, n.No, tx.Now().Add(maxWait))
 		if err != nil {
 			return err
@@ -77,6 +80,9 @@ func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int
 // LastError tell.
 func (s *Service) SendTest(ctx context.Context, who access.Principal, p access.Project, channel uuid.UUID) (Notification, error) {
 	c, err := s.Channel(ctx, p.No, channel)
+	if err == nil {
+		err = s.st.View(ctx, func(tx store.Reader) error { return s.maySend(tx, who, &c, Test) })
+	}
 	if err != nil {
 		return Notification{}, err
 	}

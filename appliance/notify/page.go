@@ -74,5 +74,9 @@ func (s *Service) link(page string) *string {
 
 // linkToItself is for tests and custom messages, which are about nothing else.
 func (s *Service) linkToItself(project string, id uuid.UUID) *string {
-	return s.link("/p/" + url.PathEscape(project) + "/notifications/" + id.String())
+	return s.link(deliveryPage(project, id))
+}
+
+func deliveryPage(project string, id uuid.UUID) string {
+	return "/p/" + url.PathEscape(project) + "/notifications/" + id.String()
 }

@@ -152,6 +152,9 @@ func (s *Service) CreateRule(ctx context.Context, who access.Principal, projectN
 		if err := checkChannels(tx, &r); err != nil {
 			return err
 		}
+		if err := s.mayRouteRule(tx, who, &r); err != nil {
+			return err
+		}
 		r.CreatedAt, r.UpdatedAt = tx.Now(), tx.Now()
 		if err := insertRule(tx, r); err != nil {
 			return taken(err, "rule", r.Name)
@@ -186,6 +189,11 @@ func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectN
 		if p.Channels.Set {
 			r.Channels = slices.Clone(r.Channels)
 			if err := checkChannels(tx, &r); err != nil {
+				return err
+			}
+		}
+		if onlyDisables := len(fields) == 1 && p.IsEnabled.Set && !r.IsEnabled; !onlyDisables {
+			if err := s.mayRouteRule(tx, who, &r); err != nil {
 				return err
 			}
 		}

@@ -136,4 +136,5 @@ type Message struct {
 	URL       string   // of its page in the console; may be empty
 	Body      []byte   // JSON object
 	Reached   []string // from the SendError of the attempt before: these recipients are left out
+	Owner     string   // id of the principal that gave the channel its settings
 }

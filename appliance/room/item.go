@@ -43,6 +43,7 @@ type Room struct {
 	GroupName                       string
 	ReadVisibility, WriteVisibility Visibility
 	InternalOnly                    bool
+	TurnLimit                       int // of turns between agents without a person; 0: none
 	LastPosition                    int64
 	CastRevision                    int64
 	ArchivedAt                      *time.Time
@@ -132,6 +133,8 @@ type Item struct {
 	Automatic   bool
 	RequestID   string
 	At          time.Time
+
+	OverTurnLimit bool // an agent posted it after the room's last allowed turn, so it addresses nobody
 }
 
 // EventKind is the kind of an event as it is stored.

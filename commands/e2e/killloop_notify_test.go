@@ -124,7 +124,8 @@ func (in *inbox) told(name string) bool {
 }
 
 // TestKillLoopNotifications kills the real binary with SIGKILL at random instants while tasks fail and a receiver is told of
-// them. In the end every failure has been told under one id, and each message that the outbox holds has come.
+// them. In the end every failure has been told under one id, and each message that the outbox holds has come. A room has
+// each failure exactly once.
 func TestKillLoopNotifications(t *testing.T) {
 	kills := fewerKills(t)
 	p := newProcess(t, buildBinary(t))
@@ -134,13 +135,18 @@ func TestKillLoopNotifications(t *testing.T) {
 	if out, err := p.cli("notifications", "channels", "create", "ops", "--kind", "webhook", "--url", in.URL); err != nil {
 		t.Fatalf("channel: %v: %s", err, out)
 	}
+	for _, args := range [][]string{{"rooms", "create", "team"}, {"notifications", "channels", "create", "team", "--kind", "room", "--room", "team"}} {
+		if out, err := p.cli(args...); err != nil {
+			t.Fatalf("%v: %v: %s", args, err, out)
+		}
+	}
 	const most = 40 // failures of one life: a rule keeps 50 kinds apart
 	cfg := p.mint("worker").cfg
 	var sent []string
 	for life := range kills {
 		// A rule of its own for each life.
 		if out, err := p.cli("notifications", "rules", "create", fmt.Sprintf("life-%d", life), "--trigger", "task_failed",
-			"--pattern", fmt.Sprintf("life-%d.*", life), "--group", "1h", "--channel", "ops"); err != nil {
+			"--pattern", fmt.Sprintf("life-%d.*", life), "--group", "1h", "--channel", "ops", "--channel", "team"); err != nil {
 			t.Fatalf("rule: %v: %s", err, out)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -208,7 +214,8 @@ func (in *inbox) check(t *testing.T, path string, sent []string) {
 	}
 	defer db.Close()
 	var rows, delivered int
-	if err := db.QueryRow(`SELECT count(*), count(*) FILTER (WHERE state = 'delivered') FROM notifications`).Scan(&rows, &delivered); err != nil {
+	if err := db.QueryRow(`SELECT count(*), count(*) FILTER (WHERE state = 'delivered') FROM notifications
+		JOIN notification_channels USING (channel_no) WHERE kind = 'webhook'`).Scan(&rows, &delivered); err != nil {
 		t.Fatal(err)
 	}
 	calls := 0
@@ -220,6 +227,10 @@ func (in *inbox) check(t *testing.T, path string, sent []string) {
 		t.Errorf("%d failures made %d messages, %d of them delivered; %d ids came", len(sent), rows, delivered, len(in.got))
 	}
 	for _, name := range sent {
+		var posts int
+		if err := db.QueryRow(`SELECT count(*) FROM room_items WHERE instr(body, ?)`, "task "+name+" failed").Scan(&posts); err != nil || posts != 1 {
+			t.Errorf("%s was posted %d times: %v", name, posts, err)
+		}
 		if n := len(in.ids[name]); n != 1 {
 			t.Errorf("%s was told under %d ids", name, n)
 		}

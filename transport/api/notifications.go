@@ -36,8 +36,9 @@ func notificationRoutes() []route {
 			op: withBody[deferred[shape.NewChannel], shape.MadeChannel]((*API).createChannel),
 			about: "Create a notification channel. Settings of `webhook`: `url`, optionally `secret` (`whsec_` and base64, or 16 to 256 " +
 				"bytes; generated if absent). Of `email`: `host`, `from`, `to` (1 to 20 addresses), optionally `port`, `security` " +
-				"(starttls, tls or none), `username`, `password`, `ehlo` (a full host name). Of `service`: `url`. All accept `ca`: up" +
-				" to 64 KiB of PEM certificates to trust instead of the system's. 409 if the name is taken."},
+				"(starttls, tls or none), `username`, `password`, `ehlo` (a full host name). Of `service`: `url`. These accept `ca`: up" +
+				" to 64 KiB of PEM certificates to trust instead of the system's. Of `room`: `room`, optionally `mention` (an " +
+				"agent in it), each a name or id; 403 unless the caller may post there and address the agent. 409 if the name is taken."},
 		route{at: "PATCH /projects/{slug}/notifications/channels/{id:uuid}", id: "updateChannel",
 			op: withBody[deferred[shape.ChannelPatch], shape.MadeChannel]((*API).patchChannel), about: "Update a notification channel."},
 		route{at: "DELETE /projects/{slug}/notifications/channels/{id:uuid}", id: "deleteChannel",

@@ -77,7 +77,7 @@ func (a *API) createRoom(c *call, in shape.NewRoom) (out shape.RoomDetail, err e
 
 func (a *API) updateRoom(c *call, in shape.RoomPatch) (out shape.RoomDetail, err error) {
 	change := directory.RoomChange{Name: in.Name, Description: in.Description, Instructions: in.Instructions, Group: in.Group,
-		ReadVisibility: (*room.Visibility)(in.ReadVisibility), WriteVisibility: (*room.Visibility)(in.WriteVisibility)}
+		ReadVisibility: (*room.Visibility)(in.ReadVisibility), WriteVisibility: (*room.Visibility)(in.WriteVisibility), TurnLimit: in.TurnLimit}
 	ctx, by, err := a.actor(c)
 	if err != nil {
 		return out, err

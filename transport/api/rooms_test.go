@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	roomKeys       = "id name description instructions channel_type chat owner group read_visibility write_visibility internal_only head archived_at created_at updated_at"
+	roomKeys       = "id name description instructions channel_type chat owner group read_visibility write_visibility internal_only turn_limit head archived_at created_at updated_at"
 	itemKeys       = "id room_id position kind sender on_behalf_of body thread_id attachments automatic at"
 	personKeys     = "id name email kind role has_password disabled_at created_at updated_at by_room_invitation"
 	connectionKeys = "id connection_id agent scope filter spawn_capable cursor processed head lag generation claims placements transport " +

@@ -17,6 +17,7 @@ var channelKinds = []option{
 	{Value: "service", Label: "Chat or push", Help: "Slack, Discord, Teams, Telegram, Matrix, ntfy, Gotify, PagerDuty and more"},
 	{Value: "email", Label: "E-mail", Help: "Through your mail server"},
 	{Value: "webhook", Label: "Webhook", Help: "Signed JSON, posted to your own endpoint"},
+	{Value: "room", Label: "Room", Help: "A thread in one of your rooms, where an agent can investigate"},
 }
 
 // channelSettings are the inputs for a kind's settings, named as the API names them in errors.
@@ -28,6 +29,10 @@ func channelSettings(kind string) []field {
 		return []field{{Name: "settings.url", Label: "Service URL", Required: true, Placeholder: "ntfy://ntfy.sh/TOPIC",
 			Help:    "In Shoutrrr’s format. Start typing a service’s name to see its form.",
 			Options: options(notifysend.ServiceForms()...)}, ca}
+	case "room":
+		return []field{{Name: "settings.room", Label: "Room", Required: true,
+			Help: "A room that you are in. Its members can read the notifications, even without access to this project."},
+			{Name: "settings.mention", Label: "Agent to mention", Help: "An agent in the room that you may address. Leave empty for none."}}
 	case "webhook":
 		return []field{{Name: "settings.url", Label: "URL", Kind: "url", Required: true, Placeholder: "https://hooks.example.com/signalbox"},
 			{Name: "settings.secret", Label: "Signing secret", Kind: "password", Autocomplete: "new-password",
@@ -47,11 +52,30 @@ func channelSettings(kind string) []field {
 	return nil
 }
 
+// suggestRoomSettings offers the names of rooms and agents in the fields that take one.
+func (v *visit) suggestRoomSettings(f *form) error {
+	lists := map[string]string{"settings.room": "/rooms", "settings.mention": "/room-agents"}
+	for i, field := range f.Fields {
+		if lists[field.Name] == "" {
+			continue
+		}
+		var all []shape.Named
+		if err := v.getIfAllowed(lists[field.Name], &all); err != nil {
+			return err
+		}
+		for _, one := range all {
+			f.Fields[i].Options = append(f.Fields[i].Options, options(one.Name)...)
+		}
+	}
+	return nil
+}
+
 // channelExample is a command that adds a channel of the kind.
 func (v *visit) channelExample(kind string) string {
 	return v.cliWith("notifications channels create ops --kind " + kind + " " + map[string]string{
 		"service": "--url-file ntfy.url",
 		"email":   "--host mail.example.com --from signalbox@example.com --to ops@example.com",
+		"room":    "--room plaza",
 		"webhook": "--url https://hooks.example.com/signalbox",
 	}[kind])
 }
@@ -155,7 +179,7 @@ func newChannelForm(v *visit) (*form, error) {
 	if kind == "email" {
 		return v.askAgain(f, "")
 	}
-	return f, nil
+	return f, v.suggestRoomSettings(f)
 }
 
 // saveChannel sends body with the settings, if any were typed.
@@ -232,7 +256,7 @@ func editChannelForm(v *visit) (*form, error) {
 	if c.Kind == "email" {
 		return v.askAgain(f, "to change the settings")
 	}
-	return f, nil
+	return f, v.suggestRoomSettings(f)
 }
 
 func deleteChannelForm(v *visit) (*form, error) {

@@ -69,7 +69,7 @@ func TestChannelFormsHaveEverySetting(t *testing.T) {
 	const add = "/p/default/notifications/channels/new?kind="
 	sender := notifysend.New(notifysend.Options{})
 	defer sender.Close()
-	for _, kind := range sender.Kinds() {
+	for _, kind := range append(sender.Kinds(), notify.RoomKind()) {
 		form := v.get(add + string(kind.Name)).shows("--kind " + string(kind.Name))
 		for _, f := range kind.Fields {
 			if !strings.Contains(form.html, `name="settings.`+f.Name+`"`) {

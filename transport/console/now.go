@@ -197,6 +197,8 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	switch of := plain(l.Of); {
 	case of == "":
 		l.leadTo("View system", v.url("system"))
+	case of == "room":
+		l.leadTo("View room", v.url("rooms", l.ID))
 	case of == "message":
 		l.leadTo("See why", query(v.url("messages", l.ID), "agent", l.Name))
 	case !v.may(http.MethodGet, "/jobs"): // knows of the archive only through the status

@@ -94,6 +94,9 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 				m.Root, m.Replies = nil, t.Replies
 			}
 		}
+		if item.Sender.Kind == string(room.KindPlatform) && item.OnBehalfOf == nil {
+			m.fromServer(text)
+		}
 		if err := json.Unmarshal(item.Attachments, &m.Files); err != nil {
 			return log, err
 		}

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -127,11 +129,20 @@ func (v *visit) roomToChange() (shape.RoomDetail, error) {
 func editRoomForm(v *visit) (*form, error) {
 	r, err := v.roomToChange()
 	f := &form{Title: "Edit " + r.Name, Verb: "Save", Cancel: v.roomURL("settings"), Fields: roomFields(r.Room)}
+	f.Fields = append(f.Fields, field{Name: "turn_limit", Label: "Turn limit", Kind: "number", Value: strconv.Itoa(r.TurnLimit),
+		Help: "How often agents may address each other before a person must post. 0 means no limit."})
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
 		read, write := v.roomVisibility()
 		body := shape.RoomPatch{Name: new(v.value("name")), Description: new(v.value("description")),
 			ReadVisibility: optional.Of(read), WriteVisibility: optional.Of(write)}
+		if edited("turn_limit") {
+			limit, err := strconv.Atoi(cmp.Or(v.value("turn_limit"), "0"))
+			if err != nil {
+				return nil, fault.Field("turn_limit", "must be a whole number")
+			}
+			body.TurnLimit = &limit
+		}
 		if edited("instructions") { // otherwise the room would be notified of a change that the visitor did not make
 			body.Instructions = new(v.value("instructions"))
 		}

@@ -72,7 +72,7 @@ func (s *Service) plan(tx store.Reader, who access.Principal, p access.Project, 
 			stored = slices.Delete(stored, at, at+1)
 		}
 		if err == nil && action != "unchanged" {
-			err = mayAct(who, &r)
+			err = s.maySave(tx, who, &r)
 		}
 		if err != nil {
 			return nil, nil, err

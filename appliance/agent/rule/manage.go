@@ -240,7 +240,7 @@ func (s *Service) remove(tx *store.Tx, who access.Principal, r *Rule) error {
 
 // save stores a rule as the caller's.
 func (s *Service) save(tx *store.Tx, who access.Principal, r *Rule, did string) error {
-	if err := mayAct(who, r); err != nil {
+	if err := s.maySave(tx, who, r); err != nil {
 		return err
 	}
 	others, err := rulesOf(tx, r.project.No)

@@ -115,6 +115,8 @@ func (r *rig) ChannelNames(store.Reader, int64) (map[string]string, error) {
 	return map[string]string{ops.String(): "ops"}, nil
 }
 
+func (r *rig) MayRoute(store.Reader, access.Principal, int64, []string) error { return nil }
+
 func (r *rig) Tell(tx *store.Tx, channel uuid.UUID, m Message) error {
 	if channel != ops {
 		return fault.New(fault.NotFound, "no such channel")

@@ -87,6 +87,8 @@ type Run struct {
 	depth    int64
 	step     int // the number of a retry in its chain, or the size that a pool was grown to
 	repeats  int // causes beyond the budget that it stands for
+
+	failureID string // the failure group of its cause; may be empty
 }
 
 // RunFilter narrows a list of runs. Zero fields do not filter.

@@ -25,12 +25,15 @@ type Message struct {
 	RuleID        uuid.UUID
 	RuleName      string
 	Title, Detail string
+	FailureID     string // of the failure group that it is about; may be empty
 }
 
 // Teller is the way to people. Its methods run in the caller's transaction.
 type Teller interface {
 	// ChannelNames returns the names of a project's channels by their ids.
 	ChannelNames(tx store.Reader, projectNo int64) (map[string]string, error)
+	// MayRoute refuses somebody who may not have a rule send to these channels, given by id.
+	MayRoute(tx store.Reader, who access.Principal, projectNo int64, channels []string) error
 	// Tell queues a message for one channel. NotFound or Conflict when the channel takes none.
 	Tell(tx *store.Tx, channel uuid.UUID, m Message) error
 	// Stopped makes it known that a circuit breaker has stopped a rule.
@@ -131,6 +134,14 @@ func mayAct(who access.Principal, r *Rule) error {
 		err = access.Authorize(who, "notifications", true, access.Operator, project)
 	}
 	return err
+}
+
+// maySave is mayAct for whoever stores the rule. Channels are asked only then: one that fails later must not stop the rule's action.
+func (s *Service) maySave(tx store.Reader, who access.Principal, r *Rule) error {
+	if err := mayAct(who, r); err != nil || len(r.Channels) == 0 {
+		return err
+	}
+	return s.o.Teller.MayRoute(tx, who, r.project.No, r.Channels)
 }
 
 // audit writes a row about a rule.

@@ -79,6 +79,9 @@ func onFailure(tx *store.Tx, rules []*firing, event *task.FailedTask, g *failure
 			continue
 		}
 		run := Run{Engine: f.engine, Subject: f.name, Reason: r.whyFailed(&f), agentNo: event.AgentNo}
+		if !g.CatchAll() && f.name != "" { // the group of a nameless task goes away if the name still comes
+			run.failureID = g.ID.String()
+		}
 		fires, err := true, error(nil)
 		switch r.Action {
 		case Retry: // the oldest rule that fits has the failure

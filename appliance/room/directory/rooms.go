@@ -260,12 +260,15 @@ func (d *Directory) furnish(tx *store.Tx, by room.Actor, r room.Room, n NewRoom)
 	return nil
 }
 
+const maxTurnLimit = 10000
+
 // RoomChange is what Update changes; nil leaves a field as it is.
 type RoomChange struct {
 	Name, Description, Instructions *string
 	Channel                         *room.ChannelType
 	ReadVisibility, WriteVisibility *room.Visibility // only owner or admin
 	InternalOnly                    *bool
+	TurnLimit                       *int    // 0: none
 	Group                           *string // id or name; "" takes the room out of its group
 }
 
@@ -325,6 +328,12 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 	if c.InternalOnly != nil {
 		r.InternalOnly = *c.InternalOnly
 		set("internal_only")
+	}
+	if c.TurnLimit != nil {
+		if r.TurnLimit = *c.TurnLimit; r.TurnLimit < 0 || r.TurnLimit > maxTurnLimit {
+			return nil, fault.Field("turn_limit", "must be 1 to %d, or 0 for no limit", maxTurnLimit)
+		}
+		set("turn_limit")
 	}
 	read, write := r.ReadVisibility, r.WriteVisibility
 	if c.ReadVisibility != nil {

@@ -12,7 +12,7 @@ import (
 
 const roomColumns = `r.room_no, r.id, r.name, r.description, r.instructions, r.channel_type, r.chat,
 	coalesce(r.owner_no, 0), p.id, coalesce(r.room_group_no, 0), g.id, coalesce(g.name, ''), r.read_visibility,
-	r.write_visibility, r.internal_only, r.last_position, r.cast_revision, r.archived_at, r.created_at, r.updated_at`
+	r.write_visibility, r.internal_only, r.last_position, r.cast_revision, r.archived_at, r.created_at, r.updated_at, r.turn_limit`
 
 const roomJoins = ` LEFT JOIN people p ON p.person_no = r.owner_no
 	LEFT JOIN room_groups g ON g.room_group_no = r.room_group_no`
@@ -30,7 +30,7 @@ func (d *roomRow) dest() []any {
 	r := &d.r
 	return []any{&r.No, &r.ID, &r.Name, &r.Description, &r.Instructions, &r.Channel, &r.Chat, &r.OwnerNo, &d.owner,
 		&r.GroupNo, &d.group, &r.GroupName, &r.ReadVisibility, &r.WriteVisibility, &r.InternalOnly, &r.LastPosition,
-		&r.CastRevision, &d.archived, &r.CreatedAt, &r.UpdatedAt}
+		&r.CastRevision, &d.archived, &r.CreatedAt, &r.UpdatedAt, &r.TurnLimit}
 }
 
 func (d *roomRow) room() room.Room {
@@ -110,9 +110,10 @@ func insertRoom(tx *store.Tx, r room.Room) (int64, error) {
 // updateRoom stores every changeable field of the room.
 func updateRoom(tx *store.Tx, r room.Room) error {
 	_, err := tx.Exec(`UPDATE rooms SET name = ?, description = ?, instructions = ?, channel_type = ?, room_group_no = ?,
-		read_visibility = ?, write_visibility = ?, internal_only = ?, archived_at = ?, updated_at = ? WHERE room_no = ?`,
+		read_visibility = ?, write_visibility = ?, internal_only = ?, archived_at = ?, updated_at = ?,
+		turn_limit = ?, turns_paused = turns_paused AND ? BETWEEN 1 AND turns WHERE room_no = ?`,
 		r.Name, r.Description, r.Instructions, string(r.Channel), store.OrNull(r.GroupNo), string(r.ReadVisibility),
-		string(r.WriteVisibility), r.InternalOnly, store.TimeOrNull(r.ArchivedAt), r.UpdatedAt, r.No)
+		string(r.WriteVisibility), r.InternalOnly, store.TimeOrNull(r.ArchivedAt), r.UpdatedAt, r.TurnLimit, r.TurnLimit, r.No)
 	return err
 }
 

@@ -19,6 +19,9 @@ const (
 	RulePolicy  Rule = "policy"  // it means the agent, whose policy does not let the sender address it
 	RuleNone    Rule = "none"    // it does not mean the agent
 	RuleEarlier Rule = "earlier" // decided by names, roles or a policy that have changed since
+
+	RuleChannel   Rule = "channel"    // a notification: addresses the agent that its channel names, and no other
+	RuleTurnLimit Rule = "turn_limit" // an agent posted it after the room's last allowed turn
 )
 
 // Addressed is whether the message was for the agent's notice, and the rule that said so. The value was decided when
@@ -33,6 +36,8 @@ type Addressed struct {
 func (e *explanation) means() Rule {
 	m := room.ReadMentions(e.Item.Body)
 	switch {
+	case e.Item.IsNotice() && e.Item.RequestID != "" && !e.Item.Automatic:
+		return RuleChannel
 	case e.Item.IsNotice():
 		return RuleNotice
 	case e.Room.Channel == room.ChannelDirect:
@@ -54,6 +59,8 @@ func (e *explanation) addressed() Addressed {
 	name := e.Agent.Name
 	if e.Queued.Flag {
 		switch rule {
+		case RuleChannel:
+			return Addressed{true, rule, fmt.Sprintf("It was addressed: its notification channel mentions %s.", name)}
 		case RuleDirect:
 			return Addressed{true, rule, "It was addressed: the room is direct, so every line is for the agent."}
 		case RuleName:
@@ -68,6 +75,12 @@ func (e *explanation) addressed() Addressed {
 	switch {
 	case rule == RuleNotice:
 		return Addressed{false, rule, "It was not addressed: server notices address nobody."}
+	case rule == RuleChannel:
+		return Addressed{false, rule, "It was not addressed: a notification addresses only the agent that its channel mentions, " +
+			"and only if that agent's policy allows the channel's owner."}
+	case e.Item.OverTurnLimit:
+		return Addressed{false, RuleTurnLimit, "It was not addressed: the room had reached its turn limit, " +
+			"so agents could not address each other until a person posted."}
 	case rule == RuleNone:
 		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
 			"A reply in a thread needs a mention too, and @%s. with a full stop is a different name.", name, name)}

@@ -133,6 +133,9 @@ func (d *Identity) Operator(ctx context.Context) (room.Person, error) {
 	return d.personOfKind(ctx, room.PersonOperator)
 }
 
+// OperatorIn is Operator within a transaction, once that person exists.
+func OperatorIn(tx store.Reader) (room.Person, error) { return personOfKind(tx, room.PersonOperator) }
+
 func (d *Identity) personOfKind(ctx context.Context, kind room.PersonKind) (p room.Person, err error) {
 	err = d.st.View(ctx, func(tx store.Reader) error {
 		p, err = personOfKind(tx, kind)

@@ -45,7 +45,10 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	it := room.Item{RoomNo: cast.Room.No, Position: spot.Position + 1, ID: id, Kind: n.Kind, SenderKind: n.Sender.Kind,
 		SenderNo: n.Sender.No, SenderID: n.Sender.ParticipantID(), SenderName: senderName(n), OnBehalfOf: n.OnBehalfOf,
 		Body: n.Body, ThreadNo: n.ThreadNo, ThreadID: n.ThreadID, Automatic: n.Automatic, RequestID: n.RequestID,
-		At: after(tx.Now(), spot.At)}
+		At: after(tx.Now(), spot.At), OverTurnLimit: spot.overTurnLimit(n)}
+	if err := spot.resetTurnsFor(tx, n); err != nil {
+		return room.Item{}, err
+	}
 	if len(n.Attachments) > 0 {
 		if it.Attachments, err = json.Marshal(n.Attachments); err != nil {
 			return room.Item{}, fault.Wrap(fault.Internal, err, "encode the attachments of a room item")

@@ -43,7 +43,7 @@ type Posted struct {
 	Repeated bool                  // the request was known: Item and Answers are the first answer
 	Answers  []room.Item           // what the server said to it in the same transaction
 
-	refused map[int64]bool // agents meant whose policy refuses the sender
+	refused map[int64]bool // agents meant whose policy refuses the sender, or beyond the turn limit
 	held    map[int64]string
 	cast    *room.Cast
 }
@@ -83,22 +83,26 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if s.first != nil {
 			out.Item, out.Answers, out.Repeated = s.first.item, s.first.answers, true
 			a := room.Address(s.cast, out.Item, s.actor, held)
-			addressed, out.refused = a.Addressed, set(a.Refused)
+			addressed, out.refused = withinTurnLimit(out.Item, a)
 			return nil
 		}
 		var a room.Addressing
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
 			a = room.Address(s.cast, it, s.actor, held)
-			return feed.Audience{Flagged: a.Addressed}
+			addressed, out.refused = withinTurnLimit(it, a)
+			return feed.Audience{Flagged: addressed}
 		})
 		if err != nil {
 			return err
 		}
-		addressed, out.refused = a.Addressed, set(a.Refused)
+		paused, err := s.spot.countTurn(tx, out.Item, a)
+		if err != nil {
+			return err
+		}
 		if err := audit.RecordAct(ctx, tx, out.Item.ID.String()); err != nil {
 			return err
 		}
-		out.Answers, err = t.answer(tx, &s, out.Item, refusals(s.cast, a.Refused, s.actor))
+		out.Answers, err = t.answer(tx, &s, out.Item, append(paused, refusals(s.cast, a.Refused, s.actor)...))
 		return err
 	})
 	if err != nil {

@@ -92,4 +92,6 @@ type Spot struct {
 	CastRevision int64
 	Position     int64     // of the newest item, 0 for none
 	At           time.Time // of the newest item
+
+	turns, turnLimit int // see turns.go
 }

@@ -13,21 +13,21 @@ import (
 
 // selectSpot finds the end of the log of a room by the room's id; NotFound when there is no such room.
 func selectSpot(tx store.Reader, id uuid.UUID) (Spot, error) {
-	return scanSpot(tx.QueryRow(`SELECT r.room_no, r.cast_revision, r.last_position, i.created_at FROM rooms r
+	return scanSpot(tx.QueryRow(`SELECT r.room_no, r.cast_revision, r.last_position, i.created_at, r.turns, r.turn_limit FROM rooms r
 		LEFT JOIN room_items i ON i.room_no = r.room_no AND i.position = r.last_position
 		WHERE r.id = ? AND r.deleted_at IS NULL`, id))
 }
 
 // spotOf is selectSpot by the room's number.
 func spotOf(tx store.Reader, roomNo int64) (Spot, error) {
-	return scanSpot(tx.QueryRow(`SELECT r.room_no, r.cast_revision, r.last_position, i.created_at FROM rooms r
+	return scanSpot(tx.QueryRow(`SELECT r.room_no, r.cast_revision, r.last_position, i.created_at, r.turns, r.turn_limit FROM rooms r
 		LEFT JOIN room_items i ON i.room_no = r.room_no AND i.position = r.last_position
 		WHERE r.room_no = ? AND r.deleted_at IS NULL`, roomNo))
 }
 
 func scanSpot(row *store.Row) (Spot, error) {
 	var s Spot
-	err := row.Scan(&s.RoomNo, &s.CastRevision, &s.Position, &s.At)
+	err := row.Scan(&s.RoomNo, &s.CastRevision, &s.Position, &s.At, &s.turns, &s.turnLimit)
 	return s, err
 }
 
@@ -132,7 +132,8 @@ func selectPeople(tx store.Reader, roomNo int64) ([]string, error) {
 }
 
 const itemColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,
-	i.sender_name, i.on_behalf_of, i.body, i.thread_root_no, t.id, i.attachments, i.automatic, i.request_id, i.created_at`
+	i.sender_name, i.on_behalf_of, i.body, i.thread_root_no, t.id, i.attachments, i.automatic, i.request_id, i.created_at,
+	i.over_turn_limit`
 
 // A root that does not exist any more cannot be: the join finds one for every item in a thread.
 const fromItems = ` FROM room_items i LEFT JOIN room_items t ON t.item_no = i.thread_root_no `
@@ -148,7 +149,7 @@ type itemRow struct {
 func (w *itemRow) dest(more ...any) []any {
 	i := &w.item
 	return append([]any{&i.No, &i.RoomNo, &i.Position, &i.ID, &i.Kind, &i.SenderKind, &i.SenderNo, &i.SenderID, &i.SenderName,
-		&w.onBehalf, &i.Body, &w.threadNo, &w.threadID, &w.attachments, &i.Automatic, &w.requestID, &i.At}, more...)
+		&w.onBehalf, &i.Body, &w.threadNo, &w.threadID, &w.attachments, &i.Automatic, &w.requestID, &i.At, &i.OverTurnLimit}, more...)
 }
 
 func (w *itemRow) get() room.Item {
@@ -263,9 +264,9 @@ func insertItem(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 		attachments = string(i.Attachments)
 	}
 	res, err := tx.Exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name,
-		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at, ahead)
-		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,?,?,nullif(?,''),?,?,?)`,
+		on_behalf_of, body, thread_root_no, attachments, automatic, request_id, request_digest, created_at, ahead, over_turn_limit)
+		VALUES (?,?,?,?,?,?,?,?,nullif(?,''),?,?,?,?,nullif(?,''),?,?,?,?)`,
 		i.RoomNo, i.Position, i.ID, i.Kind, i.SenderKind, i.SenderNo, i.SenderID, i.SenderName, i.OnBehalfOf, i.Body,
-		threadNo, attachments, i.Automatic, i.RequestID, sum, i.At, i.At.Sub(tx.Now()).Microseconds())
+		threadNo, attachments, i.Automatic, i.RequestID, sum, i.At, i.At.Sub(tx.Now()).Microseconds(), i.OverTurnLimit)
 	return res.LastInsertID(), err
 }

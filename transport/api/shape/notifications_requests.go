@@ -17,7 +17,7 @@ type NotificationsQuery struct {
 // NewChannel creates a notification channel. Each notify.ChannelKind declares its own settings.
 type NewChannel struct {
 	Name      string          `json:"name" check:"required" limit:"min=1,max=100"`
-	Kind      string          `json:"kind" check:"required" limit:"enum=webhook|email|service"`
+	Kind      string          `json:"kind" check:"required" limit:"enum=webhook|email|service|room"`
 	Settings  json.RawMessage `json:"settings,omitzero" limit:"required,type=object,bytes=81920" doc:"Depend on the kind"`
 	IsEnabled *bool           `json:"is_enabled,omitzero" doc:"Default: true"`
 }

@@ -139,6 +139,7 @@ type Room struct {
 	ReadVisibility  string `json:"read_visibility"`
 	WriteVisibility string `json:"write_visibility"`
 	InternalOnly    bool   `json:"internal_only"`
+	TurnLimit       int    `json:"turn_limit" doc:"How often agents may address each other before a person must post; 0 for no limit"`
 	Head            int64  `json:"head" doc:"Position of the newest item"`
 	ArchivedAt      *Time  `json:"archived_at"`
 	CreatedAt       Time   `json:"created_at"`

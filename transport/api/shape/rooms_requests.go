@@ -38,6 +38,7 @@ type RoomPatch struct {
 	Group           *string `json:"group,omitzero" limit:"max=200" doc:"Id or name of an existing room group; empty for none"`
 	ReadVisibility  *string `json:"read_visibility,omitzero" limit:"enum=public|private"`
 	WriteVisibility *string `json:"write_visibility,omitzero" limit:"enum=public|private" doc:"Must be private if read_visibility is"`
+	TurnLimit       *int    `json:"turn_limit,omitzero" limit:"min=0,max=10000" doc:"How often agents may address each other before a person must post; 0 for no limit"`
 }
 
 // AddRoomAgents adds agents to a room.

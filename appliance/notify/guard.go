@@ -1,0 +1,114 @@
+package notify
+
+import (
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// Guard holds the permissions of a destination inside this server. Such a channel delivers with the permissions of its owner, so
+// whoever else decides what goes through it must have them too.
+type Guard interface {
+	// Resolve replaces the names in checked settings with ids, and refuses as Allow does.
+	Resolve(ctx context.Context, who access.Principal, s Settings) error
+	// Allow refuses somebody who may not send to the destination.
+	Allow(tx store.Reader, who access.Principal, s Settings) error
+}
+
+// MayRead refuses somebody who may not read what the trigger reports on.
+func (t Trigger) MayRead(who access.Principal, project uuid.UUID) error {
+	resource, in := "notifications", &project
+	switch t {
+	case TaskFailed:
+		resource = "tasks"
+	case AgentOffline:
+		resource = "agents"
+	case WorkerOffline:
+		resource = "workers"
+	case QueueUnserved, BrokerUnreachable:
+		resource = "queues"
+	case FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue:
+		resource = "schedules"
+	case CommandTimeout, Automation, AutomationStopped:
+		resource = "commands"
+	case JobFailed, JobHeld, DaemonOffline, RouteBroken:
+		resource, in = "archive", nil
+	case SystemTrouble:
+		resource, in = "home", nil
+	}
+	if err := access.Authorize(who, resource, false, access.Viewer, in); err != nil {
+		return fault.Wrap(fault.Forbidden, err, "no permission to read the source of %s: %s", t, fault.Message(err))
+	}
+	return nil
+}
+
+// mayUse refuses somebody who may not send messages of these triggers through a guarded channel.
+func (s *Service) mayUse(tx store.Reader, who access.Principal, c *Channel, triggers ...Trigger) error {
+	kind, _ := s.Kind(c.Kind) // an unknown kind sends nothing
+	if kind == nil || kind.Guard == nil {
+		return nil
+	}
+	settings, ok := kind.open(s.box, c)
+	if !ok {
+		return fault.New(fault.Conflict, "channel %s: %s", c.Name, unreadable)
+	}
+	project, err := selectProjectID(tx, c.ProjectNo)
+	if err != nil {
+		return err
+	}
+	err = kind.Guard.Allow(tx, who, settings)
+	for i := 0; err == nil && i < len(triggers); i++ {
+		err = triggers[i].MayRead(who, project)
+	}
+	if fault.Is(err, fault.Forbidden) || fault.Is(err, fault.Conflict) {
+		return fault.Wrap(fault.CodeOf(err), err, "channel %s: %s", c.Name, fault.Message(err))
+	}
+	return err
+}
+
+// maySend is mayUse for one message. The owner is checked on delivery, which records a refusal with the message.
+func (s *Service) maySend(tx store.Reader, who access.Principal, c *Channel, t Trigger) error {
+	if who.ID == c.SettingsBy {
+		return nil
+	}
+	return s.mayUse(tx, who, c, t)
+}
+
+// mayChange is mayUse for all that rules send to the channel.
+func (s *Service) mayChange(tx store.Reader, who access.Principal, c *Channel) error {
+	rules, err := listRules(tx, c.ProjectNo)
+	if err != nil {
+		return err
+	}
+	var triggers []Trigger
+	for _, r := range rules {
+		if slices.Contains(r.Channels, c.ID) {
+			triggers = append(triggers, r.Trigger)
+		}
+	}
+	return s.mayUse(tx, who, c, triggers...)
+}
+
+func (s *Service) mayRouteRule(tx store.Reader, who access.Principal, r *Rule) error {
+	return s.mayRoute(tx, who, r.ProjectNo, uuid.UUIDs(r.Channels).Strings(), r.Trigger)
+}
+
+// MayRoute refuses somebody who may not have an automation rule send to these channels, given by id.
+func (s *Service) MayRoute(tx store.Reader, who access.Principal, projectNo int64, channels []string) error {
+	return s.mayRoute(tx, who, projectNo, channels, Automation)
+}
+
+func (s *Service) mayRoute(tx store.Reader, who access.Principal, projectNo int64, channels []string, t Trigger) error {
+	all, err := listChannels(tx, projectNo)
+	for i := 0; err == nil && i < len(all); i++ {
+		if slices.Contains(channels, all[i].ID.String()) {
+			err = s.mayUse(tx, who, &all[i], t)
+		}
+	}
+	return err
+}

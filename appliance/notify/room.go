@@ -1,0 +1,73 @@
+package notify
+
+import (
+	"cmp"
+	"encoding/json"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+)
+
+// RoomKind declares the kind that posts in a room of this server. The composition root adds Target, Send and Guard.
+func RoomKind() ChannelKind {
+	return ChannelKind{
+		Name: "room",
+		Fields: []Field{
+			{Name: "room", Required: true, Help: "name or id of a room that you are in"},
+			{Name: "mention", Help: "name or id of an agent in the room, which each message addresses"},
+		},
+		Check: func(s Settings) (Checked, error) {
+			if strings.TrimSpace(s.Text("room")) == "" {
+				return Checked{}, fault.Field("settings.room", "must be the name or id of a room")
+			}
+			return Checked{}, nil
+		},
+	}
+}
+
+// Post is a message for a destination that has threads, with the server's words kept apart from anybody else's.
+type Post struct {
+	Trigger  Trigger
+	Project  uuid.UUID
+	Topic    string // the same for all messages about one thing; "": it stands alone
+	Headline string // holds no text of tasks, files or users
+	Quote    string
+	Page     string // path below the console
+}
+
+var headlines = map[Trigger]string{
+	TaskFailed: "Task failed", AgentOffline: "Agent offline", WorkerOffline: "Worker offline", QueueUnserved: "Queue has no worker",
+	FireBuffered: "Scheduled run waiting", FireExpired: "Scheduled run expired", CommandTimeout: "Command timed out",
+	CircuitBreaker: "Schedule disabled", ScheduleOverdue: "Schedule overdue", SystemTrouble: "System problem",
+	JobFailed: "Archive job failed", JobHeld: "Archive job needs a decision", DaemonOffline: "Archive daemon offline",
+	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
+	Automation: "Automation rule fired", Test: "Test message",
+}
+
+// Post takes the message apart.
+func (m Message) Post() (Post, error) {
+	var b body
+	if err := json.Unmarshal(m.Body, &b); err != nil {
+		return Post{}, fault.Wrap(fault.Internal, err, "decode a notification")
+	}
+	t := Trigger(b.Type)
+	project, err := uuid.Parse(b.Project.ID)
+	return Post{Trigger: t, Project: project, Topic: b.topic(), Headline: cmp.Or(headlines[t], "Notification") + " (" + b.Project.Name + ")",
+		Quote: strings.TrimSuffix(m.Text, m.URL+"\n"), Page: cmp.Or(Page(t, b.Project.Name, b.Data), deliveryPage(b.Project.Name, m.ID))}, err
+}
+
+// topic goes by ids where there are any, so that a job which is held and then fails stays in one thread.
+func (b *body) topic() string {
+	if t := Trigger(b.Type); t == Test || t == Custom {
+		return ""
+	}
+	for _, key := range []string{"failure_id", "job_id", "batch_id", "policy_id", "route_id", "daemon_id", "schedule_id", "worker_id",
+		"queue_id", "automation_rule_id"} {
+		if id := b.Data[key]; id != "" {
+			return key + " " + id
+		}
+	}
+	return b.Project.ID + " " + b.Type + " " + b.Name
+}
