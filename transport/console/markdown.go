@@ -1,42 +1,46 @@
 package console
 
 import (
-	"bytes"
+	"bufio"
 	"html/template"
-	"regexp"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
-	table "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/renderer"
 	"github.com/yuin/goldmark/renderer/html"
 	"github.com/yuin/goldmark/text"
 	"github.com/yuin/goldmark/util"
 )
 
-// A message with more markup than this is shown as it was typed: a page holds hundreds.
+// What goes beyond these limits is shown as it was typed: a page holds hundreds of messages.
 const (
-	mostMarkup    = 1000
-	deepestMarkup = 16
-	mostCells     = 10 * mostMarkup // that its tables could have
+	mostMarkup      = 1000 // elements for each previewLength of a message
+	deepestMarkup   = 16
+	mostCells       = 10 * mostMarkup // in all tables of a message
+	mostInlineTries = 2 * mostMarkup  // of one parser in one block
+	longestMarkdown = 256 << 10       // bytes; the default of room.message_size
 )
 
 // chatMarkdown knows no HTML and no definitions of links, so that both stay text.
 var chatMarkdown = sync.OnceValue(func() goldmark.Markdown {
+	at := util.Prioritized
 	return goldmark.New(
 		goldmark.WithParser(parser.NewParser(
-			parser.WithBlockParsers(util.Prioritized(shallow{parser.NewListParser()}, 300), util.Prioritized(parser.NewListItemParser(), 400),
-				util.Prioritized(parser.NewCodeBlockParser(), 500), util.Prioritized(parser.NewATXHeadingParser(), 600),
-				util.Prioritized(parser.NewFencedCodeBlockParser(), 700), util.Prioritized(parser.NewBlockquoteParser(), 800),
-				util.Prioritized(parser.NewParagraphParser(), 1000)),
-			parser.WithInlineParsers(util.Prioritized(parser.NewCodeSpanParser(), 100), util.Prioritized(parser.NewLinkParser(), 200),
-				util.Prioritized(parser.NewAutoLinkParser(), 300), util.Prioritized(parser.NewEmphasisParser(), 500)))),
-		goldmark.WithExtensions(extension.Linkify, extension.Strikethrough,
-			extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignNone))),
-		goldmark.WithRendererOptions(html.WithHardWraps()))
+			parser.WithBlockParsers(at(shallow{parser.NewListParser()}, 300), at(parser.NewListItemParser(), 400),
+				at(parser.NewCodeBlockParser(), 500), at(parser.NewATXHeadingParser(), 600), at(parser.NewFencedCodeBlockParser(), 700),
+				at(shallow{parser.NewBlockquoteParser()}, 800), at(parser.NewParagraphParser(), 1000)),
+			parser.WithInlineParsers(guardInline(extension.NewTaskCheckBoxParser(), parser.NewCodeSpanParser(), parser.NewLinkParser(),
+				parser.NewAutoLinkParser(), parser.NewEmphasisParser(), extension.NewStrikethroughParser(), extension.NewLinkifyParser())...),
+			parser.WithParagraphTransformers(at(tableParser{}, 200)),
+			parser.WithASTTransformers(at(extension.NewTableASTTransformer(), 0)))),
+		goldmark.WithRendererOptions(html.WithHardWraps(), renderer.WithNodeRenderers(at(chatRenderer{}, 100),
+			at(extension.NewStrikethroughHTMLRenderer(), 500),
+			at(extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignNone)), 500))))
 })
 
 // shallow opens no block deeper than is shown: the parser visits every open block for every line.
@@ -49,96 +53,61 @@ func (s shallow) Open(parent ast.Node, reader text.Reader, pc parser.Context) (a
 	return s.BlockParser.Open(parent, reader, pc)
 }
 
-var (
-	webAddress = regexp.MustCompile(`(?i)^https?://[^\s/]`)
-	language   = regexp.MustCompile(`^[\w+#.-]{1,20}$`)
-)
-
-// markdown renders what was said in a room. Links lead to the web alone and open a new tab; a picture is a link to it, so that
-// no message makes a browser ask another host.
+// markdown renders a message. Agents read all of it, so people must see all of it: a piece that cannot be rendered safely and
+// without losing text is shown as it was typed.
 func markdown(said string) template.HTML {
-	if possibleCells(said) > mostCells {
+	if len(said) > longestMarkdown {
 		return asTyped(said)
 	}
 	source := []byte(said)
 	doc := chatMarkdown().Parser().Parse(text.NewReader(source))
-	var nodes []ast.Node
-	depth, deepest := 0, 0
-	_ = ast.Walk(doc, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
-		if entering {
-			nodes, depth = append(nodes, n), depth+1
-			deepest = max(deepest, depth)
-		} else {
-			depth--
+	budget := max(mostMarkup, mostMarkup*utf8.RuneCountInString(said)/previewLength)
+	start := func(block ast.Node) int {
+		if block == nil {
+			return len(said)
 		}
-		return ast.WalkContinue, nil
-	})
-	if len(nodes) > mostMarkup || deepest > deepestMarkup {
-		return asTyped(said)
+		return strings.LastIndexByte(said[:block.Pos()], '\n') + 1
 	}
-	for _, n := range nodes {
-		if !tame(n, source) {
-			return asTyped(said)
+	var out strings.Builder
+	w := bufio.NewWriter(&out) // writes to memory cannot fail
+	for block := doc.FirstChild(); block != nil; block = block.NextSibling() {
+		first := block
+		for ; block != nil; block = block.NextSibling() {
+			if elements, ok := fitBlock(block, 1); ok && elements <= budget {
+				budget -= elements
+				break
+			}
 		}
+		if block != first {
+			out.WriteString(string(asTyped(said[start(first):start(block)])))
+		}
+		if block == nil {
+			break
+		}
+		_ = chatMarkdown().Renderer().Render(w, source, block) // flushes w
 	}
-	var out bytes.Buffer
-	_ = chatMarkdown().Renderer().Render(&out, source, doc) // into memory
 	return template.HTML(out.String())
 }
 
-// possibleCells is asked before parsing, because the parser fills up short rows: 6,000 characters can make two million cells.
-func possibleCells(said string) (cells int) {
-	columns := 0
-	for line := range strings.Lines(said) {
-		if strings.Trim(line, " \t\r\n") == "" { // ends a table
-			columns = 0
-		} else if strings.Contains(line, "-") {
-			columns = max(columns, strings.Count(line, "|")+1)
-		}
-		cells += columns
-	}
-	return cells
-}
-
-// tame makes a node fit a page. It is false for what cannot be shown without losing text.
-func tame(n ast.Node, source []byte) bool {
-	var address []byte
+// fitBlock gives headings the page's level and counts elements. It is not ok for what is nested too deeply or would vanish.
+func fitBlock(n ast.Node, depth int) (elements int, ok bool) {
+	elements, ok = 1, depth < deepestMarkup
 	switch it := n.(type) {
 	case *ast.Heading:
-		it.Level = 3
-		return it.HasChildren()
-	case *ast.FencedCodeBlock: // what follows the fence is not shown, and becomes the element's classes
-		return it.Info == nil || language.Match(it.Info.Segment.Value(source))
-	case *table.TableRow: // cells beyond the header's are dropped
-		last := it.LastChild()
-		if last == nil || last.Lines().Len() == 0 {
-			return true
+		it.Level, ok = 3, ok && it.HasChildren()
+	case *ast.CodeBlock, *ast.FencedCodeBlock:
+		elements = codeElements
+	case *ast.Text:
+		if !it.SoftLineBreak() && !it.HardLineBreak() {
+			elements = 0
 		}
-		rest, _, _ := bytes.Cut(source[last.Lines().At(0).Stop:], []byte("\n"))
-		return len(bytes.Trim(rest, " \t\r|")) == 0
-	case *ast.Image:
-		link := ast.NewLink()
-		for link.Destination, link.Title = it.Destination, it.Title; it.HasChildren(); {
-			link.AppendChild(link, it.FirstChild())
-		}
-		it.Parent().ReplaceChild(it.Parent(), it, link)
-		return tame(link, source)
-	case *ast.Link:
-		if !it.HasChildren() || len(it.Title) > 0 {
-			return false
-		}
-		address, it.Title = it.Destination, it.Destination // the title shows where a label leads
-	case *ast.AutoLink:
-		if address = it.URL(source); it.AutoLinkType == ast.AutoLinkEmail {
-			it.Parent().ReplaceChild(it.Parent(), it, ast.NewString(it.Label(source)))
-			return true
-		}
-	default:
-		return true
 	}
-	n.SetAttributeString("target", []byte("_blank"))
-	n.SetAttributeString("rel", []byte("noopener noreferrer"))
-	return webAddress.Match(address)
+	for child := n.FirstChild(); ok && child != nil; child = child.NextSibling() {
+		var more int
+		more, ok = fitBlock(child, depth+1)
+		elements += more
+	}
+	return elements, ok
 }
 
 func asTyped(said string) template.HTML {

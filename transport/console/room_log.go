@@ -5,16 +5,23 @@ import (
 	"encoding/json"
 	"html/template"
 	"strings"
+	"unicode/utf8"
 
 	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
 )
 
-// How many messages a page has, a piece that its script asks for, and how many characters of one are shown.
+// How many messages a page has, a piece that its script asks for, and how many characters of one come before it is unfolded.
 const (
 	messagesShown  = 50
 	messagesInLoad = 100
-	messageLength  = 6000
+	previewLength  = 6000
+)
+
+// A message with more lines or characters than this is folded.
+const (
+	foldLines  = 30
+	foldLength = 3000
 )
 
 // roomLog is a piece of a room's log, or of one thread.
@@ -30,7 +37,8 @@ type roomMessage struct {
 	shape.Item
 	Initial  string
 	Text     template.HTML
-	Cut      bool
+	Folded   bool
+	Partial  bool // Text is only the beginning
 	Files    []roomFile
 	Root     *shape.Thread // of a reply that is shown outside its thread
 	Replies  int
@@ -59,11 +67,15 @@ func logPiece(v *visit) (*page, error) {
 	return &page{View: "room-log", Data: log, Title: r.Name}, err
 }
 
-// roomLog reads what the query's "thread", "before" and "after" ask for.
+// roomLog reads what the query's "thread", "before" and "after" ask for; with "whole", one message at its full length.
 func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) {
 	q := shape.MessagesQuery{Limit: limit, Wait: wait}
 	if err := v.readQuery(&q, "thread", "before", "after"); err != nil {
 		return roomLog{}, err
+	}
+	whole := v.value("whole") != ""
+	if whole {
+		q.Limit = 1
 	}
 	var p shape.ItemPage
 	thread, forward := q.Thread, q.After != nil
@@ -82,12 +94,16 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 	}
 	mayReply := v.maySay(r)
 	for _, item := range p.Items {
-		text := clip(messageLength, item.Body)
+		text := item.Body
+		if !whole {
+			text = clip(previewLength, text)
+		}
 		m := roomMessage{Item: item, Initial: strings.ToUpper(strings.TrimSuffix(clip(1, item.Sender.Name), "…")), Text: asTyped(text),
-			Cut: text != item.Body, Own: item.Sender.ID == r.You.PersonID, MayReply: mayReply && thread == ""}
+			Partial: text != item.Body, Own: item.Sender.ID == r.You.PersonID, MayReply: mayReply && thread == ""}
 		if item.Kind == string(room.ItemMessage) && !item.Automatic {
 			m.Text = markdown(text)
 		}
+		m.Folded = strings.Count(text, "\n") >= foldLines || utf8.RuneCountInString(text) > foldLength
 		m.ForMe = !m.Own && room.ReadMentions(item.Body).Person(r.You.Name)
 		if t := threads[cmp.Or(plain(item.ThreadID), item.ID)]; t != nil && thread == "" {
 			if m.Root = t; item.ThreadID == nil {

@@ -80,7 +80,8 @@ func TestTalkingInARoom(t *testing.T) {
 	r.ben.post(r.support+"/say", "body", "!help").shows("automatic", "!list-agents")
 	r.ben.post(r.support+"/say", "body", " ").is(422)
 	r.ben.post(r.support+"/say", "body", "x", "visitor", uuid.NewString()).is(403, "omebody else")
-	r.ben.post(r.support+"/say", "body", strings.Repeat("ü", 100_000)).shows("Show full message")
+	r.ben.post(r.support+"/say", "body", strings.Repeat("ü", 100_000)+" **the end**").shows("Show full message").lacks("the end")
+	r.ben.get(fmt.Sprintf("%s/log?after=%d&whole=true", r.support, inSupport(r.ben).Head-1)).first(`(<strong>the end)`)
 	signedIn(t, r.s, "viewer").post(r.support+"/say", "body", "x").is(403)
 
 	// Both waits end with the next message, and that of somebody who is removed ends at once.

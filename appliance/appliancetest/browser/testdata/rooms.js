@@ -138,6 +138,25 @@ exports.typing = async (browser, { base, room }) => {
   await see(said(page, 'are you there?'), 'review-bot was not listening');
 };
 
+// A long answer unfolds in place, and its code is copied whole.
+exports.longAnswer = async (browser, { base, room }) => {
+  const page = await visit(browser, base, 'ada', `/rooms/${room}`, { permissions: ['clipboard-read', 'clipboard-write'] });
+  const code = 'echo one more line of the script\n'.repeat(250) + 'exit';
+  await say(page, '**Findings** in [the log](ci/log.txt)\n- [x] reproduce\n- [ ] fix\n\n|Step|Command|\n|-|-|\n|count|`ps | wc`|\n\n' +
+    '```sh fix.sh\n' + code + '\n```\nThat is all.');
+  const answer = said(page, 'Findings');
+  const height = async () => (await answer.boundingBox()).height;
+  assert.ok(await height() < 500);
+  await click(answer, 'Show full message');
+  await see(answer, 'That is all.');
+  assert.ok(await height() > 2000 && (await answer.boundingBox()).y > 0, 'the reader stays at the beginning');
+  await answer.getByRole('button', { name: 'Copy code' }).click();
+  await answer.locator('[data-copied]').waitFor();
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), code);
+  await click(answer, 'Show less');
+  assert.ok(await height() < 500);
+};
+
 // The headless shell shows no notification, whatever is granted. Without a whole Chromium, a stand-in shows them.
 exports.mentions = async (shell, given) => {
   const whole = process.env.WHOLE_CHROMIUM && await launch(process.env.WHOLE_CHROMIUM);
