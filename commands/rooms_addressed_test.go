@@ -3,27 +3,10 @@ package commands
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"signalbox/transport/api/shape"
 )
-
-func TestStrangers(t *testing.T) {
-	t.Parallel()
-	alias := "rb"
-	r := shape.RoomDetail{Members: []shape.Member{{Name: "build-bot"}, {Name: "review-bot", Alias: &alias}},
-		People: []shape.PersonMember{{Name: "Ben Ash", Email: "benny@example.com"}}, Roles: []shape.Role{{Name: "release captain"}}}
-	for text, want := range map[string][]string{
-		"hello": nil, "hello @": nil, "@everyone": nil, "@Build-Bot @RB @ben @benny @release": nil,
-		"@nobody hello": {"@nobody"}, "@build-bot. hello": {"@build-bot."}, "(@zed), *@Zed* and @yan": {"@zed", "@yan"},
-		"mail ann@example.com": nil, "@1 @2 @3 @4 @5 @6": {"@1", "@2", "@3", "@4", "@5"},
-	} {
-		if got := strangers(text, r); !slices.Equal(got, want) {
-			t.Errorf("%q: %q, want %q", text, got, want)
-		}
-	}
-}
 
 func TestHeard(t *testing.T) {
 	t.Parallel()

@@ -302,6 +302,7 @@ func (o *options) sayUntilSure(ctx context.Context, sp speaker, line string) (po
 	for try := 1; ; try++ {
 		p, err := sp.say(ctx, line, "", id)
 		if err == nil {
+			o.adviseUnreached(ctx, sp, p.V.Item)
 			return p.V.Item.Position, nil
 		}
 		if !unsure(err) || try == saysPerLine {

@@ -67,7 +67,7 @@ func newRoomsSayCommand(opts *options) *cobra.Command {
 		Short: "Post a message in a room",
 		Long: `Post a message in a room, as the operator user or with --as as another user. The sender must be a member of the room.
 
-TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it; a message that starts with ! is a command
+TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it; ! and a letter start a command
 (!help lists them). A message that addresses no agent is still posted, with a note on stderr. If you retry with the same
 --request-id, the message is stored only once.`,
 		Example: `  signalbox rooms say plaza '@build-bot status?'
@@ -110,7 +110,7 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 				return opts.out.object("posted", p)
 			}
 			opts.showPosted(args[0], p.V)
-			opts.adviseAddressed(cmd.Context(), s, text, p.V)
+			opts.adviseAddressed(cmd.Context(), s, p.V)
 			return nil
 		},
 	}

@@ -75,10 +75,15 @@ func (m Mentioned) Name(name string) bool { return m.bare.mentions(name) }
 // Person reports whether a person is mentioned: by the whole name, by its first word, or as everyone. A full stop may follow,
 // since people write sentences and nothing but a notification depends on it.
 func (m Mentioned) Person(name string) bool {
-	first, _, _ := strings.Cut(name, " ")
 	_, everyone := m.bare.runs[EveryoneName]
 	_, ending := m.bare.runs[EveryoneName+"."]
-	return everyone || ending || slices.ContainsFunc([]string{name, name + ".", first, first + "."}, m.Name)
+	return everyone || ending || slices.ContainsFunc(personMentions(name), m.Name)
+}
+
+// personMentions are the spellings that mention a person.
+func personMentions(name string) []string {
+	first, _, _ := strings.Cut(name, " ")
+	return []string{name, name + ".", first, first + "."}
 }
 
 // Alias reports whether an alias is mentioned; it is sought in the body as written.

@@ -3,13 +3,14 @@ package room
 import (
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
-// ParseTyped reads what a person typed: a text whose first character is ! is a command and not a message (rooms D.7). The
-// name comes in lower case and without the !, and may be empty or unknown; args is the rest, trimmed.
+// ParseTyped reads what a person typed: a text that starts with ! and a letter is a command and not a message (rooms D.7). The
+// name comes in lower case and without the !, and may be unknown; args is the rest, trimmed.
 func ParseTyped(text string) (name, args string, ok bool) {
 	text, ok = strings.CutPrefix(strings.TrimSpace(text), "!")
-	if !ok {
+	if first, _ := utf8.DecodeRuneInString(text); !ok || !unicode.IsLetter(first) {
 		return "", "", false
 	}
 	end := strings.IndexFunc(text, unicode.IsSpace)

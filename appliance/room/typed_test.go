@@ -19,9 +19,10 @@ func TestParseTyped(t *testing.T) {
 		{"\n!interrupt\t@x\nstop it", "interrupt", "@x\nstop it", true},
 		{"!help", "help", "", true},
 		{"!Reset @x", "reset", "@x", true},
-		{"!", "", "", true},
-		{"! reset", "", "reset", true},
-		{"!!reset", "!reset", "", true},
+		{"!", "", "", false},
+		{"! reset", "", "", false},
+		{"!!! prod is down", "", "", false},
+		{"![graph](https://example.com/g)", "", "", false},
 		{"reset", "", "", false},
 		{"say !reset", "", "", false},
 		{"", "", "", false},
@@ -100,7 +101,7 @@ func FuzzParseTyped(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		name, args, ok := ParseTyped(text)
-		if ok != strings.HasPrefix(strings.TrimSpace(text), "!") {
+		if ok != (name != "") || ok && !strings.HasPrefix(strings.TrimSpace(text), "!") {
 			t.Fatalf("%q: %v", text, ok)
 		}
 		if strings.IndexFunc(name, unicode.IsSpace) >= 0 || strings.TrimSpace(args) != args {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -147,21 +148,33 @@ func (v *visit) mayChange(r shape.RoomDetail) bool {
 	return r.You.MayChange && r.ArchivedAt == nil && v.may(http.MethodPatch, v.roomAPI())
 }
 
-// say posts a message. A script is told its position, and who of those whom it addresses does not hear it.
+// say posts a message. A script is told its position, which addressed agents are not listening, and which mentions reach nobody.
 func say(v *visit) (*page, error) {
 	if typedBy := v.value("visitor"); typedBy != "" && typedBy != v.who.ID {
 		return nil, fault.New(fault.Forbidden, "somebody else has signed in since this was typed")
 	}
 	body := shape.NewMessage{Body: v.lines("body"), RequestID: v.requestID(), ThreadID: v.value("thread_id"),
 		UploadIDs: v.PostForm["upload_ids"]}
-	var posted shape.Posted
-	if err := v.call(http.MethodPost, v.roomAPI("messages"), body, &posted); err != nil {
+	var posted struct {
+		shape.Posted
+		Unreached []string
+	}
+	if err := v.call(http.MethodPost, v.roomAPI("messages"), body, &posted.Posted); err != nil {
 		return nil, err
+	}
+	if posted.Item.MayMention() {
+		if r, err := v.room(); err == nil { // the message is stored, with or without advice
+			posted.Unreached = r.Mentionable().Unreached(posted.Item.Body)
+		}
 	}
 	if v.scripted {
 		return &page{View: "room-said", Data: posted}, nil
 	}
-	return goTo(query(v.roomURL(), "thread", v.value("thread_id"))), nil
+	back := query(v.roomURL(), "thread", v.value("thread_id"))
+	if len(posted.Unreached) > 0 {
+		return done(back, "Sent. "+strings.Join(posted.Unreached, " ")), nil
+	}
+	return goTo(back), nil
 }
 
 // upload keeps files for a message, and tells the page's script their ids.

@@ -77,6 +77,7 @@ func TestTalkingInARoom(t *testing.T) {
 	r.ben.get(r.support).shows("1 reply", "Reply to Mia Lindqvist : Two customers")
 	r.ben.get(r.support + "/log?before=2&thread=" + root).first(`(data-through="1")`) // an empty piece vouches for nothing later
 	r.ben.get(r.ada.get("/rooms/releases").path + "?thread=" + root).is(404)
+	r.ben.post(r.support+"/say", "body", "!!! prod is down, @Adda").shows("Did you mean @Ada?").lacks("automatic")
 	r.ben.post(r.support+"/say", "body", "!help").shows("automatic", "!list-agents")
 	r.ben.post(r.support+"/say", "body", " ").is(422)
 	r.ben.post(r.support+"/say", "body", "x", "visitor", uuid.NewString()).is(403, "omebody else")

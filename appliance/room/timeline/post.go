@@ -50,7 +50,7 @@ type Posted struct {
 
 // Post says something in a room, in one transaction: the item, its events and the automatic answers to it. The actor
 // must be a member (Forbidden, naming the room), and the room must not be archived (Conflict). A text of a person that
-// starts with ! and has no attachments is a command (rooms D.7).
+// starts with ! and a letter and has no attachments is a command (rooms D.7).
 //
 // A request id makes it idempotent: the same draft again gives the first answer, even after the room was archived; a
 // different one is refused with room.CodeRequestReused.

@@ -71,7 +71,6 @@ func TestCommandsReachTheirTargets(t *testing.T) {
 			[]string{"ready: interrupt", "lead-bot: interrupt", "live: no live", "idle: no live", "mute: no live", "deaf: may not",
 				"plain: does not"}},
 		{"!nope @ready", nil, []string{"signalbox: no command !nope"}},
-		{"!", nil, []string{"signalbox: no command !."}},
 	} {
 		seen := map[int64]int{}
 		for _, a := range all {

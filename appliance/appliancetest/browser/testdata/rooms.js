@@ -136,6 +136,8 @@ exports.typing = async (browser, { base, room }) => {
   await page.goto(`${base}/rooms/releases`);
   await say(page, '@review-bot are you there?');
   await see(said(page, 'are you there?'), 'review-bot was not listening');
+  await say(page, '!!! prod is down, @review-bot.');
+  await see(said(page, 'prod is down'), 'Did you mean @review-bot?');
 };
 
 // A long answer unfolds in place, and its code is copied whole.

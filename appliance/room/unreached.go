@@ -1,0 +1,80 @@
+package room
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/kit/truncate"
+)
+
+// Mentionable are the names that can be mentioned in a room.
+type Mentionable struct {
+	Agents      []string // names, aliases, and roles that are held
+	Users       []string
+	VacantRoles []string
+}
+
+const maxUnreached = 5
+
+var (
+	// An @ in code is usually a decorator, and after a word or a slash it is part of an address.
+	codeInMessage = regexp.MustCompile("(?s)```.*?(?:```|$)|`[^`\n]+`")
+	mentionWord   = regexp.MustCompile(`(?:^|[^\w.@/=-])@([\pL\pN_][\pL\pN._-]*)`)
+)
+
+// Unreached returns a warning for each mention that reaches nobody. It is advice for the sender and decides no delivery.
+func (m Mentionable) Unreached(body string) (warnings []string) {
+	known := slices.Clone(m.Agents)
+	for _, user := range append([]string{EveryoneName}, m.Users...) {
+		known = append(known, personMentions(user)...)
+	}
+	body = emphasis.Replace(codeInMessage.ReplaceAllString(body, " "))
+	seen := map[string]bool{}
+	for _, at := range mentionWord.FindAllStringSubmatchIndex(body, -1) {
+		word := body[at[2]:at[3]]
+		mentioned := func(name string) bool { return startsWithName(body[at[2]:], name) }
+		if seen[strings.ToLower(word)] {
+			continue
+		}
+		if seen[strings.ToLower(word)] = true; slices.ContainsFunc(known, mentioned) {
+			continue
+		}
+		if len(warnings) == maxUnreached {
+			return append(warnings, "More mentions match nobody.")
+		}
+		warning := "@" + truncate.Excerpt(word, 80) + " matches nobody in this room."
+		if i := slices.IndexFunc(m.VacantRoles, mentioned); i >= 0 {
+			warning = "No agent holds the role " + m.VacantRoles[i] + "."
+		} else if name := likelyName(word, known); name != "" {
+			warning += " Did you mean @" + name + "?"
+		}
+		warnings = append(warnings, warning)
+	}
+	return warnings
+}
+
+// likelyName finds the name that the word is without its closing punctuation, or else with one typo corrected.
+func likelyName(word string, names []string) (likely string) {
+	word = strings.ToLower(strings.TrimRight(word, "._-"))
+	for _, name := range names {
+		if strings.EqualFold(word, name) {
+			return name
+		}
+		if likely == "" && len(word) > 2 && oneTypoApart(word, strings.ToLower(name)) {
+			likely = name
+		}
+	}
+	return likely
+}
+
+// oneTypoApart allows one byte that is missing, extra or wrong, or two that are swapped.
+func oneTypoApart(a, b string) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+}
