@@ -57,7 +57,7 @@ func (a *API) getRoom(c *call) (out shape.RoomDetail, err error) {
 func (a *API) createRoom(c *call, in shape.NewRoom) (out shape.RoomDetail, err error) {
 	n := directory.NewRoom{Name: in.Name, Description: in.Description, Instructions: in.Instructions,
 		Channel: room.ChannelType(in.ChannelType), ReadVisibility: room.Visibility(in.ReadVisibility),
-		WriteVisibility: room.Visibility(in.WriteVisibility), Group: in.Group, RequestID: in.RequestID, NoAgents: true}
+		WriteVisibility: room.Visibility(in.WriteVisibility), Group: in.Group, RequestID: in.RequestID, Chat: in.Chat, NoAgents: true}
 	for _, id := range in.AgentIDs {
 		n.Agents = append(n.Agents, directory.Invitation{AgentID: id.ID(), Listening: in.Listening})
 	}

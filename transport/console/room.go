@@ -98,6 +98,9 @@ func roomPage(v *visit) (*page, error) {
 	if v.mayChange(r.RoomDetail) {
 		p.Actions = []action{{Label: "Invite", URL: v.roomURL("people", "new"), Icon: "users"}}
 	}
+	if !r.Chat && len(r.Members)+len(r.People) > 1 && v.may(http.MethodPost, "/rooms") {
+		p.Actions = append(p.Actions, action{Label: "Direct chat", URL: v.roomURL("chat"), Icon: "messages-square"})
+	}
 	p.Actions = append(p.Actions, action{Label: "Settings", URL: v.roomURL("settings"), Icon: "settings", Link: true})
 	return p, nil
 }

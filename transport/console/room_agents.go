@@ -67,5 +67,8 @@ func roomAgentPage(v *visit) (*page, error) {
 	if v.maySetPolicy(a.RoomAgent) {
 		p.Actions = []action{{Label: "Who may address it…", URL: v.url("room-agents", id, "policy")}}
 	}
+	if v.may(http.MethodPost, "/rooms") {
+		p.Actions = append(p.Actions, action{Label: "Direct chat", URL: v.url("room-agents", id, "chat"), Icon: "messages-square", Post: true})
+	}
 	return p, nil
 }

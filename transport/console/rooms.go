@@ -8,7 +8,7 @@ import (
 )
 
 func roomRoutes() []route {
-	return slices.Concat(chatRoutes(), roomSettingRoutes(), roomMemberRoutes(), []route{
+	return slices.Concat(chatRoutes(), roomSettingRoutes(), roomMemberRoutes(), directChatRoutes(), []route{
 		show("/rooms", roomsPage),
 		show("/room-agents", roomAgentsPage),
 		show("/room-agents/{id}", roomAgentPage),

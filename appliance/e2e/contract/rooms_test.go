@@ -18,7 +18,7 @@ var roomRoutes = []route{
 	{request: "GET /rooms", query: "include_archived group person"},
 	{request: "POST /rooms", body: `{"name":"{n}"}`,
 		fields: "description instructions channel_type read_visibility write_visibility group request_id listening agent_ids " +
-			"person_ids", reset: deleteCreated},
+			"person_ids chat", reset: deleteCreated},
 	{request: "PATCH /rooms/{other}", body: `{"name":"other","description":"d","instructions":"i"}`,
 		fields: "group read_visibility write_visibility"},
 	{request: "POST /rooms/{other}/agents", body: `{"agent_ids":["{agent}"]}`, fields: "alias listening",

@@ -26,6 +26,7 @@ type NewRoom struct {
 	Group           string `json:"group,omitzero" limit:"max=200" doc:"Id or name of an existing room group"`
 	RequestID       string `json:"request_id,omitzero" limit:"bytes=200" doc:"Idempotency key"`
 	Listening       bool   `json:"listening,omitzero" doc:"Notify the agents when somebody joins"`
+	Chat            bool   `json:"chat,omitzero" doc:"Create a chat: private by default, without channel_type. With one agent, every message addresses it"`
 	AgentIDs        []UUID `json:"agent_ids,omitzero" check:"max=5000"`
 	PersonIDs       []UUID `json:"person_ids,omitzero" check:"max=5000"`
 }

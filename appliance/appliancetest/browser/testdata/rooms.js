@@ -138,6 +138,13 @@ exports.typing = async (browser, { base, room }) => {
   await see(said(page, 'are you there?'), 'review-bot was not listening');
   await say(page, '!!! prod is down, @review-bot.');
   await see(said(page, 'prod is down'), 'Did you mean @review-bot?');
+
+  await click(page, 'Direct chat');
+  await page.locator('[name=with]').selectOption({ label: 'review-bot (agent)' });
+  await click(page, 'Open chat');
+  await see(page, 'Chat with review-bot');
+  await say(page, 'without a mention');
+  await see(said(page, 'without a mention'), 'review-bot was not listening');
 };
 
 // A long answer unfolds in place, and its code is copied whole.
