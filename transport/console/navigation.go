@@ -13,6 +13,7 @@ type navigation struct {
 	Projects []link
 	Sections []section
 	Views    []savedView
+	Mentions unreadMentions
 }
 
 type section struct {
@@ -73,7 +74,7 @@ func (v *visit) navigation(use usage) navigation {
 	if v.session == "" {
 		return navigation{}
 	}
-	n := navigation{Name: actor(v.who.Name), Project: v.project.Name, Views: v.savedViews()}
+	n := navigation{Name: actor(v.who.Name), Project: v.project.Name, Views: v.savedViews(), Mentions: use.mentions}
 	add := func(title string, unused bool, links []link) {
 		s := section{Title: title, Folded: unused}
 		for _, l := range links {

@@ -11,6 +11,7 @@ import (
 type usage struct {
 	noQueues, noRooms, noArchive bool
 	counts                       []sideCount
+	mentions                     unreadMentions
 }
 
 // sideCount is the number beside a link. Its element is there also without a number, so that a stream can fill it.
@@ -53,6 +54,9 @@ func (v *visit) usage() (u usage) {
 	}
 	u.noRooms = s.Rooms != nil && *s.Rooms == 0
 	add(v.url, "rooms", s.Rooms, "in all", false)
+	if s.Rooms != nil && *s.Rooms > 0 {
+		u.mentions = v.unreadMentions()
+	}
 	if a := s.Archive; a != nil {
 		u.noArchive = a.Daemons == 0
 		add(v.url, "jobs", &a.OpenJobs, "open", false)
@@ -68,7 +72,7 @@ func (u usage) countAt(url string) *sideCount {
 	return nil
 }
 
-// withCounts is what a stream keeps up to date: a page's content and the side bar's counts.
+// withCounts is what a stream keeps up to date: a page's content, the side bar's counts and the unread mentions.
 func (v *visit) withCounts(content []byte, u usage) ([]byte, error) {
 	buf := bytes.NewBuffer(slices.Clip(content))
 	for _, c := range u.counts {
@@ -76,5 +80,6 @@ func (v *visit) withCounts(content []byte, u usage) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return buf.Bytes(), nil
+	err := v.c.views().ExecuteTemplate(buf, "mentions", u.mentions)
+	return withoutControls(buf.Bytes()), err
 }

@@ -65,7 +65,11 @@ func TestTalkingInARoom(t *testing.T) {
 		t.Errorf("Mia's own line and the repeat do not count: %+v", u)
 	}
 	r.mia.get("/rooms").shows("support @ 1 unread, you are mentioned")
-	r.mia.post(r.support+"/read", "position", "999").shows()
+	const badge = "Ben Okafor mentioned you in support"
+	r.mia.get("/account").first(`(` + r.support + `#\d+" title="` + badge + `)`)
+	if strings.Contains(r.ada.get("/account").html+r.mia.post(r.support+"/read", "position", "999").shows().html, badge) {
+		t.Error("a mention shows only to its user, until it is read")
+	}
 	r.mia.post(r.support+"/read", "position", "1").shows()
 	r.mia.post(r.support+"/read", "position", "x").is(422)
 	if u := inSupport(r.mia); u.Unread != 0 || u.Read != u.Head || inSupport(r.ada).Unread != 2 {

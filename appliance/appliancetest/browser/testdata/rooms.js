@@ -208,6 +208,14 @@ async function mentions(browser, { base, room }, standIn) {
   await page.locator('.for-me', { hasText: 'lunch' }).scrollIntoViewIfNeeded();
   await page.locator('.log').evaluate((log) => log.scrollTop = log.scrollHeight);
   await page.locator(`#other-rooms #room-${room}:not(:has(.unread))`).waitFor();
+
+  await page.goto(`${base}/room-agents`);
+  await liveState(page, 'live');
+  await post('coffee, @Ben?');
+  const badge = page.getByTitle('Mia Lindqvist mentioned you in yard');
+  await badge.click();
+  await page.locator('.sought', { hasText: 'coffee' }).waitFor();
+  await badge.waitFor({ state: 'detached' });
 }
 
 exports.invitedPhone = async (browser, { base, room }) => {

@@ -23,7 +23,7 @@ htmx.registerExtension('morph', {
     for (const task of tasks) {
       showTimes(task.fragment);
       if (task.type !== 'partial') continue;
-      if (task.target?.closest('main, #side')) linger(task.target, task.fragment);
+      if (task.target?.closest('main, #side, .top')) linger(task.target, task.fragment);
       else task.target = null; // the same id in a dialog
     }
   },
