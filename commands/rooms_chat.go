@@ -30,7 +30,7 @@ func newRoomsChatCommand(opts *options) *cobra.Command {
 		Use:   "chat ROOM",
 		Short: "Chat in a room from the terminal",
 		Long: `Chat in a room. Messages appear as they arrive, and Enter sends the line you typed. Ctrl-D exits. Lines that start with !
-are commands (!help lists them).
+and a letter are commands (!help lists them).
 
 With piped input, each line is sent in turn and messages are printed as plain lines. At the end of the input, chat waits
 until its last message has been printed, then exits.`,

@@ -59,14 +59,14 @@ func markdown(said string) template.HTML {
 	if len(said) > longestMarkdown {
 		return asTyped(said)
 	}
-	source := []byte(said)
+	source := []byte(said + "\n") // without it the parser drops one character after a fence in the last line
 	doc := chatMarkdown().Parser().Parse(text.NewReader(source))
 	budget := max(mostMarkup, mostMarkup*utf8.RuneCountInString(said)/previewLength)
 	start := func(block ast.Node) int {
 		if block == nil {
 			return len(said)
 		}
-		return strings.LastIndexByte(said[:block.Pos()], '\n') + 1
+		return strings.LastIndexByte(said[:min(block.Pos(), len(said))], '\n') + 1
 	}
 	var out strings.Builder
 	w := bufio.NewWriter(&out) // writes to memory cannot fail
