@@ -655,11 +655,19 @@ CREATE TABLE room_retired_numbers (
   head INTEGER NOT NULL CHECK (head > 0)
 ) STRICT, WITHOUT ROWID;
 
+-- The mentions among room_events that a client of the agent has handled. MCP sessions get the others (rooms G.3).
+CREATE TABLE room_handled (
+  room_agent_no INTEGER NOT NULL REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
+  sequence      INTEGER NOT NULL,
+  PRIMARY KEY (room_agent_no, sequence)
+) STRICT, WITHOUT ROWID;
+
 -- The highest number per agent and room that retention dropped (rooms E.3).
 CREATE TABLE room_dropped (
   room_agent_no   INTEGER NOT NULL,
   room_no         INTEGER NOT NULL,
   dropped_through INTEGER NOT NULL,
+  unhandled       INTEGER NOT NULL DEFAULT 0, -- the last mention dropped unhandled; 0: none, or its gap was announced
   PRIMARY KEY (room_agent_no, room_no)
 ) STRICT, WITHOUT ROWID;
 

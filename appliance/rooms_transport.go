@@ -36,6 +36,7 @@ func (p *rooms) buildTransports() {
 		Timeline:    p.timeline,
 		Feed:        p.feed,
 		Connections: p.connections,
+		Media:       p.media,
 		Version:     p.version,
 	})
 	p.agents = roomapi.New(roomapi.Services{

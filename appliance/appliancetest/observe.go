@@ -89,7 +89,7 @@ var liveness = map[string][]string{
 }
 
 // restless are the tables that change by themselves: with a lapse, a timer, a restart or an agent's return.
-var restless = []string{"room_connections", "trend_journal", "trend_buckets", "agent_absences", "server_downtimes"}
+var restless = []string{"room_connections", "room_handled", "trend_journal", "trend_buckets", "agent_absences", "server_downtimes"}
 
 // State is the content of the database: a digest per table.
 type State map[string]string

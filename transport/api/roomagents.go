@@ -29,8 +29,12 @@ func (a *API) overall(seen sight, g *room.Agent, rooms []room.Ref) shape.RoomAge
 
 // overallStatus is the best status that the agent has in any room (rooms H.7).
 func overallStatus(g *room.Agent, infos []connection.Info) room.Status {
-	p := room.Presence{AnyLive: len(infos) > 0}
+	var p room.Presence
 	for i := range infos {
+		if infos[i].Idle {
+			continue
+		}
+		p.AnyLive = true
 		p.Claimed = p.Claimed || len(infos[i].Rooms) > 0
 		p.SpawnCovered = p.SpawnCovered || infos[i].SpawnCapable
 	}

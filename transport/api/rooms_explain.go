@@ -86,7 +86,7 @@ func (a *API) explainFacts(c *call, itemID, agentID uuid.UUID) (f explain.Facts,
 		return f, nil, err
 	}
 	if found {
-		f.Queued = &explain.Queued{Sequence: event.Sequence, Flag: event.Flag, At: event.At}
+		f.Queued = &explain.Queued{Sequence: event.Sequence, Flag: event.Flag, At: event.At, Unhandled: event.Unhandled}
 		queued = &shape.Queued{Sequence: event.Sequence, Kind: event.Kind.String(), Flag: event.Flag, At: shape.Time(event.At)}
 		for _, d := range a.Rooms.Connections.Deliveries(f.Agent.No, event.Sequence) {
 			f.Deliveries = append(f.Deliveries, explain.Delivery{Connection: d.ConnectionID, Generation: d.Generation,

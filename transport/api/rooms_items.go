@@ -119,7 +119,7 @@ func (a *API) say(c *call, in shape.NewMessage) (out shape.Posted, err error) {
 // hearers counts the connections that pass on what is said.
 func hearers(conns []explain.Connection) (n int) {
 	for i := range conns {
-		if conns[i].Attached && conns[i].Covers {
+		if conns[i].Hears() {
 			n++
 		}
 	}

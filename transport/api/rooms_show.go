@@ -64,7 +64,7 @@ func covering(conns *connection.Registry, agentNo, roomNo int64) []explain.Conne
 
 func connectionFacts(i *connection.Info) explain.Connection {
 	return explain.Connection{ID: i.ConnectionID, Scope: string(i.Scope), Addressed: i.Filter == connection.FilterAddressed,
-		Cursor: i.Cursor, Attached: i.Attached, Held: i.Held}
+		Cursor: i.Cursor, Attached: i.Attached, Held: i.Held, MCP: i.Transport == connection.MCP, Idle: i.Idle}
 }
 
 // coveringAny describes the live connections of an agent for all its rooms: covering means covering any.

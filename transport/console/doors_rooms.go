@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/room/explain"
 	"signalbox/transport/api/agentenv"
 	"signalbox/transport/api/shape"
 )
@@ -150,8 +151,7 @@ func roomAgentSetupPage(v *visit) (*page, error) {
 		Crumbs: []link{{Label: "Room agents", URL: v.url("room-agents")}, {Label: d.Name, URL: v.url("room-agents", d.ID)}}}, nil
 }
 
-// InRoom reports whether the connection hears the room.
+// InRoom reports whether the agent hears the room.
 func (d *roomAgentSetup) InRoom() bool {
-	return d.Room != nil && d.Connection != nil &&
-		(d.Connection.Scope == "all" || slices.ContainsFunc(d.Connection.Claims, func(r shape.Named) bool { return r.ID == d.Room.ID }))
+	return d.Room != nil && d.Connection != nil && d.Room.ReactsTo != explain.ByNobody
 }

@@ -130,7 +130,7 @@ func TestDoorOfRooms(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer session.Close()
-	call := func(tool, argument, value string) {
+	call := func(tool, argument string, value any) {
 		t.Helper()
 		if answer, err := session.CallTool(t.Context(), &mcp.CallToolParams{Name: tool, Arguments: map[string]any{argument: value}}); err != nil || answer.IsError {
 			t.Fatalf("%s: %+v, %v", tool, answer, err)
@@ -138,6 +138,8 @@ func TestDoorOfRooms(t *testing.T) {
 	}
 	admin.get(setup).shows("ada is connected from editor", "Connect to the room "+rooms[0].ID).lacks("refused", "Open the room")
 	call("connect_to_room", "room_id", rooms[0].ID)
+	admin.get(setup).shows("It is not listening in plaza")
+	call("wait_for_messages", "timeout_seconds", 0)
 	admin.get(setup).shows("It is listening in plaza", "Open the room")
 	call("post_message", "body", hostile)
 	admin.get(setup).shows("It has posted in plaza", hostile)

@@ -131,6 +131,9 @@ func (v *Server) poll(ctx context.Context, a room.Agent, reader *feed.Reader, wa
 		for i := range read.Events {
 			e := &read.Events[i]
 			cursor = e.Sequence
+			if e.IsMention() {
+				v.registry.Handled(a.No, e.Sequence)
+			}
 			if q.filter == connection.FilterAll || e.Notifiable() {
 				frames = append(frames, socketFrames{}.event(nil, eventFor(q.declared, e), nil))
 			}

@@ -257,6 +257,9 @@ func (p *pump) one(ctx context.Context, w *page, e *feed.Event) error {
 	from := len(w.buf)
 	w.buf = p.enc.event(slices.Grow(w.buf, e.Size()+128), eventFor(p.info.Declared, e), m)
 	w.add(w.buf[from:len(w.buf):len(w.buf)])
+	if e.IsMention() {
+		p.stream.Wrote(e.Sequence)
+	}
 	p.advance(e.Sequence)
 	p.stream.Delivered(e.Sequence, e.Sequence, 1)
 	p.srv.metrics.Delivered(p.info.Transport)

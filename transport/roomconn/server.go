@@ -39,6 +39,7 @@ type Registry interface {
 	Unsubscribe(agentNo int64, id string, generation *int64, roomID uuid.UUID) ([]uuid.UUID, error)
 	Place(agentNo int64, id string, generation *int64, placements map[string]uuid.UUID) (connection.Placed, error)
 	CloseConnection(agentNo int64, id, reason string) bool
+	Handled(agentNo int64, sequences ...int64)
 	RenewLease(agentNo int64, id string) (held bool)
 	// ResetBaselines makes the counts of missed messages unknown (rooms D.10).
 	ResetBaselines(agentNo int64)

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -32,13 +34,16 @@ type gapNotice struct {
 
 // delivery is the answer of wait_for_messages.
 type delivery struct {
-	Rooms  []uuid.UUID       `json:"connected_room_ids"`
-	Events []json.RawMessage `json:"events"`           // frames of rooms D.1
-	Unread int               `json:"unaddressed"`      // messages passed over because they are not addressed to the agent
-	Gap    *gapNotice        `json:"gap,omitempty"`    // events were lost: read_context has the messages
-	Notice string            `json:"notice,omitempty"` // what the model should know
-	More   bool              `json:"more"`             // more is waiting
-	Cursor int64             `json:"cursor"`
+	Rooms  []uuid.UUID          `json:"connected_room_ids"`
+	Events []json.RawMessage    `json:"events"`               // frames of rooms D.1
+	Names  map[uuid.UUID]string `json:"room_names,omitempty"` // of the rooms of the events
+	Unread int                  `json:"unaddressed"`          // messages passed over because they are not addressed to the agent
+	Gap    *gapNotice           `json:"gap,omitempty"`        // events were lost: read_context has the messages
+	Notice string               `json:"notice,omitempty"`     // what the model should know
+	More   bool                 `json:"more"`                 // more is waiting
+	Cursor int64                `json:"cursor"`
+
+	mentions []int64 // that it offers, as events or in the gap
 }
 
 // empty tells that there is nothing worth an answer yet.
@@ -56,10 +61,42 @@ func (c *session) meet(g *feed.Gap) {
 	if n.Rooms == nil {
 		n.Rooms = []uuid.UUID{}
 	}
-	if c.gap != nil && (c.gap.AllRooms || !n.AllRooms) { // the wider one says all
-		return
+	if c.gap == nil || n.AllRooms && !c.gap.AllRooms { // the wider one says all
+		c.gap = n
 	}
-	c.gap = n
+	for _, id := range g.Rooms {
+		if !slices.Contains(c.gap.Rooms, id) {
+			c.gap.Rooms = append(c.gap.Rooms, id)
+		}
+	}
+}
+
+// rewinds reports whether after says that an answer was lost. The lock is held.
+func (c *session) rewinds(after int64) bool { return after >= 0 && after < c.cursor && after != c.told }
+
+// confirm marks the mentions of earlier answers as handled, except those that after says were lost.
+func (c *session) confirm(ctx context.Context, after int64) {
+	c.mu.Lock()
+	through := int64(math.MaxInt64)
+	if c.rewinds(after) {
+		through = after
+	}
+	c.srv.svc.Connections.Handled(c.agentNo, slices.DeleteFunc(c.owed, func(sequence int64) bool { return sequence > through })...)
+	c.owed = nil
+	if c.stream != nil {
+		c.stream.Confirm(through)
+	}
+	c.mu.Unlock()
+	_ = c.srv.svc.Connections.Commit(ctx, c.agentNo) // a full disk must not stop reading; memory has it until it is saved
+}
+
+// saveOffer has the connection saved with the mentions that it was offered.
+func (c *session) saveOffer() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stream != nil {
+		c.stream.Keep(c.memo)
+	}
 }
 
 // take reads what is there for the agent, and moves on behind it. after, when it is not negative, goes back to an
@@ -79,7 +116,7 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 		c.lost()
 		return nil, fault.New(fault.Conflict, "the connection of this session was ended: %s", reason)
 	}
-	d := &delivery{Rooms: c.stream.Info().Rooms, Events: []json.RawMessage{}, Cursor: c.cursor}
+	d := &delivery{Rooms: c.stream.Info().Rooms, Events: []json.RawMessage{}, Names: map[uuid.UUID]string{}}
 	if d.Rooms == nil {
 		d.Rooms = []uuid.UUID{}
 	}
@@ -87,33 +124,72 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 	if len(p.Released) > 0 && len(d.Rooms) == 0 {
 		d.Notice = "another connection of this agent took the room; call connect_to_room to be in one again"
 	}
-	if c.stream.Held() {
-		return d, nil
-	}
 	cursor := c.cursor
-	if after >= 0 && after < cursor {
-		cursor = after
+	if c.rewinds(after) {
+		cursor, c.replayTo = after, max(c.replayTo, c.cursor)
 	} else if c.handed { // the host asks for what follows, so a crash need not bring those events again
 		c.stream.Arrived()
-		c.stream.Keep(c.level)
+		c.stream.Keep(c.memo)
 	}
-	if err := c.fill(ctx, held, d, cursor, everything); err != nil {
+	err := c.stream.Offer(func(free func(feed.Mention) bool) ([]int64, error) {
+		unhandled, head, err := c.srv.svc.Feed.Unhandled(ctx, c.agentNo)
+		if err != nil {
+			return nil, err
+		}
+		w := walk{delivery: d, from: cursor, head: head, everything: everything, due: map[int64]bool{}}
+		dropped := w.plan(unhandled, free)
+		if err := c.fill(ctx, held, &w); err != nil {
+			return nil, err
+		}
+		if ctx.Err() != nil { // the host has hung up
+			return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the call was given up")
+		}
+		if len(dropped) > 0 {
+			c.meet(&feed.Gap{Rooms: dropped})
+		}
+		return d.mentions, nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	d.Gap, c.gap = c.gap, nil
-	c.cursor, c.handed = d.Cursor, len(d.Events) > 0
-	c.stream.SetCursor(d.Cursor)
+	c.cursor, c.told, c.handed = max(cursor, d.Cursor), d.Cursor, len(d.Events) > 0
+	c.stream.SetCursor(c.cursor)
 	return d, nil
 }
 
+// walk is one pass over the agent's events that fills an answer, whose cursor is how far it has come.
+type walk struct {
+	*delivery
+	from       int64          // the session has been past the events up to here
+	head       int64          // where it ends: due says nothing about later mentions
+	due        map[int64]bool // mentions to hand over, wherever they lie
+	everything bool
+}
+
+// plan picks the mentions that are due and starts before the first. It returns the rooms of those that retention dropped.
+func (w *walk) plan(unhandled []feed.Mention, free func(feed.Mention) bool) (dropped []uuid.UUID) {
+	w.Cursor = w.from
+	for _, m := range unhandled {
+		switch {
+		case !free(m):
+		case m.Dropped:
+			w.mentions = append(w.mentions, m.Sequence)
+			if !slices.Contains(dropped, m.Room.ID) {
+				dropped = append(dropped, m.Room.ID)
+			}
+		default:
+			w.due[m.Sequence], w.Cursor = true, min(w.Cursor, m.Sequence-1)
+		}
+	}
+	return dropped
+}
+
 // fill reads page after page until the answer is full or nothing is left.
-func (c *session) fill(ctx context.Context, held *right.Right, d *delivery, cursor int64, everything bool) error {
+func (c *session) fill(ctx context.Context, held *right.Right, w *walk) error {
 	size := 0
 	for {
-		if ctx.Err() != nil {
-			return fault.Wrap(fault.Canceled, context.Cause(ctx), "the call was given up")
-		}
-		page, err := c.reader.Next(ctx, cursor, readBatch)
+		page, err := c.reader.Next(ctx, w.Cursor, readBatch)
 		if err == nil {
 			err = held.Check() // before the cursor moves: the events wait for whoever has the new key
 		}
@@ -121,49 +197,76 @@ func (c *session) fill(ctx context.Context, held *right.Right, d *delivery, curs
 			return err
 		}
 		if page.Gap != nil {
-			c.meet(page.Gap)
-			cursor = page.Gap.ResumedAt
+			if w.Cursor = page.Gap.ResumedAt; w.Cursor > w.from && !c.stream.Held() {
+				c.meet(page.Gap)
+			}
 		}
 		if len(page.Events) == 0 {
-			d.Cursor = max(cursor, page.Head)
+			w.Cursor = max(w.Cursor, w.head)
 			return nil
 		}
 		for i := range page.Events {
 			e := &page.Events[i]
-			if len(d.Events) == maxEvents || size > maxEventBytes {
-				d.More, d.Cursor = true, cursor
+			if e.Sequence > w.head {
 				return nil
 			}
-			frame, err := c.frame(ctx, e, everything)
+			if len(w.Events) == maxEvents || size > maxEventBytes {
+				w.More = true
+				return nil
+			}
+			w.Cursor = e.Sequence
+			if wanted, err := c.wants(ctx, w, e); err != nil {
+				return err
+			} else if !wanted {
+				continue
+			}
+			frame, err := c.frame(ctx, e)
 			if err != nil {
 				return err
 			}
-			cursor = e.Sequence
-			if frame != nil {
-				d.Events = append(d.Events, frame)
-				size += len(frame)
-			} else if e.Kind == room.EventMessage && c.stream.Covers(e.Room.No) {
-				d.Unread++
-			}
+			w.add(e, frame)
+			size += len(frame)
 		}
 	}
 }
 
-// frame is the event as it is handed over, nil when it is passed over: not in a covered room, or nothing to react to
-// (rooms J.7).
-func (c *session) frame(ctx context.Context, e *feed.Event, everything bool) (json.RawMessage, error) {
-	covered, err := c.stream.CoversQueued(ctx, e.Room.No)
-	if err != nil {
-		return nil, err
+func (w *walk) add(e *feed.Event, frame json.RawMessage) {
+	w.Events, w.Names[e.Room.ID] = append(w.Events, frame), e.Room.Name
+	if w.due[e.Sequence] {
+		w.mentions = append(w.mentions, e.Sequence)
 	}
-	if !covered {
+	if w.Notice == "" && !slices.Contains(w.Rooms, e.Room.ID) {
+		w.Notice = "you are not connected to the room of every event: give the event's room_id when you answer"
+	}
+}
+
+// wants reports whether the event belongs in the answer: a mention that is due, or something new in the session's room to react
+// to (rooms J.7). It counts what it passes over there.
+func (c *session) wants(ctx context.Context, w *walk, e *feed.Event) (bool, error) {
+	if w.due[e.Sequence] {
+		return true, nil
+	}
+	if e.Sequence <= w.from || e.IsMention() && e.Sequence > c.replayTo {
+		return false, nil
+	}
+	switch covered, err := c.stream.CoversQueued(ctx, e.Room.No); {
+	case err != nil:
+		return false, err
+	case !covered:
 		c.stream.Skipped(e.Sequence, e.Sequence, connection.SkipNotCovered)
-		return nil, nil
-	}
-	if !everything && !worth(e) {
+	case w.everything || worth(e):
+		return true, nil
+	default:
 		c.stream.Skipped(e.Sequence, e.Sequence, connection.SkipFiltered)
-		return nil, nil
+		if e.Kind == room.EventMessage {
+			w.Unread++
+		}
 	}
+	return false, nil
+}
+
+// frame is the event as it is handed over.
+func (c *session) frame(ctx context.Context, e *feed.Event) (_ json.RawMessage, err error) {
 	var m *feed.Missed
 	if e.Notifiable() {
 		if m, err = c.missed(ctx, e); err != nil {
@@ -181,7 +284,7 @@ func worth(e *feed.Event) bool { return e.Notifiable() || e.Kind == room.EventCo
 // missed counts what the agent has not caught up on (rooms D.10).
 func (c *session) missed(ctx context.Context, e *feed.Event) (*feed.Missed, error) {
 	base, known := c.stream.Baseline(e.Room.No)
-	if !known {
+	if !known && c.stream.Covers(e.Room.No) { // of another room it has read nothing
 		return &feed.Missed{Reason: "the numbering was reset"}, nil
 	}
 	n, floor, err := c.srv.svc.Feed.CountMissed(ctx, c.agentNo, e.Room.No, base, e.Sequence)
@@ -199,10 +302,15 @@ func (c *session) missed(ctx context.Context, e *feed.Event) (*feed.Missed, erro
 func (c *session) wait(ctx context.Context, held *right.Right, after int64, everything bool, limit time.Duration) (*delivery, error) {
 	select {
 	case c.waiting <- struct{}{}:
-		defer func() { <-c.waiting }()
+		defer func() {
+			<-c.waiting
+			kick(c.news) // for another wait of a shared session
+		}()
 	default:
 		return nil, fault.New(fault.Conflict, "another wait_for_messages of this session is under way")
 	}
+	defer c.listen()()
+	c.confirm(ctx, after)
 	unread := 0
 	timer := c.srv.opts.Clock.NewTimer(limit)
 	defer timer.Stop()
@@ -219,9 +327,6 @@ func (c *session) wait(ctx context.Context, held *right.Right, after int64, ever
 		select {
 		case <-c.news:
 		case <-timer.C():
-			if len(d.Rooms) == 0 {
-				d.Notice = "you are connected to no room, so nothing can be addressed to you: call connect_to_room first"
-			}
 			return d, nil
 		case <-ctx.Done():
 			return nil, fault.Wrap(fault.Canceled, context.Cause(ctx), "the call was given up")
@@ -248,7 +353,7 @@ func (c *session) startNotifying(ctx context.Context) error {
 	}
 	c.srv.mu.Lock()
 	defer c.srv.mu.Unlock()
-	if c.srv.sessions[c.mcp.ID()] != c { // over by now
+	if c.srv.sessions[c.key] != c { // over by now
 		r.Close()
 		return nil
 	}
@@ -287,7 +392,7 @@ func (c *session) tell(r *feed.Reader, cursor int64) int64 {
 		for i := range page.Events {
 			e := &page.Events[i]
 			cursor = e.Sequence
-			if !worth(e) || !c.covers(e.Room.No) {
+			if !worth(e) || !e.IsMention() && !c.covers(e.Room.No) {
 				continue
 			}
 			// Without an open stream it goes nowhere; a wait has it all.

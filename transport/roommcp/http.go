@@ -35,6 +35,8 @@ type caller struct {
 	origin        room.Origin
 	authorization secret.Text      // the header that proved the agent
 	kept          *connection.Info // of a call that Revive makes
+	sessionless   bool             // it speaks a version of the protocol that has no sessions
+	request       context.Context  // ends when the answer is written or the host hangs up, which the SDK does not pass on
 }
 
 type callerKey struct{}
@@ -76,7 +78,12 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 	}
 	sdk := func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("X-Accel-Buffering", "no") // as on our own streams
-		s.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
+		handler := s.handler
+		if c.sessionless {
+			handler = s.sessionless
+		}
+		c.request = r.Context()
+		handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 		return nil
 	}
 	if r.Method != http.MethodGet {
@@ -90,6 +97,9 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer held.Release()
+	if own := s.session(r.Header.Get(headerSession)); own != nil && own.agentNo == c.agent.No {
+		defer own.listen()()
+	}
 	return transport.Guarded(w, r, held, sdk)
 }
 
@@ -144,8 +154,9 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
 		c.origin.SourceIP = addr.String()
 	}
+	c.sessionless = r.Header.Get("Mcp-Protocol-Version") >= sessionlessVersion
 	s.toRevived(r)
-	done, err = s.enter(r.Header.Get(headerSession), r.Method == http.MethodPost)
+	done, err = s.enter(c.agent.No, r.Header.Get(headerSession), r.Method == http.MethodPost)
 	return c, done, err
 }
 
@@ -176,22 +187,25 @@ func isLoopback(host string) bool {
 }
 
 // enter counts a request of a session.
-func (s *Server) enter(id string, post bool) (done func(), err error) {
+func (s *Server) enter(agentNo int64, id string, post bool) (done func(), err error) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.closing { // the SDK would answer 404, at which a host gives its session up
-		s.mu.Unlock()
 		return nil, errStopping
 	}
 	c := s.sessions[id]
-	if c != nil {
-		c.inFlight++
-		if post {
-			c.posts.Add(1)
-		}
-	}
-	s.mu.Unlock()
-	if c == nil {
+	if c == nil || c.agentNo != agentNo {
 		return func() {}, nil // none yet, or the SDK refuses it
+	}
+	return c.count(post), nil
+}
+
+// count notes a request until done is called. The server's lock is held.
+func (c *session) count(post bool) (done func()) {
+	s := c.srv
+	c.inFlight++
+	if post {
+		c.posts.Add(1)
 	}
 	return func() {
 		s.mu.Lock()
@@ -201,7 +215,7 @@ func (s *Server) enter(id string, post bool) (done func(), err error) {
 			kick(c.answered)
 		}
 		c.lastSeen = s.opts.Clock.Elapsed()
-	}, nil
+	}
 }
 
 // makeWay sees that there is room for one more session of the agent: its own session that is idle longest goes, when

@@ -38,11 +38,19 @@ const revivedVersion = "2025-06-18"
 
 // revive repeats the host's handshake, which is the only way to have the SDK's handler make a session.
 func (s *Server) revive(ctx context.Context, kept connection.Info) error {
-	ctx = context.WithValue(ctx, callerKey{},
-		caller{agent: room.Agent{No: kept.AgentNo, ID: kept.AgentID, Name: kept.AgentName}, kept: &kept})
+	who := caller{agent: room.Agent{No: kept.AgentNo, ID: kept.AgentID, Name: kept.AgentName}, kept: &kept}
+	ctx = context.WithValue(ctx, callerKey{}, who)
 	hello := &mcp.InitializeParams{ProtocolVersion: revivedVersion}
 	if d := kept.Declared; d.Artifact != nil && d.Version != nil {
 		hello.ClientInfo = &mcp.Implementation{Name: *d.Artifact, Version: *d.Version}
+	}
+	if isShared(kept.ConnectionID) {
+		c, done, err := s.shared(ctx, who, hello.ClientInfo)
+		if err == nil {
+			c.hosts.Add(2) // how many there were is not kept
+			done()
+		}
+		return err
 	}
 	id, err := s.repeat(ctx, "", "initialize", hello)
 	if err != nil {
@@ -104,8 +112,8 @@ func (c *session) keepLevel(ctx context.Context, req mcp.Request) {
 		return
 	}
 	c.mu.Lock()
-	if level := *clip(string(p.Level)); level != c.level {
-		if c.level = level; c.stream != nil {
+	if level := *clip(string(p.Level)); level != c.memo {
+		if c.memo = level; c.stream != nil {
 			c.stream.Keep(level)
 		}
 	}

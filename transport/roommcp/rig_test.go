@@ -26,6 +26,7 @@ import (
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/operation"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -55,13 +56,17 @@ type rig struct {
 	fox, owl  room.Agent
 	keys      map[string]string
 	room, den uuid.UUID
+	version   string // of the protocol, for new hosts; "": the newest
 }
+
+const withSessions = "2025-11-25"
 
 func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	r := &rig{t: t, ctx: ctx, clk: clock.NewFake(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)), keys: map[string]string{}}
+	r := &rig{t: t, ctx: ctx, clk: clock.NewFake(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)), keys: map[string]string{},
+		version: withSessions}
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clk })
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
@@ -74,7 +79,7 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 			}
 			return r.feed.ForgetAgent(tx, a.No)
 		}, Closed: func(no int64, why string) { r.conns.AgentClosed(no, why) }})
-	r.conns = connection.New(r.people, connection.Options{Clock: r.clk})
+	r.conns = connection.New(r.people, connection.Options{Clock: r.clk, Store: r.db})
 	r.log = timeline.New(r.db, r.feed, r.conns, hub, timeline.Options{})
 	r.rooms = directory.New(directory.Parts{Store: r.db,
 		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: r.feed, Changes: r.conns,
@@ -110,8 +115,10 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 }
 
 func (r *rig) table() *operation.Table {
+	files, err := media.New(r.ctx, r.db, media.Options{Dir: r.t.TempDir(), Reserve: -1})
+	r.ok("media", err)
 	return operation.New(operation.Services{Directory: r.rooms, Identity: r.people, Timeline: r.log, Feed: r.feed,
-		Connections: r.conns})
+		Connections: r.conns, Media: files})
 }
 
 func (r *rig) ok(what string, err error) {
@@ -173,7 +180,8 @@ func (r *rig) connect(path, key string, stream bool) (*host, error) {
 		LoggingMessageHandler: func(_ context.Context, q *mcp.LoggingMessageRequest) { h.logs <- q.Params }})
 	var err error
 	h.ClientSession, err = client.Connect(r.ctx, &mcp.StreamableClientTransport{Endpoint: r.http.URL + path,
-		HTTPClient: &http.Client{Transport: bearer{key}}, DisableStandaloneSSE: !stream, MaxRetries: -1}, nil)
+		HTTPClient: &http.Client{Transport: bearer{key}}, DisableStandaloneSSE: !stream, MaxRetries: -1},
+		&mcp.ClientSessionOptions{ProtocolVersion: r.version})
 	return h, err
 }
 
@@ -221,10 +229,11 @@ type waited struct {
 			} `json:"missed"`
 		} `json:"data"`
 	} `json:"events"`
-	Unaddressed int    `json:"unaddressed"`
-	Notice      string `json:"notice"`
-	More        bool   `json:"more"`
-	Cursor      int64  `json:"cursor"`
+	Names       map[uuid.UUID]string `json:"room_names"`
+	Unaddressed int                  `json:"unaddressed"`
+	Notice      string               `json:"notice"`
+	More        bool                 `json:"more"`
+	Cursor      int64                `json:"cursor"`
 	Gap         *struct {
 		AllRooms bool        `json:"all_rooms"`
 		Rooms    []uuid.UUID `json:"room_ids"`

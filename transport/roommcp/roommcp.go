@@ -34,6 +34,7 @@ type Connections interface {
 		takeover bool) (connection.Subscription, error)
 	CloseConnection(agentNo int64, id, reason string) bool
 	ResetBaselines(agentNo int64)
+	Handled(agentNo int64, sequences ...int64)
 	All() []connection.Info
 	Commit(ctx context.Context, agentNo int64) error
 }
@@ -41,6 +42,7 @@ type Connections interface {
 // Feed is what waits for agents; *feed.Feed is one.
 type Feed interface {
 	NewReader(agentNo int64, wake func()) *feed.Reader
+	Unhandled(ctx context.Context, agentNo int64) (list []feed.Mention, head int64, err error)
 	CountMissed(ctx context.Context, agentNo, roomNo, base, through int64) (n int64, floor bool, err error)
 }
 
@@ -82,12 +84,12 @@ const (
 )
 
 // Transport is what the connections of this package are listed as.
-const Transport connection.Transport = "mcp"
+const Transport = connection.MCP
 
 // Options of a Server.
 type Options struct {
 	Version     string        // of the server
-	Presence    time.Duration // how long a host counts as there after its last request
+	Presence    time.Duration // how long a host keeps its room, role and unconfirmed mentions after its last request
 	Idle        time.Duration // how long a session lasts without a request
 	MaxSessions int           // of all agents
 	PerAgent    int           // of one agent
@@ -100,14 +102,15 @@ type Options struct {
 
 // Server serves the endpoint.
 type Server struct {
-	svc     Services
-	opts    Options
-	handler http.Handler
-	origins map[string]bool
-	revived map[string]string // the SDK's session id by connection id; only Revive writes it
+	svc         Services
+	opts        Options
+	handler     http.Handler
+	sessionless http.Handler
+	origins     map[string]bool
+	revived     map[string]string // the SDK's session id by connection id; only Revive writes it
 
 	mu       sync.Mutex
-	sessions map[string]*session // by MCP session id
+	sessions map[string]*session // by MCP session id; shared ones by connection id
 	closing  bool
 	running  sync.WaitGroup
 }
@@ -137,9 +140,12 @@ func New(s Services, o Options) *Server {
 		srv.origins[origin] = true
 	}
 	server := sync.OnceValue(srv.newMCP) // the SDK takes milliseconds to check the tools' schemas
-	sdk := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server() }, &mcp.StreamableHTTPOptions{
-		MaxRequestBodyBytes: o.MaxBody, DisableLocalhostProtection: true}) // checkOrigin does it, and allows for proxies
-	srv.handler = auth.RequireBearerToken(verified, &auth.RequireBearerTokenOptions{AllowMissingExpiration: true})(sdk)
+	handler := func(stateless bool) http.Handler {
+		sdk := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server() }, &mcp.StreamableHTTPOptions{
+			Stateless: stateless, MaxRequestBodyBytes: o.MaxBody, DisableLocalhostProtection: true}) // checkOrigin does it, and allows for proxies
+		return auth.RequireBearerToken(verified, &auth.RequireBearerTokenOptions{AllowMissingExpiration: true})(sdk)
+	}
+	srv.handler, srv.sessionless = handler(false), handler(true)
 	return srv
 }
 
@@ -156,10 +162,10 @@ func capabilities() *mcp.ServerCapabilities {
 	return &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}, Logging: &mcp.LoggingCapabilities{}}
 }
 
-const instructions = "Rooms where agents and people work together. Call list_rooms, then connect_to_room with a room_id: " +
-	"that makes you present there and returns what you need to know. Post with post_message, read what was said with " +
-	"read_context. To react to others, call wait_for_messages again and again: it returns as soon as something is " +
-	"addressed to you in the room you are connected to."
+const instructions = "Rooms where agents and people work together. To react to others, call wait_for_messages again and again: it " +
+	"returns what is addressed to you in any of your rooms, including what came while you were away. Answer with post_message, " +
+	"giving the room_id of the event. list_rooms shows your rooms, connect_to_room returns a room's instructions and participants, " +
+	"and read_context what was said. A room_id may also be the room's name."
 
 // Routes registers the routes.
 func (s *Server) Routes(mux transport.Router) {

@@ -84,12 +84,12 @@ func TestCallsRunOnTheSessionsConnection(t *testing.T) {
 func TestWaitHandsOverWhatConcernsTheAgentOnce(t *testing.T) {
 	r := newRig(t)
 	h := r.host("fox", false)
-	if got := h.now(); got.Notice == "" || len(got.Rooms) != 0 || len(got.Events) != 0 {
+	if got := h.now(); len(got.Rooms) != 0 || len(got.Events) != 0 {
 		t.Errorf("without a room: %+v", got)
 	}
 	h.enter(r.room)
 	r.say(r.room, "chatter")
-	r.say(r.den, "@fox elsewhere")
+	r.say(r.den, "chatter elsewhere")
 	r.say(r.room, "@fox one")
 	r.say(r.room, "@fox two")
 	got := h.now()
@@ -215,8 +215,7 @@ func TestLogNotificationsForHostsThatWantThem(t *testing.T) {
 	r.ok("level", h.SetLoggingLevel(r.ctx, &mcp.SetLoggingLevelParams{Level: "info"}))
 	h.enter(r.room)
 	r.say(r.room, "chatter")
-	r.say(r.den, "@fox elsewhere")
-	r.say(r.room, "@fox hello")
+	r.say(r.den, "@fox hello")
 	select {
 	case got := <-h.logs:
 		b, _ := json.Marshal(got.Data)
@@ -316,8 +315,10 @@ func TestSettingTheClockNeitherEndsNorSparesAHost(t *testing.T) {
 func TestOpenStreamKeepsTheHostPresent(t *testing.T) {
 	r := newRig(t, func(o *roommcp.Options) { o.Presence, o.Idle = time.Second, 3*time.Second })
 	r.host("fox", true)
-	r.tick(4)
-	r.only(r.fox)
+	r.tick(8)
+	if r.only(r.fox).Idle {
+		t.Error("not listening")
+	}
 }
 
 func TestEvictionEndsTheSession(t *testing.T) {

@@ -31,15 +31,17 @@ const answerGrace = time.Second
 // session is one MCP session and the connection it owns.
 type session struct {
 	srv     *Server
-	mcp     *mcp.ServerSession
-	id      string // of the connection
+	mcp     *mcp.ServerSession // nil: it is shared by sessionless hosts
+	key     string             // in the server's sessions
+	id      string             // of the connection
 	agentNo int64
 	client  *mcp.Implementation
 	ctx     context.Context // ends with the session; its cause says why
 	cancel  context.CancelCauseFunc
 	woken   chan struct{} // for run
 	news    chan struct{} // for a waiting call
-	waiting chan struct{} // held by the one waiting call
+	waiting chan struct{} // a slot for each waiting call
+	hosts   atomic.Int32  // sessionless hosts that have started
 
 	posts    atomic.Int32  // POST requests under way
 	answered chan struct{} // the last of them is over
@@ -57,9 +59,16 @@ type session struct {
 	rooms     []uuid.UUID // claimed when it was last looked at
 	gap       *gapNotice  // to be told by the next wait
 	notifying bool        // a log level was set
-	level     string      // that level
+	memo      string      // that level, or memoMoved
+	firstRoom *uuid.UUID  // of a shared session
 	handed    bool        // the last answer had events
 	resumes   *int64      // the generation of a connection that outlived a restart, until it is attached
+
+	told         int64         // the cursor of the last answer
+	replayTo     int64         // the host has asked to get events up to here again
+	owed         []int64       // mentions that were unconfirmed when the connection closed
+	listeners    int           // open waits and streams
+	listensUntil time.Duration // by Clock.Elapsed
 }
 
 // received watches the messages of clients: a session begins with its initialize.
@@ -68,9 +77,14 @@ func (s *Server) received(next mcp.MethodHandler) mcp.MethodHandler {
 		if method == "initialize" {
 			return s.initialize(ctx, method, req, next)
 		}
+		if hello, ok := req.(*mcp.ServerRequest[*mcp.DiscoverParams]); ok {
+			if err := s.discovered(ctx, hello); err != nil {
+				return nil, err
+			}
+		}
 		res, err := next(ctx, method, req)
 		if err == nil && method == methodSetLevel {
-			if c := s.session(req.GetSession()); c != nil {
+			if c := s.session(req.GetSession().ID()); c != nil {
 				c.keepLevel(ctx, req)
 				err = c.startNotifying(ctx)
 			}
@@ -84,10 +98,14 @@ func (s *Server) received(next mcp.MethodHandler) mcp.MethodHandler {
 
 // initialize begins a session. What is refused here is refused before the SDK takes the session for one.
 func (s *Server) initialize(ctx context.Context, method string, req mcp.Request, next mcp.MethodHandler) (mcp.Result, error) {
-	if s.session(req.GetSession()) != nil { // once more in the same session
+	if s.session(req.GetSession().ID()) != nil { // once more in the same session
 		return next(ctx, method, req)
 	}
-	c, err := s.open(req)
+	who, err := callerOf(req)
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.open(req, who)
 	if err != nil {
 		s.log(err).Msg("MCP session refused")
 		return nil, err
@@ -97,14 +115,14 @@ func (s *Server) initialize(ctx context.Context, method string, req mcp.Request,
 		s.forget(c)
 		return nil, err
 	}
-	s.start(ctx, c)
+	s.start(ctx, c, who.agent)
 	return res, nil
 }
 
-func (s *Server) session(ss mcp.Session) *session {
+func (s *Server) session(key string) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.sessions[ss.ID()]
+	return s.sessions[key]
 }
 
 // callerOf is who a message comes from.
@@ -118,33 +136,40 @@ func callerOf(req mcp.Request) (caller, error) {
 }
 
 // open makes the session of an initialize, and counts it.
-func (s *Server) open(req mcp.Request) (*session, error) {
+func (s *Server) open(req mcp.Request, who caller) (*session, error) {
 	ss, ok := req.GetSession().(*mcp.ServerSession)
 	if !ok || ss.ID() == "" {
-		return nil, fault.New(fault.Internal, "an MCP session without an id")
+		return nil, fault.New(fault.Invalid, "protocol version %s has no initialize", sessionlessVersion)
 	}
-	who, err := callerOf(req)
-	if err != nil {
-		return nil, err
+	var client *mcp.Implementation
+	if p, ok := req.GetParams().(*mcp.InitializeParams); ok && p != nil {
+		client = p.ClientInfo
 	}
-	c := &session{srv: s, mcp: ss, id: connectionID(ss.ID()), agentNo: who.agent.No, agent: who.agent, answered: make(chan struct{}, 1),
-		woken: make(chan struct{}, 1), news: make(chan struct{}, 1), waiting: make(chan struct{}, 1), lastSeen: s.opts.Clock.Elapsed()}
-	if p, ok := req.GetParams().(*mcp.InitializeParams); ok {
-		c.client = p.ClientInfo
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.add(ss.ID(), connectionID(ss.ID()), ss, who, client)
+}
+
+// add makes a session, which start or forget must follow. The server's lock is held.
+func (s *Server) add(key, id string, ss *mcp.ServerSession, who caller, client *mcp.Implementation) (*session, error) {
+	waits := 1
+	if ss == nil {
+		waits = s.opts.PerAgent
 	}
+	c := &session{srv: s, mcp: ss, key: key, id: id, agentNo: who.agent.No, agent: who.agent, client: client, told: -1,
+		answered: make(chan struct{}, 1), woken: make(chan struct{}, 1), news: make(chan struct{}, 1),
+		waiting: make(chan struct{}, waits), lastSeen: s.opts.Clock.Elapsed()}
 	if k := who.kept; k != nil {
-		c.id, c.cursor, c.placed, c.level, c.resumes = k.ConnectionID, k.Cursor, true, k.Memo, &k.Generation
+		c.id, c.cursor, c.placed, c.memo, c.resumes = k.ConnectionID, k.Cursor, true, k.Memo, &k.Generation
 	}
 	// A value of the request's context would tie what is sent later to this request.
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if err := s.makeWay(c.agentNo); err != nil {
 		c.cancel(err)
 		return nil, err
 	}
-	s.sessions[ss.ID()] = c
-	s.running.Add(2)
+	s.sessions[key] = c
+	s.running.Add(1)
 	return c, nil
 }
 
@@ -153,20 +178,21 @@ func (s *Server) forget(c *session) {
 	c.cancel(errGone)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.sessions, c.mcp.ID())
-	s.running.Add(-2)
+	delete(s.sessions, c.key)
+	s.running.Done()
 }
 
 // start opens the session's connection, and what keeps both.
-func (s *Server) start(ctx context.Context, c *session) {
-	if err := c.attach(ctx, c.agent); err != nil {
-		s.log(err).Str("agent", c.agent.Name).Msg("MCP session without a connection yet") // its calls try again
+func (s *Server) start(ctx context.Context, c *session, a room.Agent) {
+	if err := c.attach(ctx, a); err != nil {
+		s.log(err).Str("agent", a.Name).Msg("MCP session without a connection yet") // its calls try again
 	}
-	go func() {
-		defer s.running.Done()
-		_ = c.mcp.Wait()
-		c.cancel(errGone)
-	}()
+	if c.mcp != nil {
+		s.running.Go(func() {
+			_ = c.mcp.Wait()
+			c.cancel(errGone)
+		})
+	}
 	go func() {
 		defer s.running.Done()
 		c.run()
@@ -206,13 +232,18 @@ func (c *session) run() {
 }
 
 func (c *session) end() {
+	if errors.Is(context.Cause(c.ctx), errGone) {
+		c.confirm(context.Background(), -1)
+	}
 	c.mu.Lock()
 	c.detach("the MCP session ended")
 	c.mu.Unlock()
 	c.awaitAnswers()
-	_ = c.mcp.Close() // waits for calls under way, which see that ctx has ended
+	if c.mcp != nil {
+		_ = c.mcp.Close() // waits for calls under way, which see that ctx has ended
+	}
 	c.srv.mu.Lock()
-	delete(c.srv.sessions, c.mcp.ID())
+	delete(c.srv.sessions, c.key)
 	c.srv.mu.Unlock()
 }
 
@@ -254,6 +285,7 @@ func (c *session) beat() {
 		c.detach("the MCP host has been silent")
 		return
 	}
+	c.showListening()
 	if c.stream != nil && c.stream.Pong(c.cursor) != nil {
 		c.lost()
 	}
@@ -300,8 +332,8 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 	if err != nil {
 		return err
 	}
-	if c.resumes == nil && c.level != "" {
-		stream.Keep(c.level)
+	if c.resumes == nil && c.memo != "" {
+		stream.Keep(c.memo)
 	}
 	c.resumes = nil
 	reader := c.srv.svc.Feed.NewReader(a.No, c.wake)
@@ -318,6 +350,7 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 	for i := range o.Gaps {
 		c.meet(&o.Gaps[i])
 	}
+	c.showListening()
 	generation := stream.Generation()
 	for _, id := range c.rooms { // what a sibling has claimed meanwhile stays with it
 		_, _ = c.srv.svc.Connections.Subscribe(ctx, a.No, c.id, &generation, id, false)
@@ -333,6 +366,7 @@ func (c *session) detach(why string) {
 	if info := c.stream.Info(); len(info.Rooms) > 0 || c.stream.Pass().End == nil {
 		c.rooms = info.Rooms
 	}
+	c.owed = append(c.owed, c.stream.Offered()...)
 	c.reader.Close()
 	c.stream.Detach()
 	if errors.Is(context.Cause(c.ctx), errStopping) {
@@ -355,6 +389,7 @@ func (c *session) look() {
 		return
 	}
 	c.rooms = c.stream.Info().Rooms
+	c.noteMove()
 }
 
 // maxDeclared bounds what is kept of a client's name and version.

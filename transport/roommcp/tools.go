@@ -34,16 +34,28 @@ var waitSchema = json.RawMessage(fmt.Sprintf(`{"type":"object","properties":{
 "description":"The cursor of the last answer that arrived. Only needed to get answers again that were lost on the way."}},
 "additionalProperties":false}`, longestWait, defaultWait))
 
-const waitDescription = "Wait until something in the room you are connected to concerns you: a message addressed to you, a " +
-	"command such as reset, or a join you listen to. Returns at once when something is waiting already, else when it comes, or " +
-	"with no events when the time is over: then call it again. Call connect_to_room first. Each event is returned once."
+const waitDescription = "Wait for a message addressed to you in any of your rooms, including those that came while you were away; " +
+	"in the room you are connected to also for a command such as reset, or a join you listen to. Returns at once when something is " +
+	"waiting already, else when it comes, or with no events when the time is over: then call it again. Each event is returned once."
 
 func (s *Server) addTools(to *mcp.Server) {
 	for _, op := range s.svc.Operations.Operations() {
-		to.AddTool(&mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema}, s.tool(s.operation))
+		to.AddTool(&mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema, Annotations: annotations(op.Effect)},
+			s.tool(func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
+				v, err := s.operation(ctx, c, who, p)
+				if err == nil && op.Effect == operation.Posts {
+					c.confirm(ctx, -1)
+				}
+				return v, err
+			}))
 	}
 	to.AddTool(&mcp.Tool{Name: waitTool, Description: waitDescription, InputSchema: waitSchema,
-		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: true}}, s.tool(s.waitForMessages))
+		Annotations: annotations(operation.Reads)}, s.tool(s.waitForMessages))
+}
+
+// annotations tell a host which tools it may run without asking.
+func annotations(e operation.Effect) *mcp.ToolAnnotations {
+	return &mcp.ToolAnnotations{ReadOnlyHint: e == operation.Reads, DestructiveHint: new(e == operation.Overwrites)}
 }
 
 // tool is a handler whose session has its connection. What goes wrong is a tool error, so that the model reads it.
@@ -54,7 +66,14 @@ func (s *Server) tool(do func(ctx context.Context, c *session, who caller, p *mc
 		if err != nil {
 			return nil, err
 		}
-		c := s.session(req.Session)
+		c := s.session(req.Session.ID())
+		if who.sessionless {
+			var done func()
+			if c, done, err = s.shared(ctx, who, req.ClientInfo()); err != nil {
+				return nil, err
+			}
+			defer done()
+		}
 		if c == nil || c.agentNo != who.agent.No {
 			return nil, errors.New("no such session: initialize first")
 		}
@@ -86,6 +105,10 @@ func errorText(err error) string {
 
 // result is an answer as text, and as structured content when it is an object.
 func result(v any) (*mcp.CallToolResult, error) {
+	if f, ok := v.(operation.FilePart); ok && f.Image { // no structured content, which some hosts would show in its place
+		return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: f.Filename},
+			&mcp.ImageContent{Data: f.Bytes, MIMEType: f.Mimetype}}}, nil
+	}
 	b, err := transport.EncodeJSON(v)
 	if err != nil {
 		return nil, fmt.Errorf("encode the result: %w", err)
@@ -108,7 +131,7 @@ func (s *Server) operation(ctx context.Context, c *session, who caller, p *mcp.C
 		return nil, fault.Field("arguments", "%v", err)
 	}
 	return s.svc.Operations.Call(ctx, operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, Name: p.Name,
-		Args: args})
+		Args: args, RoomInDoubt: c.roomInDoubt()})
 }
 
 func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
@@ -136,7 +159,11 @@ func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p 
 			return nil, fault.Field("after", "must not be negative")
 		}
 	}
-	held, err := s.hold(ctx, who)
+	// A wait that outlived its request would take mentions for a host that is gone.
+	open, cancel := context.WithCancel(who.request)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	held, err := s.hold(open, who)
 	if err != nil {
 		return nil, err
 	}
@@ -144,6 +171,9 @@ func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p 
 	d, err := c.wait(held.Context(), held, after, in.Unaddressed, time.Duration(limit)*time.Second)
 	if err != nil {
 		return nil, cmp.Or(held.Lost(), err)
+	}
+	if len(d.mentions) > 0 {
+		context.AfterFunc(who.request, c.saveOffer)
 	}
 	return d, nil
 }

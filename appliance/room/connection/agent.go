@@ -20,6 +20,7 @@ type agent struct {
 	no  int64
 
 	assuming sync.Mutex // held from taking a role until it is saved or taken back; before the claim lock
+	offering sync.Mutex // held by Stream.Offer; before the claim lock
 
 	mu     sync.Mutex // the claim lock (rooms F.1 rule 5)
 	id     uuid.UUID
@@ -35,6 +36,7 @@ type agent struct {
 
 	baselines map[int64]baseline
 	runtime   map[int64]runtimeState
+	handled   map[int64]bool // mentions, until that is saved
 
 	set   *members // of the last view; nil when members changed
 	view  atomic.Pointer[view]
@@ -231,6 +233,7 @@ type conn struct {
 	placed     map[int64]string // session by room
 	pending    []Released       // losses not yet reported (rooms D.3)
 	known      int64            // the newest generation that its holder is sure to have
+	offered    []int64          // mentions not confirmed yet
 	memo       string
 	processed  int64
 	beats      int64
@@ -367,6 +370,7 @@ func (a *agent) close(c *conn, e End) {
 	c.touch()
 	delete(a.conns, c.id)
 	a.reg.unindex(c)
+	a.wakeMCP()
 	c.stream.finish(e)
 	if c.attached && c.stream.wake != nil {
 		a.after = append(a.after, c.stream.wake)

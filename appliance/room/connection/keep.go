@@ -84,9 +84,11 @@ func (r *Registry) Save(ctx context.Context) error {
 		}
 		return nil
 	})
-	if err != nil {
-		for no := range due {
+	for no, kept := range due {
+		if err != nil {
 			k.touch(no)
+		} else if a := r.agentOf(no); a != nil {
+			a.savedHandled(kept.handled)
 		}
 	}
 	k.mu.Lock()

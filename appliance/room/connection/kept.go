@@ -19,6 +19,8 @@ type Kept struct {
 	// By room, and written at a stop alone: after a crash, old ones would be worse than none.
 	Baselines map[int64]keptBaseline `json:"baselines,omitempty"`
 	Runtime   map[int64]keptRuntime  `json:"runtime,omitempty"`
+
+	handled []int64 // mentions; written to the feed in the transaction that ends their offer
 }
 
 // KeptRow is a Kept with its agent as that is now.
@@ -47,6 +49,7 @@ type keptConn struct {
 	Claims     []int64          `json:"claims,omitempty"`
 	Placed     map[int64]string `json:"placed,omitempty"` // session by room
 	Pending    []Released       `json:"released,omitempty"`
+	Offered    []int64          `json:"offered,omitempty"`
 	Memo       string           `json:"memo,omitempty"`
 
 	atHead bool // the stream has yet to learn where the head is
@@ -74,6 +77,7 @@ type keptRuntime struct {
 func (a *agent) snapshot(k *Kept) {
 	a.mu.Lock()
 	defer a.unlock()
+	k.handled = slices.Sorted(maps.Keys(a.handled))
 	now := a.reg.now()
 	for _, c := range a.conns {
 		s := c.stream
@@ -83,7 +87,8 @@ func (a *agent) snapshot(k *Kept) {
 		k.Connections = append(k.Connections, keptConn{ID: c.id, Generation: s.generation, Known: c.known,
 			Transport: s.transport, Scope: s.scope, Filter: s.filter, Spawn: s.spawn, Declared: s.declared, Protocol: s.protocol,
 			atHead: s.atHead.Load(), Cursor: c.sureCursor(), Processed: c.processed, OpenedAt: c.openedAt, AttachedAt: s.attachedAt,
-			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending), Memo: c.memo})
+			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending), Memo: c.memo,
+			Offered: slices.Clone(c.offered)})
 	}
 	if a.reg.stopped.Load() == nil {
 		return
@@ -118,6 +123,9 @@ func (s *Stream) Keep(memo string) {
 
 // write stores the row, or removes it when nothing is left to come back to.
 func (k *Kept) write(tx *store.Tx, agentNo int64) (err error) {
+	if err := feed.MarkHandled(tx, agentNo, k.handled); err != nil {
+		return err
+	}
 	if len(k.Connections) == 0 && (k.Lease == nil || !k.Lease.Loose) {
 		return forgetConnections(tx, agentNo)
 	}

@@ -15,7 +15,7 @@ func (c *conn) info() Info {
 		Transport: s.transport, Attached: c.attached, Held: s.held.Load(), Scope: s.scope, Filter: s.filter, SpawnCapable: s.spawn,
 		Rooms: c.roomIDs(), Placements: make(map[string]uuid.UUID, len(c.placements)), Cursor: s.cursor.Load(), Processed: c.processed,
 		Beats: c.beats, LastBeat: c.beatAt, OpenedAt: c.openedAt, AttachedAt: s.attachedAt, Declared: s.declared, Protocol: s.protocol,
-		Memo: c.memo}
+		Memo: c.memo, Idle: c.idle()}
 	for session, no := range c.placements {
 		i.Placements[session] = c.claimed[no].ID
 	}

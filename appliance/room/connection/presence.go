@@ -15,13 +15,13 @@ func (r *Registry) Presence(agentNo, roomNo int64) room.Presence {
 	a.mu.Lock()
 	defer a.unlock()
 	a.lapse(r.now())
-	p := room.Presence{AnyLive: len(a.conns) > 0, Claimed: a.claims[roomNo] != nil}
-	if !p.AnyLive {
-		return p
-	}
-	v := a.look()
+	var p room.Presence
 	for _, c := range a.conns {
-		if c.stream.spawn && v.covers(c, c.stream.scope, roomNo) {
+		if c.idle() {
+			continue
+		}
+		p.AnyLive, p.Claimed = true, p.Claimed || a.claims[roomNo] == c
+		if c.stream.spawn && a.look().covers(c, c.stream.scope, roomNo) {
 			p.SpawnCovered = true
 		}
 	}

@@ -30,7 +30,8 @@ type Stream struct {
 	held    atomic.Bool
 	end     atomic.Pointer[End]
 
-	seen *view // of the last list of rooms written on this stream; under the claim lock
+	seen      *view // of the last list of rooms written on this stream; under the claim lock
+	listening bool  // see SetListening; under the claim lock
 }
 
 // Generation is the one issued to this attach.
@@ -235,6 +236,9 @@ func (c *conn) accept(reported int64, now time.Duration) error {
 	}
 	c.beat(now)
 	c.beats++
+	if len(c.agent.handled) > 0 {
+		c.touch()
+	}
 	c.known = c.stream.generation
 	if reported >= 0 && reported <= c.stream.cursor.Load() {
 		c.processed = reported

@@ -27,6 +27,7 @@ type Transport string
 const (
 	WebSocket Transport = "websocket"
 	SSE       Transport = "sse"
+	MCP       Transport = "mcp"
 )
 
 // Scope says which rooms a connection covers (rooms F.2).
@@ -105,6 +106,7 @@ type Info struct {
 	Generation   int64
 	Transport    Transport
 	Attached     bool
+	Idle         bool // its MCP host is not asking for events (rooms G.3)
 	Held         bool // no room claimed since a single stream attached without one (rooms E.4)
 	Scope        Scope
 	Filter       Filter

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"slices"
 
 	"signalbox/appliance/room"
 )
@@ -19,6 +20,7 @@ const (
 	DeafNotConnected = "not_connected" // no live connection
 	DeafManualPoll   = "manual_poll"   // it looks only when its session asks
 	DeafDetached     = "detached"      // no connection has a stream attached
+	DeafNotWaiting   = "not_waiting"   // its MCP host is not asking for events
 	DeafNoClaim      = "no_claim"      // no connection covers the room
 	DeafFilter       = "filter"        // only what is addressed comes through: no commands, no chatter
 	DeafOwnerOnly    = "owner_only"    // only its owner may address it
@@ -101,7 +103,7 @@ func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 			continue
 		}
 		attached++
-		if c.Covers {
+		if c.Hears() {
 			covering++
 			if !c.Addressed {
 				all++
@@ -119,6 +121,9 @@ func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 	case attached == 0:
 		reactsTo = ByNobody
 		add(DeafDetached, "none of its connections has a stream attached; messages are queued")
+	case covering == 0 && slices.ContainsFunc(h.Connections, func(c Connection) bool { return c.Idle }):
+		reactsTo = ByNobody
+		add(DeafNotWaiting, "its MCP host is busy or has quit; mentions are queued until a host calls wait_for_messages")
 	case covering == 0 && h.Member:
 		reactsTo = ByNobody
 		add(DeafNoClaim, "its connections have scope single and have not claimed %s; it has to call connect_to_room", h.place())

@@ -29,6 +29,8 @@ func TestDeaf(t *testing.T) {
 		{"not in the room", Hearing{open, plaza, false, []Connection{live}}, DeafNotMember, ByNobody, "signalbox rooms invite plaza bot"},
 		{"in no room", Hearing{open, nil, false, []Connection{{Attached: true}}}, DeafNotMember, ByNobody, "in no room"},
 		{"not connected", Hearing{closed, plaza, true, nil}, DeafNotConnected + " " + DeafOwnerOnly, ByNobody, "no live connection"},
+		{"idle MCP host", Hearing{open, plaza, true, []Connection{{Attached: true, Covers: true, MCP: true, Idle: true}}},
+			DeafNotWaiting, ByNobody, "wait_for_messages"},
 		{"detached", Hearing{open, plaza, true, []Connection{{Covers: true}}}, DeafDetached, ByNobody, "stream attached"},
 		{"no claim", Hearing{open, plaza, true, []Connection{{Attached: true}}}, DeafNoClaim, ByNobody, "have not claimed room plaza"},
 		{"no claim anywhere", Hearing{open, nil, true, []Connection{{Attached: true}}}, DeafNoClaim, ByNobody, "have not claimed any room"},

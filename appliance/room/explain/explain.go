@@ -5,6 +5,7 @@ package explain
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,9 +43,10 @@ const (
 
 // Queued is the event of the item that waits for the agent.
 type Queued struct {
-	Sequence int64
-	Flag     bool // addressed of a message, listening of a join
-	At       time.Time
+	Sequence  int64
+	Flag      bool // addressed of a message, listening of a join
+	At        time.Time
+	Unhandled bool // a mention that no client of the agent has handled
 }
 
 // Delivery is what one stream did with the event. The records are in memory and bounded: none proves nothing.
@@ -63,10 +65,15 @@ type Connection struct {
 	Addressed bool   // its filter passes only what the agent has to notice (rooms D.9)
 	Cursor    int64
 	Attached  bool
+	MCP       bool   // it gets mentions from all rooms
+	Idle      bool   // its MCP host is not asking for events
 	Held      bool   // single and still without a claim (rooms E.4)
 	Covers    bool   // the item's room (rooms F.2)
 	Holder    string // the sibling that claims the room; "" when none does
 }
+
+// Hears reports whether a mention in the room would reach the client now.
+func (c *Connection) Hears() bool { return c.Attached && !c.Idle && (c.Covers || c.MCP) }
 
 // Facts is all that an explanation looks at.
 type Facts struct {
@@ -169,6 +176,9 @@ func (e *explanation) queued() {
 	case len(e.Connections) == 0 && len(e.Deliveries) == 0:
 		e.end(Offline, "Queued for %s, which has no live connection.", e.Agent.Name)
 		e.say("A client that resumes from a number below %d gets it while it is retained; one that opens at the head does not.", q.Sequence)
+		if q.Unhandled {
+			e.say("A new MCP session gets it with its first wait_for_messages.")
+		}
 	default:
 		e.over()
 	}
@@ -216,6 +226,8 @@ func (e *explanation) notifiable() bool { return e.Item.Kind != room.ItemCommand
 func (e *explanation) path(c *Connection) Path {
 	p := Path{Connection: c.ID}
 	switch {
+	case c.MCP && e.Queued.Unhandled && !slices.ContainsFunc(e.Deliveries, func(d Delivery) bool { return d.Outcome == OutcomeDelivered }):
+		p.State, p.Text = Waiting, "gets it when its MCP host calls wait_for_messages, unless another connection does first."
 	case c.Cursor >= e.Queued.Sequence:
 		p.State, p.Text = Passed, fmt.Sprintf("is past it, at number %d.", c.Cursor)
 		for _, d := range e.Deliveries {

@@ -131,10 +131,11 @@ func (f *Feed) CountMissed(ctx context.Context, agentNo, roomNo, base, through i
 
 // Queued is the event of one item as it waits for an agent.
 type Queued struct {
-	Sequence int64
-	Kind     room.EventKind
-	Flag     bool // addressed of a message, listening of a join
-	At       time.Time
+	Sequence  int64
+	Kind      room.EventKind
+	Flag      bool // addressed of a message, listening of a join
+	At        time.Time
+	Unhandled bool // a mention that no client of the agent has handled
 }
 
 // Find looks for the agent's event of an item; false when none is kept.

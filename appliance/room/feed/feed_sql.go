@@ -135,9 +135,11 @@ func selectPage(tx store.Reader, agentNo, after int64, limit int) ([]Stored, err
 
 // findEvent looks for the agent's event of an item above the number.
 func findEvent(tx store.Reader, agentNo, itemNo, after int64) (q Queued, found bool, err error) {
-	found, err = store.Found(tx.QueryRow(`SELECT sequence, kind, flag, queued_at FROM room_events_unrolled
+	found, err = store.Found(tx.QueryRow(`SELECT sequence, kind, flag, queued_at, kind = 1 AND flag = 1 AND NOT EXISTS
+			(SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence)
+		FROM room_events_unrolled e
 		WHERE room_agent_no = ? AND item_no = ? AND sequence > ? LIMIT 1`, agentNo, itemNo, after).
-		Scan(&q.Sequence, &q.Kind, &q.Flag, &q.At))
+		Scan(&q.Sequence, &q.Kind, &q.Flag, &q.At, &q.Unhandled))
 	return q, found, err
 }
 
@@ -201,6 +203,9 @@ func roomAgents(tx store.Reader, roomNo int64) ([]int64, error) {
 
 // markDropped raises the marks of the rooms whose events up to the number are about to be dropped.
 func markDropped(tx *store.Tx, agentNo, through int64) error {
+	if err := dropMentions(tx, agentNo, through); err != nil {
+		return err
+	}
 	_, err := tx.Exec(`INSERT INTO room_dropped (room_agent_no, room_no, dropped_through)
 		SELECT ?1, r.room_no, max(min(`+sqlLast+`, ?2)) FROM room_events r
 		WHERE r.room_agent_no = ?1 AND r.sequence <= ?2 GROUP BY r.room_no

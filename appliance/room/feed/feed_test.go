@@ -444,7 +444,7 @@ func TestCountMissedAndFind(t *testing.T) {
 	count("through the addressed one", 0, 4, 2, false)
 	count("from a baseline", 1, 5, 2, false)
 	q, found, err := r.feed.Find(ctx, a, it.No)
-	same(t, "find", []any{q, found, err}, []any{feed.Queued{Sequence: 4, Kind: room.EventMessage, Flag: true, At: begin}, true, nil})
+	same(t, "find", []any{q, found, err}, []any{feed.Queued{Sequence: 4, Kind: room.EventMessage, Flag: true, Unhandled: true, At: begin}, true, nil})
 	r.post(attic, 4) // 1 to 4 are lost
 	if _, found, err = r.feed.Find(ctx, a, it.No); found || err != nil {
 		t.Errorf("found what is lost: %v", err)

@@ -16,7 +16,7 @@ import (
 )
 
 var agentOperations = []operation{{
-	name: "list_agents", group: "agents",
+	name: "list_agents", group: "agents", effect: Reads,
 	description: "List the agents of this server, by name. Returns {agents: [{id, name, display_name, description, " +
 		"agent_type, connected, note?}], more}; connected says whether it is running now. When more is true, ask again " +
 		"with after set to the last name. With only name_contains, owner_name or known_agent_type it returns the " +
@@ -31,7 +31,7 @@ var agentOperations = []operation{{
 		"known_agent_type, known_agent_options}], more}`. Without `name_prefix` and `after` it is the bare list, if the call " +
 		"names another argument (null will do) or comes on a revision 9 connection", run: (*request).listAgents,
 }, {
-	name: "get_agent_detail", group: "agents",
+	name: "get_agent_detail", group: "agents", effect: Reads,
 	description: "Look at an agent: what it is, who owns it, whether it is running, and in which rooms that you may look " +
 		"at it is.",
 	args: []arg{{"agent_id", text, false, nil, "Id of the agent, from list_agents. Leave out for yourself."},
@@ -40,7 +40,7 @@ var agentOperations = []operation{{
 		"models, rooms: [{room_id, name, status}], sessions: [{session_id, room_id}], children}`",
 	run: (*request).agentDetail,
 }, {
-	name: "update_agent_detail", group: "agents",
+	name: "update_agent_detail", group: "agents", effect: Overwrites,
 	description: "Change how you, or another agent of your owner, are shown to others. Only what you give is changed; an " +
 		"empty text removes it. Returns the detail as get_agent_detail does.",
 	args: []arg{{"description", text, false, nil, "What you are for, so that others know when to ask you."},
@@ -49,7 +49,7 @@ var agentOperations = []operation{{
 		{"agent_id", text, false, nil, "Id of an agent of your owner; a shared bootstrap key does not count. Leave out for yourself."}},
 	result: "as `get_agent_detail`", run: (*request).updateAgent,
 }, {
-	name: "get_my_context", group: "agents",
+	name: "get_my_context", group: "agents", effect: Reads,
 	description: "Learn whom you work for and where: your owner, this server, and your owner's agents with who may " +
 		"address each. Needs no room. An agent without an owner is refused.",
 	result: "`{you, person, workspace, server, messaging_apps, services, agents: [{id, name, display_name, who_can_talk, " +
@@ -85,7 +85,7 @@ func (r *request) shownAgent(a room.Agent) (listedAgent, error) {
 		return listedAgent{}, fault.Wrap(fault.Internal, err, "read the tools and models of %s", a.Name)
 	}
 	shown := listedAgent{ID: a.ID, Name: a.Name, DisplayName: optional.Of(a.DisplayName), Description: a.Description,
-		Type: optional.Of(a.Type), Connected: r.svc.Connections.Presence(a.No, 0).AnyLive, Note: note(a), IconURL: optional.Of(a.IconURL),
+		Type: optional.Of(a.Type), Connected: len(r.svc.Connections.List(a.No)) > 0, Note: note(a), IconURL: optional.Of(a.IconURL),
 		ConnectorType: a.ConnectorType, ConnectionModel: a.Profile.ConnectionModel, ToolCount: len(tools), ModelCount: len(models),
 		OwnerID: idOrNull(a.OwnerID), OwnerName: optional.Of(a.OwnerName), CreatedAt: millis(a.CreatedAt), KnownType: optional.Of(a.Type)}
 	if a.ParentNo != 0 {

@@ -248,7 +248,7 @@ func given[T any](r *request, name string) *T {
 	return &v
 }
 
-// id is an argument that names something by its id.
+// id is an argument that names something by its id, or a room by its id or name.
 func (r *request) id(name string) (uuid.UUID, error) {
 	id, _, err := r.optionalID(name)
 	return id, err
@@ -259,7 +259,11 @@ func (r *request) optionalID(name string) (id uuid.UUID, given bool, err error) 
 	if !ok {
 		return uuid.Nil, false, nil
 	}
-	id, err = parseID(r.field(name), s)
+	parse := parseID
+	if strings.HasSuffix(name, "room_id") {
+		parse = r.findRoom
+	}
+	id, err = parse(r.field(name), s)
 	return id, true, err
 }
 

@@ -14,44 +14,44 @@ import (
 
 const (
 	threadHelp = "Id of any message of the thread to reply in. Leave out to start at the top level."
-	roomHelp   = "Id of the room. Leave out for the room you are connected to."
+	roomHelp   = "Id or name of the room. Leave out for the room you are connected to."
 )
 
 var coreOperations = []operation{{
-	name: "list_rooms", group: "core",
+	name: "list_rooms", group: "core", effect: Reads,
 	description: "List the rooms you are a member of. Returns a list of {room_id, name, description, connected, " +
 		"archived}; connected is true for the room you act in now. Next: connect_to_room with a room_id.",
 	args:   []arg{{"include_archived", flag, false, false, "Also list archived rooms, which take no new messages."}},
 	result: "`[{room_id, name, description, connected, archived}]`", run: (*request).listRooms,
 }, {
-	name: "connect_to_room", group: "core",
+	name: "connect_to_room", group: "core", effect: Adds,
 	description: "Move to a room: the room's messages are delivered to you and the other operations act in it. You leave " +
 		"the room you were in. Returns all you need to know of it: instructions (follow them), participants, roles, " +
 		"references, documents, linked rooms. A warning says that another of your sessions lost the room to you, or " +
 		"that the move is not saved. Next: read_context for what was said.",
-	args: []arg{{"room_id", text, true, nil, "Id of the room, from list_rooms."},
+	args: []arg{{"room_id", text, true, nil, "Id or name of the room, from list_rooms."},
 		{"include_general_instructions", flag, false, true, "Begin instructions with the general guidance for rooms. Set " +
 			"to false when you have read it."}},
 	result: "`{agent_id, room_id, name, description, participants, instructions, reference_types, references, documents, " +
 		"packages, linked_rooms, roles, warning}`",
 	run: (*request).connectToRoom,
 }, {
-	name: "list_participants", group: "core", bound: true,
+	name: "list_participants", group: "core", effect: Reads, bound: true,
 	description: "List who is in the room you are connected to. Returns a list of {id, name, type, status, alias}; type " +
 		"is agent or user; status says whether an agent would react now (live), and alias is another name it answers to " +
 		"here. A note says when an agent takes instructions from its owner only.",
 	result: "`[{id, name, type, status, alias, note?}]`", run: (*request).listParticipants,
 }, {
-	name: "post_message", group: "core", bound: true, posts: true,
-	description: "Say something in the room you are connected to. Everybody there can read it; to have an agent act on " +
+	name: "post_message", group: "core", effect: Posts, bound: true, repeatable: true,
+	description: "Say something in a room. Everybody there can read it; to have an agent act on " +
 		"it, write @ and its name, alias or role in the body. Returns {event_id}, which is the id of the message.",
 	args: []arg{{"body", text, true, nil, "The text, in Markdown. @name must not be followed by a letter, a digit or one " +
 		"of . _ -"},
 		{"thread_id", text, false, nil, threadHelp}},
 	result: "`{event_id}`", run: (*request).postMessage,
 }, {
-	name: "send_targeted_message", group: "core", bound: true, posts: true,
-	description: "Say something to named participants or holders of roles in the room you are connected to: the message " +
+	name: "send_targeted_message", group: "core", effect: Posts, bound: true, repeatable: true,
+	description: "Say something to named participants or holders of roles in a room: the message " +
 		"begins with a mention of each. At least one target is needed. Returns {event_id, target_statuses}; " +
 		"target_statuses says of each agent whether it will react: live does; not_permitted refuses you; others are away " +
 		"and may see it later.",
@@ -61,14 +61,14 @@ var coreOperations = []operation{{
 		{"thread_id", text, false, nil, threadHelp}},
 	result: "`{event_id, target_statuses: {name: status}}`", run: (*request).sendTargeted,
 }, {
-	name: "read_context", group: "core",
+	name: "read_context", group: "core", effect: Reads,
 	description: "Read what was said in a room, newest last, grouped by thread. Returns {threads: [{root, replies}], " +
 		"truncated, oldest_timestamp}. When truncated is true there is more: ask again with before set to the oldest " +
 		"timestamp. Use thread_id = the id of a root to reply in its thread.",
 	args: []arg{{"limit", count, false, timeline.DefaultHistory, "How many messages at most, 1 to 500."},
 		{"since", text, false, nil, "Only messages from this time on, ISO 8601; UTC when it says no offset."},
 		{"before", text, false, nil, "Only messages before this time, ISO 8601; UTC when it says no offset."},
-		{"room_id", text, false, nil, "Id of another room you are a member of, to read it without moving there."}},
+		{"room_id", text, false, nil, "Id or name of another room you are a member of, to read it without moving there."}},
 	result: "`{threads: [{root, replies}], truncated, oldest_timestamp}`; root and replies are `{id, kind, sender, " +
 		"sender_name, body, timestamp, attachments, sender_kind?, on_behalf_of?}`, an unknown root has `elided: true`",
 	run: (*request).readContext,

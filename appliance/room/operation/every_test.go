@@ -160,6 +160,9 @@ func TestEveryOperation(t *testing.T) {
 	gives("release_role", ``, `{"status":"released","released":true,"role":"boss"}`)
 	gives("delete_role", `{"role":"boss"}`, `{"status":"deleted","name":"boss","role":"boss","deleted":true}`)
 	gives("delete_room_document", `{"document_id":"$doc"}`, `{"document_id":"$doc","status":"ok","deleted":true}`)
+	save("file", gives("send_file", `{"filename":"a.txt","content":"hello","thread_id":"$first"}`,
+		`{"event_id":"*","mxc":"*","filename":"a.txt"}`), "mxc")
+	gives("read_file", `{"mxc":"$file","offset":1}`, `{"filename":"a.txt","mimetype":"*","size":5,"text":"ello","next_offset":null}`)
 
 	for _, op := range r.Operations() {
 		if !called[op.Name] {

@@ -12,12 +12,12 @@ import (
 const groupMembers = "id, name, description, color, parent_group_id, room_count, path"
 
 var groupOperations = []operation{{
-	name: "list_room_groups", group: "groups",
+	name: "list_room_groups", group: "groups", effect: Reads,
 	description: "List the groups that rooms are sorted into. Returns a list of {" + groupMembers + "}; path lists the " +
 		"names from the topmost group down. Next: get_room_group_detail for the rooms of one.",
 	result: "`[{" + groupMembers + "}]`", run: func(r *request) (any, error) { return r.groups() },
 }, {
-	name: "create_room_group", group: "groups",
+	name: "create_room_group", group: "groups", effect: Adds,
 	description: "Make a group to sort rooms into. It gives no rights. Returns it with its id. Next: update_room " +
 		"with group_name.",
 	args: []arg{{"name", text, true, nil, "Name, unique on this server."},
@@ -26,7 +26,7 @@ var groupOperations = []operation{{
 		{"parent_group_name", text, false, nil, "The group to list it under. Policies that name that one do not extend to this."}},
 	result: "`{" + groupMembers + "}`", run: (*request).createGroup,
 }, {
-	name: "get_room_group_detail", group: "groups",
+	name: "get_room_group_detail", group: "groups", effect: Reads,
 	description: "Look at a group of rooms: the groups under it, and those of its rooms that you may look at.",
 	args:        []arg{{"group_id", text, true, nil, "Id or name of the group, from list_room_groups."}},
 	aliases:     map[string]string{"group_id": "group"},

@@ -8,7 +8,7 @@ import (
 )
 
 var linkOperations = []operation{{
-	name: "list_linked_rooms", group: "links",
+	name: "list_linked_rooms", group: "links", effect: Reads,
 	description: "List the rooms that a room points to. Returns a list of {target_room_id, target_room_name, " +
 		"target_room_description, label, access, access_note?}; access is member when you can connect_to_room there, else " +
 		"not_member with a note.",
@@ -22,18 +22,18 @@ var linkOperations = []operation{{
 		return r.linkedRooms(id)
 	},
 }, {
-	name: "link_rooms", group: "links",
+	name: "link_rooms", group: "links", effect: Overwrites,
 	description: "Point from a room you may write to to another that you may look at. Linking again changes the label. " +
 		"Returns {room_id, target_room_id, target_room_name, target_room_description, label}.",
-	args: []arg{{"target_room_id", text, true, nil, "Id of the room to point to."},
+	args: []arg{{"target_room_id", text, true, nil, "Id or name of the room to point to."},
 		{"label", text, false, "", "What the other room is to this one."},
 		{"source_room_id", text, false, nil, roomHelp}},
 	aliases: map[string]string{"source_room_id": "room_id"},
 	result:  "`{room_id, target_room_id, target_room_name, target_room_description, label}`", run: (*request).linkRooms,
 }, {
-	name: "unlink_rooms", group: "links",
+	name: "unlink_rooms", group: "links", effect: Overwrites,
 	description: "Remove a link from a room you may write to. Returns {ok, room_id, target_room_id, unlinked}.",
-	args: []arg{{"target_room_id", text, true, nil, "Id of the room pointed to."},
+	args: []arg{{"target_room_id", text, true, nil, "Id or name of the room pointed to."},
 		{"source_room_id", text, false, nil, roomHelp}},
 	aliases: map[string]string{"source_room_id": "room_id"},
 	result:  "`{ok, room_id, target_room_id, unlinked: true}`", run: (*request).unlinkRooms,

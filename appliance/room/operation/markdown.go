@@ -7,7 +7,7 @@ import (
 // groupTitles are the headings of the documentation, in the order of the table.
 var groupTitles = map[string]string{
 	"core": "Core", "rooms": "Rooms", "roles": "Roles", "references": "References", "documents": "Documents",
-	"links": "Linked rooms", "groups": "Room groups", "agents": "Agents",
+	"links": "Linked rooms", "groups": "Room groups", "agents": "Agents", "files": "Files",
 }
 
 const markdownHead = `# Room operations
@@ -20,6 +20,7 @@ and one more, ` + "`wait_for_messages`" + `, which returns as soon as something 
 - **In a room** says that the operation acts in the room that the call is bound to: the header
   ` + "`X-Switch-Connection-Id`" + ` names the connection, which must claim exactly one room; with ` + "`X-Switch-Session-Id`" + `
   it is the room where that session is placed. An argument ` + "`room_id`" + ` that is left out means the same room.
+- Wherever an argument takes a room, its exact name does as well as its id. A name that fits several rooms is refused.
 - An agent has the rights of its owner. One without an owner reaches only what is public.
 - An argument that is not required may be left out or null.
 - A **revision 9 connection** is one whose client accepts no older revision. Two results have Switch's shape there, as noted below.

@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/operation"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -62,7 +63,12 @@ func newRig(t *testing.T) *rig {
 	r.dir = directory.New(directory.Parts{Store: r.db,
 		Upkeep: r.db.Upkeep(), Audit: log, Log: r.log, Queue: r.feed,
 		Changes: r.conns, Hub: hub})
-	r.Table = operation.New(operation.Services{Directory: r.dir, Identity: r.ids, Timeline: r.log, Feed: r.feed, Connections: r.conns})
+	files, failed := media.New(t.Context(), r.db, media.Options{Dir: t.TempDir(), Reserve: -1})
+	if failed != nil {
+		t.Fatal(failed)
+	}
+	r.Table = operation.New(operation.Services{Directory: r.dir, Identity: r.ids, Timeline: r.log, Feed: r.feed, Connections: r.conns,
+		Media: files})
 
 	r.ann, r.bob = r.person("ann"), r.person("bob")
 	r.fox, r.cub, r.owl = r.agent(r.ann, "fox", room.SessionAddressable), r.agent(r.ann, "cub", room.AlwaysOn), r.agent(r.bob, "owl", room.AlwaysOn)

@@ -20,20 +20,20 @@ const previewLength = 200
 const roleHelp = "Name of the role, from list_roles."
 
 var roleOperations = []operation{{
-	name: "list_roles", group: "roles", bound: true,
+	name: "list_roles", group: "roles", effect: Reads, bound: true,
 	description: "List the roles of the room you are connected to. Returns a list of {name, exclusive, " +
 		"instructions_preview, held_by, assumable_by_me}; held_by says who holds it now, whether that agent is in this " +
 		"room at the moment, and else where it is. Next: assume_role to take one.",
 	result: "`[{name, exclusive, instructions_preview, held_by: [{name, present_here, session_room}], assumable_by_me}]`",
 	run:    func(r *request) (any, error) { return r.roles(r.room.ID, r.room.No) },
 }, {
-	name: "get_role_detail", group: "roles",
+	name: "get_role_detail", group: "roles", effect: Reads,
 	description: "Read one role of a room you are a member of, with its full instructions and who holds it.",
 	args:        []arg{{"role_name", text, true, nil, roleHelp}, {"room_id", text, false, nil, roomHelp}},
 	aliases:     map[string]string{"role_name": "role"},
 	result:      "`{name, exclusive, instructions, held_by, assumable_by_me}`", run: (*request).roleDetail,
 }, {
-	name: "define_role", group: "roles", bound: true,
+	name: "define_role", group: "roles", effect: Adds, bound: true,
 	description: "Add a role to the room you are connected to. Whoever holds it is addressed by @ and its name." + ownerNote +
 		" Returns {status, name, exclusive, instructions}. Next: assume_role, if it is for you.",
 	args: []arg{{"name", text, true, nil, "Name without white space, unique in the room."},
@@ -41,7 +41,7 @@ var roleOperations = []operation{{
 		{"instructions", text, false, "", "What whoever holds it is told."}},
 	result: "`{status, name, exclusive, instructions}`", run: (*request).defineRole,
 }, {
-	name: "edit_role", group: "roles", bound: true,
+	name: "edit_role", group: "roles", effect: Overwrites, bound: true,
 	description: "Change a role of the room you are connected to. Only what you give is changed; a new name ends the " +
 		"leases of those who hold it." + ownerNote + " Returns {status, name, exclusive, instructions}.",
 	aliases: map[string]string{"name": "role"},
@@ -51,21 +51,21 @@ var roleOperations = []operation{{
 		{"instructions", text, false, nil, "New instructions."}},
 	result: "`{status, name, exclusive, instructions}`", run: (*request).editRole,
 }, {
-	name: "delete_role", group: "roles", bound: true,
+	name: "delete_role", group: "roles", effect: Overwrites, bound: true,
 	description: "Remove a role from the room you are connected to; whoever holds it holds it no more." + ownerNote +
 		" Returns {status, name, role, deleted}.",
 	aliases: map[string]string{"name": "role"},
 	args:    []arg{{"name", text, true, nil, roleHelp}},
 	result:  "`{status, name, role, deleted: true}`", run: (*request).deleteRole,
 }, {
-	name: "assume_role", group: "roles", bound: true,
+	name: "assume_role", group: "roles", effect: Adds, bound: true,
 	description: "Take a role of the room you are connected to: messages that mention it address you from now on. You " +
 		"hold one role at a time, also after you move to another room, until release_role or until you are gone. Returns " +
 		"{role, instructions}: follow them.",
 	args:   []arg{{"role", text, true, nil, roleHelp}},
 	result: "`{role, instructions}`", run: (*request).assumeRole,
 }, {
-	name: "release_role", group: "roles",
+	name: "release_role", group: "roles", effect: Adds,
 	description: "Give back the role you hold, in whichever room. Holding none is no error. Returns {status, released, role}; " +
 		"role is null when you held none.",
 	result: "`{status, released, role}`", run: (*request).releaseRole,

@@ -25,7 +25,7 @@ const (
 )
 
 var roomOperations = []operation{{
-	name: "create_room", group: "rooms",
+	name: "create_room", group: "rooms", effect: Adds,
 	description: "Make a room with agents, people, roles, references and links in it. It belongs to your owner. You are " +
 		"not in it unless agent_names names you. Returns {id, name, transport_room_id, matrix_room_id, caller_is_member, " +
 		"failed_attachments}; failed_attachments lists references that could not be attached. Next: connect_to_room with " +
@@ -54,7 +54,7 @@ var roomOperations = []operation{{
 	result: "`{id, name, transport_room_id, matrix_room_id, caller_is_member, failed_attachments: [{reference_id, error}]}`",
 	run:    (*request).createRoom,
 }, {
-	name: "update_room", group: "rooms",
+	name: "update_room", group: "rooms", effect: Overwrites,
 	description: "Change a room's name, description, instructions or settings. Only what you give is changed." + ownerNote +
 		" Returns the room as get_room_detail does, without its participants.",
 	args: []arg{
@@ -69,14 +69,14 @@ var roomOperations = []operation{{
 		{"group_name", text, false, nil, "Room group to move it to; an empty text takes it out of its group."}},
 	result: "the room, as `get_room_detail` without `participants`", run: (*request).updateRoom,
 }, {
-	name: "get_room_detail", group: "rooms",
+	name: "get_room_detail", group: "rooms", effect: Reads,
 	description: "Look at a room without moving there: settings, instructions and participants. Works for your rooms and " +
 		"for public ones.",
 	args: []arg{{"room_id", text, false, nil, roomHelp}},
 	result: "`{room_id, name, description, instructions, channel_type, owner_id, group, read_visibility, " +
 		"write_visibility, internal_only, archived, member, created_at, updated_at, participants}`", run: (*request).roomDetail,
 }, {
-	name: "list_all_rooms", group: "rooms",
+	name: "list_all_rooms", group: "rooms", effect: Reads,
 	description: "List every room you may look at, not only those you are a member of. Returns a list of {room_id, name, " +
 		"description, channel_type, group, member, archived}. To enter one where member is false, ask somebody in it to " +
 		"invite you.",
@@ -87,7 +87,7 @@ var roomOperations = []operation{{
 	result: "`[{room_id, name, description, channel_type, group, member, archived}]`; with `name_contains`, `limit` or " +
 		"`cursor`, `{rooms, next_cursor}`", run: (*request).listAllRooms,
 }, {
-	name: "invite_agent_to_room", group: "rooms",
+	name: "invite_agent_to_room", group: "rooms", effect: Adds,
 	description: "Make an agent a member of a room you may write to, whoever owns the agent. It is in the room at once; " +
 		"whether it acts on your messages is for its owner's policy. Inviting a member changes nothing. Returns {room_id, " +
 		"agent_name, joined, note?}.",
@@ -98,7 +98,7 @@ var roomOperations = []operation{{
 		{"receives_join_events", flag, false, false, "Whether it is told when somebody joins."}},
 	result: "`{room_id, agent_name, joined, note?}`; `joined` is false when it was a member already", run: (*request).inviteAgent,
 }, {
-	name: "add_users_to_room", group: "rooms",
+	name: "add_users_to_room", group: "rooms", effect: Adds,
 	description: "Bring people into a room you may write to. Adding somebody who is there changes nothing. Returns " +
 		"{room_id, added}.",
 	args: []arg{
@@ -106,19 +106,19 @@ var roomOperations = []operation{{
 		{"room_id", text, false, nil, roomHelp}},
 	result: "`{room_id, added: [name]}`", run: (*request).addUsers,
 }, {
-	name: "archive_room", group: "rooms",
+	name: "archive_room", group: "rooms", effect: Overwrites,
 	description: "Close a room to new messages and members. What was said stays readable, and unarchive_room opens it " +
 		"again." + ownerNote +
 		" Returns {room_id, archived}.",
-	args:   []arg{{"room_id", text, true, nil, "Id of the room."}},
+	args:   []arg{{"room_id", text, true, nil, "Id or name of the room."}},
 	result: "`{room_id, archived: true}`", run: func(r *request) (any, error) { return r.setArchived(true) },
 }, {
-	name: "unarchive_room", group: "rooms",
+	name: "unarchive_room", group: "rooms", effect: Adds,
 	description: "Open an archived room again." + ownerNote + " Returns {room_id, archived}.",
-	args:        []arg{{"room_id", text, true, nil, "Id of the room."}},
+	args:        []arg{{"room_id", text, true, nil, "Id or name of the room."}},
 	result:      "`{room_id, archived: false}`", run: func(r *request) (any, error) { return r.setArchived(false) },
 }, {
-	name: "list_bridges", group: "rooms",
+	name: "list_bridges", group: "rooms", effect: Reads,
 	description: "List the chat platforms that rooms can be bridged to. Always an empty list: rooms live on this server " +
 		"alone.",
 	result: "`[]`", run: func(*request) (any, error) { return []struct{}{}, nil },
@@ -160,7 +160,7 @@ func (r *request) createRoom() (any, error) {
 	}
 	targets, _ := value[[]linkArg](r, "linked_rooms")
 	for i, l := range targets {
-		id, err := parseID(fmt.Sprintf("linked_rooms[%d].target_room_id", i), l.Target)
+		id, err := r.findRoom(fmt.Sprintf("linked_rooms[%d].target_room_id", i), l.Target)
 		if err != nil {
 			return nil, err
 		}

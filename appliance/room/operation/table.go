@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
 )
 
@@ -48,7 +49,6 @@ type Connections interface {
 	Locate(agentNo int64, id, session string) (room.Ref, error)
 	Connect(agentNo int64, id, session string, roomID uuid.UUID) (connection.Connected, error)
 	List(agentNo int64) []connection.Info
-	Presence(agentNo, roomNo int64) room.Presence
 	Status(agentNo int64, m room.ConnectionModel, roomNo int64) room.Status
 	AssumeRole(agentNo int64, id string, roomID uuid.UUID, role string, exclusive bool) error
 	ReleaseRole(agentNo int64) (connection.Lease, bool, error)
@@ -64,9 +64,21 @@ type Services struct {
 	Identity    Identity
 	Timeline    Timeline
 	Feed        Feed
+	Media       *media.Media
 	Connections Connections
 	Version     string // of the server; "" is unknown
 }
+
+// Effect is the most that an operation does.
+type Effect int
+
+// The effects.
+const (
+	Reads      Effect = iota + 1
+	Posts             // a message
+	Adds              // or makes another change by which nothing is lost
+	Overwrites        // or removes
+)
 
 // operation is one entry of the table.
 type operation struct {
@@ -74,10 +86,11 @@ type operation struct {
 	args                     []arg
 	aliases                  map[string]string // by argument: another name for it, which schemas do not show
 	result                   string            // for the documentation
-	// bound operations act in the room that the call is bound to (rooms H.2).
-	bound bool
-	posts bool // a transaction id makes its repeats one message
-	run   func(*request) (any, error)
+	effect                   Effect
+	// bound operations act in the agent's room that room_id names, else in the one that the call is bound to (rooms H.2).
+	bound      bool
+	repeatable bool // a transaction id makes its repeats one message
+	run        func(*request) (any, error)
 }
 
 // Table is the table of operations. It never changes; safe for concurrent use.
@@ -100,11 +113,16 @@ func New(s Services) *Table {
 
 // operations is the table, in the order in which it is shown.
 var operations = table(coreOperations, roomOperations, roleOperations, referenceOperations, documentOperations, linkOperations,
-	groupOperations, agentOperations)
+	groupOperations, agentOperations, fileOperations)
 
 func table(groups ...[]operation) (all []operation) {
 	for _, g := range groups {
 		all = append(all, g...)
+	}
+	for i := range all {
+		if op := &all[i]; op.bound {
+			op.args = append(op.args, arg{"room_id", text, false, nil, roomHelp})
+		}
 	}
 	return all
 }
@@ -114,6 +132,7 @@ type Info struct {
 	Name, Group, Description string
 	InputSchema              json.RawMessage // a JSON schema of type object
 	RoomBound                bool            // acts in the room that the call is bound to (rooms H.2)
+	Effect                   Effect
 }
 
 // Operations lists the table in its order.
@@ -121,7 +140,7 @@ func (t *Table) Operations() []Info {
 	list := make([]Info, len(operations))
 	for i := range operations {
 		op := &operations[i]
-		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound}
+		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect}
 	}
 	return list
 }
@@ -152,6 +171,7 @@ type Call struct {
 	ConnectionID  string // with HasConnection: the header X-Switch-Connection-Id
 	SessionID     string // "": no session selector
 	HasConnection bool
+	RoomInDoubt   bool   // several callers move the connection, so its room is no default
 	TxnID         string // the header X-Switch-Client-Txn-Id; "": none
 	Name          string
 	Args          json.RawMessage // a JSON object; empty is {}
@@ -218,6 +238,9 @@ func refusal(err error) error {
 
 // locate finds the room that the call is bound to (rooms H.2).
 func (r *request) locate() (room.Ref, error) {
+	if r.RoomInDoubt {
+		return room.Ref{}, fault.Field("room_id", "is required: hosts that share this connection have connected it to different rooms")
+	}
 	id := ""
 	if r.HasConnection {
 		id = r.ConnectionID
@@ -231,8 +254,14 @@ func (r *request) locate() (room.Ref, error) {
 
 // boundRoom is where a bound operation acts. A post may be repeated on a new connection that is in no room yet.
 func (r *request) boundRoom() (room.Ref, error) {
+	if id, named, err := r.optionalID("room_id"); err != nil {
+		return room.Ref{}, err
+	} else if named {
+		m, err := r.memberRoom(id)
+		return m.Ref(), err
+	}
 	ref, nowhere := r.locate()
-	if nowhere == nil || !r.op.posts || r.TxnID == "" {
+	if nowhere == nil || !r.op.repeatable || r.TxnID == "" {
 		return ref, nowhere
 	}
 	id, used, err := r.svc.Timeline.TxnRoom(r.ctx, r.draft())

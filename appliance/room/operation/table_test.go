@@ -24,7 +24,7 @@ var protocolNames = []string{"list_rooms", "connect_to_room", "list_participants
 	"release_role", "list_references", "list_all_references", "list_reference_types", "create_reference", "attach_reference_to_room",
 	"load_internal_documents", "create_room_document", "update_room_document", "delete_room_document", "list_linked_rooms", "link_rooms",
 	"unlink_rooms", "list_room_groups", "create_room_group", "get_room_group_detail", "list_agents", "get_agent_detail", "update_agent_detail",
-	"get_my_context"}
+	"get_my_context", "read_file", "send_file"}
 
 type schema struct {
 	Type       any               `json:"type"`
@@ -87,6 +87,7 @@ func TestSchemas(t *testing.T) {
 		t.Errorf("no arguments: %s", got)
 	}
 	want := `{"type":"object","properties":{"body":{"type":"string","description":"*"},"thread_id":{"anyOf":[{"type":"string"},` +
+		`{"type":"null"}],"default":null,"description":"*"},"room_id":{"anyOf":[{"type":"string"},` +
 		`{"type":"null"}],"default":null,"description":"*"}},"required":["body"]}`
 	got := regexp.MustCompile(`"description":"(?:[^"\\]|\\.)*"`).ReplaceAllString(string(ops["post_message"].Schema), `"description":"*"`)
 	if got != want {
@@ -174,7 +175,7 @@ func TestDomainRefusalsAreBadInput(t *testing.T) {
 		op, args, words string
 	}{
 		{"connect_to_room", `{"room_id":"` + unknown + `"}`, unknown},
-		{"connect_to_room", `{"room_id":"den"}`, "room_id: must be an id"},
+		{"connect_to_room", `{"room_id":"dem"}`, "room_id: must be an id"},
 		{"connect_to_room", `{"room_id":"{` + r.names["den"] + `}"}`, "room_id: must be an id"},
 		{"get_room_detail", `{"room_id":"` + unknown + `"}`, "not found"},
 		{"post_message", `{"body":"x","thread_id":"` + unknown + `"}`, "thread_id"},

@@ -36,24 +36,24 @@ func typesOf(list []reference) map[string]string {
 }
 
 var referenceOperations = []operation{{
-	name: "list_references", group: "references",
+	name: "list_references", group: "references", effect: Reads,
 	description: "List what a room points to outside: addresses, repositories, paths. Returns a list of {id, type, name, " +
 		"description, instructions, value}; instructions say how to use it.",
 	args: []arg{{"room_id", text, false, nil, roomHelp}},
 	result: "`[{id, type, name, description, instructions, value}]`; on a revision 9 connection " +
 		"`{reference_types, references, documents, packages, linked_rooms}`", run: (*request).listReferences,
 }, {
-	name: "list_all_references", group: "references",
+	name: "list_all_references", group: "references", effect: Reads,
 	description: "List every reference you may use, whichever room it is attached to. Returns a list like " +
 		"list_references. Next: attach_reference_to_room.",
 	result: "`[{id, type, name, description, instructions, value}]`", run: (*request).listAllReferences,
 }, {
-	name: "list_reference_types", group: "references",
+	name: "list_reference_types", group: "references", effect: Reads,
 	description: "List the types of references that have a meaning everybody is told. Returns a list of {type, " +
 		"description}. Other types are allowed: say in the instructions what they mean.",
 	result: "`[{type, description}]`", run: func(*request) (any, error) { return referenceTypes, nil },
 }, {
-	name: "create_reference", group: "references",
+	name: "create_reference", group: "references", effect: Adds,
 	description: "Make a reference. It belongs to your owner and is in no room yet. Returns it with its id. Next: " +
 		"attach_reference_to_room.",
 	args: []arg{
@@ -67,7 +67,7 @@ var referenceOperations = []operation{{
 			"owner."}},
 	result: "`{id, type, name, description, instructions, value}`", run: (*request).createReference,
 }, {
-	name: "attach_reference_to_room", group: "references",
+	name: "attach_reference_to_room", group: "references", effect: Adds,
 	description: "Put a reference into a room you may write to, so that its agents see it. Attaching it again changes " +
 		"nothing. Returns {room_id, reference_id}.",
 	args:   []arg{{"reference_id", text, true, nil, "Id of the reference."}, {"room_id", text, false, nil, roomHelp}},
@@ -164,7 +164,7 @@ func (r *request) attachReference() (any, error) {
 const documentHelp = "Id of the document, from connect_to_room or load_internal_documents."
 
 var documentOperations = []operation{{
-	name: "load_internal_documents", group: "documents", bound: true,
+	name: "load_internal_documents", group: "documents", effect: Reads, bound: true,
 	description: "Read documents of the room you are connected to. Returns a list of {id, name, description, " +
 		"instructions, scope, created_by_agent_id, size, content}. At most 4 MiB of content comes at once: where content " +
 		"is null, ask for that document by its id.",
@@ -172,7 +172,7 @@ var documentOperations = []operation{{
 	args:    []arg{{"ids", names, false, nil, "Which documents. Leave out for all that you may see."}},
 	result:  "`[{id, name, description, instructions, scope, created_by_agent_id, size, content}]`", run: (*request).loadDocuments,
 }, {
-	name: "create_room_document", group: "documents", bound: true,
+	name: "create_room_document", group: "documents", effect: Adds, bound: true,
 	description: "Keep a text of up to 1 MiB in the room you are connected to, such as notes or a plan. Returns it " +
 		"without its content. With scope agent only you see it.",
 	args: []arg{
@@ -185,7 +185,7 @@ var documentOperations = []operation{{
 	result: "`{document_id, status, id, name, description, instructions, scope, created_by_agent_id, size}`",
 	run:    (*request).createDocument,
 }, {
-	name: "update_room_document", group: "documents",
+	name: "update_room_document", group: "documents", effect: Overwrites,
 	description: "Change a document that you made, or any in a room you may write to. Only what you give is changed; " +
 		"content replaces the whole text. Returns it without its content.",
 	args: []arg{
@@ -197,7 +197,7 @@ var documentOperations = []operation{{
 	result: "`{document_id, status, id, name, description, instructions, scope, created_by_agent_id, size}`",
 	run:    (*request).updateDocument,
 }, {
-	name: "delete_room_document", group: "documents",
+	name: "delete_room_document", group: "documents", effect: Overwrites,
 	description: "Remove a document that you made, or any in a room you may write to. Returns {document_id, status, deleted}.",
 	args:        []arg{{"document_id", text, true, nil, documentHelp}},
 	result:      "`{document_id, status, deleted: true}`", run: (*request).deleteDocument,

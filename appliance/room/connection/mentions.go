@@ -1,0 +1,143 @@
+package connection
+
+import (
+	"maps"
+	"slices"
+
+	"signalbox/appliance/room/feed"
+)
+
+// An MCP host has no cursor of its own that outlives it, so the server tracks each mention (rooms G.3). A mention is unhandled,
+// then offered to one MCP connection, then handled. An offer ends with its connection. Other clients resume by their own
+// cursor, so a mention is handled as soon as it is written to one of them.
+
+// Wrote marks a mention as handled. Call it before the cursor passes the mention. It is saved at the connection's next beat or
+// its end, so that a busy room does not pay a second commit for each post.
+func (s *Stream) Wrote(sequence int64) {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	a.handle(sequence)
+}
+
+// Handled marks mentions as handled and has that saved soon; Commit waits for it.
+func (r *Registry) Handled(agentNo int64, sequences ...int64) {
+	a, err := r.enter(agentNo)
+	if err != nil { // deleted
+		return
+	}
+	a.mu.Lock()
+	defer a.unlock()
+	for _, sequence := range sequences {
+		a.handle(sequence)
+		r.keeper.touch(agentNo)
+	}
+}
+
+func (a *agent) handle(sequence int64) {
+	if a.handled == nil {
+		a.handled = map[int64]bool{}
+	}
+	a.handled[sequence] = true
+}
+
+// savedHandled forgets what the database knows by now.
+func (a *agent) savedHandled(sequences []int64) {
+	a.mu.Lock()
+	defer a.unlock()
+	for _, sequence := range sequences {
+		delete(a.handled, sequence)
+	}
+}
+
+// Offer reserves for the connection the mentions that choose returns. choose reads the unhandled ones from the database and may
+// take those that are free. Only one choose of an agent runs at a time. The offer is saved by Keep: call that once the answer
+// is written, so that a crash in between repeats a mention rather than loses it.
+func (s *Stream) Offer(choose func(free func(feed.Mention) bool) ([]int64, error)) error {
+	a := s.conn.agent
+	a.offering.Lock()
+	defer a.offering.Unlock()
+	chosen, err := choose(s.free())
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.unlock()
+	s.conn.offered = append(s.conn.offered, chosen...)
+	return nil
+}
+
+// free returns a test for mentions that no connection has or is about to get. It is made before the database is read: a
+// handled mention leaves memory only after it has entered the database, so one of the two has it.
+func (s *Stream) free() func(feed.Mention) bool {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	v, taken, getsAbove := a.look(), map[int64]bool{}, map[*Stream]int64{}
+	maps.Copy(taken, a.handled)
+	for _, c := range a.conns {
+		for _, sequence := range c.offered {
+			taken[sequence] = true
+		}
+		switch {
+		case c == s.conn || c.idle():
+		case c.stream.transport == MCP:
+			getsAbove[c.stream] = 0
+		default:
+			getsAbove[c.stream] = c.stream.Cursor()
+		}
+	}
+	return func(m feed.Mention) bool {
+		for other, cursor := range getsAbove {
+			if m.Sequence > cursor && v.covers(other.conn, other.scope, m.Room.No) {
+				return false
+			}
+		}
+		return !taken[m.Sequence]
+	}
+}
+
+// Offered lists the mentions that the connection was offered and has not confirmed.
+func (s *Stream) Offered() []int64 {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	return slices.Clone(s.conn.offered)
+}
+
+// Confirm ends the connection's offer: mentions up to the number are handled, later ones are free again.
+func (s *Stream) Confirm(through int64) {
+	c, a := s.conn, s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	for _, sequence := range c.offered {
+		if sequence <= through {
+			a.handle(sequence)
+		}
+		c.touch()
+	}
+	c.offered = nil
+}
+
+// SetListening says whether the host of an MCP connection is asking for events.
+func (s *Stream) SetListening(listening bool) {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	if s.listening && !listening {
+		a.wakeMCP()
+	}
+	s.listening = listening
+}
+
+// idle reports whether this is an MCP connection whose host is not asking for events. It keeps its room and role.
+func (c *conn) idle() bool { return c.stream.transport == MCP && !c.stream.listening }
+
+// wakeMCP has the MCP connections look for mentions that were left to another connection until now.
+func (a *agent) wakeMCP() {
+	for _, c := range a.conns {
+		if c.stream.transport == MCP && c.attached && c.stream.wake != nil {
+			a.after = append(a.after, c.stream.wake)
+		}
+	}
+}
