@@ -43,3 +43,24 @@ func TestUpgradeKeepsEveryEvent(t *testing.T) {
 		t.Errorf("events are\n%v, were\n%v", after, before)
 	}
 }
+
+func TestUpgradeCountsEarlierMentionsAsHandled(t *testing.T) {
+	t.Parallel()
+	old := storetest.Open(t, atSchema7(t))
+	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
+		_, err := tx.Exec(eventsOfSchema7 + `;
+			INSERT INTO room_agents (id, name, description, connector_type, connection_model, profile, tools, models, metadata,
+				key_hash, key_set_at, created_at, updated_at)
+			VALUES (randomblob(16), 'bot', '', '', 'always_on', '{}', '[]', '[]', '{}', hex(randomblob(32)), 0, 0, 0)`)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	err := storetest.Reopen(t, old).View(t.Context(), func(tx store.Reader) error {
+		return tx.QueryRow(`SELECT group_concat(room_agent_no || ':' || sequence) FROM room_handled`).Scan(&got)
+	})
+	if err != nil || got != "1:9" {
+		t.Errorf("handled: %q, %v", got, err)
+	}
+}

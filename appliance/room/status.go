@@ -2,7 +2,7 @@ package room
 
 // Presence is what the live connections of an agent mean for one room.
 type Presence struct {
-	Claimed      bool // a live connection claims the room, or a session is placed there
+	Claimed      bool // a live connection claims the room, a session is placed there, or an MCP session is listening
 	SpawnCovered bool // a live connection that can start a session covers the room
 	AnyLive      bool // the agent has a live connection
 }

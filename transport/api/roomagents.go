@@ -35,7 +35,7 @@ func overallStatus(g *room.Agent, infos []connection.Info) room.Status {
 			continue
 		}
 		p.AnyLive = true
-		p.Claimed = p.Claimed || len(infos[i].Rooms) > 0
+		p.Claimed = p.Claimed || len(infos[i].Rooms) > 0 || infos[i].Transport == connection.MCP
 		p.SpawnCovered = p.SpawnCovered || infos[i].SpawnCapable
 	}
 	return room.AgentStatus(g.Profile.ConnectionModel, p)

@@ -40,7 +40,9 @@ func (h *host) gets(want ...string) waited {
 	return got
 }
 
-func (r *rig) listening() bool { return r.conns.Status(r.fox.No, room.AlwaysOn, 0) == room.StatusLive }
+func (r *rig) listening() bool {
+	return r.conns.Status(r.fox.No, room.SessionAddressable, 0) == room.StatusLive
+}
 
 func (r *rig) stopListening() {
 	r.t.Helper()

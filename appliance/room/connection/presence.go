@@ -20,7 +20,7 @@ func (r *Registry) Presence(agentNo, roomNo int64) room.Presence {
 		if c.idle() {
 			continue
 		}
-		p.AnyLive, p.Claimed = true, p.Claimed || a.claims[roomNo] == c
+		p.AnyLive, p.Claimed = true, p.Claimed || a.claims[roomNo] == c || c.stream.transport == MCP
 		if c.stream.spawn && a.look().covers(c, c.stream.scope, roomNo) {
 			p.SpawnCovered = true
 		}
