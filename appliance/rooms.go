@@ -71,6 +71,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 		workers: []worker{
 			{"stamp", stampEvery, p.stamp.raise},
 			{"room event retention", eventSweepEvery, p.feed.Sweep},
+			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
 			{"room files", retentionEvery, p.sweepMedia},
 		},

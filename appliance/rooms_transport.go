@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/room/directory"
+	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/operation"
 	"signalbox/transport"
 	"signalbox/transport/gateway"
@@ -45,10 +46,12 @@ func (p *rooms) buildTransports() {
 		Timeline:    p.timeline,
 		Media:       p.media,
 		Connections: p.connections,
+		Runs:        p.timeline,
+		RunTokens:   identity.WithRunTokens{Identity: p.identity},
 	}, roomapi.Options{Version: p.version, Log: log})
 	if p.cfg.Room.MCP {
 		p.mcp = roommcp.New(roommcp.Services{
-			Identity:    p.identity,
+			Identity:    identity.WithRunTokens{Identity: p.identity},
 			Operations:  table,
 			Connections: p.connections,
 			Feed:        p.feed,

@@ -25,7 +25,8 @@ For task queue agents, see signalbox agents.`,
   signalbox roomagents list --room plaza`,
 	}
 	cmd.AddCommand(newRoomAgentsRegisterCommand(opts), newRoomAgentsRotateCommand(opts), newRoomAgentsListCommand(opts),
-		newRoomAgentsShowCommand(opts), newRoomAgentsDeleteCommand(opts), newRoomAgentsPolicyCommand(opts), newRoomAgentsKeysCommand(opts))
+		newRoomAgentsShowCommand(opts), newRoomAgentsDeleteCommand(opts), newRoomAgentsPolicyCommand(opts), newRoomAgentsKeysCommand(opts),
+		newRoomAgentsRunCommand(opts))
 	return cmd
 }
 

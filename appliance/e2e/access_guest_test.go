@@ -151,7 +151,8 @@ func (r *accessRig) checkGuest(status int, pattern, rest string) {
 			line, visible, hidden = strings.Replace(line, kind[0], wildcard.ReplaceAllLiteralString(kind[0], "$it"), 1), kind[1], kind[2]
 		}
 	}
-	line = strings.NewReplacer("{agent}", "$ann_bot", "{role}", "chair", "{person}", "$ann", "{target}", "$other", "{id}", "$absent").Replace(line)
+	line = strings.NewReplacer("{agent}", "$ann_bot", "{role}", "chair", "{person}", "$ann", "{target}", "$other", "{id}", "$absent",
+		"{run}", "$absent").Replace(line)
 	r.ids["it"] = r.ids[visible]
 	var got int
 	var body string

@@ -74,6 +74,8 @@ type Agent struct {
 	KeySetAt      time.Time
 	CreatedAt     time.Time
 	UpdatedAt     time.Time
+
+	Run *RunScope // set when a run token proved the agent, not its key
 }
 
 // Actor is the agent as whoever does something.

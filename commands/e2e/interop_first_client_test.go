@@ -34,6 +34,13 @@ func TestInteropFirstClientAnswersWhatWaited(t *testing.T) {
 		if _, err := s.Say(plaza, "@bot question "+run); err != nil {
 			t.Fatal(err)
 		}
+		if i > 0 { // an answer that takes longer than a connection lives without pongs
+			head, rest, found := strings.Cut(program, `return "Build`)
+			if !found {
+				t.Fatal("the client's answer is not where this test delays it")
+			}
+			program = head + `import time; time.sleep(10); return "Build` + rest
+		}
 		client := r.startDaemon("client"+run, python, env, "-c", program)
 		r.eventually("the cursor is behind the question", func() (bool, any) {
 			cursor, _ := os.ReadFile(filepath.Join(dir, bot.AgentID.String()+".cursor"))

@@ -45,7 +45,7 @@ func TestNoRoleInProjectsOpensAPrivateRoom(t *testing.T) {
 		}
 		for _, rt := range routes() {
 			if strings.HasPrefix(rt.path, "/rooms/{id}") {
-				absent(rt.method, strings.NewReplacer("{agent}", bot, "{person}", nina.id, "{role}", "r", "{target}", bot).Replace(rt.path), den)
+				absent(rt.method, strings.NewReplacer("{agent}", bot, "{person}", nina.id, "{role}", "r", "{target}", bot, "{run}", bot).Replace(rt.path), den)
 			}
 		}
 		absent("GET", "/room-agents?room={id}", den)

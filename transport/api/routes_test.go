@@ -16,6 +16,7 @@ import (
 // matrix changes anything.
 func (rt *route) url(slug string) string {
 	return strings.NewReplacer("{slug}", slug, "{id}", uuid.NewString(), "{agent}", uuid.NewString(),
+		"{run}", uuid.NewString(),
 		"{person}", uuid.NewString(), "{target}", uuid.NewString(), "{role}", "none", "{engine}", "celery", "{task_id}", "none").
 		Replace(rt.path) + map[bool]string{true: "?follow=false"}[strings.HasSuffix(rt.path, "/stream")]
 }

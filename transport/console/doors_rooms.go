@@ -21,8 +21,8 @@ type roomAgentSetup struct {
 	Told       bool        // the visitor is told of its refusals
 
 	// Only in the answer that registered it.
-	Reach                           reach
-	Key, JSON, Claude, Curl, Switch string
+	Reach                                   reach
+	Key, JSON, Claude, Curl, Switch, Runner string
 }
 
 func newRoomAgentForm(v *visit) (*form, error) {
@@ -116,6 +116,12 @@ func (d *roomAgentSetup) writeLines() error {
 	for _, pair := range [][2]string{{"API_ENDPOINT", d.Reach.URL}, {"API_TOKEN", d.Key}, {"AGENT_ID", d.ID}} {
 		d.Switch += "export SWITCH_" + pair[0] + "=" + agentenv.Quote(pair[1]) + "\n"
 	}
+	file := agentenv.Quote(d.Name + ".env")
+	d.Runner = "(umask 077; cat > " + file + ") <<'END'\n" + d.Switch + "END\nsignalbox roomagents run --env-file " + file
+	if d.Reach.PEM != "" {
+		d.Runner += " --ca-file signalbox-ca.pem"
+	}
+	d.Runner += " -- echo Hello"
 	return err
 }
 

@@ -20,6 +20,7 @@ func chatRoutes() []route {
 	return []route{
 		show("/rooms/{id}", roomPage),
 		show("/rooms/{id}/log", logPiece),
+		act("/rooms/{id}/runs/{run}/stop", stopRoomRun),
 		show("/unread", func(v *visit) (*page, error) { return v.pass("/unread") }),
 		{path: "/rooms/{id}/media", get: func(v *visit) (*page, error) { return v.pass(v.roomAPI("media")) }, post: upload},
 		// Both are safe to repeat by themselves, also after a restart.
@@ -46,6 +47,7 @@ func (v *visit) room() (r shape.RoomDetail, err error) {
 type roomView struct {
 	shape.RoomDetail
 	Agents []hearing
+	Runs   []roomRun
 	Others []shape.UnreadRoom // the visitor's rooms
 	Add    []action           // ways to bring an agent in
 
@@ -84,13 +86,16 @@ func roomPage(v *visit) (*page, error) {
 	if v.mayChange(r.RoomDetail) {
 		r.Add = []action{{Label: "Add", URL: v.roomURL("agents", "new"), Icon: "plus"}}
 	}
+	if r.Runs, err = v.roomRuns(); err != nil {
+		return nil, err
+	}
 	if !r.Kept {
 		if err := r.readLog(v); err != nil {
 			return nil, err
 		}
 	}
 	p := &page{View: "room", Data: r, Title: r.Name, State: roomState(r.Room), Live: true, Assets: []string{"room.js", "room.css"},
-		Lead:   cmp.Or(whoListens(r.Agents), "No agent is in this room."),
+		Lead:   cmp.Or(whoWorks(r.Runs), whoListens(r.Agents), "No agent is in this room."),
 		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}}, CLI: cli("rooms", "chat", id)}
 	if r.ArchivedAt != nil {
 		p.Lead, p.CLI = "This room is archived. Nobody can post in it.", cli("rooms", "tail", id)

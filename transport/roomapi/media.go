@@ -58,6 +58,9 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	if d.RoomID, err = roomID(r.PathValue("room_id")); err != nil {
 		return closing(w, err)
 	}
+	if d.RunID, err = repliedRun(r); err != nil {
+		return closing(w, err)
+	}
 	up, err := s.svc.Media.Begin(r.Context(), d.Actor, d.RoomID)
 	if err != nil {
 		return closing(w, err)

@@ -1,6 +1,7 @@
 package roomapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -63,6 +64,8 @@ type Services struct {
 	Timeline    Timeline
 	Media       Media
 	Connections Connections
+	Runs        Runs
+	RunTokens   Identity // proves the callers of operations; nil: Identity
 }
 
 // Options of a Server.
@@ -82,17 +85,20 @@ func New(s Services, o Options) *Server { return &Server{svc: s, opts: o} }
 
 // Routes registers the routes.
 func (s *Server) Routes(mux transport.Router) {
+	callers := cmp.Or(s.svc.RunTokens, s.svc.Identity)
 	mux.HandleFunc("POST /agents", s.register)
 	mux.HandleFunc("POST /agents/register-known", s.registerKnown)
 	mux.HandleFunc("POST /agents/register-known-bulk", s.registerKnownBulk)
 	mux.HandleFunc("DELETE /agents/{agent_id}", s.deleteAgent)
-	mux.HandleFunc("GET /agents/{agent_id}/ops", s.agent(s.operations))
-	mux.HandleFunc("POST /agents/{agent_id}/ops/{name}", s.agent(s.call))
+	mux.HandleFunc("GET /agents/{agent_id}/ops", s.provedBy(callers, s.operations))
+	mux.HandleFunc("POST /agents/{agent_id}/ops/{name}", s.provedBy(callers, s.call))
 	mux.HandleFunc("POST /agents/{agent_id}/message", s.agent(s.message))
 	mux.HandleFunc("POST /agents/{agent_id}/typing", s.agent(s.typing))
 	mux.HandleFunc("POST /agents/{agent_id}/runtime-state", s.agent(s.runtimeState))
 	mux.HandleFunc("GET /agents/{agent_id}/rooms/{room_id}/media", s.agent(s.whileKeyHolds(s.download)))
 	mux.HandleFunc("POST /agents/{agent_id}/rooms/{room_id}/media", s.agent(s.whileKeyHolds(s.upload)))
+	mux.HandleFunc("POST /agents/{agent_id}/runs/poll", s.agent(s.pollRuns))
+	mux.HandleFunc("POST /agents/{agent_id}/runs/fail", s.agent(s.failRun))
 	mux.HandleFunc("GET /version", s.version)
 }
 
@@ -100,15 +106,17 @@ func (s *Server) Routes(mux transport.Router) {
 type handler func(w http.ResponseWriter, r *http.Request, a room.Agent) error
 
 // agent lets the agent of the path pass with its own key (rooms A.2).
-func (s *Server) agent(h handler) http.HandlerFunc {
+func (s *Server) agent(h handler) http.HandlerFunc { return s.provedBy(s.svc.Identity, h) }
+
+func (s *Server) provedBy(keys Identity, h handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r = withOrigin(r)
-		a, err := s.svc.Identity.AuthenticateAgent(r.Context(), r.Header.Get("Authorization"))
+		a, err := keys.AuthenticateAgent(r.Context(), r.Header.Get("Authorization"))
 		if err == nil {
 			err = samePath(r, a)
 		}
 		if err == nil {
-			roomhttp.ProveAgentAfterBody(r, s.svc.Identity.AuthenticateAgent, a)
+			roomhttp.ProveAgentAfterBody(r, keys.AuthenticateAgent, a)
 			err = h(w, r, a)
 		}
 		if err != nil {

@@ -79,14 +79,16 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 	sdk := func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("X-Accel-Buffering", "no") // as on our own streams
 		handler := s.handler
-		if c.sessionless {
+		if c.agent.Run != nil {
+			handler = s.runs
+		} else if c.sessionless {
 			handler = s.sessionless
 		}
 		c.request = r.Context()
 		handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 		return nil
 	}
-	if r.Method != http.MethodGet {
+	if r.Method != http.MethodGet || c.agent.Run != nil { // a run has no stream: the SDK responds with 405
 		roomhttp.ProveAgentAfterBody(r, s.svc.Identity.AuthenticateAgent, c.agent)
 		return sdk(w, r)
 	}

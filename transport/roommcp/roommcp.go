@@ -106,6 +106,7 @@ type Server struct {
 	opts        Options
 	handler     http.Handler
 	sessionless http.Handler
+	runs        http.Handler // for run tokens
 	origins     map[string]bool
 	revived     map[string]string // the SDK's session id by connection id; only Revive writes it
 
@@ -140,18 +141,22 @@ func New(s Services, o Options) *Server {
 		srv.origins[origin] = true
 	}
 	server := sync.OnceValue(srv.newMCP) // the SDK takes milliseconds to check the tools' schemas
-	handler := func(stateless bool) http.Handler {
+	handler := func(server func() *mcp.Server, stateless bool) http.Handler {
 		sdk := mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server() }, &mcp.StreamableHTTPOptions{
 			Stateless: stateless, MaxRequestBodyBytes: o.MaxBody, DisableLocalhostProtection: true}) // checkOrigin does it, and allows for proxies
 		return auth.RequireBearerToken(verified, &auth.RequireBearerTokenOptions{AllowMissingExpiration: true})(sdk)
 	}
-	srv.handler, srv.sessionless = handler(false), handler(true)
+	srv.handler, srv.sessionless = handler(server, false), handler(server, true)
+	srv.runs = handler(sync.OnceValue(srv.newRunMCP), true)
 	return srv
 }
 
+func (s *Server) implementation() *mcp.Implementation {
+	return &mcp.Implementation{Name: "signalbox", Title: "Signalbox rooms", Version: s.opts.Version}
+}
+
 func (s *Server) newMCP() *mcp.Server {
-	server := mcp.NewServer(&mcp.Implementation{Name: "signalbox", Title: "Signalbox rooms", Version: s.opts.Version},
-		&mcp.ServerOptions{Instructions: instructions, Capabilities: capabilities()})
+	server := mcp.NewServer(s.implementation(), &mcp.ServerOptions{Instructions: instructions, Capabilities: capabilities()})
 	server.AddReceivingMiddleware(s.received)
 	s.addTools(server)
 	return server

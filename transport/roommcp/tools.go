@@ -40,7 +40,7 @@ const waitDescription = "Wait for a message addressed to you in any of your room
 
 func (s *Server) addTools(to *mcp.Server) {
 	for _, op := range s.svc.Operations.Operations() {
-		to.AddTool(&mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema, Annotations: annotations(op.Effect)},
+		to.AddTool(toolOf(op),
 			s.tool(func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
 				v, err := s.operation(ctx, c, who, p)
 				if err == nil && op.Effect == operation.Posts {
@@ -51,6 +51,10 @@ func (s *Server) addTools(to *mcp.Server) {
 	}
 	to.AddTool(&mcp.Tool{Name: waitTool, Description: waitDescription, InputSchema: waitSchema,
 		Annotations: annotations(operation.Reads)}, s.tool(s.waitForMessages))
+}
+
+func toolOf(op operation.Info) *mcp.Tool {
+	return &mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema, Annotations: annotations(op.Effect)}
 }
 
 // annotations tell a host which tools it may run without asking.
@@ -83,12 +87,17 @@ func (s *Server) tool(do func(ctx context.Context, c *session, who caller, p *mc
 		if err == nil {
 			v, err = do(ctx, c, who, req.Params)
 		}
-		if err == nil {
-			return result(v)
-		}
-		s.log(err).Str("agent", who.agent.Name).Str("tool", req.Params.Name).Msg("tool call failed")
-		return &mcp.CallToolResult{IsError: true, Content: []mcp.Content{&mcp.TextContent{Text: errorText(err)}}}, nil
+		return s.outcome(who, req.Params, v, err)
 	}
+}
+
+// outcome is the result or the tool error of a call.
+func (s *Server) outcome(who caller, p *mcp.CallToolParamsRaw, v any, err error) (*mcp.CallToolResult, error) {
+	if err == nil {
+		return result(v)
+	}
+	s.log(err).Str("agent", who.agent.Name).Str("tool", p.Name).Msg("tool call failed")
+	return &mcp.CallToolResult{IsError: true, Content: []mcp.Content{&mcp.TextContent{Text: errorText(err)}}}, nil
 }
 
 // errorText is what the model reads of an error.
@@ -122,6 +131,11 @@ func result(v any) (*mcp.CallToolResult, error) {
 
 // operation runs one operation on the session's connection.
 func (s *Server) operation(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
+	return s.call(ctx, operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, RoomInDoubt: c.roomInDoubt()}, p)
+}
+
+// call runs the operation that a tool call names.
+func (s *Server) call(ctx context.Context, c operation.Call, p *mcp.CallToolParamsRaw) (any, error) {
 	args := bytes.TrimSpace(p.Arguments)
 	if len(args) == 0 || bytes.Equal(args, []byte("null")) {
 		args = []byte("{}")
@@ -130,8 +144,8 @@ func (s *Server) operation(ctx context.Context, c *session, who caller, p *mcp.C
 	if _, err := input.JSON(args); err != nil {
 		return nil, fault.Field("arguments", "%v", err)
 	}
-	return s.svc.Operations.Call(ctx, operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, Name: p.Name,
-		Args: args, RoomInDoubt: c.roomInDoubt()})
+	c.Name, c.Args = p.Name, args
+	return s.svc.Operations.Call(ctx, c)
 }
 
 func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {

@@ -70,6 +70,10 @@ func (e *explanation) addressed() Addressed {
 		case RuleRole:
 			return Addressed{true, rule, fmt.Sprintf("It was addressed: it mentions @%s, the role that %s holds.", e.Role, name)}
 		}
+		if e.Item.ThreadNo != 0 && e.Item.SenderKind == room.KindPerson {
+			return Addressed{true, RuleEarlier, "It was addressed: as a follow-up in a thread that the agent's runner answered, or by a name, " +
+				"alias or role that has changed since."}
+		}
 		return Addressed{true, RuleEarlier, "It was addressed, by a name, alias or role that has changed since."}
 	}
 	switch {

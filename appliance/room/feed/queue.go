@@ -52,8 +52,8 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 	return nil
 }
 
-// decide says whether a member gets an event of the item, and with which flag.
-func (a *Audience) decide(m *room.Member, it *room.Item) (gets, flag bool) {
+// Decide says whether a member gets an event of the item, and with which flag.
+func (a *Audience) Decide(m *room.Member, it *room.Item) (gets, flag bool) {
 	no := m.Agent.No
 	switch {
 	case it.SenderKind == room.KindAgent && it.SenderNo == no, a.Only != nil && !slices.Contains(a.Only, no):
@@ -81,7 +81,7 @@ func (f *Feed) place(tx *store.Tx, cast *room.Cast, it *room.Item, a *Audience) 
 		if err != nil {
 			return nil, err
 		}
-		gets, flag := a.decide(&cast.Members[i], it)
+		gets, flag := a.Decide(&cast.Members[i], it)
 		goesOn := gets && e.takes(it, a.Kind, flag)
 		if e.open != goesOn && (gets || e.roomNo == it.RoomNo) {
 			if err := setOpen(tx, no, &e.run, goesOn); err != nil {

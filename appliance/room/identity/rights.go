@@ -53,5 +53,8 @@ func (d *Identity) agentActs(ctx context.Context, agentNo int64) error {
 // replaceKey gives the agent another key and ends what was opened with the one before.
 func (d *Identity) replaceKey(tx *store.Tx, agentNo int64, hash string) error {
 	right.Changing(tx, d.rights, keyOf(agentNo))
+	if err := revokeRunTokens(tx, agentNo); err != nil {
+		return err
+	}
 	return setAgentKey(tx, agentNo, hash)
 }

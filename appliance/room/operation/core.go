@@ -98,6 +98,9 @@ func (r *request) listRooms() (any, error) {
 // connected are the rooms that the caller acts in: its session's, else its connection's; without a connection those of
 // all of the agent's.
 func (r *request) connected() (rooms []uuid.UUID) {
+	if run := r.Agent.Run; run != nil {
+		return []uuid.UUID{run.Room.ID}
+	}
 	for _, c := range r.svc.Connections.List(r.Agent.No) {
 		switch {
 		case !r.HasConnection:
@@ -209,6 +212,9 @@ func (r *request) connectToRoom() (any, error) {
 	id, err := r.id("room_id")
 	if err != nil {
 		return nil, err
+	}
+	if run := r.Agent.Run; run != nil && run.Room.ID != id {
+		return nil, fault.Field("room_id", "a run stays in its room, %s; read_context reads others", run.Room.ID)
 	}
 	general := r.flag("include_general_instructions")
 	out := roomContext{AgentID: r.Agent.ID, RoomID: id}

@@ -58,14 +58,14 @@ var roleOperations = []operation{{
 	args:    []arg{{"name", text, true, nil, roleHelp}},
 	result:  "`{status, name, role, deleted: true}`", run: (*request).deleteRole,
 }, {
-	name: "assume_role", group: "roles", effect: Adds, bound: true,
+	name: "assume_role", group: "roles", effect: Adds, bound: true, leases: true,
 	description: "Take a role of the room you are connected to: messages that mention it address you from now on. You " +
 		"hold one role at a time, also after you move to another room, until release_role or until you are gone. Returns " +
 		"{role, instructions}: follow them.",
 	args:   []arg{{"role", text, true, nil, roleHelp}},
 	result: "`{role, instructions}`", run: (*request).assumeRole,
 }, {
-	name: "release_role", group: "roles", effect: Adds,
+	name: "release_role", group: "roles", effect: Adds, leases: true,
 	description: "Give back the role you hold, in whichever room. Holding none is no error. Returns {status, released, role}; " +
 		"role is null when you held none.",
 	result: "`{status, released, role}`", run: (*request).releaseRole,

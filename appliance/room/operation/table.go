@@ -90,6 +90,7 @@ type operation struct {
 	// bound operations act in the agent's room that room_id names, else in the one that the call is bound to (rooms H.2).
 	bound      bool
 	repeatable bool // a transaction id makes its repeats one message
+	leases     bool // it changes which role the agent holds
 	run        func(*request) (any, error)
 }
 
@@ -185,6 +186,12 @@ func (t *Table) Call(ctx context.Context, c Call) (any, error) {
 	if op == nil {
 		return nil, fault.New(fault.NotFound, "there is no operation %.80q", c.Name)
 	}
+	if c.Agent.Run != nil { // without a connection it can claim nothing
+		if op.leases {
+			return nil, fault.New(fault.Forbidden, "a run token cannot take or release a role")
+		}
+		c.ConnectionID, c.SessionID, c.HasConnection = "", "", false
+	}
 	if c.SessionID != "" && !c.HasConnection {
 		return nil, fault.New(fault.Invalid, "a session needs a connection: send the connection id header beside the session's")
 	}
@@ -238,6 +245,9 @@ func refusal(err error) error {
 
 // locate finds the room that the call is bound to (rooms H.2).
 func (r *request) locate() (room.Ref, error) {
+	if run := r.Agent.Run; run != nil {
+		return run.Room, nil
+	}
 	if r.RoomInDoubt {
 		return room.Ref{}, fault.Field("room_id", "is required: hosts that share this connection have connected it to different rooms")
 	}

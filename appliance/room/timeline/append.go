@@ -57,7 +57,11 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	if it.No, err = insertItem(tx, it, n.Digest); err != nil {
 		return room.Item{}, err
 	}
-	if err := t.feed.Queue(tx, cast, it, audience(it)); err != nil {
+	receivers := audience(it)
+	if err := t.feed.Queue(tx, cast, it, receivers); err != nil {
+		return room.Item{}, err
+	}
+	if err := queueRuns(tx, cast, it, receivers); err != nil {
 		return room.Item{}, err
 	}
 	spot.Position, spot.At = it.Position, it.At

@@ -34,6 +34,8 @@ type Draft struct {
 	TxnID       string // idempotency key of an agent over all its rooms, in place of RequestID; "": none
 	OnBehalfOf  string // of a platform message: whom it speaks for
 	RefuseNew   error  // what a new message is refused with; a known request is answered all the same. nil: nothing
+
+	RunID uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
 }
 
 // Posted is what became of a draft.
@@ -80,15 +82,21 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 			return err
 		}
 		out.cast = s.cast
+		if s.follower, err = follower(tx, &s, d.Body, held); err != nil {
+			return err
+		}
 		if s.first != nil {
 			out.Item, out.Answers, out.Repeated = s.first.item, s.first.answers, true
-			a := room.Address(s.cast, out.Item, s.actor, held)
+			a := s.address(out.Item, held)
 			addressed, out.refused = withinTurnLimit(out.Item, a)
 			return nil
 		}
+		if err := answerRun(tx, &s, d); err != nil {
+			return err
+		}
 		var a room.Addressing
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
-			a = room.Address(s.cast, it, s.actor, held)
+			a = s.address(it, held)
 			addressed, out.refused = withinTurnLimit(it, a)
 			return feed.Audience{Flagged: addressed}
 		})
@@ -142,6 +150,8 @@ type scene struct {
 	root   thread     // the thread that the draft goes to
 	digest []byte     // of the draft, when it has a request id
 	first  *answered  // the request is known
+
+	follower int64 // the agent that the draft addresses as a follow-up; 0: none
 }
 
 type thread struct {

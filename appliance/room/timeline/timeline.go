@@ -57,6 +57,7 @@ type Timeline struct {
 	directory Directory
 	maxBody   int
 	casts     casts
+	leases    runLeases
 	appended  func(room.ItemKind, room.ActorKind)
 }
 

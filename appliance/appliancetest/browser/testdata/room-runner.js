@@ -1,0 +1,36 @@
+// From the first link to an agent that answers, and is stopped, with the lines of the setup guide.
+const { examine } = require('./axe');
+const { ask, click, liveState, openTab, see } = require('./harness');
+
+module.exports = async (browser, { link, pictures }) => {
+  const page = await openTab(browser, link.url);
+  const dialog = page.locator('#dialog');
+  async function say(text) {
+    const box = page.getByRole('textbox', { name: 'Message' });
+    await box.fill(text);
+    await box.press('Enter');
+  }
+
+  await page.goto(link.url);
+  await click(page, 'Skip:');
+  await click(page, 'Connect an AI agent');
+  await click(dialog, 'Register agent');
+  await click(dialog, 'Any program');
+  const authority = await dialog.locator('pre', { hasText: 'NODE_EXTRA_CA_CERTS' }).first().textContent();
+  await ask('start', `${authority}\n${await dialog.locator('#for-runner pre').textContent()}`);
+  await click(dialog, 'Open the room');
+  await page.waitForURL(/\/rooms\//);
+  await liveState(page, 'live');
+
+  await say('@assistant hello');
+  await see(page.locator('#messages'), 'At your service');
+  await page.reload(); // so that the next run on the page cannot be this one
+  await liveState(page, 'live');
+  await say('@assistant ponder');
+  await see(page, 'assistant is working.');
+  await examine(page, { axe: true });
+  if (pictures) await page.screenshot({ path: `${pictures}/runner.png` });
+  await click(page.locator('#room-runs'), 'Stop');
+  await see(page.locator('#messages'), 'assistant was stopped by');
+  await page.locator('#room-runs').waitFor({ state: 'detached' });
+};

@@ -1,0 +1,27 @@
+package identity
+
+import (
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// agentByRunToken finds the agent of a run in progress. A restore does not revive a token.
+func agentByRunToken(tx store.Reader, hash string) (room.Agent, error) {
+	var no int64
+	var run room.RunScope
+	err := tx.QueryRow(`SELECT u.room_agent_no, r.room_no, r.id, r.name FROM room_runs u
+		CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no AND a.floor = u.floor
+		CROSS JOIN rooms r ON r.room_no = u.room_no
+		WHERE u.token_hash = ? AND u.state = 'running'`, hash).Scan(&no, &run.Room.No, &run.Room.ID, &run.Room.Name)
+	if err != nil {
+		return room.Agent{}, err
+	}
+	a, err := agentByNo(tx, no)
+	a.Run = &run
+	return a, err
+}
+
+func revokeRunTokens(tx *store.Tx, agentNo int64) error {
+	_, err := tx.Exec(`UPDATE room_runs SET token_hash = NULL WHERE room_agent_no = ? AND state = 'running'`, agentNo)
+	return err
+}

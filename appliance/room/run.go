@@ -1,0 +1,83 @@
+package room
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// HeaderRun makes a post the reply of the run that it names.
+const HeaderRun = "X-Signalbox-Run-Id"
+
+// CodeRunEnded refuses a second outcome of a run.
+const CodeRunEnded = "run_ended"
+
+// RunScope is where the holder of a run token acts.
+type RunScope struct{ Room Ref }
+
+// RunPoll is a runner's request for work. It also renews the leases of the runs that it lists.
+type RunPoll struct {
+	Starting bool        `json:"starting"` // the runner is new, so the agent's open runs were cut off
+	Running  []uuid.UUID `json:"running"`
+	// TokenHash asks for a run, and is the SHA-256 of its token. It is also the idempotency key: a runner offers the same one
+	// until it is used, so a lost response loses no run.
+	TokenHash     string `json:"token_sha256"`
+	MaxTurns      int    `json:"max_turns"`
+	MaxAgeSeconds int64  `json:"max_age_seconds"`
+}
+
+// RunPolled is the response to a RunPoll.
+type RunPolled struct {
+	Ended     []uuid.UUID `json:"ended"` // of those listed as running
+	TokenUsed bool        `json:"token_used"`
+	Run       *RunInput   `json:"run"`
+}
+
+// RunInput is what a command is given.
+type RunInput struct {
+	ID           uuid.UUID    `json:"run_id"`
+	Agent        string       `json:"agent"`
+	RoomID       uuid.UUID    `json:"room_id"`
+	RoomName     string       `json:"room_name"`
+	Instructions string       `json:"instructions"`
+	ThreadID     uuid.UUID    `json:"thread_id"`
+	Thread       []RunMessage `json:"thread"`    // without Message, oldest first
+	Truncated    bool         `json:"truncated"` // replies are missing after the first message
+	Message      RunMessage   `json:"message"`
+}
+
+// RunMessage is a message of a RunInput.
+type RunMessage struct {
+	ID          uuid.UUID `json:"id"`
+	Sender      string    `json:"sender"`
+	SenderID    string    `json:"sender_id"`
+	SenderKind  ActorKind `json:"sender_kind"`
+	Body        string    `json:"body"`
+	At          time.Time `json:"at"`
+	Attachments []RunFile `json:"attachments"`
+}
+
+// RunFile is an attachment of a RunMessage.
+type RunFile struct {
+	Attachment
+	Path string `json:"path,omitempty"` // set by the runner once it has the file
+}
+
+// RunFailure is why a runner has no reply. The server words the notice, so a command's errors never reach the room.
+type RunFailure string
+
+// The failures.
+const (
+	RunFailed      RunFailure = "failed"
+	RunTimedOut    RunFailure = "timed_out"
+	RunInterrupted RunFailure = "interrupted"
+	RunNoOutput    RunFailure = "no_output"
+	RunTooLong     RunFailure = "too_long"
+	RunRefused     RunFailure = "refused"
+)
+
+// RunReport ends a run without a reply.
+type RunReport struct {
+	ID     uuid.UUID  `json:"run_id"`
+	Reason RunFailure `json:"reason"`
+}

@@ -1,0 +1,182 @@
+package timeline
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/feed"
+	"signalbox/store"
+)
+
+// Run is one execution of a runner's command, for one message. It is queued in the transaction of that message and ends in the
+// transaction of its reply or notice, so no crash loses or doubles an outcome.
+type Run struct {
+	ID, AgentID, MessageID, ThreadID uuid.UUID
+	AgentName                        string
+	StartedAt                        time.Time
+	MayStop                          bool // of whoever listed it
+
+	itemNo, agentNo, roomNo, threadNo int64
+	askedAt                           time.Time
+	askedBy                           room.ActorKind
+	running, restored, archived       bool
+}
+
+var errRunEnded = room.Refuse(room.CodeRunEnded, "this run has already ended")
+
+// failureNotices follow the agent's name.
+var failureNotices = map[room.RunFailure]string{
+	room.RunFailed:      "failed. The details are in its runner's log.",
+	room.RunTimedOut:    "timed out. The details are in its runner's log.",
+	room.RunInterrupted: "was interrupted and may have done part of the work. Mention it again to retry.",
+	room.RunNoOutput:    "finished without output.",
+	room.RunTooLong:     "was stopped because its output is too long for a message.",
+	room.RunRefused:     "finished, but the server refused its reply. The details are in its runner's log.",
+}
+
+// queueRuns queues a run for each agent with a runner that a new message addresses.
+func queueRuns(tx *store.Tx, cast *room.Cast, it room.Item, a feed.Audience) error {
+	if it.Kind != room.ItemMessage || len(a.Flagged) == 0 && !a.FlagAll {
+		return nil
+	}
+	var agents []int64
+	for i := range cast.Members {
+		if gets, addressed := a.Decide(&cast.Members[i], &it); gets && addressed {
+			agents = append(agents, cast.Members[i].Agent.No)
+		}
+	}
+	return insertRuns(tx, it, agents)
+}
+
+// follower is the agent that a user's reply addresses without a mention: the last whose runner answered in the thread, or is
+// at work there. 0 if there is none, its policy refuses the user, or the reply mentions somebody in the room. Replies of agents
+// never count, or two runners would answer each other.
+func follower(tx store.Reader, s *scene, body string, held map[int64]string) (int64, error) {
+	threadNo := s.root.no
+	if s.first != nil {
+		threadNo = s.first.item.ThreadNo
+	}
+	if threadNo == 0 || s.actor.Kind != room.KindPerson {
+		return 0, nil
+	}
+	no, err := selectThreadAgent(tx, threadNo)
+	m := memberOf(s.cast, no)
+	if err != nil || m == nil || !m.Agent.Policy.Admits(&s.cast.Room, s.actor, &m.Agent) {
+		return 0, err
+	}
+	mentions := room.ReadMentions(body)
+	means := func(m room.Member) bool { return room.Addressed(s.cast.Room.Channel, mentions, &m, held[m.Agent.No]) }
+	people, err := selectPeople(tx, s.cast.Room.No)
+	if err != nil || slices.ContainsFunc(people, mentions.Person) || slices.ContainsFunc(s.cast.Members, means) {
+		return 0, err
+	}
+	return no, nil
+}
+
+// address is room.Address with follow-ups.
+func (s *scene) address(it room.Item, held map[int64]string) room.Addressing {
+	if s.follower != 0 {
+		return room.Addressing{Addressed: map[int64]bool{s.follower: true}}
+	}
+	return room.Address(s.cast, it, s.actor, held)
+}
+
+// answerRun ends the run whose reply a draft is, if any.
+func answerRun(tx *store.Tx, s *scene, d Draft) error {
+	if d.RunID == uuid.Nil {
+		return nil
+	}
+	r, err := openRun(tx, s.actor.No, d.RunID)
+	if err != nil {
+		return err
+	}
+	if r.threadNo != s.root.no {
+		return fault.Field("thread_id", "must be %s, the thread of the run", r.ThreadID)
+	}
+	return finishRun(tx, r, "answered")
+}
+
+func openRun(tx store.Reader, agentNo int64, id uuid.UUID) (Run, error) {
+	r, err := selectRun(tx, id)
+	if fault.Is(err, fault.NotFound) || err == nil && (r.agentNo != agentNo || !r.running) {
+		return r, errRunEnded
+	}
+	return r, err
+}
+
+// endRun ends a run with a notice in its thread. An archived room takes none.
+func (t *Timeline) endRun(tx *store.Tx, r Run, notice string) error {
+	if err := finishRun(tx, r, "ended"); err != nil || r.archived {
+		return err
+	}
+	cast, err := t.Cast(tx, r.roomNo)
+	if err != nil {
+		return err
+	}
+	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: r.AgentName + " " + notice,
+		ThreadNo: r.threadNo, ThreadID: r.ThreadID, Automatic: true}, feed.Audience{})
+	return err
+}
+
+// FailRun ends a run of the agent with a notice. A run that has ended is refused with room.CodeRunEnded.
+func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunReport) error {
+	notice, known := failureNotices[report.Reason]
+	if !known {
+		return fault.Field("reason", "must be failed, timed_out, interrupted, no_output, too_long or refused")
+	}
+	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
+		r, err := openRun(tx, agentNo, report.ID)
+		if err != nil {
+			return err
+		}
+		return t.endRun(tx, r, notice)
+	})
+}
+
+// Runs lists the runs in progress in a room, oldest first. Rights as in Since.
+func (t *Timeline) Runs(ctx context.Context, by room.Actor, roomNo int64) (runs []Run, err error) {
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		cast, err := t.Cast(tx, roomNo)
+		if err != nil {
+			return err
+		}
+		runs, err = selectRunningIn(tx, roomNo)
+		for i := range runs {
+			runs[i].MayStop = mayStop(cast, by, runs[i])
+		}
+		return err
+	})
+	return runs, err
+}
+
+func mayStop(cast *room.Cast, by room.Actor, r Run) bool {
+	m := memberOf(cast, r.agentNo)
+	return m != nil && (by.Admin || m.Agent.OwnerNo == by.No || m.Agent.Policy.Admits(&cast.Room, by, &m.Agent))
+}
+
+// StopRun ends a run for a user who may read the room. The notice's event makes the runner poll and kill the command. Stopping
+// a run that has ended changes nothing.
+func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) error {
+	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
+		r, err := selectRun(tx, id)
+		if fault.Is(err, fault.NotFound) || err == nil && r.roomNo != roomNo {
+			return fault.New(fault.NotFound, "this room has no run %s", id)
+		}
+		if err != nil || !r.running {
+			return err
+		}
+		cast, err := t.Cast(tx, roomNo)
+		if err != nil {
+			return err
+		}
+		if !mayStop(cast, by, r) {
+			return fault.New(fault.Forbidden, "only users who may address %s, its owner and admins can stop it", r.AgentName)
+		}
+		return t.endRun(tx, r, "was stopped by "+by.Name+".")
+	})
+}

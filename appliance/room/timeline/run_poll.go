@@ -1,0 +1,183 @@
+package timeline
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+const (
+	// MaxRunning is how many runs one runner may have in progress.
+	MaxRunning = 64
+	// runReplies is how many replies of a thread a command gets, beside MaxReadBytes.
+	runReplies = 100
+)
+
+// PollRuns serves a runner: it says which of its runs have ended, and starts at most one. An idle poll writes nothing.
+func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (out room.RunPolled, err error) {
+	if err := checkPoll(p); err != nil {
+		return out, err
+	}
+	var enrolled, due bool
+	read := func(tx store.Reader) (err error) {
+		if out, err = t.polled(tx, a.No, p); err != nil {
+			return err
+		}
+		if enrolled, err = hasRunner(tx, a.No); err != nil {
+			return err
+		}
+		_, err = selectNextRun(tx, a.No)
+		due, err = store.Found(err)
+		return err
+	}
+	for err == nil {
+		switch err = t.store.View(ctx, read); {
+		case err != nil:
+		case !enrolled:
+			err = t.store.Update(ctx, "room_runner", func(tx *store.Tx) error { return t.enrol(tx, a) })
+		case p.Starting:
+			err = t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error { return t.interruptRuns(tx, a.No) })
+			p.Starting = false
+		case due && p.TokenHash != "" && !out.TokenUsed:
+			err = t.store.Update(ctx, "room_run_start", func(tx *store.Tx) error { return t.takeNextRun(tx, a.No, p) })
+		default:
+			return out, nil
+		}
+	}
+	return room.RunPolled{}, err
+}
+
+func checkPoll(p room.RunPoll) error {
+	switch {
+	case len(p.Running) > MaxRunning:
+		return fault.Field("running", "must be at most %d", MaxRunning)
+	case p.TokenHash != "" && (len(p.TokenHash) != 64 || strings.Trim(p.TokenHash, "0123456789abcdef") != ""):
+		return fault.Field("token_sha256", "must be 64 lowercase hex digits")
+	case p.MaxTurns < 1:
+		return fault.Field("max_turns", "must be at least 1")
+	case p.MaxAgeSeconds < 1:
+		return fault.Field("max_age_seconds", "must be at least 1")
+	}
+	return nil
+}
+
+// polled is the response as things stand. It renews the leases.
+func (t *Timeline) polled(tx store.Reader, agentNo int64, p room.RunPoll) (out room.RunPolled, err error) {
+	for _, id := range p.Running {
+		switch _, err := openRun(tx, agentNo, id); {
+		case err == nil:
+			t.leases.renew(id)
+		case room.RefusedCode(err) == room.CodeRunEnded:
+			out.Ended = append(out.Ended, id)
+		default:
+			return out, err
+		}
+	}
+	r, err := selectRunByToken(tx, p.TokenHash)
+	if out.TokenUsed, err = store.Found(err); out.TokenUsed && r.running && r.agentNo == agentNo {
+		t.leases.renew(r.ID)
+		out.Run, err = runInput(tx, r)
+	}
+	return out, err
+}
+
+// enrol begins to queue runs for an agent, with the unhandled mentions among its retained events. Rooms where some expired
+// are notified.
+func (t *Timeline) enrol(tx *store.Tx, a room.Actor) error {
+	if added, err := insertRunner(tx, a.No); err != nil || !added {
+		return err
+	}
+	rooms, err := selectRoomsWithGaps(tx, a.No)
+	if err != nil {
+		return err
+	}
+	for _, no := range rooms {
+		if err := t.Notice(tx, no, a.Name+" now has a runner. Older mentions have expired; repeat any that get no answer."); err != nil {
+			return err
+		}
+	}
+	return insertRetainedRuns(tx, a.No)
+}
+
+func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
+	runs, err := selectRunningOf(tx, agentNo)
+	if err != nil {
+		return err
+	}
+	for _, r := range runs {
+		if err := t.endRun(tx, r, failureNotices[room.RunInterrupted]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeNextRun starts the oldest run whose thread is free, or ends it with the reason why it must not start.
+func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) error {
+	if _, err := selectRunByToken(tx, p.TokenHash); !fault.Is(err, fault.NotFound) {
+		return err // nil: a repeat of this poll came first
+	}
+	r, err := selectNextRun(tx, agentNo)
+	if found, err := store.Found(err); !found {
+		return err
+	}
+	turns := 0
+	if r.askedBy == room.KindAgent {
+		if turns, err = countTurns(tx, r); err != nil {
+			return err
+		}
+	}
+	switch {
+	case r.archived:
+		return finishRun(tx, r, "ended")
+	case r.restored:
+		return t.endRun(tx, r, "may have handled this before the server was restored from a backup. Mention it again to retry.")
+	case tx.Now().Sub(r.askedAt).Seconds() > float64(p.MaxAgeSeconds):
+		return t.endRun(tx, r, "did not get to this message in time. Mention it again to retry.")
+	case turns >= p.MaxTurns:
+		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. It answers them again once a user posts here.")
+	}
+	return startRun(tx, r, uuid.New(), p.TokenHash)
+}
+
+func runInput(tx store.Reader, r Run) (*room.RunInput, error) {
+	in := &room.RunInput{ID: r.ID, Agent: r.AgentName, ThreadID: r.ThreadID, Thread: []room.RunMessage{}}
+	if err := selectRunRoom(tx, r.roomNo, in); err != nil {
+		return nil, err
+	}
+	items, more, err := selectRunReplies(tx, r)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range slices.Compact([]uuid.UUID{r.MessageID, r.ThreadID}) {
+		it, err := selectItem(tx, id)
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, it)
+	}
+	in.Truncated = more
+	for _, it := range slices.Backward(items) {
+		m := room.RunMessage{ID: it.ID, Sender: it.SenderName, SenderID: it.SenderID, SenderKind: it.SenderKind, Body: it.Body, At: it.At,
+			Attachments: []room.RunFile{}}
+		if it.Attachments != nil {
+			if err := json.Unmarshal(it.Attachments, &m.Attachments); err != nil {
+				return nil, fault.Wrap(fault.Internal, err, "read the attachments of message %s", it.ID)
+			}
+		}
+		if it.No == r.itemNo {
+			in.Message = m
+		} else {
+			in.Thread = append(in.Thread, m)
+		}
+	}
+	return in, nil
+}

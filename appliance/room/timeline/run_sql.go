@@ -1,0 +1,124 @@
+package timeline
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+const (
+	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no, i.created_at,
+		i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL FROM room_runs u`
+	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
+		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
+	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
+)
+
+func scanRun(row *store.Row) (r Run, err error) {
+	var id uuid.NullUUID
+	err = row.Scan(&id, &r.AgentID, &r.MessageID, &r.ThreadID, &r.AgentName, &r.StartedAt, &r.itemNo, &r.agentNo, &r.roomNo, &r.threadNo,
+		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived)
+	r.ID = id.UUID
+	return r, err
+}
+
+func selectRun(tx store.Reader, id uuid.UUID) (Run, error) {
+	return scanRun(tx.QueryRow(runColumns+runJoins+`WHERE u.id = ?`, id))
+}
+
+func selectRunByToken(tx store.Reader, hash string) (Run, error) {
+	return scanRun(tx.QueryRow(runColumns+runJoins+`WHERE u.token_hash = ?`, hash))
+}
+
+func selectRunning(tx store.Reader) ([]Run, error) { return store.List(tx, scanRun, runningRuns) }
+
+func selectRunningOf(tx store.Reader, agentNo int64) ([]Run, error) {
+	return store.List(tx, scanRun, runningRuns+` AND u.room_agent_no = ?`, agentNo)
+}
+
+func selectRunningIn(tx store.Reader, roomNo int64) ([]Run, error) {
+	return store.List(tx, scanRun, runningRuns+` AND u.room_no = ? ORDER BY u.item_no, u.room_agent_no`, roomNo)
+}
+
+// selectNextRun finds the agent's oldest queued run in a thread where it has none in progress.
+func selectNextRun(tx store.Reader, agentNo int64) (Run, error) {
+	return scanRun(tx.QueryRow(runColumns+` INDEXED BY room_runs_queued`+runJoins+`WHERE u.state = 'queued' AND u.room_agent_no = ?1
+		AND NOT EXISTS (SELECT 1 FROM room_runs WHERE state = 'running' AND room_agent_no = ?1 AND thread_no = u.thread_no)
+		ORDER BY u.item_no LIMIT 1`, agentNo))
+}
+
+// selectThreadAgent finds the agent of the thread's latest run that has answered or still may; 0 for none.
+func selectThreadAgent(tx store.Reader, threadNo int64) (no int64, err error) {
+	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND state IN ('running', 'answered')
+		ORDER BY item_no DESC LIMIT 1`, threadNo).Scan(&no)
+	return no, store.NoRowIsZero(err)
+}
+
+// countTurns counts the runs of r's agent that other agents have started since a user last wrote in the room.
+func countTurns(tx store.Reader, r Run) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM room_runs u CROSS JOIN room_items i ON i.item_no = u.item_no
+		WHERE u.room_no = ?1 AND u.room_agent_no = ?2 AND u.started_at IS NOT NULL AND i.sender_kind = 'agent'
+		AND u.item_no > coalesce((SELECT item_no FROM room_items WHERE room_no = ?1 AND sender_kind = 'person' AND kind <> 'room_join'
+			ORDER BY position DESC LIMIT 1), 0)`, r.roomNo, r.agentNo).Scan(&n)
+	return n, err
+}
+
+func selectRunRoom(tx store.Reader, roomNo int64, in *room.RunInput) error {
+	return tx.QueryRow(`SELECT id, name, instructions FROM rooms WHERE room_no = ?`, roomNo).Scan(&in.RoomID, &in.RoomName, &in.Instructions)
+}
+
+// selectRunReplies returns the replies before the run's message, and what its agent has said while the run waited; newest first.
+func selectRunReplies(tx store.Reader, r Run) ([]room.Item, bool, error) {
+	return queryPage(tx, runReplies, `WHERE i.thread_root_no = ? AND i.kind = 'message'
+		AND (i.item_no < ? OR i.sender_kind = 'agent' AND i.sender_no = ?) ORDER BY i.item_no DESC`, r.threadNo, r.itemNo, r.agentNo)
+}
+
+func hasRunner(tx store.Reader, agentNo int64) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runners WHERE room_agent_no = ?)`, agentNo).Scan(&has)
+	return has, err
+}
+
+func insertRunner(tx *store.Tx, agentNo int64) (added bool, err error) {
+	res, err := tx.Exec(`INSERT INTO room_runners (room_agent_no) VALUES (?) ON CONFLICT DO NOTHING`, agentNo)
+	return res.RowsAffected() > 0, err
+}
+
+func selectRoomsWithGaps(tx store.Reader, agentNo int64) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT d.room_no FROM room_dropped d CROSS JOIN rooms r ON r.room_no = d.room_no
+		WHERE d.room_agent_no = ? AND d.unhandled > 0 AND r.archived_at IS NULL AND r.deleted_at IS NULL`, agentNo)
+}
+
+const intoRuns = `INSERT INTO room_runs (item_no, room_agent_no, room_no, thread_no, floor, state) `
+
+// insertRuns queues a run for those of the agents that have a runner.
+func insertRuns(tx *store.Tx, it room.Item, agents []int64) error {
+	list, err := store.JSONText(agents)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(intoRuns+`SELECT ?, a.room_agent_no, ?, ?, a.floor, 'queued' FROM json_each(?) j
+		CROSS JOIN room_runners n ON n.room_agent_no = j.value CROSS JOIN room_agents a ON a.room_agent_no = n.room_agent_no`,
+		it.No, it.RoomNo, rootOf(it).no, list)
+	return err
+}
+
+// insertRetainedRuns queues a run for each retained mention that no client of the agent has handled.
+func insertRetainedRuns(tx *store.Tx, agentNo int64) error {
+	_, err := tx.Exec(intoRuns+`SELECT i.item_no, ?1, i.room_no, coalesce(i.thread_root_no, i.item_no), a.floor, 'queued'
+		FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no CROSS JOIN room_agents a ON a.room_agent_no = ?1
+		WHERE e.room_agent_no = ?1 AND e.kind = 1 AND e.flag = 1 AND NOT EXISTS
+			(SELECT 1 FROM room_handled h WHERE h.room_agent_no = ?1 AND h.sequence = e.sequence)`, agentNo)
+	return err
+}
+
+func startRun(tx *store.Tx, r Run, id uuid.UUID, tokenHash string) error {
+	_, err := tx.Exec(`UPDATE room_runs SET state = 'running', id = ?, token_hash = ?, started_at = ?
+		WHERE item_no = ? AND room_agent_no = ?`, id, tokenHash, tx.Now(), r.itemNo, r.agentNo)
+	return err
+}
+
+func finishRun(tx *store.Tx, r Run, state string) error {
+	_, err := tx.Exec(`UPDATE room_runs SET state = ? WHERE item_no = ? AND room_agent_no = ?`, state, r.itemNo, r.agentNo)
+	return err
+}

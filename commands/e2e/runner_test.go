@@ -1,0 +1,115 @@
+package e2e
+
+import (
+	"encoding/json"
+	"strings"
+	"syscall"
+	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/room"
+	"signalbox/transport/api/shape"
+)
+
+func TestRunnerAnswers(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	early := r.say("@bot $(echo expanded)", "")
+	r.run("bot", `in=$(cat); case "$in" in
+		*files) cd "$ROOM_OUTPUT_DIR"; echo content > 'a b;$c.txt'; echo x > ../x; ln -s ../x soft; ln ../x hard; mkfifo pipe; echo made;;
+		*read) cd "$ROOM_INPUT_DIR"; ls; cat ./*;;
+		*big) head -c 1100000 /dev/zero > "$ROOM_OUTPUT_DIR/big"; echo text;;
+		*fail) echo some detail >&2; exit 3;;
+		*silent) ;;
+		*flood) yes;;
+		*) printf '%s\n' "$in"; env;;
+		esac`, "--env", "SHARED")
+	got := r.reply(early, 1, "Be brief.", "> @bot $(echo expanded)", "ROOM_NAME=plaza", "ROOM_THREAD_ID="+early, "ROOM_SENDER=Operator",
+		"ROOM_MCP_URL="+r.server.baseURL()+"/mcp", "ROOM_TOKEN=[redacted]", "SHARED=passed")
+	if strings.Contains(got.Body, "PRIVATE") || strings.Contains(got.Body, "SWITCH_") {
+		t.Errorf("the environment is not small: %s", got.Body)
+	}
+
+	thread := r.say("@bot files", "")
+	r.reply(thread, 1, "made", "3 files could not be attached")
+	r.say("read", thread)
+	r.reply(thread, 3, "1-a_b__c.txt\ncontent")
+
+	for ask, want := range map[string]string{"big": "text\n\n(1 file could not", "fail": "bot failed.", "silent": "without output",
+		"flood": "too long"} {
+		r.reply(r.say("@bot "+ask, ""), 1, want)
+	}
+	if log := r.file("log"); !strings.Contains(log, "some detail") || !strings.Contains(log, "exit status 3") {
+		t.Error("the log lacks the failure")
+	}
+}
+
+func TestRunnerEndsItsCommands(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	first := r.run("bot", hangs, "--concurrency", "1")
+	stopped, waiting := r.hanging(), r.say("@bot next", "")
+	var runs []shape.RoomRun
+	if r.api("GET", r.room+"/runs", nil, nil, &runs); len(runs) != 1 || runs[0].MessageID != stopped {
+		t.Fatalf("runs: %+v", runs)
+	}
+	r.api("POST", r.room+"/runs/"+runs[0].ID+"/stop", nil, nil, nil)
+	r.reply(stopped, 1, "bot was stopped by Operator.")
+	r.childEnds(stopped)
+
+	testkit.Eventually(t, "the next run starts", func() bool { return r.file(waiting) != "" })
+	if err := first.Process.Signal(syscall.SIGTERM); err != nil || first.Wait() != nil {
+		t.Fatalf("SIGTERM: %v, %v", err, first.ProcessState)
+	}
+	r.reply(waiting, 1, "bot was interrupted")
+	r.childEnds(waiting)
+
+	r.run("bot", "exec sleep 600", "--timeout", "1s")
+	r.reply(r.say("@bot slow", ""), 1, "bot timed out.")
+}
+
+func TestRunnerIsReplacedByANewOne(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	old := r.run("bot", "echo old")
+	testkit.Eventually(t, "the runner connects", func() bool { return strings.Contains(r.file("log"), "listening") })
+	r.run("bot", "cat", "--input", "json")
+	testkit.Eventually(t, "the old runner exits", func() bool { return strings.Contains(r.file("log"), "another runner has started") })
+	if _ = old.Wait(); old.ProcessState.ExitCode() != 5 {
+		t.Errorf("the old runner: %v", old.ProcessState)
+	}
+	var in room.RunInput
+	if err := json.Unmarshal([]byte(r.reply(r.say("@bot hi", ""), 1).Body), &in); err != nil || in.Message.Body != "@bot hi" {
+		t.Errorf("input: %+v, %v", in, err)
+	}
+}
+
+func TestRunnersStopMentioningEachOther(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	r.register("peer")
+	r.run("bot", "echo @peer ping", "--max-turns", "2")
+	r.run("peer", "echo @bot pong", "--max-turns", "2")
+	r.reply(r.say("@bot go", ""), 6, "peer paused after 2 turns")
+}
+
+func TestRunnerRefusesBadSettings(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	if _, err := r.server.cli("roomagents", "rotate", "bot", "--yes"); err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]string{"--env=SWITCH_API_TOKEN": "never passed on", "--env=ABSENT": "ABSENT is not set",
+		"--env=A=b": "takes a name", "--concurrency=0": "must be from 1", "--env-file=/dev/null": "SWITCH_API_ENDPOINT is not set",
+		"--input=text": "revoked agent key"} {
+		if err := r.run("bot", "true", flag).Wait(); err == nil || !strings.Contains(r.file("log"), want) {
+			t.Errorf("%s: %v, want %q", flag, err, want)
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package commands
+
+import (
+	"cmp"
+	"crypto/tls"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/loopback"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/room/timeline"
+	"signalbox/transport/roomrunner"
+	"signalbox/transport/sim/roomclient"
+)
+
+// inheritedByRuns are the variables that every command gets from its runner.
+var inheritedByRuns = []string{"PATH", "HOME", "USER", "LOGNAME", "LANG", "LC_ALL", "TZ"}
+
+type runnerFlags struct {
+	roomrunner.Options
+	envFile, input string
+	pass           []string
+}
+
+func newRoomAgentsRunCommand(opts *options) *cobra.Command {
+	var r runnerFlags
+	cmd := &cobra.Command{
+		Use:   "run COMMAND [ARGS...]",
+		Short: "Run a program for each message that addresses an agent",
+		Long: `Make any program a room agent. For each message that addresses the agent, COMMAND starts with the room's instructions and
+the thread on stdin. Its standard output is posted as the reply, with the files that it leaves in $ROOM_OUTPUT_DIR.
+
+The agent's SWITCH_ variables come from --env-file or the environment. COMMAND gets a token for its run instead ($ROOM_TOKEN,
+for $ROOM_MCP_URL), and runs as you, in the current directory.`,
+		Example: `  signalbox roomagents run --env-file bot.env -- ./answer.sh
+  signalbox roomagents run --env-file bot.env --concurrency 1 -- ollama run llama3.2`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Command = args
+			if err := r.check(); err != nil {
+				return err
+			}
+			if err := r.complete(opts); err != nil {
+				return err
+			}
+			defer r.Client.HTTP.CloseIdleConnections()
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			return roomrunner.Run(ctx, r.Options)
+		},
+	}
+	f := cmd.Flags()
+	f.SetInterspersed(false)
+	f.StringVar(&r.envFile, "env-file", "", "file with the agent's variables, as written by roomagents register --out")
+	f.StringArrayVar(&r.pass, "env", nil, "name of a variable to pass on to the command (repeatable)")
+	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
+	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread has one at a time")
+	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user posts there")
+	durationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")
+	durationVar(f, &r.MaxAge, "max-age", 24*time.Hour, "a message that has waited longer gets a notice instead of a run")
+	return cmd
+}
+
+func (r *runnerFlags) check() error {
+	switch {
+	case r.input != "text" && r.input != "json":
+		return usagef("--input: must be text or json")
+	case r.Concurrency < 1 || r.Concurrency > timeline.MaxRunning:
+		return usagef("--concurrency: must be from 1 to %d", timeline.MaxRunning)
+	case r.MaxTurns < 1:
+		return usagef("--max-turns: must be at least 1")
+	case r.Timeout <= 0:
+		return usagef("--timeout: must be positive")
+	case r.MaxAge < time.Second:
+		return usagef("--max-age: must be at least 1s")
+	}
+	if _, err := exec.LookPath(r.Command[0]); err != nil {
+		return usagef("COMMAND: %w", err)
+	}
+	return nil
+}
+
+// complete fills in the options that come from the environment and the global flags.
+func (r *runnerFlags) complete(opts *options) (err error) {
+	world := opts.stdio
+	if r.envFile != "" {
+		fromFile, err := readEnvFile(r.envFile)
+		if err != nil {
+			return err
+		}
+		world.Env = slices.Concat(world.Env, fromFile)
+	}
+	if r.Client, err = opts.roomAgentClient(world); err != nil {
+		return err
+	}
+	for _, name := range slices.Concat(inheritedByRuns, r.pass) {
+		switch value := world.env(name); {
+		case strings.Contains(name, "="):
+			return usagef("--env: takes a name; set its value in the environment or in --env-file")
+		case name == "SWITCH_API_TOKEN":
+			return usagef("--env: the agent's key is never passed on; the command gets ROOM_TOKEN")
+		case value != "":
+			r.Env = append(r.Env, name+"="+value)
+		case slices.Contains(r.pass, name):
+			return usagef("--env: %s is not set", name)
+		}
+	}
+	log := zerolog.SyncWriter(opts.stdio.Err)
+	if !opts.json {
+		log = zerolog.ConsoleWriter{Out: log, NoColor: true, TimeFormat: time.RFC3339}
+	}
+	r.Log = zerolog.New(log).With().Timestamp().Logger()
+	r.JSON, r.RequestTimeout, r.Version = r.input == "json", cmp.Or(opts.requestTimeout, time.Minute), opts.assets.Version
+	return nil
+}
+
+// readEnvFile reads lines of NAME=value, with or without export and quotes. Nothing is expanded.
+func readEnvFile(path string) (env []string, err error) {
+	text, err := readTextFile("--env-file", path, 1<<20)
+	if err != nil {
+		return nil, err
+	}
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		name, value, found := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		if !found || name == "" || strings.ContainsAny(name, " \t") {
+			return nil, usagef("--env-file: line %d must be NAME=value", i+1)
+		}
+		if value != "" && (value[0] == '"' || value[0] == '\'') {
+			quoted, rest, closed := strings.Cut(value[1:], value[:1])
+			if !closed || rest != "" {
+				return nil, usagef("--env-file: line %d must end with its closing quote", i+1)
+			}
+			value = quoted
+		}
+		env = append(env, name+"="+value)
+	}
+	return env, nil
+}
+
+func (o *options) roomAgentClient(world Stdio) (c roomclient.Config, err error) {
+	for _, name := range []string{"SWITCH_API_ENDPOINT", "SWITCH_API_TOKEN", "SWITCH_AGENT_ID"} {
+		if world.env(name) == "" {
+			return c, usagef("%s is not set; pass the file from `signalbox roomagents register NAME --out FILE` as --env-file", name)
+		}
+	}
+	base, err := parseServer(world.env("SWITCH_API_ENDPOINT"))
+	if err != nil {
+		return c, usagef("SWITCH_API_ENDPOINT: %w", err)
+	}
+	if c.AgentID, err = uuid.Parse(world.env("SWITCH_AGENT_ID")); err != nil {
+		return c, usagef("SWITCH_AGENT_ID: must be a UUID")
+	}
+	key, err := cleanAPIKey("SWITCH_API_TOKEN", world.env("SWITCH_API_TOKEN"))
+	if err != nil {
+		return c, err
+	}
+	c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	if caFile := cmp.Or(o.caFile, world.env("SIGNALBOX_CA_FILE")); caFile != "" {
+		if c.TLS.RootCAs, err = readAuthorities(caFile); err != nil {
+			return c, err
+		}
+	}
+	if base.Scheme == "http" && !loopback.Is(base.Hostname()) {
+		o.out.say("warning: sending the agent's key to %s without TLS", base.Host)
+	}
+	c.Endpoint, c.Token = strings.TrimRight(base.String(), "/"), secret.NewText(key)
+	c.HTTP = &http.Client{CheckRedirect: refuseRedirect, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS}}
+	return c, nil
+}

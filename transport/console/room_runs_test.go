@@ -1,0 +1,29 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/room"
+)
+
+func TestRoomShowsARunAndStopsIt(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	bot := s.RoomAgent("bot")
+	plaza := s.Room("plaza", bot)
+	if _, err := s.Say(plaza, "@bot work"); err != nil {
+		t.Fatal(err)
+	}
+	poll := room.RunPoll{TokenHash: secret.RoomKeyHash("token"), MaxTurns: 1, MaxAgeSeconds: 3600}
+	if err := bot.Do(t.Context(), "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", poll, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	admin, page := signedIn(t, s, "admin"), "/rooms/"+plaza.String()
+	stop := admin.get(page).shows("bot is working.").first(`formaction="/console([^"]+/stop)"`)
+	if after := admin.post(stop).shows("bot was stopped by"); strings.Contains(after.html, "room-runs") {
+		t.Error("the stopped run is still shown")
+	}
+}

@@ -1,0 +1,33 @@
+package roommcp
+
+import (
+	"context"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/operation"
+)
+
+const runInstructions = "You were started to answer one message, and are already in its room. Your final output is posted as the " +
+	"reply: do not post it with a tool too."
+
+// newRunMCP serves the holders of run tokens. They get the operations and no session, so they have no connection that could take a
+// room or a mention from their runner.
+func (s *Server) newRunMCP() *mcp.Server {
+	server := mcp.NewServer(s.implementation(), &mcp.ServerOptions{Instructions: runInstructions,
+		Capabilities: &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}}})
+	for _, op := range s.svc.Operations.Operations() {
+		server.AddTool(toolOf(op), s.runTool)
+	}
+	return server
+}
+
+func (s *Server) runTool(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
+	who, err := callerOf(req)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.call(room.WithOrigin(ctx, who.origin), operation.Call{Agent: who.agent}, req.Params)
+	return s.outcome(who, req.Params, v, err)
+}

@@ -1,0 +1,119 @@
+package roomrunner
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/room"
+	"signalbox/transport/sim/roomclient"
+)
+
+const (
+	maxDownloads = 32  // of one run
+	maxFileName  = 100 // bytes
+)
+
+// prompt is the command's standard input. As text, messages are quoted, so that none can pose as another sender's.
+func prompt(in *room.RunInput, asJSON bool) (string, error) {
+	var b strings.Builder
+	if asJSON {
+		err := json.NewEncoder(&b).Encode(in)
+		return b.String(), err
+	}
+	fmt.Fprintf(&b, "You are %s in the room %q. Your output is posted as your reply in this thread.\n", in.Agent, in.RoomName)
+	if in.Instructions != "" {
+		fmt.Fprintf(&b, "\n# Room instructions\n\n%s\n", in.Instructions)
+	}
+	if len(in.Thread) > 0 {
+		b.WriteString("\n# Thread\n")
+	}
+	for i, m := range in.Thread {
+		if writeMessage(&b, m); i == 0 && in.Truncated {
+			b.WriteString("\n(Older replies are left out.)\n")
+		}
+	}
+	b.WriteString("\n# Message to answer\n")
+	writeMessage(&b, in.Message)
+	return b.String(), nil
+}
+
+var quoteLines = strings.NewReplacer("\r\n", "\n> ", "\r", "\n> ", "\n", "\n> ")
+
+func writeMessage(b *strings.Builder, m room.RunMessage) {
+	fmt.Fprintf(b, "\nFrom %q (%s):\n", m.Sender, m.SenderKind)
+	for _, f := range m.Attachments {
+		if f.Path == "" {
+			fmt.Fprintf(b, "Attachment, not downloaded: %q\n", f.Filename)
+		} else {
+			fmt.Fprintf(b, "Attachment: %s\n", f.Path)
+		}
+	}
+	fmt.Fprintf(b, "> %s\n", quoteLines.Replace(m.Body))
+}
+
+// fetchAttachments downloads the newest files of the thread and notes their paths.
+func (j *job) fetchAttachments(ctx context.Context, dir string) {
+	n := 0
+	for _, m := range slices.Backward(append(slices.Clone(j.in.Thread), j.in.Message)) {
+		for i := range m.Attachments {
+			if n++; n > maxDownloads {
+				return
+			}
+			f := &m.Attachments[i]
+			path := filepath.Join(dir, safeName(n, f.Filename))
+			if err := j.transfer(ctx, func(ctx context.Context) error { return j.download(ctx, f, path) }); err != nil {
+				j.log.Warn().Err(err).Str("file", f.Filename).Msg("attachment not downloaded")
+				continue
+			}
+			f.Path = path
+		}
+	}
+}
+
+// safeName keeps the end of a name, with nothing that a shell or a path gives a meaning. The number makes it unique, and keeps it
+// from being an option, a hidden file or a file that some tool loads by its name.
+func safeName(n int, name string) string {
+	name = strings.Map(func(c rune) rune {
+		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-' {
+			return c
+		}
+		return '_'
+	}, name)
+	return fmt.Sprintf("%d-%s", n, name[max(0, len(name)-maxFileName):])
+}
+
+func (j *job) mediaPath() string { return j.agentPath("/rooms/" + j.in.RoomID.String() + "/media") }
+
+func (j *job) download(ctx context.Context, f *room.RunFile, path string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, j.Client.Endpoint+j.mediaPath()+"?mxc="+url.QueryEscape(f.Media), nil)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Authorization", "Bearer "+j.Client.Token.Reveal())
+	resp, err := j.Client.HTTP.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return &roomclient.StatusError{Status: resp.StatusCode}
+	}
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyN(file, resp.Body, f.Size)
+	if err = errors.Join(err, file.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+package roomrunner
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/room"
+)
+
+// reportGrace is how long a stopping runner tries to deliver outcomes. The server reports the rest as interrupted.
+const reportGrace = 5 * time.Second
+
+// job is one run on this machine.
+type job struct {
+	*runner
+	in    *room.RunInput
+	token secret.Text
+	log   zerolog.Logger
+}
+
+// failure is an error for which the room has its own notice.
+type failure room.RunFailure
+
+func (f failure) Error() string { return strings.ReplaceAll(string(f), "_", " ") }
+
+// execute runs the command in a scratch directory and collects its reply.
+func (j *job) execute(ctx context.Context) (out reply, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, j.Timeout, failure(room.RunTimedOut))
+	defer cancel()
+	scratch, err := os.MkdirTemp("", "signalbox-run-")
+	if err != nil {
+		return out, err
+	}
+	defer func() {
+		if err := os.RemoveAll(scratch); err != nil {
+			j.log.Warn().Err(err).Msg("cannot remove the scratch directory")
+		}
+	}()
+	inDir, outDir, tmpDir := filepath.Join(scratch, "in"), filepath.Join(scratch, "out"), filepath.Join(scratch, "tmp")
+	if err := errors.Join(os.Mkdir(inDir, 0o700), os.Mkdir(outDir, 0o700), os.Mkdir(tmpDir, 0o700)); err != nil {
+		return out, err
+	}
+	j.fetchAttachments(ctx, inDir)
+	stdin, err := prompt(j.in, j.JSON)
+	if err != nil {
+		return out, err
+	}
+	env := slices.Concat([]string{"TMPDIR=" + tmpDir}, j.Env, j.variables(), []string{"ROOM_INPUT_DIR=" + inDir, "ROOM_OUTPUT_DIR=" + outDir})
+	stdout, stderr, err := runProcess(ctx, j.Command, env, stdin, scratch)
+	if stderr != "" {
+		j.log.Info().Str("stderr", j.clean(stderr)).Msg("command output")
+	}
+	if err != nil {
+		if stdout != "" { // some programs print their errors there
+			j.log.Info().Str("stdout", lastBytes(j.clean(stdout))).Msg("command output")
+		}
+		return out, err
+	}
+	out = j.collect(outDir)
+	if out.text = j.clean(stdout); out.body() == "" && len(out.files) == 0 {
+		return out, failure(room.RunNoOutput)
+	}
+	return out, nil
+}
+
+func (j *job) variables() []string {
+	in, m := j.in, j.in.Message
+	return []string{
+		"ROOM_AGENT=" + in.Agent,
+		"ROOM_ID=" + in.RoomID.String(),
+		"ROOM_NAME=" + in.RoomName,
+		"ROOM_THREAD_ID=" + in.ThreadID.String(),
+		"ROOM_MESSAGE_ID=" + m.ID.String(),
+		"ROOM_SENDER=" + m.Sender,
+		"ROOM_SENDER_ID=" + m.SenderID,
+		"ROOM_SENDER_KIND=" + string(m.SenderKind),
+		"ROOM_MCP_URL=" + j.Client.Endpoint + "/mcp",
+		"ROOM_OPS_URL=" + j.Client.Endpoint + j.agentPath("/ops"),
+		"ROOM_TOKEN=" + j.token.Reveal(),
+	}
+}
+
+// clean makes output valid text without credentials.
+func (j *job) clean(output string) string {
+	output = strings.NewReplacer("\x00", "", j.token.Reveal(), "[redacted]", j.Client.Token.Reveal(), "[redacted]").Replace(output)
+	return strings.TrimLeft(strings.TrimRight(strings.ToValidUTF8(output, "\uFFFD"), " \t\r\n"), "\r\n")
+}
+
+// report gives the server the one outcome of the run.
+func (j *job) report(serving context.Context, out reply, err error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(serving))
+	defer cancel()
+	stop := context.AfterFunc(serving, func() {
+		loop.Sleep(ctx, clock.System(), reportGrace)
+		cancel()
+	})
+	defer stop()
+	reason := failure(room.RunFailed)
+	if err == nil {
+		err, reason = j.post(ctx, out), failure(room.RunRefused)
+	}
+	switch {
+	case err == nil:
+		j.log.Info().Msg("run answered")
+		return
+	case hasEnded(err), errors.Is(err, errEnded):
+		j.log.Info().Msg("run was stopped, or already has its outcome")
+		return
+	case errors.As(err, &reason):
+	case serving.Err() != nil:
+		reason = failure(room.RunInterrupted)
+	}
+	j.log.Warn().Err(err).Str("reason", string(reason)).Msg("run ended without a reply")
+	report := room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason)}
+	if err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil); err != nil && !hasEnded(err) {
+		j.log.Warn().Err(err).Msg("cannot report the run; the server will report it as interrupted")
+	}
+}

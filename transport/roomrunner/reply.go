@@ -1,0 +1,139 @@
+package roomrunner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime/multipart"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/media"
+)
+
+// maxAttached bounds the bytes of a reply's files, which wait in memory until the server has them.
+const maxAttached = 64 << 20
+
+type reply struct {
+	text    string
+	files   []outputFile
+	refused int // files that are not attached
+}
+
+type outputFile struct {
+	name    string
+	content []byte
+}
+
+func (r reply) body() string {
+	if r.refused == 0 {
+		return r.text
+	}
+	return strings.TrimLeft(r.text+"\n\n("+human.Count(r.refused, "file")+" could not be attached; see the runner's log.)", "\n")
+}
+
+// collect reads the files that the command has left. It follows no link: a sandboxed command could otherwise have the runner
+// post a file that the command itself cannot read.
+func (j *job) collect(path string) (out reply) {
+	refuse := func(name string, err error) {
+		if out.refused++; out.refused <= media.DefaultMaxFiles {
+			j.log.Warn().Err(err).Str("file", name).Msg("file not attached")
+		}
+	}
+	dir, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		refuse(filepath.Base(path), err)
+		return out
+	}
+	defer func() { _ = dir.Close() }()
+	names, err := dir.Readdirnames(0)
+	if err != nil {
+		refuse(filepath.Base(path), err)
+	}
+	slices.Sort(names)
+	left := int64(maxAttached)
+	for _, name := range names {
+		if len(out.files) == media.DefaultMaxFiles {
+			refuse(name, fmt.Errorf("a reply has at most %d files", media.DefaultMaxFiles))
+		} else if content, err := readRegular(dir, name, left); err != nil {
+			refuse(name, err)
+		} else {
+			out.files, left = append(out.files, outputFile{name, content}), left-int64(len(content))
+		}
+	}
+	return out
+}
+
+var errNotRegular = errors.New("must be a regular file, not a link, directory or pipe")
+
+func readRegular(dir *os.File, name string, limit int64) ([]byte, error) {
+	fd, err := unix.Openat(int(dir.Fd()), name, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if errors.Is(err, unix.ELOOP) {
+		return nil, errNotRegular
+	}
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), name)
+	defer func() { _ = file.Close() }()
+	info, err := file.Stat()
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular() || info.Sys().(*syscall.Stat_t).Nlink > 1:
+		return nil, errNotRegular
+	case info.Size() == 0:
+		return nil, errors.New("must not be empty")
+	case info.Size() > limit:
+		return nil, fmt.Errorf("the files of a reply have at most %s together", human.Size(maxAttached))
+	}
+	content := make([]byte, info.Size())
+	_, err = io.ReadFull(file, content)
+	return content, err
+}
+
+// post sends the reply, and its text alone if the server does not take the files.
+func (j *job) post(ctx context.Context, out reply) error {
+	if len(out.files) > 0 {
+		err := j.upload(ctx, out)
+		if err == nil || hasEnded(err) {
+			return err
+		}
+		j.log.Warn().Err(err).Msg("files not attached")
+		out.refused += len(out.files)
+	}
+	message := map[string]any{"room_id": j.in.RoomID, "thread_id": j.in.ThreadID, "content": out.body()}
+	return j.call(ctx, http.MethodPost, j.agentPath("/message"), message, http.Header{room.HeaderRun: {j.in.ID.String()}}, nil)
+}
+
+func (j *job) upload(ctx context.Context, out reply) error {
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	for _, f := range out.files {
+		part, err := form.CreateFormFile("files", strings.ToValidUTF8(f.name, "_"))
+		if err == nil {
+			_, err = part.Write(f.content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	err := errors.Join(form.WriteField("caption", out.body()), form.WriteField("thread_id", j.in.ThreadID.String()), form.Close())
+	if err != nil {
+		return err
+	}
+	h := http.Header{room.HeaderRun: {j.in.ID.String()}, "Content-Type": {form.FormDataContentType()}}
+	return j.transfer(ctx, func(ctx context.Context) error {
+		return j.Client.Do(ctx, http.MethodPost, j.mediaPath(), body.Bytes(), h, nil)
+	})
+}
