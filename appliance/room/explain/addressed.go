@@ -87,7 +87,7 @@ func (e *explanation) addressed() Addressed {
 			"so agents could not address each other until a person posted."}
 	case rule == RuleNone:
 		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
-			"A reply in a thread needs a mention too, and @%s. with a full stop is a different name.", name, name)}
+			"A reply in a thread needs a mention too, except a follow-up to a runner, and @%s. with a full stop is a different name.", name, name)}
 	case !admitted && e.Agent.Policy.OwnerOnly():
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: the agent is owner-only, and %s is not its owner. "+
 			"`signalbox roomagents policy %s --open` lets everybody address it.", name, e.Item.SenderName, name)}
