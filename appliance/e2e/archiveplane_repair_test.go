@@ -99,6 +99,8 @@ func repairAfterTheClientsCheck(t *testing.T, kind holding) {
 		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Stopped })
 		must(t, p.Driver.Recheck(t.Context(), got.Handle))
 		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return !t.Complete && t.Activity == torrents.Stopped })
+		r.scrubFindsRot(h)
+		r.copiesNow(h.machine) // the inventory now says stopped, and lags behind when the repair is requested
 		must(t, p.Driver.Start(t.Context(), got.Handle))
 		p.Await(t, r.pack.hash, func(t torrents.Torrent) bool { return t.Activity == torrents.Running })
 

@@ -6,7 +6,6 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
@@ -138,13 +137,9 @@ func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUI
 		mends[0].Good.Daemon, mends[0].Rotten.Daemon)
 }
 
-// mendRequest copies, for a link would tie the mended file to the good one, and leaves a torrent running or not as it is.
+// mendRequest copies, for a link would tie the mended file to the good one.
 func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
-	p := &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}, KeepFreeBytes: 1,
-		Activation: pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED}
-	if archive.Runs(m.Rotten.Summary.GetBackendState()) {
-		p.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_START
-	}
+	p := &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}, KeepFreeBytes: 1}
 	return job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: m.Good.DaemonID, ResourceID: m.Good.ResourceID,
 		Target: m.Rotten.DaemonID, Mend: m.Rotten.ResourceID, Refresh: true, Route: over, Policies: p,
 		Origin: job.Origin{Reason: "it repairs the files that a scrub found corrupt at " + m.Rotten.Daemon}}

@@ -74,7 +74,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if err := p.reports(ctx, f); err != nil {
 		return f, nil, err
 	}
-	if o.previewed == nil && f.Mend == "" {
+	if o.previewed == nil {
 		f.carryState(asked)
 	}
 	f.resolve()

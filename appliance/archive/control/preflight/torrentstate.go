@@ -72,6 +72,12 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 	if f.Operation != transfer {
 		return
 	}
+	if f.Mend != "" { // a repaired torrent keeps the state that its own client has just reported
+		if asked.GetActivation() == 0 && !archive.Runs(f.TargetTree.Header.GetBackendState()) {
+			f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
+		}
+		return
+	}
 	r, d := f.Resource, f.Destination
 	unheld := func(code, format string, args ...any) {
 		f.unheld.Addf(code, "%s cannot hold %s; it is left out", f.targetText(), fmt.Sprintf(format, args...))
