@@ -34,7 +34,7 @@ func TestRunTokenActsAsTheAgentAndHoldsNothing(t *testing.T) {
 	host.gets("initialize", `{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"command","version":"1"}}`, "200")
 	host.tool("read_context", `{}`, "@bot work")
 	host.tool("connect_to_room", `{"room_id":"`+plaza.String()+`"}`, "participants")
-	host.tool("connect_to_room", `{"room_id":"`+other.String()+`"}`, "a run stays in its room")
+	host.tool("connect_to_room", `{"room_id":"`+other.String()+`"}`, "a run stays connected to room")
 	host.tool("post_message", `{"body":"halfway"}`, "event_id")
 	host.tool("release_role", `{}`, "a run token cannot")
 	host.tool("wait_for_messages", `{"timeout_seconds":0}`, "unknown tool")

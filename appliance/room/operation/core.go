@@ -214,7 +214,7 @@ func (r *request) connectToRoom() (any, error) {
 		return nil, err
 	}
 	if run := r.Agent.Run; run != nil && run.Room.ID != id {
-		return nil, fault.Field("room_id", "a run stays in its room, %s; read_context reads others", run.Room.ID)
+		return nil, fault.Field("room_id", "a run stays connected to room %s; give room_id to read or post in another", run.Room.ID)
 	}
 	general := r.flag("include_general_instructions")
 	out := roomContext{AgentID: r.Agent.ID, RoomID: id}
