@@ -1278,7 +1278,8 @@ CREATE TABLE archive_copies (
   sent_key         TEXT    NOT NULL DEFAULT '', -- the content that a job has carried from here and verified at its target
   sent_at          INTEGER,
   sent_bytes       INTEGER NOT NULL DEFAULT 0,
-  changed          INTEGER NOT NULL DEFAULT 0,  -- 1: a change of its files has ended its reading; 2: and a scrub was ordered
+  changed          INTEGER NOT NULL DEFAULT 0,  -- 1: a change of its files has ended its reading; 2: and a scrub was ordered;
+                                                -- 3: restored from the trash; 4: and a scrub was ordered
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 
