@@ -79,6 +79,7 @@ func apiServices(b *base, s *services) api.Services {
 		Rooms: api.RoomServices{
 			Identity:    s.rooms.identity,
 			Directory:   s.rooms.directory,
+			Grants:      s.rooms.grants,
 			Timeline:    s.rooms.timeline,
 			Feed:        s.rooms.feed,
 			Connections: s.rooms.connections,

@@ -18,6 +18,7 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
@@ -43,6 +44,7 @@ type rooms struct {
 	timeline    *timeline.Timeline
 	identity    *identity.Identity
 	directory   *directory.Directory
+	grants      *grant.Service
 	media       *media.Media
 
 	streams *roomconn.Server
@@ -55,7 +57,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 	if err := p.buildServices(ctx); err != nil {
 		return plane{close: p.close}, err
 	}
-	p.buildTransports()
+	p.buildTransports(s)
 	s.rooms = p
 	s.notifications.toRooms.rooms = p
 	return plane{
@@ -133,6 +135,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		Hub:     p.hub,
 	})
 	p.timeline.UseDirectory(p.directory)
+	p.grants = grant.New(p.db, p.auditLog)
 	if _, err := p.identity.Operator(ctx); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/operation"
@@ -19,7 +20,7 @@ import (
 )
 
 // buildTransports makes what room agents connect to.
-func (p *rooms) buildTransports() {
+func (p *rooms) buildTransports(s *services) {
 	log := p.logOf("rooms")
 	delivered := roomconn.NewMetrics(p.registry)
 	p.streams = roomconn.New(p.sessions, roomconn.Services{
@@ -55,6 +56,10 @@ func (p *rooms) buildTransports() {
 			Operations:  table,
 			Connections: p.connections,
 			Feed:        p.feed,
+			Grants:      p.grants,
+			// Closures, because the REST API is built later.
+			Granted: func() []roommcp.GrantedTool { return grantedTools(s) },
+			APIKey:  func(r *http.Request) (access.Principal, error) { return s.api.Authenticate(r) },
 		}, roommcp.Options{
 			Version: p.version,
 			Clock:   p.clock,

@@ -68,6 +68,7 @@ var typedFields = map[string][]string{
 	"role":              {"ROLE"},
 	"room_id":           {"--room", "ROOM"},
 	"rule":              {"--from"},
+	"room_ids":          {"--room"},
 	"schedule_id":       {"--schedule", "SCHEDULE"},
 	"schedule_name":     {"--name"},
 	"schedules":         {"FILE"},

@@ -24,7 +24,7 @@ func newInvitationsCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.deleteListed(cmd.Context(), "invitation", args[0], "revoked")
+			return opts.deleteListed(cmd.Context(), "invitations", "invitation", args[0], "revoked")
 		},
 	})
 	return cmd

@@ -26,7 +26,7 @@ For task queue agents, see signalbox agents.`,
 	}
 	cmd.AddCommand(newRoomAgentsRegisterCommand(opts), newRoomAgentsRotateCommand(opts), newRoomAgentsListCommand(opts),
 		newRoomAgentsShowCommand(opts), newRoomAgentsDeleteCommand(opts), newRoomAgentsPolicyCommand(opts), newRoomAgentsKeysCommand(opts),
-		newRoomAgentsRunCommand(opts))
+		newRoomAgentsRunCommand(opts), newRoomGrantsCommand(opts))
 	return cmd
 }
 

@@ -30,7 +30,7 @@ func newSessionsCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.deleteListed(cmd.Context(), "session", args[0], "ended")
+			return opts.deleteListed(cmd.Context(), "sessions", "session", args[0], "ended")
 		},
 	})
 	return cmd
@@ -68,7 +68,7 @@ func newSessionsListCommand(opts *options) *cobra.Command {
 }
 
 // deleteListed deletes the session or invitation that has the email, or whose id begins with arg.
-func (o *options) deleteListed(ctx context.Context, kind, arg, did string) error {
+func (o *options) deleteListed(ctx context.Context, list, kind, arg, did string) error {
 	c, err := o.newClient()
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (o *options) deleteListed(ctx context.Context, kind, arg, did string) error
 	id, whole := fullID(arg)
 	if !whole {
 		var all []struct{ ID, Email string }
-		if err := c.get(ctx, apiPath(kind+"s"), nil, &all); err != nil {
+		if err := c.get(ctx, apiPath(list), nil, &all); err != nil {
 			return err
 		}
 		var ids []string
@@ -94,7 +94,7 @@ func (o *options) deleteListed(ctx context.Context, kind, arg, did string) error
 			return ambiguous(kind, arg, ids)
 		}
 	}
-	if err := c.do(ctx, http.MethodDelete, apiPath(kind+"s", id), nil, nil, nil); err != nil {
+	if err := c.do(ctx, http.MethodDelete, apiPath(list, id), nil, nil, nil); err != nil {
 		return err
 	}
 	if o.json {

@@ -262,7 +262,7 @@ var setupGroups = map[maker.Kind]string{
 	maker.Channel: "notifications channels", maker.NotificationRule: "notifications rules", maker.AutomationRule: "rules",
 	maker.Broker: "brokers", maker.Schedule: "schedules", maker.BulkRetry: "bulk-retries", maker.Command: "commands",
 	maker.Policy: "policies", maker.Batch: "batches", maker.Job: "jobs", maker.Route: "routes",
-	maker.Worker: "agents", maker.RoomAgent: "roomagents", maker.Person: "people",
+	maker.Worker: "agents", maker.RoomAgent: "roomagents", maker.RoomGrant: "roomagents grants", maker.Person: "people",
 }
 
 // endCommand is the command that ends one thing.
@@ -275,7 +275,7 @@ func endCommand(s shape.Setup) string {
 	if kind == maker.Schedule {
 		line += " --withdraw"
 	}
-	if s.Project != nil && kind != maker.APIKey && kind != maker.Invitation {
+	if s.Project != nil && kind != maker.APIKey && kind != maker.Invitation && kind != maker.RoomGrant {
 		line += " --project " + *s.Project
 	}
 	return line

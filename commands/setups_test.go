@@ -15,7 +15,7 @@ func TestEveryKindOfSetupHasACommandThatEndsIt(t *testing.T) {
 	t.Parallel()
 	actions := map[maker.Kind]string{maker.APIKey: "revoke", maker.RegistrationKey: "revoke", maker.Invitation: "revoke", maker.Worker: "revoke",
 		maker.Schedule: "disable", maker.BulkRetry: "cancel", maker.Command: "cancel", maker.Batch: "cancel", maker.Job: "cancel restore",
-		maker.Broker: "remove", maker.Route: "remove", maker.RoomAgent: "rotate"}
+		maker.Broker: "remove", maker.Route: "remove", maker.RoomAgent: "rotate", maker.RoomGrant: "revoke"}
 	for _, kind := range maker.Kinds() {
 		for action := range strings.FieldsSeq(cmp.Or(actions[kind], "disable")) {
 			line := endCommand(shape.Setup{Kind: string(kind), Action: action, ID: uuid.NewString()})

@@ -17,6 +17,8 @@ const (
 	KindLocal  = "local"
 	KindAPIKey = "api_key"
 	KindPerson = "person"
+
+	KindRoomAgent = "room_agent" // has only its Grants, and only in MCP tools
 )
 
 // Grant is a role with its scopes, in one project or in all.
@@ -51,7 +53,7 @@ type Principal struct {
 func (p Principal) Personal() bool { return p.PersonID != uuid.Nil }
 
 func (p Principal) grants() []Grant {
-	if p.Personal() {
+	if p.Personal() || p.Kind == KindRoomAgent {
 		return p.Grants
 	}
 	return []Grant{{ProjectID: p.ProjectID, Role: p.Role, Scopes: p.Scopes}}

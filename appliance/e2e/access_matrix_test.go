@@ -197,7 +197,7 @@ func (r *accessRig) checkRoute(pattern, list string, needs []string, has map[str
 		if got := r.knock(pattern, h); may == (got == 401 || got == 403) {
 			r.t.Errorf("%s as %s: %d, but it is for %v", pattern, name, got, needs)
 		}
-		if may {
+		if may && !(strings.HasSuffix(pattern, " /mcp") && slices.Contains(words, "key")) { // there a key is behind two lists
 			welcome = h.Clone()
 		}
 		if may && own {

@@ -34,9 +34,9 @@ func TestRunTokenActsAsTheAgentAndHoldsNothing(t *testing.T) {
 	host.gets("initialize", `{"protocolVersion":"2025-06-18","capabilities":{},"clientInfo":{"name":"command","version":"1"}}`, "200")
 	host.tool("read_context", `{}`, "@bot work")
 	host.tool("connect_to_room", `{"room_id":"`+plaza.String()+`"}`, "participants")
-	host.tool("connect_to_room", `{"room_id":"`+other.String()+`"}`, "a run stays connected to room")
+	host.tool("connect_to_room", `{"room_id":"`+other.String()+`"}`, "only in its own room")
 	host.tool("post_message", `{"body":"halfway"}`, "event_id")
-	host.tool("release_role", `{}`, "a run token cannot")
+	host.tool("release_role", `{}`, "unknown tool")
 	host.tool("wait_for_messages", `{"timeout_seconds":0}`, "unknown tool")
 	var connections []any
 	if s.Do("GET", "/connections", nil, 200, &connections); len(connections) > 0 {

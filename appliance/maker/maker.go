@@ -33,6 +33,7 @@ const (
 	Route            Kind = "route"
 	Worker           Kind = "worker"
 	RoomAgent        Kind = "room_agent"
+	RoomGrant        Kind = "room_grant"
 	Person           Kind = "person"
 )
 

@@ -69,6 +69,8 @@ var sources = []source{
 	{Route, Remove, `SELECT id, name, '', NULL, NULL, id, NULL, created_at FROM archive_routes WHERE removed_at IS NULL`},
 
 	{Worker, Revoke, `SELECT id, name, '', project_no, NULL, id, NULL, created_at FROM agents WHERE revoked_at IS NULL`},
+	{RoomGrant, Revoke, `SELECT g.id, a.name, iif(g.project_no IS NULL, 'reads the archive', 'reads the project'), g.project_no, NULL, NULL,
+		g.created_by, g.created_at FROM room_grants g JOIN room_agents a USING (room_agent_no)`},
 	{RoomAgent, Rotate, `SELECT id, name, '', NULL, owner_no, id, NULL, created_at FROM room_agents`},
 	{Person, Disable, `SELECT id, name, email, NULL, NULL, id, iif(kind = 'person', NULL, ''), created_at FROM people
 		WHERE disabled_at IS NULL AND (kind = 'person' OR password_hash IS NOT NULL)`},

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
@@ -52,7 +53,8 @@ func (g *rig) buildRooms(log *audit.Log) RoomServices {
 	g.must(err)
 	files, err := media.New(context.Background(), g.db, media.Options{Dir: g.t.TempDir(), Clock: g.clock, Reserve: -1})
 	g.must(err)
-	return RoomServices{Identity: r.identity, Directory: r.dir, Timeline: r.timeline, Feed: r.feed, Connections: r.conns, Media: files}
+	return RoomServices{Identity: r.identity, Directory: r.dir, Timeline: r.timeline, Feed: r.feed, Connections: r.conns, Media: files,
+		Grants: grant.New(g.db, log)}
 }
 
 // idOf is what these tests read of most rows.

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
@@ -19,6 +20,7 @@ import (
 type RoomServices struct {
 	Identity    *identity.Identity
 	Directory   *directory.Directory
+	Grants      *grant.Service
 	Timeline    *timeline.Timeline // wakes timeline.RoomKey on the hub of the Services
 	Feed        *feed.Feed
 	Connections *connection.Registry

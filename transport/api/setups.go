@@ -100,6 +100,7 @@ var setupKinds = map[maker.Kind]setupRoute{
 	maker.Route:     {"/routes/", archiveResource, access.Viewer, access.Operator, nil},
 	maker.Worker:    {"/projects/{slug}/agents/", "agents", access.Viewer, access.Admin, nil},
 	maker.RoomAgent: {"/room-agents/", roomsResource, access.Viewer, access.Admin, nil},
+	maker.RoomGrant: {"/room-grants/", "memberships", access.Admin, access.Admin, nil},
 	maker.Person:    {"/people/", "users", access.Viewer, access.Admin, nil},
 }
 

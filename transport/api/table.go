@@ -99,5 +99,5 @@ func routes() []route {
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		brokerRoutes(), automationRoutes(), notificationRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
-		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes())
+		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), grantRoutes())
 }

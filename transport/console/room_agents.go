@@ -47,15 +47,22 @@ func roomAgentPage(v *visit) (*page, error) {
 	}
 	var a struct {
 		shape.RoomAgentDetail
-		Hears  []hearing
-		Open   []shape.Connection
-		Invite string
+		Hears    []hearing
+		Open     []shape.Connection
+		Invite   string
+		Grants   []shape.RoomGrant
+		MayGrant bool
 	}
 	if err := v.get(path("room-agents", id), &a.RoomAgentDetail); err != nil {
 		return nil, err
 	}
 	if err := v.getIfAllowed(apiQuery("/connections", shape.ConnectionsQuery{Agent: shape.UUID(id)}), &a.Open); err != nil {
 		return nil, err
+	}
+	if a.MayGrant = v.may(http.MethodPost, "/room-grants"); a.MayGrant {
+		if err := v.get(apiQuery("/room-grants", shape.RoomGrantsQuery{Agent: shape.UUID(id)}), &a.Grants); err != nil {
+			return nil, err
+		}
 	}
 	for _, r := range a.Rooms {
 		a.Hears = append(a.Hears, hearing{ID: r.ID, Name: r.Name, URL: v.url("rooms", r.ID), Alias: r.Alias, ReactsTo: r.ReactsTo, Reasons: r.Deaf})

@@ -13,6 +13,8 @@ func roomRoutes() []route {
 		show("/room-agents", roomAgentsPage),
 		show("/room-agents/{id}", roomAgentPage),
 		dialog("/room-agents/{id}/policy", policyForm),
+		dialog("/room-agents/{id}/grant", grantForm),
+		dialog("/room-grants/{id}/revoke", revokeGrantForm),
 	})
 }
 

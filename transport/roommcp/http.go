@@ -15,6 +15,7 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
@@ -37,6 +38,8 @@ type caller struct {
 	kept          *connection.Info // of a call that Revive makes
 	sessionless   bool             // it speaks a version of the protocol that has no sessions
 	request       context.Context  // ends when the answer is written or the host hangs up, which the SDK does not pass on
+
+	apiKey func() (access.Principal, error) // proves a caller who is no agent; else nil
 }
 
 type callerKey struct{}
@@ -79,7 +82,9 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 	sdk := func(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("X-Accel-Buffering", "no") // as on our own streams
 		handler := s.handler
-		if c.agent.Run != nil {
+		if c.apiKey != nil {
+			handler = s.keys
+		} else if c.agent.Run != nil {
 			handler = s.runs
 		} else if c.sessionless {
 			handler = s.sessionless
@@ -87,6 +92,9 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 		c.request = r.Context()
 		handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 		return nil
+	}
+	if c.apiKey != nil { // it has no stream, and each tool proves it again
+		return sdk(w, r)
 	}
 	if r.Method != http.MethodGet || c.agent.Run != nil { // a run has no stream: the SDK responds with 405
 		roomhttp.ProveAgentAfterBody(r, s.svc.Identity.AuthenticateAgent, c.agent)
@@ -145,6 +153,9 @@ func (s *Server) admit(r *http.Request) (c caller, done func(), err error) {
 	}
 	c.authorization = secret.NewText(r.Header.Get("Authorization"))
 	if c.agent, err = s.svc.Identity.AuthenticateAgent(r.Context(), c.authorization.Reveal()); err != nil {
+		if fault.Is(err, fault.Unauthenticated) && bringsAPIKey(r) {
+			return s.admitAPIKey(r)
+		}
 		return c, nil, err
 	}
 	if path := r.PathValue("agent_id"); path != "" {

@@ -25,6 +25,7 @@ import (
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/operation"
@@ -98,7 +99,8 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 	for _, f := range change {
 		f(&o)
 	}
-	r.server = roommcp.New(roommcp.Services{Identity: r.people, Operations: r.table(), Connections: r.conns, Feed: r.feed}, o)
+	r.server = roommcp.New(roommcp.Services{Identity: r.people, Operations: r.table(), Connections: r.conns, Feed: r.feed,
+		Grants: grant.New(r.db, log), Granted: func() []roommcp.GrantedTool { return nil }}, o)
 	mux := http.NewServeMux()
 	r.server.Routes(mux)
 	metrics, err := transport.NewMetrics(prometheus.NewRegistry())

@@ -12,11 +12,13 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/operation"
 	"signalbox/transport"
 )
@@ -50,6 +52,7 @@ type Feed interface {
 type Operations interface {
 	Operations() []operation.Info
 	Call(ctx context.Context, c operation.Call) (any, error)
+	RoomOf(ctx context.Context, c operation.Call, idOrName string) (room.Ref, error)
 }
 
 // Metrics counts what sessions are handed; *roomconn.Metrics is one.
@@ -73,6 +76,9 @@ type Services struct {
 	Operations  Operations
 	Connections Connections
 	Feed        Feed
+	Grants      *grant.Service
+	Granted     func() []GrantedTool // not called before Revive or the first request
+	APIKey      func(*http.Request) (access.Principal, error)
 }
 
 // Bounds that are used when the options leave them zero.
@@ -107,6 +113,7 @@ type Server struct {
 	handler     http.Handler
 	sessionless http.Handler
 	runs        http.Handler // for run tokens
+	keys        http.Handler // for API keys
 	origins     map[string]bool
 	revived     map[string]string // the SDK's session id by connection id; only Revive writes it
 
@@ -148,6 +155,7 @@ func New(s Services, o Options) *Server {
 	}
 	srv.handler, srv.sessionless = handler(server, false), handler(server, true)
 	srv.runs = handler(sync.OnceValue(srv.newRunMCP), true)
+	srv.keys = handler(sync.OnceValue(srv.newKeyMCP), true)
 	return srv
 }
 
@@ -159,6 +167,7 @@ func (s *Server) newMCP() *mcp.Server {
 	server := mcp.NewServer(s.implementation(), &mcp.ServerOptions{Instructions: instructions, Capabilities: capabilities()})
 	server.AddReceivingMiddleware(s.received)
 	s.addTools(server)
+	s.addGranted(server, true)
 	return server
 }
 

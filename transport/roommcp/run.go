@@ -5,7 +5,6 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"signalbox/appliance/room"
 	"signalbox/appliance/room/operation"
 )
 
@@ -18,16 +17,14 @@ func (s *Server) newRunMCP() *mcp.Server {
 	server := mcp.NewServer(s.implementation(), &mcp.ServerOptions{Instructions: runInstructions,
 		Capabilities: &mcp.ServerCapabilities{Tools: &mcp.ToolCapabilities{}}})
 	for _, op := range s.svc.Operations.Operations() {
-		server.AddTool(toolOf(op), s.runTool)
+		if op.ForRuns {
+			server.AddTool(toolOf(op), s.toolWithoutSession(s.runOperation))
+		}
 	}
+	s.addGranted(server, false)
 	return server
 }
 
-func (s *Server) runTool(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
-	who, err := callerOf(req)
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.call(room.WithOrigin(ctx, who.origin), operation.Call{Agent: who.agent}, req.Params)
-	return s.outcome(who, req.Params, v, err)
+func (s *Server) runOperation(ctx context.Context, who caller, p *mcp.CallToolParamsRaw) (any, error) {
+	return s.call(ctx, operation.Call{Agent: who.agent}, p)
 }

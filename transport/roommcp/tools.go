@@ -91,6 +91,18 @@ func (s *Server) tool(do func(ctx context.Context, c *session, who caller, p *mc
 	}
 }
 
+// toolWithoutSession is tool for run tokens and API keys.
+func (s *Server) toolWithoutSession(do func(ctx context.Context, who caller, p *mcp.CallToolParamsRaw) (any, error)) mcp.ToolHandler {
+	return func(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
+		who, err := callerOf(req)
+		if err != nil {
+			return nil, err
+		}
+		v, err := do(room.WithOrigin(ctx, who.origin), who, req.Params)
+		return s.outcome(who, req.Params, v, err)
+	}
+}
+
 // outcome is the result or the tool error of a call.
 func (s *Server) outcome(who caller, p *mcp.CallToolParamsRaw, v any, err error) (*mcp.CallToolResult, error) {
 	if err == nil {
@@ -131,11 +143,24 @@ func result(v any) (*mcp.CallToolResult, error) {
 
 // operation runs one operation on the session's connection.
 func (s *Server) operation(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
-	return s.call(ctx, operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, RoomInDoubt: c.roomInDoubt()}, p)
+	return s.call(ctx, c.callBy(who), p)
+}
+
+func (c *session) callBy(who caller) operation.Call {
+	return operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, RoomInDoubt: c.roomInDoubt()}
 }
 
 // call runs the operation that a tool call names.
 func (s *Server) call(ctx context.Context, c operation.Call, p *mcp.CallToolParamsRaw) (any, error) {
+	args, err := arguments(p)
+	if err != nil {
+		return nil, err
+	}
+	c.Name, c.Args = p.Name, args
+	return s.svc.Operations.Call(ctx, c)
+}
+
+func arguments(p *mcp.CallToolParamsRaw) (json.RawMessage, error) {
 	args := bytes.TrimSpace(p.Arguments)
 	if len(args) == 0 || bytes.Equal(args, []byte("null")) {
 		args = []byte("{}")
@@ -144,8 +169,7 @@ func (s *Server) call(ctx context.Context, c operation.Call, p *mcp.CallToolPara
 	if _, err := input.JSON(args); err != nil {
 		return nil, fault.Field("arguments", "%v", err)
 	}
-	c.Name, c.Args = p.Name, args
-	return s.svc.Operations.Call(ctx, c)
+	return args, nil
 }
 
 func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {

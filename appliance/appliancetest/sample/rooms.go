@@ -36,6 +36,7 @@ func (s *Shop) FillRooms() {
 			"agent_ids": append([]uuid.UUID{}, agents...), "person_ids": []string{ada, ben, mia}})
 	}
 	releases := room("releases", "What ships today, and what holds it up", build.AgentID, review.AgentID)
+	s.Call("POST", "/room-grants", object{"agent_id": build.AgentID, "room_ids": []string{releases}, "project": "default"}, nil)
 	support := room("support", "Questions from customers")
 	s.Call("POST", "/rooms/"+room("summer-sale", "Planning for July")+"/archive", nil, nil)
 	s.Call("POST", "/rooms/"+releases+"/roles", object{"name": "shipper", "instructions": s.text("Tag the release once main is green."), "exclusive": true}, nil)

@@ -44,6 +44,8 @@ var roomRoutes = []route{
 		also:   []string{`{"name":"{n}","type":"x","connection_model":"x"}`, `{"name":"bot"}`}},
 	{request: "PUT /room-agents/{agent}/policy", body: `{"policy":{"rules":[{"owner":true}]}}`,
 		fields: under("policy.rules.0", "rooms room_groups users agents owner_agents")},
+	{request: "GET /room-grants", query: "agent"},
+	{request: "POST /room-grants", body: `{"agent_id":"{agent}","room_ids":["{room}"],"project":"default"}`, fields: "archive"},
 	{request: "GET /registration-keys", query: "include_revoked person_id"},
 	{request: "POST /registration-keys", body: `{}`, fields: "kind label person_id"},
 	{request: "POST /registration-keys/{key}/setups/disable", body: `{"ids":["{unknown}"]}`},

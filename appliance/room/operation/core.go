@@ -87,6 +87,9 @@ func (r *request) listRooms() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if run := r.Agent.Run; run != nil {
+		rooms = slices.DeleteFunc(rooms, func(m room.Room) bool { return m.No != run.Room.No })
+	}
 	connected := r.connected()
 	list := make([]listedRoom, len(rooms))
 	for i, m := range rooms {
@@ -212,9 +215,6 @@ func (r *request) connectToRoom() (any, error) {
 	id, err := r.id("room_id")
 	if err != nil {
 		return nil, err
-	}
-	if run := r.Agent.Run; run != nil && run.Room.ID != id {
-		return nil, fault.Field("room_id", "a run stays connected to room %s; give room_id to read or post in another", run.Room.ID)
 	}
 	general := r.flag("include_general_instructions")
 	out := roomContext{AgentID: r.Agent.ID, RoomID: id}

@@ -1,6 +1,7 @@
 package operation
 
 import (
+	"context"
 	"slices"
 
 	"github.com/google/uuid"
@@ -13,6 +14,9 @@ import (
 // findRoom reads a room's id or its exact name. Names are not unique. The agent's own active rooms come first, so that a
 // namesake elsewhere does not get in its way.
 func (r *request) findRoom(field, idOrName string) (uuid.UUID, error) {
+	if run := r.Agent.Run; run != nil {
+		return ownRoom(run, field, idOrName)
+	}
 	if id, err := parseID(field, idOrName); err == nil {
 		return id, nil
 	}
@@ -31,4 +35,20 @@ func (r *request) findRoom(field, idOrName string) (uuid.UUID, error) {
 		return uuid.Nil, fault.Field(field, "%d rooms are called %.80q; give the id from list_all_rooms", len(rooms), idOrName)
 	}
 	return rooms[0].ID, nil
+}
+
+// RoomOf finds where a tool that is not in the table acts: in the agent's room of that id or name, or with "" in the one that the
+// call is bound to.
+func (t *Table) RoomOf(ctx context.Context, c Call, idOrName string) (room.Ref, error) {
+	r := &request{Table: t, ctx: ctx, Call: c, actor: c.Agent.Actor()}
+	if idOrName == "" {
+		ref, err := r.locate()
+		return ref, refusal(err)
+	}
+	id, err := r.findRoom("room_id", idOrName)
+	if err != nil {
+		return room.Ref{}, err
+	}
+	m, err := r.memberRoom(id)
+	return m.Ref(), err
 }

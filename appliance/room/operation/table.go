@@ -134,6 +134,7 @@ type Info struct {
 	InputSchema              json.RawMessage // a JSON schema of type object
 	RoomBound                bool            // acts in the room that the call is bound to (rooms H.2)
 	Effect                   Effect
+	ForRuns                  bool // a run token may call it
 }
 
 // Operations lists the table in its order.
@@ -141,7 +142,7 @@ func (t *Table) Operations() []Info {
 	list := make([]Info, len(operations))
 	for i := range operations {
 		op := &operations[i]
-		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect}
+		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns()}
 	}
 	return list
 }
@@ -187,8 +188,8 @@ func (t *Table) Call(ctx context.Context, c Call) (any, error) {
 		return nil, fault.New(fault.NotFound, "there is no operation %.80q", c.Name)
 	}
 	if c.Agent.Run != nil { // without a connection it can claim nothing
-		if op.leases {
-			return nil, fault.New(fault.Forbidden, "a run token cannot take or release a role")
+		if !op.forRuns() {
+			return nil, fault.New(fault.Forbidden, "a run token cannot call %s; that needs the agent's key", op.name)
 		}
 		c.ConnectionID, c.SessionID, c.HasConnection = "", "", false
 	}

@@ -1,0 +1,123 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+func newRoomGrantsCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "grants",
+		Short: "Let agents read a project or the archive in named rooms",
+		Example: `  signalbox roomagents grants add build-bot --project default --room ops
+  signalbox roomagents grants list`,
+	}
+	cmd.AddCommand(newRoomGrantsAddCommand(opts), newRoomGrantsListCommand(opts), &cobra.Command{
+		Use:   "revoke GRANT",
+		Short: "Revoke a grant by its id, in open sessions too",
+		Example: `  signalbox roomagents grants revoke 3c1aca06
+  signalbox roomagents grants revoke 3c1aca06 --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return opts.deleteListed(cmd.Context(), "room-grants", "grant", args[0], "revoked")
+		},
+	})
+	return cmd
+}
+
+func newRoomGrantsAddCommand(opts *options) *cobra.Command {
+	var rooms []string
+	var archive bool
+	cmd := &cobra.Command{
+		Use:   "add AGENT",
+		Short: "Grant an agent a project or the archive",
+		Long: `Give an agent read-only MCP tools for the project, or with --archive for the archive, in the rooms that you name.
+Members of those rooms can learn whatever the agent can read, including task arguments, results and file names.`,
+		Example: `  signalbox roomagents grants add build-bot --project default --room ops
+  signalbox roomagents grants add build-bot --archive --room ops --room media`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: firstArg(opts.completeRoomAgents()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch named := cmd.Flags().Changed("project"); {
+			case len(rooms) == 0:
+				return usagef("--room: name at least one room in which the grant works")
+			case named && archive:
+				return usagef("--archive excludes --project")
+			case named && opts.project == "": // an unset variable must not grant the default project
+				return usagef("--project: must not be empty")
+			}
+			return opts.addGrants(cmd.Context(), args[0], rooms, archive)
+		},
+	}
+	cmd.Flags().StringArrayVar(&rooms, "room", nil, "a room in which the grant works (repeatable)")
+	cmd.Flags().BoolVar(&archive, "archive", false, "grant the archive instead of a project")
+	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
+	return cmd
+}
+
+func (o *options) addGrants(ctx context.Context, agent string, rooms []string, archive bool) error {
+	c, id, err := o.clientAnd(ctx, kindRoomAgent, agent)
+	if err != nil {
+		return err
+	}
+	ids, err := c.findAll(ctx, kindRoom, rooms)
+	if err != nil {
+		return err
+	}
+	body := shape.NewRoomGrants{AgentID: shape.UUID(id), RoomIDs: shape.UUIDs(ids), Archive: archive}
+	if !archive {
+		s, err := o.newScope(ctx)
+		if err != nil {
+			return err
+		}
+		body.Project = s.slug
+	}
+	var grants []record[shape.RoomGrant]
+	if err := c.post(ctx, "/room-grants", body, &grants); err != nil {
+		return err
+	}
+	if o.json {
+		return o.out.object("grants", grants)
+	}
+	for _, g := range grants {
+		o.out.text("%s can read %s in %s (grant %s)", g.V.Agent.Name, g.V.Target(), oneLine(g.V.RoomName()), g.V.ID)
+	}
+	o.out.say("Members of these rooms can learn whatever the agent can read. A connected MCP host must reconnect to see new tools.")
+	return nil
+}
+
+func newRoomGrantsListCommand(opts *options) *cobra.Command {
+	var agent string
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the grants of everything that you administer",
+		Example: `  signalbox roomagents grants list
+  signalbox roomagents grants list --agent build-bot --json`,
+		RunE: runList(opts, listing[shape.RoomGrant]{
+			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RoomGrant], error) {
+				c, err := opts.newClient()
+				if err != nil {
+					return nil, err
+				}
+				var query shape.RoomGrantsQuery
+				if query.Agent, err = c.findOptional(cmd.Context(), kindRoomAgent, agent); err != nil {
+					return nil, err
+				}
+				return fetchAll[shape.RoomGrant](cmd.Context(), c, "/room-grants", bind.Values(query))
+			},
+			header: []string{"AGENT", "READS", "ROOM", "BY", "ID"},
+			row: func(g shape.RoomGrant) []string {
+				return []string{g.Agent.Name, g.Target(), g.RoomName(), cmp.Or(text(g.CreatedByName), g.CreatedBy), g.ID}
+			},
+		}),
+	}
+	cmd.Flags().StringVar(&agent, "agent", "", "only the grants of this agent")
+	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
+	return cmd
+}
