@@ -1775,7 +1775,7 @@ CREATE TABLE server_downtimes (
 CREATE TABLE notification_channels (
   channel_no INTEGER PRIMARY KEY AUTOINCREMENT,
   id         BLOB    NOT NULL UNIQUE CHECK (length(id) = 16),
-  project_no INTEGER NOT NULL REFERENCES projects (project_no),
+  project_no INTEGER REFERENCES projects (project_no),
   name       TEXT    NOT NULL CHECK (length(name) BETWEEN 1 AND 100),
   kind       TEXT    NOT NULL,              -- one of the kinds that the program lists
   target     TEXT    NOT NULL,              -- what may be shown: host of a webhook, addresses of an e-mail, name of a service
@@ -1786,9 +1786,12 @@ CREATE TABLE notification_channels (
   created_at INTEGER NOT NULL,
   updated_at INTEGER NOT NULL,
   settings_by TEXT   NOT NULL DEFAULT '',   -- the principal that gave the settings; '': not known
+  person_no  INTEGER REFERENCES people (person_no), -- the user whose mentions it gets
   UNIQUE (project_no, name),
+  CHECK ((project_no IS NULL) <> (person_no IS NULL)),
   CHECK ((failures > 0) = (retry_at IS NOT NULL))
 ) STRICT;
+CREATE UNIQUE INDEX notification_channels_by_person ON notification_channels (person_no) WHERE person_no IS NOT NULL;
 
 CREATE TABLE notification_rules (
   rule_no      INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -1828,7 +1831,7 @@ CREATE INDEX notification_groups_due ON notification_groups (due_at);
 CREATE TABLE notifications (
   notification_no INTEGER PRIMARY KEY AUTOINCREMENT,
   id              BLOB    NOT NULL UNIQUE CHECK (length(id) = 16), -- stays the same over retries: what a receiver de-duplicates by
-  project_no      INTEGER NOT NULL REFERENCES projects (project_no),
+  project_no      INTEGER REFERENCES projects (project_no), -- NULL: to a user's channel
   rule_no         INTEGER REFERENCES notification_rules (rule_no) ON DELETE SET NULL, -- NULL: a test, or the rule is gone
   channel_no      INTEGER NOT NULL REFERENCES notification_channels (channel_no) ON DELETE CASCADE,
   trigger         TEXT    NOT NULL,

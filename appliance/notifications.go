@@ -19,6 +19,7 @@ type notifications struct {
 	*base
 	service *notify.Service
 	sender  *notifysend.Sender
+	toUsers *notifysend.Sender
 	toRooms roomChannel
 	probes  []notify.Probe // later planes add theirs while they are built
 }
@@ -36,6 +37,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
 	}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
+	p.toUsers = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, PublicOnly: !b.cfg.Room.NotifyPrivateAddresses})
 	// The listener's address would be a dead link on the phone that gets the message.
 	consoleURL := ""
 	if public := b.cfg.Server.PublicURL; public != "" {
@@ -47,6 +49,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		Grace:      b.cfg.Agent.OfflineAlertGrace.Std(),
 		Clock:      b.clock,
 		Observer:   m,
+		UserKinds:  p.toUsers.Kinds(),
 	})
 	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", func(ctx context.Context) (float64, error) {
 		n, err := p.service.Waiting(ctx)
@@ -95,6 +98,7 @@ func (p *notifications) close(context.Context) {
 	defer cancel()
 	p.service.WaitDirect(ctx)
 	p.sender.Close()
+	p.toUsers.Close()
 }
 
 func (p *notifications) databaseTrouble() string {

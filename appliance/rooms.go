@@ -35,6 +35,8 @@ const MediaDir = "media"
 // rooms is the plane of rooms, their agents and people.
 type rooms struct {
 	*base
+	notifications *notifications
+
 	metrics *roomMetrics
 	refused *refusal.Book
 	stamp   *stamp
@@ -53,7 +55,7 @@ type rooms struct {
 }
 
 func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
-	p := &rooms{base: b, metrics: newRoomMetrics(b.logOf("rooms")), refused: b.newRefusalBook("rooms", "agent")}
+	p := &rooms{base: b, notifications: s.notifications, metrics: newRoomMetrics(b.logOf("rooms")), refused: b.newRefusalBook("rooms", "agent")}
 	if err := p.buildServices(ctx); err != nil {
 		return plane{close: p.close}, err
 	}
@@ -124,7 +126,8 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	if err := p.connections.Revive(ctx); err != nil {
 		return fmt.Errorf("connections of room agents: %w", err)
 	}
-	p.timeline = timeline.New(p.db, p.feed, p.connections, p.hub, timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: p.metrics.appended})
+	p.timeline = timeline.New(p.db, p.feed, p.connections, p.hub, timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: p.metrics.appended,
+		Mentioning: p.notifications.mentioning})
 	p.directory = directory.New(directory.Parts{
 		Store:   p.db,
 		Upkeep:  p.db.Upkeep(),

@@ -50,6 +50,8 @@ type Room struct {
 	SSE bool `toml:"sse"`
 	// MCP serves rooms to hosts that speak MCP over HTTP.
 	MCP bool `toml:"mcp"`
+	// NotifyPrivateAddresses lets users' own notification channels reach addresses that are not public.
+	NotifyPrivateAddresses bool `toml:"notify_private_addresses"`
 }
 
 // Server is the [server] section: the main listener, TLS, and who may talk to it.

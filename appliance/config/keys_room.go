@@ -25,5 +25,8 @@ func bindRoom(r *Room) []binding {
 		key("room.mcp", boolValue{&r.MCP},
 			"Serves rooms to hosts that speak MCP over HTTP, at /mcp, with the keys of room agents.",
 			"Turn it off when no agent connects that way; the route is then unknown."),
+		key("room.notify_private_addresses", boolValue{&r.NotifyPrivateAddresses},
+			"Lets users send their mentions to private and loopback addresses, and through the proxy of the environment.",
+			"Turn it on for a push or mail server on your own network, if all users and guests may send requests into that network."),
 	}
 }

@@ -15,8 +15,8 @@ import (
 // teamRig has two admins of the project, ann and ben, and ann's private room ops with both their agents.
 type teamRig struct{ *accessRig }
 
-func newTeamRig(t *testing.T) teamRig {
-	r := teamRig{newAccessRig(t, appliancetest.Start(t, configure(unlimited)))}
+func newTeamRig(t *testing.T, options ...appliancetest.Option) teamRig {
+	r := teamRig{newAccessRig(t, appliancetest.Start(t, append(options, configure(unlimited))...))}
 	r.ids["p"], r.ids["n"] = "/api/v1/projects/default", "/api/v1/projects/default/notifications"
 	for _, name := range []string{"ann", "ben"} {
 		r.person(name, "user")

@@ -42,8 +42,9 @@ var sources = []source{
 		WHERE purpose = 'invitation' AND expires_at > now.at
 		AND NOT EXISTS (SELECT 1 FROM api_keys k WHERE k.id = unhex(made_by, '-') AND (k.revoked_at IS NOT NULL OR k.expires_at <= now.at))`},
 
+	// A user's own channel stops by itself when its maker is revoked.
 	{Channel, Disable, `SELECT id, name, kind || ' to ' || target, project_no, NULL, id, iif(settings_by = '', NULL, ''), created_at
-		FROM notification_channels WHERE is_enabled`},
+		FROM notification_channels WHERE is_enabled AND person_no IS NULL`},
 	{NotificationRule, Disable, `SELECT id, name, trigger, project_no, NULL, id, NULL, created_at FROM notification_rules WHERE is_enabled`},
 
 	{AutomationRule, Disable, `SELECT id, name, trigger, project_no, NULL, id, '', created_at FROM automation_rules

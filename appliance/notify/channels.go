@@ -55,7 +55,7 @@ func checkName(s string) error {
 
 // settle checks settings and seals them into the channel.
 func (s *Service) settle(ctx context.Context, who access.Principal, m *Made, settings Settings) error {
-	kind, err := s.Kind(m.Channel.Kind)
+	kind, err := s.kindOf(&m.Channel)
 	if err != nil {
 		return err
 	}

@@ -8,15 +8,15 @@ import (
 	"signalbox/store"
 )
 
-const channelColumns = `c.channel_no, c.id, c.project_no, c.name, c.kind, c.target, c.sealed, c.is_enabled, c.failures, c.retry_at,
-	c.created_at, c.updated_at, c.settings_by`
+const channelColumns = `c.channel_no, c.id, coalesce(c.project_no, 0), c.name, c.kind, c.target, c.sealed, c.is_enabled, c.failures,
+	c.retry_at, c.created_at, c.updated_at, c.settings_by, coalesce(c.person_no, 0)`
 
 const selectChannels = `SELECT ` + channelColumns + ` FROM notification_channels c `
 
 // channelFields are where a row of channelColumns goes.
 func channelFields(c *Channel) []any {
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.Name, &c.Kind, &c.Target, &c.Sealed, &c.IsEnabled, &c.Failures, &c.RetryAt, &c.CreatedAt,
-		&c.UpdatedAt, &c.SettingsBy}
+		&c.UpdatedAt, &c.SettingsBy, &c.PersonNo}
 }
 
 func queryChannels(tx store.Reader, where string, args ...any) ([]Channel, error) {

@@ -23,7 +23,7 @@ type body struct {
 	ID            string            `json:"id"`
 	Type          string            `json:"type"` // the trigger
 	Timestamp     time.Time         `json:"timestamp"`
-	Project       bodyRef           `json:"project"`
+	Project       bodyRef           `json:"project,omitzero"`
 	Rule          *bodyRef          `json:"rule"` // null: a test, or a custom message
 	Subject       string            `json:"subject"`
 	Text          string            `json:"text"`
@@ -88,7 +88,10 @@ func words(intro string, b *body) string {
 	if b.Detail != "" && !strings.Contains(intro, b.Detail) {
 		out.WriteString("\n" + b.Detail + "\n")
 	}
-	out.WriteString("\nproject: " + b.Project.Name + "\n")
+	out.WriteString("\n")
+	if b.Project.Name != "" {
+		out.WriteString("project: " + b.Project.Name + "\n")
+	}
 	if b.Rule != nil {
 		out.WriteString("rule: " + b.Rule.Name + "\n")
 	}

@@ -165,26 +165,32 @@ func (s *Service) enqueue(tx *store.Tx, g *Group) error {
 		if err != nil {
 			return err
 		}
-		n := Notification{ID: id, ProjectNo: g.ProjectNo, Trigger: g.Trigger, Collected: g.Collected, State: Pending, CreatedAt: tx.Now(),
-			ExpiresAt: tx.Now().Add(maxWait)}
+		n := Notification{ID: id, ProjectNo: g.ProjectNo, Trigger: g.Trigger, Collected: g.Collected}
 		if n.Subject, n.Body, err = s.compose(g, id, tx.Now()); err != nil {
 			return err
 		}
-		waiting, err := pendingOf(tx, no)
-		if err != nil {
-			return err
-		}
-		if now := tx.Now(); waiting >= maxPending {
-			reason := fmt.Sprintf("not sent: %d messages are already queued for this channel", waiting)
-			n.State, n.EndedAt, n.LastError = Dead, &now, &reason
-		} else {
-			n.NextAttemptAt = &now
-		}
-		if err := insertNotification(tx, n, g.RuleNo, no); err != nil {
+		if err := addToOutbox(tx, n, g.RuleNo, no); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addToOutbox stores a message as due now, or as dead if its channel is full.
+func addToOutbox(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
+	waiting, err := pendingOf(tx, channelNo)
+	if err != nil {
+		return err
+	}
+	now := tx.Now()
+	n.CreatedAt, n.ExpiresAt = now, now.Add(maxWait)
+	if waiting >= maxPending {
+		reason := fmt.Sprintf("not sent: %d messages are already queued for this channel", waiting)
+		n.State, n.EndedAt, n.LastError = Dead, &now, &reason
+	} else {
+		n.State, n.NextAttemptAt = Pending, &now
+	}
+	return insertNotification(tx, n, ruleNo, channelNo)
 }
 
 // launch begins the attempt of the channel's first message.
@@ -232,7 +238,7 @@ const unreadable = "the settings of this channel cannot be decrypted with the cu
 
 // send makes one attempt within its time. A panic of a sender is an error like another.
 func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
-	kind, err := s.Kind(c.Kind)
+	kind, err := s.kindOf(c)
 	if err != nil {
 		return &SendError{Msg: "this version does not know the channel's kind", Permanent: true}
 	}
@@ -247,6 +253,11 @@ func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
 			err = &SendError{Msg: "the message could not be sent: internal error"}
 		}
 	}()
+	if c.PersonNo != 0 {
+		if err := s.st.View(ctx, func(tx store.Reader) error { return mayReachUser(tx, c, m) }); err != nil {
+			return err
+		}
+	}
 	m.Owner = c.SettingsBy
 	return kind.Send(ctx, settings, m)
 }

@@ -120,13 +120,23 @@ func decode[T any](raw []byte) (v T, err error) {
 }
 
 // Kind finds a kind of channel; Invalid when there is none of that name.
-func (s *Service) Kind(name Kind) (*ChannelKind, error) {
+func (s *Service) Kind(name Kind) (*ChannelKind, error) { return findKind(s.kinds, name) }
+
+// kindOf keeps a user's channel to the kinds that are safe in anybody's hands.
+func (s *Service) kindOf(c *Channel) (*ChannelKind, error) {
+	if c.PersonNo != 0 {
+		return findKind(s.opts.UserKinds, c.Kind)
+	}
+	return s.Kind(c.Kind)
+}
+
+func findKind(kinds []ChannelKind, name Kind) (*ChannelKind, error) {
 	var names []string
-	for i := range s.kinds {
-		if s.kinds[i].Name == name {
-			return &s.kinds[i], nil
+	for i := range kinds {
+		if kinds[i].Name == name {
+			return &kinds[i], nil
 		}
-		names = append(names, string(s.kinds[i].Name))
+		names = append(names, string(kinds[i].Name))
 	}
 	return nil, fault.Field("kind", "must be one of %s", strings.Join(names, ", "))
 }

@@ -90,13 +90,17 @@ func (s *Service) SendTest(ctx context.Context, who access.Principal, p access.P
 	if err != nil {
 		return Notification{}, err
 	}
-	now := s.opts.Clock.Now()
-	n := Notification{ID: id, ProjectNo: p.No, ChannelID: c.ID, ChannelName: c.Name, Trigger: Test, Collected: 1, Attempts: 1}
-	b := body{SchemaVersion: 1, ID: id.String(), Type: string(Test), Timestamp: now.UTC(), Collected: 1, FirstAt: now.UTC(),
-		Project: bodyRef{p.ID.String(), p.Slug}, LastAt: now.UTC(), Name: c.Name, URL: s.linkToItself(p.Slug, id)}
-	intro := "This is a test of the notification channel " + c.Name + "."
-	b.Subject = "[" + p.Slug + "] test of channel " + c.Name
-	b.Text = words(intro, &b)
+	return s.sendTest(ctx, who, c, id, body{Subject: "[" + p.Slug + "] test of channel " + c.Name,
+		Project: bodyRef{p.ID.String(), p.Slug}, URL: s.linkToItself(p.Slug, id)})
+}
+
+// sendTest completes the body, sends it and records the outcome.
+func (s *Service) sendTest(ctx context.Context, who access.Principal, c Channel, id uuid.UUID, b body) (n Notification, err error) {
+	now := s.opts.Clock.Now().UTC()
+	n = Notification{ID: id, ProjectNo: c.ProjectNo, ChannelID: c.ID, ChannelName: c.Name, Trigger: Test, Collected: 1, Attempts: 1}
+	b.SchemaVersion, b.ID, b.Type, b.Collected, b.Name = 1, id.String(), string(Test), 1, c.Name
+	b.Timestamp, b.FirstAt, b.LastAt = now, now, now
+	b.Text = words("This is a test of the notification channel "+c.Name+".", &b)
 	if n.Subject, n.Body, err = encodeBody(b.Subject, &b); err != nil {
 		return Notification{}, err
 	}
@@ -125,7 +129,7 @@ func (s *Service) SendTest(ctx context.Context, who access.Principal, p access.P
 			}
 			tx.Hint(func() { s.hub.Wake(Due{}) })
 		}
-		return s.record(tx, who, "notification.channel.tested", p.No, "notification_channel", c.ID,
+		return s.record(tx, who, "notification.channel.tested", c.ProjectNo, "notification_channel", c.ID,
 			map[string]any{"name": c.Name, "state": n.State})
 	})
 	return n, err

@@ -111,7 +111,7 @@ func nextOf(tx store.Reader, channelNo int64) (o Outgoing, err error) {
 func insertNotification(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 	_, err := tx.Exec(`INSERT INTO notifications (id, project_no, rule_no, channel_no, trigger, subject, body, collected, state, attempts,
 		next_attempt_at, expires_at, last_error, created_at, ended_at, reached) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-		n.ID, n.ProjectNo, store.OrNull(ruleNo), channelNo, string(n.Trigger), n.Subject, string(n.Body), n.Collected, string(n.State),
+		n.ID, store.OrNull(n.ProjectNo), store.OrNull(ruleNo), channelNo, string(n.Trigger), n.Subject, string(n.Body), n.Collected, string(n.State),
 		n.Attempts, store.TimeOrNull(n.NextAttemptAt), n.ExpiresAt, n.LastError, n.CreatedAt, store.TimeOrNull(n.EndedAt), strings.Join(n.Reached, " "))
 	return err
 }
@@ -209,8 +209,8 @@ func boundWaits(tx *store.Tx, latest time.Time) error {
 	return nil
 }
 
-const selectNotifications = `SELECT n.notification_no, n.id, n.project_no, r.id, coalesce(r.name, ''), c.id, c.name, n.trigger, n.subject,
-	n.body, n.collected, n.state, n.attempts, n.next_attempt_at, n.last_error, n.created_at, n.ended_at
+const selectNotifications = `SELECT n.notification_no, n.id, coalesce(n.project_no, 0), r.id, coalesce(r.name, ''), c.id, c.name,
+	n.trigger, n.subject, n.body, n.collected, n.state, n.attempts, n.next_attempt_at, n.last_error, n.created_at, n.ended_at
 	FROM notifications n JOIN notification_channels c USING (channel_no) LEFT JOIN notification_rules r ON r.rule_no = n.rule_no `
 
 func queryNotifications(tx store.Reader, where string, args ...any) ([]Notification, error) {

@@ -53,6 +53,7 @@ type Options struct {
 	Clock       clock.Clock    // nil: the system's
 	Observer    Observer       // nil: none
 	Jitter      func() float64 // 0..1; nil is random
+	UserKinds   []ChannelKind  // the kinds of users' own channels
 }
 
 // Service keeps channels, rules and the outbox of all projects. Safe for concurrent use.

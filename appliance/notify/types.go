@@ -10,7 +10,7 @@ import (
 // Trigger is a kind of cause.
 type Trigger string
 
-// The triggers of rules. The last three are none: they mark messages of automation rules, for trial, and of Send.
+// The triggers of rules. The last four are none: they mark messages of automation rules, for trial, of Send, and to a user.
 const (
 	TaskFailed        Trigger = "task_failed"        // a task failed; names are those of tasks
 	AgentOffline      Trigger = "agent_offline"      // an agent is offline for longer than the grace; names are those of agents
@@ -31,6 +31,7 @@ const (
 	Automation        Trigger = "automation"
 	Test              Trigger = "test"
 	Custom            Trigger = "custom"
+	Mentioned         Trigger = "mention"
 )
 
 // Triggers lists what a rule can be about.
@@ -68,6 +69,7 @@ type Channel struct {
 	UpdatedAt time.Time
 
 	SettingsBy string // id of the principal that gave the settings
+	PersonNo   int64  // the user whose mentions it gets; 0 for a project's channel
 }
 
 // Rule says what is told to which channels.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"net/http"
 	"strings"
 
 	"github.com/google/uuid"
@@ -41,7 +42,7 @@ func mayInRooms(who access.Principal, write bool, role access.Role) error {
 // createsInRooms reports whether the route creates a room, an agent or a key. The services refuse that to guests; the guard
 // knows it too, so that the console does not offer it.
 func (rt route) createsInRooms() bool {
-	return rt.resource == roomsResource && rt.write && !strings.Contains(rt.path, "{")
+	return rt.resource == roomsResource && rt.status == http.StatusCreated && !strings.Contains(rt.path, "{")
 }
 
 // agentSeen finds an agent that the caller may know of.

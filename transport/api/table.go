@@ -97,7 +97,7 @@ func routes() []route {
 	return slices.Concat(systemRoutes(), openAPIRoutes(), backupRoutes(), heldRoutes(), keyRoutes(), setupRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
 		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
-		brokerRoutes(), automationRoutes(), notificationRoutes(),
+		brokerRoutes(), automationRoutes(), notificationRoutes(), mentionChannelRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
 		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), grantRoutes())
 }

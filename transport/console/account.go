@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"image/color"
+	"net/http"
 	"strings"
 
 	"github.com/boombuler/barcode/qr"
@@ -20,12 +21,20 @@ func accountRoutes() []route {
 		accountDialog("/account/two-factor/off", disableTwoFactorForm),
 		accountDialog("/account/recovery-codes", recoveryCodesForm),
 		reviewKeysRoute(),
+		show("/mentions", mentionsPage),
+		dialog("/mentions/channel", mentionChannelForm),
+		dialog("/mentions/off", mentionsOffForm),
+		act("/mentions/test", testMentionChannel),
 	}
 }
 
 func (v *visit) accountTabs() []link {
-	return []link{{Label: "Security", URL: v.url("account"), Current: v.within(v.url("account"))},
+	tabs := []link{{Label: "Security", URL: v.url("account"), Current: v.within(v.url("account"))},
 		{Label: "Sessions", URL: v.url("sessions"), Current: v.within(v.url("sessions"))}}
+	if v.who.Personal() && v.may(http.MethodGet, mentionChannelAPI) {
+		tabs = append(tabs, link{Label: "Mentions", URL: v.url("mentions"), Current: v.within(v.url("mentions"))})
+	}
+	return tabs
 }
 
 func accountPage(v *visit) (*page, error) {

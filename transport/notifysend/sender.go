@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"net/http"
 	"os"
@@ -22,6 +23,8 @@ type Options struct {
 	Hostname string      // of this machine; "": the system's
 	// Dial opens every connection, to proxies too; nil: the system's network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// PublicOnly restricts the system's network to public addresses. No proxy is used then, since it would hide the address.
+	PublicOnly bool
 }
 
 // Sender delivers messages. Safe for concurrent use.
@@ -43,13 +46,17 @@ func New(o Options) *Sender {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
+	dialer, proxy := net.Dialer{Timeout: connectTimeout}, http.ProxyFromEnvironment
+	if o.PublicOnly {
+		dialer.Control, proxy = refusePrivate, nil
+	}
 	if o.Dial == nil {
-		o.Dial = (&net.Dialer{Timeout: connectTimeout}).DialContext
+		o.Dial = dialer.DialContext
 	}
 	if o.Hostname == "" {
 		o.Hostname, _ = os.Hostname() // its users have a way without
 	}
-	return &Sender{opts: o, transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: o.Dial,
+	return &Sender{opts: o, transport: &http.Transport{Proxy: proxy, DialContext: o.Dial,
 		TLSHandshakeTimeout: connectTimeout, TLSClientConfig: o.TLS.Clone(), ForceAttemptHTTP2: true,
 		HTTP2:        &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAfter},
 		MaxIdleConns: 20, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10}}
@@ -78,5 +85,8 @@ func (s *Sender) trust(ca string) *tls.Config {
 
 // networkError words why a receiver could not be reached.
 func networkError(who string, err error) *notify.SendError {
+	if errors.Is(err, errNotPublic) {
+		return &notify.SendError{Msg: who + " has no public address; an admin can allow that with room.notify_private_addresses", Permanent: true}
+	}
 	return &notify.SendError{Msg: who + " " + neterr.Describe(err)}
 }

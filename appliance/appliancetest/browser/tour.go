@@ -37,7 +37,7 @@ func Enter(t testing.TB, shop *sample.Shop, base string, transport *http.Transpo
 // unlinked are the pages that people come to by typing or by sending a form, for a role that can open them.
 var unlinked = map[string][]string{
 	"stranger": {"", "/in/code", "/in/accept"},
-	"ada":      {"/account/keys", "/account/two-factor/off", "/account/recovery-codes", "/sessions/end-others", "/p/default/tasks/" + sample.TaskID},
+	"ada":      {"/account/keys", "/account/two-factor/off", "/account/recovery-codes", "/sessions/end-others", "/mentions/off", "/p/default/tasks/" + sample.TaskID},
 	"local":    {"/account/new", "/in/done", "/out", "/search?q=bil"},
 }
 

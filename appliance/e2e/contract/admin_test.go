@@ -80,6 +80,7 @@ var adminRoutes = []route{
 	{request: "POST /projects/{slug}/notifications/channels", variant: "(service)",
 		body: `{"name":"{n}","kind":"service","settings":{"url":"ntfy://{receiver}/topic"}}`, fields: "settings.ca",
 		reset: deleteCreated},
+	{request: "PUT /mention-channel", body: `{"kind":"webhook","settings":{"url":"http://{receiver}/"}}`},
 	{request: "PATCH /projects/{slug}/notifications/channels/{spare}",
 		body: `{"name":"spare","is_enabled":true,"settings":{"url":"http://{receiver}/"}}`, fields: "kind settings.ca settings.secret"},
 	{request: "POST /projects/{slug}/notifications/channels/{channel}/send", body: `{"text":"hello"}`, fields: "subject",

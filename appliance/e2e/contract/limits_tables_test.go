@@ -93,6 +93,7 @@ var unreachableLimits = fieldTable{
 	{"/bulk-retry-requests", "filter.state filter.status", "must be a state; the type is shared with a command that passes any text on"},
 	{"/schedules", "expression=1 timezone", "no valid one has that length"},
 	{"/schedules:", "scheduler", "must be signalbox"},
+	{"/mention-channel", "settings", "the sum of limits that depend on the kind"},
 	{"/channels", "settings", "the sum of limits that depend on the kind"},
 	{"/cancel", "items=500", "the batch has one item"},
 	{"/policies", "on=32 to=32", "needs that many daemons"},

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -63,6 +64,11 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	}
 	if err := queueRuns(tx, cast, it, receivers); err != nil {
 		return room.Item{}, err
+	}
+	if t.mentioning != nil && !it.IsNotice() && strings.Contains(it.Body, "@") {
+		if err := t.mentioning(tx, &cast.Room, it); err != nil {
+			return room.Item{}, err
+		}
 	}
 	spot.Position, spot.At = it.Position, it.At
 	tx.AfterCommit(func() { t.appended(it.Kind, it.SenderKind) })

@@ -46,6 +46,8 @@ type Options struct {
 	CastMembers int // most members of all casts kept in memory together
 	// Appended is told of each item after its COMMIT, on the writer's goroutine, and must be brief. nil: nobody is told.
 	Appended func(kind room.ItemKind, sender room.ActorKind)
+	// Mentioning is called in the transaction of each new item that may mention users. It may be nil.
+	Mentioning func(*store.Tx, *room.Room, room.Item) error
 }
 
 // Timeline is the log of all rooms. Safe for concurrent use.
@@ -59,6 +61,8 @@ type Timeline struct {
 	casts     casts
 	leases    runLeases
 	appended  func(room.ItemKind, room.ActorKind)
+
+	mentioning func(*store.Tx, *room.Room, room.Item) error
 }
 
 // New makes the log of a database. The hub carries RoomKey wakes.
@@ -72,7 +76,7 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	if o.Appended == nil {
 		o.Appended = func(room.ItemKind, room.ActorKind) {}
 	}
-	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended}
+	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, mentioning: o.Mentioning}
 	t.casts.init(o.CastMembers)
 	return t
 }

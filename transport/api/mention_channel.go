@@ -1,0 +1,72 @@
+package api
+
+import (
+	"signalbox/appliance/access"
+	"signalbox/appliance/notify"
+	"signalbox/transport/api/shape"
+)
+
+func mentionChannelRoutes() []route {
+	return section{title: "Mention notifications", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Operator}.of(
+		route{at: "GET /mention-channel", id: "getMentionChannel", op: noInput[shape.MentionChannel]((*API).getMentionChannel),
+			about: "Show where the caller's mentions go. A non-personal key acts as the operator user."},
+		route{at: "PUT /mention-channel", id: "setMentionChannel",
+			op: withBody[deferred[shape.SetMentionChannel], shape.MadeChannel]((*API).setMentionChannel),
+			about: "Send the caller's mentions to a channel. It replaces the previous one, and reaches only public addresses unless " +
+				"`room.notify_private_addresses` is on."},
+		route{at: "DELETE /mention-channel", id: "deleteMentionChannel", op: noInput[none]((*API).deleteMentionChannel),
+			about: "Delete the caller's channel and its notifications. Idempotent."},
+		route{at: "POST /mention-channel/test", id: "testMentionChannel", also: []int{404, 429},
+			op:    noInput[shape.Notification]((*API).testMentionChannel),
+			about: "Send a test message to the caller's channel. Its `state` is delivered, or dead with `last_error`."},
+	)
+}
+
+func (a *API) getMentionChannel(c *call) (out shape.MentionChannel, err error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return out, err
+	}
+	channel, last, err := a.Notifications.UserChannel(ctx, by.No)
+	if channel != nil {
+		out.Channel = new(showChannel(channel))
+	}
+	if last != nil {
+		out.Last = new(showNotification(last))
+	}
+	return out, err
+}
+
+func (a *API) setMentionChannel(c *call, body deferred[shape.SetMentionChannel]) (out shape.MadeChannel, err error) {
+	in, checks := body.decode()
+	settings := a.channelSettings(checks, notify.Kind(in.Kind), in.Settings)
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return out, err
+	}
+	m, err := a.Notifications.SetUserChannel(ctx, c.who, by.No, notify.Kind(in.Kind), settings)
+	return showMade(&m), err
+}
+
+func (a *API) deleteMentionChannel(c *call) (none, error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return none{}, err
+	}
+	return none{}, a.Notifications.DeleteUserChannel(ctx, c.who, by.No)
+}
+
+func (a *API) testMentionChannel(c *call) (out shape.Notification, err error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return out, err
+	}
+	if err := a.allowSending(c); err != nil {
+		return out, err
+	}
+	n, err := a.Notifications.TestUserChannel(ctx, c.who, by.No)
+	return showNotification(&n), err
+}
