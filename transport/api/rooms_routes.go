@@ -54,6 +54,10 @@ func roomsRoutes() []route {
 			status: 201, lenient: true, about: "Link a room to another. If the link exists, its label is replaced."},
 		route{at: "DELETE /rooms/{id:late-uuid}/links/{target:uuid}", id: "deleteRoomLink", op: noInput[none]((*API).removeLink),
 			about: "Delete a link."},
+		route{at: "GET /rooms/{id:uuid}/export", id: "exportRoom", op: noInput[written[none]]((*API).exportRoom),
+			forms: []content{asFile("application/zip")}, also: []int{429},
+			about: "Export a room's history as a ZIP file. It holds `messages.jsonl`, `attachments/` and `export.json`, which also lists " +
+				"missing attachments. Audited. 403 unless the caller may read the messages."},
 		route{at: "GET /rooms/{id:uuid}/policy", id: "getRoomPolicy", op: noInput[shape.RoomPolicies]((*API).roomPolicy),
 			about: "Show which members of a room may address each of its agents."},
 	)

@@ -23,6 +23,7 @@ func roomSettingRoutes() []route {
 		act("/rooms/{id}/unarchive", func(v *visit) (*page, error) {
 			return done(v.roomURL("settings"), "Room unarchived."), v.call(http.MethodPost, v.roomAPI("unarchive"), nil, nil)
 		}),
+		show("/rooms/{id}/export", func(v *visit) (*page, error) { return v.pass(v.roomAPI("export")) }),
 		dialog("/rooms/{id}/role", roleForm),
 		dialog("/rooms/{id}/role/delete", deleteRoleForm),
 	}
@@ -44,7 +45,9 @@ func roomSettingsPage(v *visit) (*page, error) {
 		shape.RoomDetail
 		Agents              []agentSetting
 		MayChange, MayLeave bool
+		MayExport           bool
 	}{RoomDetail: r, MayChange: v.mayChange(r), MayLeave: v.may(http.MethodPatch, v.roomAPI())}
+	data.MayExport = r.You.Member || v.who.RoomAdmin || !v.who.Personal()
 	var policies shape.RoomPolicies
 	var agents []shape.RoomAgent
 	if err := v.getIfAllowed(v.roomAPI("policy"), &policies); err != nil {

@@ -213,6 +213,25 @@ func (m *Media) Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key s
 	if err != nil {
 		return nil, err
 	}
+	return m.openRecord(rec, func() error {
+		_, err := m.Member(ctx, by, roomID)
+		return err
+	})
+}
+
+// OpenIn opens a file for a caller that has checked the permission itself. allowed repeats that check while the file is read.
+func (m *Media) OpenIn(ctx context.Context, roomNo int64, key string, allowed func() error) (*File, error) {
+	var rec Record
+	if err := m.st.View(ctx, func(tx store.Reader) (err error) {
+		rec, err = findRecord(tx, roomNo, key)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	return m.openRecord(rec, allowed)
+}
+
+func (m *Media) openRecord(rec Record, allowed func() error) (*File, error) {
 	f, err := os.Open(m.path(rec.Digest))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fault.Wrap(fault.NotFound, err, "media %s: its file is missing on the server", rec.ID)
@@ -220,10 +239,7 @@ func (m *Media) Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key s
 	if err != nil {
 		return nil, fmt.Errorf("media: open: %w", err)
 	}
-	return &File{ReadSeekCloser: f, Record: rec, member: func() error {
-		_, err := m.Member(ctx, by, roomID)
-		return err
-	}}, nil
+	return &File{ReadSeekCloser: f, Record: rec, member: allowed}, nil
 }
 
 func findRecord(tx store.Reader, roomNo int64, key string) (Record, error) {
