@@ -75,6 +75,9 @@ func TestMCPMentionsComeOnceOverRestarts(t *testing.T) {
 			})
 			crash() // while the model thinks
 			gets(host("second"))
+			if version == "2026-07-28" { // nothing shows that this is still the same host
+				gets(first, "@bot one", "@bot two")
+			}
 			gets(first)
 			crash()
 			gets(host("third"))

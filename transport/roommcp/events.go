@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -43,6 +43,8 @@ type delivery struct {
 	More   bool                 `json:"more"`                 // more is waiting
 	Cursor int64                `json:"cursor"`
 
+	Redelivered []int64 `json:"redelivered,omitempty"` // ids of events that an earlier answer had
+
 	mentions []int64 // that it offers, as events or in the gap
 }
 
@@ -73,22 +75,6 @@ func (c *session) meet(g *feed.Gap) {
 
 // rewinds reports whether after says that an answer was lost. The lock is held.
 func (c *session) rewinds(after int64) bool { return after >= 0 && after < c.cursor && after != c.told }
-
-// confirm marks the mentions of earlier answers as handled, except those that after says were lost.
-func (c *session) confirm(ctx context.Context, after int64) {
-	c.mu.Lock()
-	through := int64(math.MaxInt64)
-	if c.rewinds(after) {
-		through = after
-	}
-	c.srv.svc.Connections.Handled(c.agentNo, slices.DeleteFunc(c.owed, func(sequence int64) bool { return sequence > through })...)
-	c.owed = nil
-	if c.stream != nil {
-		c.stream.Confirm(through)
-	}
-	c.mu.Unlock()
-	_ = c.srv.svc.Connections.Commit(ctx, c.agentNo) // a full disk must not stop reading; memory has it until it is saved
-}
 
 // saveOffer has the connection saved with the mentions that it was offered.
 func (c *session) saveOffer() {
@@ -131,12 +117,13 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 		c.stream.Arrived()
 		c.stream.Keep(c.memo)
 	}
-	err := c.stream.Offer(func(free func(feed.Mention) bool) ([]int64, error) {
+	due := map[int64]bool{}
+	again, err := c.stream.Offer(func(free func(feed.Mention) bool) ([]int64, error) {
 		unhandled, head, err := c.srv.svc.Feed.Unhandled(ctx, c.agentNo)
 		if err != nil {
 			return nil, err
 		}
-		w := walk{delivery: d, from: cursor, head: head, everything: everything, due: map[int64]bool{}}
+		w := walk{delivery: d, from: cursor, head: head, everything: everything, due: due}
 		dropped := w.plan(unhandled, free)
 		if err := c.fill(ctx, held, &w); err != nil {
 			return nil, err
@@ -151,6 +138,9 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 	})
 	if err != nil {
 		return nil, err
+	}
+	if d.Redelivered = slices.DeleteFunc(again, func(sequence int64) bool { return !due[sequence] }); len(d.Redelivered) > 0 {
+		d.Notice = strings.TrimSuffix(redeliveryNotice+"; "+d.Notice, "; ")
 	}
 	d.Gap, c.gap = c.gap, nil
 	c.cursor, c.told, c.handed = max(cursor, d.Cursor), d.Cursor, len(d.Events) > 0
@@ -310,7 +300,7 @@ func (c *session) wait(ctx context.Context, held *right.Right, after int64, ever
 		return nil, fault.New(fault.Conflict, "another wait_for_messages of this session is under way")
 	}
 	defer c.listen()()
-	c.confirm(ctx, after)
+	c.settle(ctx, c.byWait(after))
 	unread := 0
 	timer := c.srv.opts.Clock.NewTimer(limit)
 	defer timer.Stop()

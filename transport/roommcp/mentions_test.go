@@ -65,6 +65,8 @@ func TestKeptMentionsReachANewSessionOnce(t *testing.T) {
 		if lost := h.wait(map[string]any{"timeout_seconds": 0, "after": 0}); len(lost.Events) != 3 {
 			t.Errorf("asked for again: %v", lost.bodies())
 		}
+		h.must("post_message", map[string]any{"room_id": "ops", "body": "done"})
+		h.must("send_file", map[string]any{"room_id": "den", "filename": "a.txt", "content": "done"})
 		r.host("fox", false).gets()
 		r.ok("close", h.Close())
 		testkit.Eventually(t, "closed", func() bool { return r.server.Sessions() == 1 })
@@ -89,7 +91,10 @@ func TestABacklogComesInPages(t *testing.T) {
 
 func TestHostsAtOnceNeverShareAMention(t *testing.T) {
 	inBothVersions(t, func(t *testing.T, r *rig) {
-		hosts := []*host{r.host("fox", false), r.host("fox", false), r.host("fox", false)}
+		var hosts []*host
+		for _, r.client = range []string{"one", "two", "three"} {
+			hosts = append(hosts, r.host("fox", false))
+		}
 		for round := range 10 {
 			body := fmt.Sprint("@fox ", round)
 			r.say(r.room, body)
@@ -101,6 +106,7 @@ func TestHostsAtOnceNeverShareAMention(t *testing.T) {
 			if all.Wait(); !slices.Equal(slices.Concat(got...), []string{body}) {
 				t.Fatalf("round %d: %q", round, got)
 			}
+			hosts[slices.IndexFunc(got, func(b []string) bool { return len(b) > 0 })].must("post_message", map[string]any{"room_id": "ops", "body": "done"})
 		}
 	})
 }
@@ -160,6 +166,39 @@ func TestAHostThatVanishesGivesBackWhatItDidNotAnswer(t *testing.T) {
 			want := then(r, h)
 			r.host("fox", false).gets(want...)
 		})
+	}
+}
+
+func TestAnUnansweredMentionComesOnceMore(t *testing.T) {
+	for _, version := range []string{withSessions, ""} {
+		r := newRig(t, func(o *roommcp.Options) { o.Presence = 5 * time.Second })
+		r.version = version
+		successor := func() *host {
+			if version == withSessions {
+				testkit.Eventually(t, "the connection has closed", func() bool {
+					r.clk.BlockUntil(r.server.Sessions())
+					r.clk.Advance(connection.BeatEvery)
+					return len(r.conns.List(r.fox.No)) == 0
+				})
+			}
+			return r.host("fox", false)
+		}
+		r.say(r.room, "@fox answered")
+		r.say(r.room, "@fox another thread")
+		r.say(r.den, "@fox another room")
+		h := r.host("fox", false)
+		first := h.gets("@fox answered", "@fox another thread", "@fox another room")
+		h.must("post_message", map[string]any{"room_id": "ops", "body": "done", "thread_id": first.Events[0].Data.Payload.MessageID})
+		second := successor().gets("@fox another thread", "@fox another room")
+		if first.Redelivered != nil || !slices.Equal(second.Redelivered, []int64{first.Events[1].ID, first.Events[2].ID}) {
+			t.Errorf("version %q: redelivered %v, then %v", version, first.Redelivered, second.Redelivered)
+		}
+		h = successor()
+		r.say(r.room, "@fox acknowledged")
+		if got := h.wait(map[string]any{"timeout_seconds": 0, "after": h.gets("@fox acknowledged").Cursor}); len(got.Events) > 0 {
+			t.Errorf("version %q: got %q again", version, got.bodies())
+		}
+		successor().gets()
 	}
 }
 

@@ -57,6 +57,7 @@ type rig struct {
 	fox, owl  room.Agent
 	keys      map[string]string
 	room, den uuid.UUID
+	client    string // name, for new hosts
 	version   string // of the protocol, for new hosts; "": the newest
 }
 
@@ -67,7 +68,7 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	r := &rig{t: t, ctx: ctx, clk: clock.NewFake(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)), keys: map[string]string{},
-		version: withSessions}
+		client: "host", version: withSessions}
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clk })
 	master := secret.NewBytes([]byte(strings.Repeat("m", 32)))
 	log := audit.New(audit.NewKeys(master))
@@ -178,7 +179,7 @@ type host struct {
 
 func (r *rig) connect(path, key string, stream bool) (*host, error) {
 	h := &host{r: r, logs: make(chan *mcp.LoggingMessageParams, 16)}
-	client := mcp.NewClient(&mcp.Implementation{Name: "host", Version: "9"}, &mcp.ClientOptions{
+	client := mcp.NewClient(&mcp.Implementation{Name: r.client, Version: "9"}, &mcp.ClientOptions{
 		LoggingMessageHandler: func(_ context.Context, q *mcp.LoggingMessageRequest) { h.logs <- q.Params }})
 	var err error
 	h.ClientSession, err = client.Connect(r.ctx, &mcp.StreamableClientTransport{Endpoint: r.http.URL + path,
@@ -216,6 +217,8 @@ func (h *host) must(tool string, args any) string {
 
 // waited is an answer of wait_for_messages.
 type waited struct {
+	Redelivered []int64 `json:"redelivered"`
+
 	Rooms  []uuid.UUID `json:"connected_room_ids"`
 	Events []struct {
 		Event string `json:"event"`
@@ -225,6 +228,7 @@ type waited struct {
 			Payload struct {
 				Addressed bool   `json:"addressed"`
 				Body      string `json:"body"`
+				MessageID string `json:"message_id"`
 			} `json:"payload"`
 			Missed *struct {
 				Count *int64 `json:"count"`

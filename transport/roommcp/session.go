@@ -233,7 +233,7 @@ func (c *session) run() {
 
 func (c *session) end() {
 	if errors.Is(context.Cause(c.ctx), errGone) {
-		c.confirm(context.Background(), -1)
+		c.settle(context.Background(), func(int64) connection.OfferOutcome { return connection.Confirmed })
 	}
 	c.mu.Lock()
 	c.detach("the MCP session ended")

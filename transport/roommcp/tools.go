@@ -31,20 +31,21 @@ var waitSchema = json.RawMessage(fmt.Sprintf(`{"type":"object","properties":{
 "include_unaddressed":{"type":"boolean","default":false,
 "description":"Also return messages that are not addressed to you, instead of only counting them."},
 "after":{"anyOf":[{"type":"integer","minimum":0},{"type":"null"}],"default":null,
-"description":"The cursor of the last answer that arrived. Only needed to get answers again that were lost on the way."}},
+"description":"The cursor of the last answer that arrived. It acknowledges that answer, and repeats later ones that were lost."}},
 "additionalProperties":false}`, longestWait, defaultWait))
 
 const waitDescription = "Wait for a message addressed to you in any of your rooms, including those that came while you were away; " +
 	"in the room you are connected to also for a command such as reset, or a join you listen to. Returns at once when something is " +
-	"waiting already, else when it comes, or with no events when the time is over: then call it again. Each event is returned once."
+	"waiting already, else when it comes, or with no events when the time is over: then call it again, with its cursor as after. " +
+	"A mention that you neither answer nor acknowledge that way may come once more, listed in redelivered."
 
 func (s *Server) addTools(to *mcp.Server) {
 	for _, op := range s.svc.Operations.Operations() {
 		to.AddTool(toolOf(op),
 			s.tool(func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
 				v, err := s.operation(ctx, c, who, p)
-				if err == nil && op.Effect == operation.Posts {
-					c.confirm(ctx, -1)
+				if post, ok := v.(operation.Posted); ok && err == nil {
+					c.confirmAnswered(ctx, post)
 				}
 				return v, err
 			}))

@@ -37,6 +37,7 @@ type agent struct {
 	baselines map[int64]baseline
 	runtime   map[int64]runtimeState
 	handled   map[int64]bool // mentions, until that is saved
+	offers    map[int64]int  // how often each unhandled mention was offered
 
 	set   *members // of the last view; nil when members changed
 	view  atomic.Pointer[view]

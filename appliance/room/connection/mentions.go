@@ -8,8 +8,11 @@ import (
 )
 
 // An MCP host has no cursor of its own that outlives it, so the server tracks each mention (rooms G.3). A mention is unhandled,
-// then offered to one MCP connection, then handled. An offer ends with its connection. Other clients resume by their own
-// cursor, so a mention is handled as soon as it is written to one of them.
+// then offered to one MCP connection, then handled. An offer that ends without a sign that the host survived it is made once
+// more. Other clients resume by their own cursor, so a mention is handled as soon as it is written to one of them.
+
+// maxOffers keeps a mention that is never answered, or that kills its host, from coming for ever.
+const maxOffers = 2
 
 // Wrote marks a mention as handled. Call it before the cursor passes the mention. It is saved at the connection's next beat or
 // its end, so that a busy room does not pay a second commit for each post.
@@ -39,6 +42,16 @@ func (a *agent) handle(sequence int64) {
 		a.handled = map[int64]bool{}
 	}
 	a.handled[sequence] = true
+	delete(a.offers, sequence)
+}
+
+func (a *agent) countOffer(sequences []int64) {
+	for _, sequence := range sequences {
+		if a.offers == nil {
+			a.offers = map[int64]int{}
+		}
+		a.offers[sequence]++
+	}
 }
 
 // savedHandled forgets what the database knows by now.
@@ -52,19 +65,20 @@ func (a *agent) savedHandled(sequences []int64) {
 
 // Offer reserves for the connection the mentions that choose returns. choose reads the unhandled ones from the database and may
 // take those that are free. Only one choose of an agent runs at a time. The offer is saved by Keep: call that once the answer
-// is written, so that a crash in between repeats a mention rather than loses it.
-func (s *Stream) Offer(choose func(free func(feed.Mention) bool) ([]int64, error)) error {
+// is written, so that a crash in between repeats a mention rather than loses it. again are those that were offered before.
+func (s *Stream) Offer(choose func(free func(feed.Mention) bool) ([]int64, error)) (again []int64, err error) {
 	a := s.conn.agent
 	a.offering.Lock()
 	defer a.offering.Unlock()
 	chosen, err := choose(s.free())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	a.mu.Lock()
 	defer a.unlock()
 	s.conn.offered = append(s.conn.offered, chosen...)
-	return nil
+	a.countOffer(chosen)
+	return slices.DeleteFunc(slices.Clone(chosen), func(sequence int64) bool { return a.offers[sequence] == 1 }), nil
 }
 
 // free returns a test for mentions that no connection has or is about to get. It is made before the database is read: a
@@ -87,6 +101,12 @@ func (s *Stream) free() func(feed.Mention) bool {
 			getsAbove[c.stream] = c.stream.Cursor()
 		}
 	}
+	for sequence, n := range a.offers {
+		if n >= maxOffers && !taken[sequence] { // its last offer has ended
+			taken[sequence] = true
+			a.handle(sequence)
+		}
+	}
 	return func(m feed.Mention) bool {
 		for other, cursor := range getsAbove {
 			if m.Sequence > cursor && v.covers(other.conn, other.scope, m.Room.No) {
@@ -105,18 +125,40 @@ func (s *Stream) Offered() []int64 {
 	return slices.Clone(s.conn.offered)
 }
 
-// Confirm ends the connection's offer: mentions up to the number are handled, later ones are free again.
-func (s *Stream) Confirm(through int64) {
+// OfferOutcome is what a host's call shows about a mention that it was offered.
+type OfferOutcome int
+
+// The outcomes of an offer.
+const (
+	Reserved    OfferOutcome = iota // nothing: the offer stands
+	Confirmed                       // it is handled
+	Unconfirmed                     // the host may have died: the offer ends
+	NotReceived                     // the host asks for it again: the offer ends and does not count
+)
+
+// Settle applies to each mention that the connection was offered its outcome.
+func (s *Stream) Settle(outcome func(sequence int64) OfferOutcome) {
 	c, a := s.conn, s.conn.agent
 	a.mu.Lock()
 	defer a.unlock()
-	for _, sequence := range c.offered {
-		if sequence <= through {
+	c.offered = slices.DeleteFunc(c.offered, func(sequence int64) bool {
+		switch outcome(sequence) {
+		case Reserved:
+			return false
+		case Confirmed:
 			a.handle(sequence)
+		case Unconfirmed:
+			if a.offers[sequence] >= maxOffers { // here and not only in free, so that it is saved with the end of the offer
+				a.handle(sequence)
+			}
+		case NotReceived:
+			if a.offers[sequence] > 0 {
+				a.offers[sequence]--
+			}
 		}
 		c.touch()
-	}
-	c.offered = nil
+		return true
+	})
 }
 
 // SetListening says whether the host of an MCP connection is asking for events.

@@ -81,6 +81,7 @@ func (a *agent) reviveConn(k keptConn) {
 		return
 	}
 	c.known, c.processed, c.pending, c.memo, c.offered = k.Known, k.Processed, k.Pending, k.Memo, k.Offered
+	a.countOffer(k.Offered)
 	c.stream = &Stream{conn: c, generation: k.Generation, transport: k.Transport, scope: k.Scope, filter: k.Filter, spawn: k.Spawn,
 		declared: k.Declared, protocol: k.Protocol, attachedAt: k.AttachedAt, revived: true}
 	c.stream.ResetCursor(k.Cursor)

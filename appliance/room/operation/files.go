@@ -10,8 +10,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 )
@@ -94,9 +92,9 @@ func asText(page []byte, more bool) (string, bool) {
 }
 
 type sentFile struct {
-	EventID  uuid.UUID `json:"event_id"`
-	Media    string    `json:"mxc"`
-	Filename string    `json:"filename"`
+	postedMessage
+	Media    string `json:"mxc"`
+	Filename string `json:"filename"`
 }
 
 func (r *request) sendFile() (_ any, err error) {
@@ -129,5 +127,5 @@ func (r *request) sendFile() (_ any, err error) {
 		}
 		return nil, err
 	}
-	return sentFile{posted.Item.ID, room.MediaHandle(d.Attachments[0].Media), d.Attachments[0].Filename}, nil
+	return sentFile{postOf(posted.Item), room.MediaHandle(d.Attachments[0].Media), d.Attachments[0].Filename}, nil
 }
