@@ -124,12 +124,16 @@ func (r *runnerFlags) complete(opts *options) (err error) {
 	return nil
 }
 
-// readEnvFile reads lines of NAME=value, with or without export and quotes. Nothing is expanded.
-func readEnvFile(path string) (env []string, err error) {
+func readEnvFile(path string) ([]string, error) {
 	text, err := readTextFile("--env-file", path, 1<<20)
 	if err != nil {
 		return nil, err
 	}
+	return parseEnvFile(text)
+}
+
+// parseEnvFile reads lines of NAME=value, with or without export and quotes. Nothing is expanded.
+func parseEnvFile(text string) (env []string, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue

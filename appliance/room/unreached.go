@@ -25,11 +25,7 @@ var (
 
 // Unreached returns a warning for each mention that reaches nobody. It is advice for the sender and decides no delivery.
 func (m Mentionable) Unreached(body string) (warnings []string) {
-	known := slices.Clone(m.Agents)
-	for _, user := range append([]string{EveryoneName}, m.Users...) {
-		known = append(known, personMentions(user)...)
-	}
-	body = emphasis.Replace(codeInMessage.ReplaceAllString(body, " "))
+	known, body := m.spellings(), proseOf(body)
 	seen := map[string]bool{}
 	for _, at := range mentionWord.FindAllStringSubmatchIndex(body, -1) {
 		word := body[at[2]:at[3]]
@@ -53,6 +49,27 @@ func (m Mentionable) Unreached(body string) (warnings []string) {
 	}
 	return warnings
 }
+
+// LikelyMeant reports whether one of the first mentions is one of the names, exactly or with a typo.
+func (m Mentionable) LikelyMeant(body string) bool {
+	if !strings.Contains(body, "@") {
+		return false
+	}
+	names := append(m.spellings(), m.VacantRoles...)
+	return slices.ContainsFunc(mentionWord.FindAllStringSubmatch(proseOf(body), maxUnreached), func(match []string) bool {
+		return likelyName(match[1], names) != ""
+	})
+}
+
+func (m Mentionable) spellings() []string {
+	known := slices.Clone(m.Agents)
+	for _, user := range append([]string{EveryoneName}, m.Users...) {
+		known = append(known, personMentions(user)...)
+	}
+	return known
+}
+
+func proseOf(body string) string { return emphasis.Replace(codeInMessage.ReplaceAllString(body, " ")) }
 
 // likelyName finds the name that the word is without its closing punctuation, or else with one typo corrected.
 func likelyName(word string, names []string) (likely string) {

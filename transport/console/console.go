@@ -50,6 +50,8 @@ type Console struct {
 	resets  *transport.RateBucket // of requests for reset mails
 	streams *live.Hub
 
+	openingChat sync.Mutex // held from looking for a direct chat to creating it
+
 	// These are made at the first visit, so that a server that nobody looks at pays nothing for them.
 	client func() *api.Client
 	views  func() *template.Template

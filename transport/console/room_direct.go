@@ -28,6 +28,8 @@ func (v *visit) chatWithAgent(id string) (*page, error) {
 
 // openChat leads to the private chat that has only the visitor and the partner, and creates it if there is none.
 func (v *visit) openChat(chat shape.NewRoom, hasPartner func(shape.RoomDetail) bool) (*page, error) {
+	v.c.openingChat.Lock()
+	defer v.c.openingChat.Unlock()
 	var rooms []shape.Room
 	if err := v.get("/rooms", &rooms); err != nil {
 		return nil, err

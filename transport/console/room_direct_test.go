@@ -1,6 +1,8 @@
 package console_test
 
 import (
+	"slices"
+	"sync"
 	"testing"
 
 	"signalbox/appliance/appliancetest/sample"
@@ -36,4 +38,19 @@ func TestDirectChats(t *testing.T) {
 		t.Error("two users share one chat")
 	}
 	r.mia.post(r.support+"/chat", "with", mia).is(422, "another member")
+}
+
+func TestSimultaneousClicksOpenOneChat(t *testing.T) {
+	t.Parallel()
+	r := newRoomRig(t)
+	button := "/room-agents/" + r.s.RoomAgent("help-bot").AgentID.String() + "/chat"
+	chats := make([]string, 6)
+	var clicks sync.WaitGroup
+	for i := range chats {
+		clicks.Go(func() { chats[i] = r.mia.post(button).shows().path })
+	}
+	clicks.Wait()
+	if chats = slices.Compact(chats); len(chats) != 1 {
+		t.Errorf("the clicks opened %q", chats)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -140,7 +139,10 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 		return nil, err
 	}
 	if d.Redelivered = slices.DeleteFunc(again, func(sequence int64) bool { return !due[sequence] }); len(d.Redelivered) > 0 {
-		d.Notice = strings.TrimSuffix(redeliveryNotice+"; "+d.Notice, "; ")
+		if d.Notice != "" {
+			d.Notice += "; "
+		}
+		d.Notice += redeliveryNotice
 	}
 	d.Gap, c.gap = c.gap, nil
 	c.cursor, c.told, c.handed = max(cursor, d.Cursor), d.Cursor, len(d.Events) > 0

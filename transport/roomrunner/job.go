@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -91,9 +92,13 @@ func (j *job) variables() []string {
 	}
 }
 
-// clean makes output valid text without credentials.
+// escapeSequence matches what programs write for a terminal: colours and cursor moves (CSI), titles and links (OSC), and the short forms.
+var escapeSequence = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b\n]*(?:\a|\x1b\\)|[ -/]*[0-~])?`)
+
+// clean makes output plain text without credentials. They are redacted last, since removing something may join their parts.
 func (j *job) clean(output string) string {
-	output = strings.NewReplacer("\x00", "", j.token.Reveal(), "[redacted]", j.Client.Token.Reveal(), "[redacted]").Replace(output)
+	output = escapeSequence.ReplaceAllString(strings.ReplaceAll(output, "\x00", ""), "")
+	output = strings.NewReplacer(j.token.Reveal(), "[redacted]", j.Client.Token.Reveal(), "[redacted]").Replace(output)
 	return strings.TrimLeft(strings.TrimRight(strings.ToValidUTF8(output, "\uFFFD"), " \t\r\n"), "\r\n")
 }
 

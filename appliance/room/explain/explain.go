@@ -235,6 +235,10 @@ func (e *explanation) path(c *Connection) Path {
 				p.State = outcome(d.Outcome)
 			}
 		}
+	case c.MCP && e.Item.Kind == room.ItemMessage && e.Queued.Flag:
+		p.State, p.Text = Passed, "leaves it to the client of the agent that already got it."
+	case c.MCP && !c.Covers:
+		p.State, p.Text = NotCovered, "skips it: outside the room that it is connected to, an MCP host gets only mentions."
 	case c.Addressed && !e.notifiable():
 		p.State, p.Text = Filtered, "skips it: it receives only addressed messages."
 	case c.Held && c.Attached:

@@ -88,6 +88,13 @@ func TestExplain(t *testing.T) {
 		{"held", func(f *Facts) {
 			f.Connections = []Connection{with(func(c *Connection) { c.Scope, c.Cursor, c.Held, c.Covers = "single", 90, true, false })}
 		}, Waiting, []string{"is held"}},
+		{"an MCP host without a room, and a handled mention", func(f *Facts) {
+			f.Connections = []Connection{with(func(c *Connection) { c.MCP, c.Cursor, c.Held, c.Covers = true, 90, true, false })}
+		}, Passed, []string{"already got it"}},
+		{"an MCP host without a room, and no mention", func(f *Facts) {
+			f.Queued.Flag, f.Item.Body = false, "hello"
+			f.Connections = []Connection{with(func(c *Connection) { c.MCP, c.Cursor, c.Held, c.Covers = true, 90, true, false })}
+		}, NotCovered, []string{"gets only mentions"}},
 		{"held with the filter", func(f *Facts) {
 			f.Queued.Flag, f.Item.Body = false, "hello"
 			f.Connections = []Connection{with(func(c *Connection) { c.Addressed, c.Cursor, c.Held, c.Covers = true, 90, true, false })}

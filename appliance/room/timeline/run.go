@@ -54,8 +54,8 @@ func queueRuns(tx *store.Tx, cast *room.Cast, it room.Item, a feed.Audience) err
 }
 
 // follower is the agent that a user's reply addresses without a mention: the last whose runner answered in the thread, or is
-// at work there. 0 if there is none, its policy refuses the user, or the reply mentions somebody in the room. Replies of agents
-// never count, or two runners would answer each other.
+// at work there. 0 if there is none, or the reply mentions somebody in the room or misspells another's name. Replies of
+// agents never count, or two runners would answer each other.
 func follower(tx store.Reader, s *scene, body string, held map[int64]string) (int64, error) {
 	threadNo := s.root.no
 	if s.first != nil {
@@ -66,7 +66,7 @@ func follower(tx store.Reader, s *scene, body string, held map[int64]string) (in
 	}
 	no, err := selectThreadAgent(tx, threadNo)
 	m := memberOf(s.cast, no)
-	if err != nil || m == nil || !m.Agent.Policy.Admits(&s.cast.Room, s.actor, &m.Agent) {
+	if err != nil || m == nil {
 		return 0, err
 	}
 	mentions := room.ReadMentions(body)
@@ -75,15 +75,27 @@ func follower(tx store.Reader, s *scene, body string, held map[int64]string) (in
 	if err != nil || slices.ContainsFunc(people, mentions.Person) || slices.ContainsFunc(s.cast.Members, means) {
 		return 0, err
 	}
+	others := room.Mentionable{Users: people, VacantRoles: s.cast.Roles}
+	for _, other := range s.cast.Members {
+		if other.Agent.No != no {
+			others.Agents = append(others.Agents, other.Agent.Name, other.Alias)
+		}
+	}
+	if others.LikelyMeant(body) {
+		return 0, nil
+	}
 	return no, nil
 }
 
 // address is room.Address with follow-ups.
 func (s *scene) address(it room.Item, held map[int64]string) room.Addressing {
-	if s.follower != 0 {
-		return room.Addressing{Addressed: map[int64]bool{s.follower: true}}
+	if s.follower == 0 {
+		return room.Address(s.cast, it, s.actor, held)
 	}
-	return room.Address(s.cast, it, s.actor, held)
+	if a := &memberOf(s.cast, s.follower).Agent; !a.Policy.Admits(&s.cast.Room, s.actor, a) {
+		return room.Addressing{Refused: []int64{s.follower}}
+	}
+	return room.Addressing{Addressed: map[int64]bool{s.follower: true}}
 }
 
 // answerRun ends the run whose reply a draft is, if any.

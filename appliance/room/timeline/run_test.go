@@ -128,10 +128,14 @@ func TestRunsOfAThreadTakeTurnsAndNeedNoMention(t *testing.T) {
 		t.Fatalf("thread: %+v", th)
 	}
 	r.post(r.replyOf(second))
-	r.follow(first, r.ben, "outside the policy")
+	if got := r.follow(first, r.ben, "outside the policy").Answers; len(got) != 1 || !strings.HasPrefix(got[0].Body, "Ben may not direct bot") {
+		t.Errorf("a refused follow-up is answered with %+v", got)
+	}
 	r.policy(r.bot, &room.Policy{Rules: []room.Rule{}})
 	r.follow(first, r.ann, "@Ben look")
 	r.follow(first, r.ann, "@peer look")
+	r.follow(first, r.ann, "@per look")
+	r.follow(first, r.ann, "over to @peer.")
 	r.follow(first, r.peer, "an agent")
 	r.say(r.in, r.ann, "top level")
 	r.next("")
