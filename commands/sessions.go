@@ -67,7 +67,7 @@ func newSessionsListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-// deleteListed deletes the session or invitation that has the email, or whose id begins with arg.
+// deleteListed deletes the item of a list that has the email, or whose id begins with arg.
 func (o *options) deleteListed(ctx context.Context, list, kind, arg, did string) error {
 	c, err := o.newClient()
 	if err != nil {

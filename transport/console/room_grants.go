@@ -47,7 +47,7 @@ func grantForm(v *visit) (*form, error) {
 		"Members of these rooms can learn whatever the agent can read, including task arguments, results and file names. So can " +
 			"anybody who joins later, the agent’s owner, and whoever has its key."}
 	f.Fields = []field{{Name: "project", Label: "What it can read", Kind: "select", Options: v.grantChoices(), Value: v.project.Slug}, rooms}
-	f.Verb, f.CLI = "Grant access", cli("roomagents", "grants", "add", a.Name, "--room", a.Rooms[0].ID)
+	f.Verb, f.CLI = "Grant access", cli("roomagents", "grants", "add", a.Name, "--project", v.project.Slug, "--room", a.Rooms[0].ID)
 	f.Do = func() (*page, error) {
 		body := shape.NewRoomGrants{AgentID: shape.UUID(a.ID), RoomIDs: shape.UUIDs(v.Form["room_ids"]), Project: v.value("project")}
 		if body.Project == archiveChoice {
