@@ -617,12 +617,23 @@ CREATE TABLE room_items (
   created_at     INTEGER NOT NULL,
   ahead          INTEGER NOT NULL DEFAULT 0, -- of the clock created_at was, so that the item has a millisecond of its own
   over_turn_limit INTEGER NOT NULL DEFAULT 0, -- an agent posted it after the room's last allowed turn
+  revision       INTEGER NOT NULL DEFAULT 0, -- numbers the edits and deletions of a room; 0: as posted
+  edited_at      INTEGER,
+  deleted_at     INTEGER,                   -- the row stays as a tombstone
   UNIQUE (room_no, position),
   CHECK ((request_id IS NULL) = (request_digest IS NULL))
 ) STRICT;
 
 CREATE UNIQUE INDEX room_items_request ON room_items (room_no, sender_kind, sender_no, request_id) WHERE request_id IS NOT NULL;
 CREATE INDEX room_items_thread ON room_items (thread_root_no, item_no) WHERE thread_root_no IS NOT NULL;
+CREATE INDEX room_items_revised ON room_items (room_no, revision) WHERE revision > 0;
+CREATE INDEX room_items_with_files ON room_items (room_no) WHERE attachments IS NOT NULL;
+
+-- Edits and deletions whose old content may still be on the disk.
+CREATE TABLE room_erasures (
+  erasure_no INTEGER PRIMARY KEY,
+  sha256     BLOB CHECK (length(sha256) = 32) -- of a file to remove; NULL: a text
+) STRICT;
 
 -- The root of the thread that takes the notifications about one thing, such as a failure group.
 CREATE TABLE room_topics (

@@ -84,6 +84,7 @@ func apiServices(b *base, s *services) api.Services {
 			Feed:        s.rooms.feed,
 			Connections: s.rooms.connections,
 			Media:       s.rooms.media,
+			Editor:      s.rooms.editor,
 		},
 	}
 	if b.cfg.Archive.Enabled {

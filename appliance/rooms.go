@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/revision"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 	"signalbox/transport/roomapi"
@@ -48,6 +49,7 @@ type rooms struct {
 	directory   *directory.Directory
 	grants      *grant.Service
 	media       *media.Media
+	editor      *revision.Editor
 
 	streams *roomconn.Server
 	agents  *roomapi.Server
@@ -78,6 +80,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
 			{"room files", retentionEvery, p.sweepMedia},
+			{"erasing messages", revision.SweepEvery, p.editor.Sweep},
 		},
 		start:           p.startLiveness,
 		halt:            p.connections.Stopping,
@@ -148,6 +151,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		MaxTotal: c.MediaTotal.Bytes(),
 		Clock:    p.clock,
 	})
+	p.editor = revision.New(p.db, p.timeline, p.media)
 	return err
 }
 

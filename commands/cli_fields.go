@@ -60,6 +60,7 @@ var typedFields = map[string][]string{
 	"policies":          {"--retention", "--verify", "--keep-free"},
 	"policy":            {"--file", "--open"},
 	"project_id":        {"--project"},
+	"q":                 {"WORD"},
 	"queue":             {"QUEUE"},
 	"ratio":             {"--evict-ratio", "--give-up-ratio"},
 	"read_visibility":   {"--read"},

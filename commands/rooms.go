@@ -29,6 +29,7 @@ rooms say --as EMAIL posts as another user.`,
 		newRoomsDeleteCommand(opts), newRoomsPolicyCommand(opts), newRoomsRolesCommand(opts), newRoomsLinksCommand(opts),
 		newRoomsSayCommand(opts), newRoomsTailCommand(opts), newRoomsChatCommand(opts), newRoomsExplainCommand(opts))
 	cmd.AddCommand(newRoomsExportCommand(opts))
+	cmd.AddCommand(newRoomsSearchCommand(opts), newRoomsEditMessageCommand(opts), newRoomsDeleteMessageCommand(opts))
 	return cmd
 }
 

@@ -76,13 +76,9 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: opts.roomThen(nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			text := args[1]
-			if text == "-" {
-				piped, err := opts.readText("TEXT", text, maxTextFile)
-				if err != nil {
-					return err
-				}
-				text = strings.TrimRight(piped, "\r\n")
+			text, err := opts.messageText(args[1])
+			if err != nil {
+				return err
 			}
 			if strings.TrimSpace(text) == "" {
 				return usagef("TEXT: is empty")

@@ -33,6 +33,9 @@ func (o *options) itemLine(i *shape.Item) string {
 	if i.Automatic {
 		who += " (automatic)"
 	}
+	if i.EditedAt != nil {
+		who += " (edited)"
+	}
 	// Lines after the first are set off, so that no body can pass for the lines of others.
 	body := strings.ReplaceAll(printable(i.Body), "\n", "\n    | ")
 	var attachments []struct {

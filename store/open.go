@@ -226,6 +226,10 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 
 // start builds the running DB on a file that is current.
 func start(ctx context.Context, o Options, c *conn, lock *fileLock, readers func() (*readPool, error)) (*DB, error) {
+	// Not in the DSN: a migration that drops a table would write all of it to the log, as zeroes.
+	if _, err := c.int64("PRAGMA secure_delete = ON"); err != nil {
+		return nil, fmt.Errorf("turn secure_delete on: %w", mapError(err))
+	}
 	epoch, err := loadEpoch(c)
 	if err != nil {
 		return nil, err

@@ -135,7 +135,18 @@ type Item struct {
 	At          time.Time
 
 	OverTurnLimit bool // an agent posted it after the room's last allowed turn, so it addresses nobody
+
+	EditedAt, DeletedAt time.Time // zero: never
 }
+
+// DeletedBody is the text of a deleted item, so that clients that know nothing of deletion show something sensible.
+const DeletedBody = "[deleted]"
+
+// Deleted reports whether the item is a tombstone.
+func (i *Item) Deleted() bool { return !i.DeletedAt.IsZero() }
+
+// SentBy reports whether the actor is the item's author.
+func (i *Item) SentBy(a Actor) bool { return i.SenderKind == a.Kind && i.SenderNo == a.No }
 
 // EventKind is the kind of an event as it is stored.
 type EventKind int

@@ -68,7 +68,7 @@ func (s *consoleSite) playRooms(t *testing.T, whole bool) {
 	if !whole {
 		return
 	}
-	play("rooms.js#typing", "rooms.js#mentions", "rooms.js#invitedPhone", "rooms.js#longAnswer")
+	play("rooms.js#typing", "rooms.js#mentions", "rooms.js#invitedPhone", "rooms.js#longAnswer", "rooms.js#secondThoughts")
 
 	s.shop.Call("POST", "/rooms", map[string]any{"name": "long", "person_ids": ids}, &long)
 	var writers sync.WaitGroup

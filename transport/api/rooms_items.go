@@ -29,7 +29,7 @@ const maxItemPage = 200
 func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape.ItemPage, err error) {
 	q, checks := query.decode()
 	want := timeline.Range{Thread: q.Thread.ID(), Forward: checks.Has("after"), From: max(optional.Value(q.After), optional.Value(q.Before)),
-		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage))}
+		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage)), RevisedAfter: q.RevisedAfter}
 	wait := shape.WaitSeconds(q.Wait)
 	if err := wait.Check(); err != nil { // the binder would zero it, which hides "needs after"
 		checks.Bad("wait", "%v", err)
@@ -54,19 +54,20 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 			return false, err
 		}
 		_, refused := a.hearing(c) // first, so that an outsider learns nothing of the room's threads
-		return len(p.Items) > 0 || p.Head < want.From, cmp.Or(refused, err)
+		return len(p.Items) > 0 || len(p.Revised) > 0 || p.Head < want.From, cmp.Or(refused, err)
 	})
 	if err != nil {
 		return out, err
 	}
-	return shape.ItemPage{Head: p.Head, More: p.More, Epoch: a.epoch,
-		Items: each(p.Items, func(i *room.Item) shape.Item {
-			out := showItem(r.ID, i)
-			if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
-				out.RequestID = i.RequestID
-			}
-			return out
-		}),
+	show := func(i *room.Item) shape.Item {
+		out := showItem(r.ID, i)
+		if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
+			out.RequestID = i.RequestID
+		}
+		return out
+	}
+	return shape.ItemPage{Head: p.Head, More: p.More, Epoch: a.epoch, Items: each(p.Items, show),
+		Revision: p.Revision, Revised: each(p.Revised, show),
 		Threads: each(p.Threads, func(t *timeline.Thread) shape.Thread {
 			return shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies}
 		})}, nil

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/revision"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
@@ -54,7 +55,8 @@ func (g *rig) buildRooms(log *audit.Log) RoomServices {
 	files, err := media.New(context.Background(), g.db, media.Options{Dir: g.t.TempDir(), Clock: g.clock, Reserve: -1})
 	g.must(err)
 	return RoomServices{Identity: r.identity, Directory: r.dir, Timeline: r.timeline, Feed: r.feed, Connections: r.conns, Media: files,
-		Grants: grant.New(g.db, log)}
+		Grants: grant.New(g.db, log),
+		Editor: revision.New(g.db, r.timeline, files)}
 }
 
 // idOf is what these tests read of most rows.

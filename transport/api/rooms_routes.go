@@ -92,6 +92,17 @@ func saidRoutes() []route {
 		route{at: "POST /rooms/{id:uuid}/runs/{run:uuid}/stop", id: "stopRoomRun", op: noInput[none]((*API).stopRoomRun),
 			about: "Stop a run and say so in its thread. Idempotent. 403 unless the caller may address the agent, owns it or is an admin."},
 		route{at: "GET /room-messages/{id:uuid}", id: "getMessage", op: noInput[shape.Item]((*API).getItem), about: "Get a message."},
+		route{at: "PATCH /room-messages/{id:uuid}", id: "editMessage", op: withBody[shape.MessagePatch, shape.RevisedMessage]((*API).editMessage),
+			about: "Edit the caller's own message and erase its old text. Whom it addresses does not change. 409 for a command, a " +
+				"deleted message or an archived room."},
+		route{at: "DELETE /room-messages/{id:uuid}", id: "deleteMessage", op: noInput[shape.RevisedMessage]((*API).deleteMessage),
+			about: "Delete a message and erase its text and files. Idempotent. It keeps its position, with the body `[deleted]`. 403 " +
+				"unless the caller wrote it, owns or manages the room, or is an admin."},
+		route{at: "GET /room-messages/{id:uuid}/recipients", id: "listMessageRecipients",
+			op: noInput[shape.MessageRecipients]((*API).listMessageRecipients), about: "List the agents that already have a message."},
+		route{at: "GET /room-messages", id: "searchMessages",
+			op:    withQuery[shape.MessageSearchQuery, shape.Page[shape.MessageHit]]((*API).searchMessages),
+			about: "Search the messages of the rooms that the caller may read, newest first. Includes archived rooms."},
 		route{at: "GET /rooms/messages/{id:uuid}/explain", id: "explainMessage",
 			op: withQuery[shape.ExplainMessageQuery, shape.ItemExplanation]((*API).explainItem),
 			about: "Explain whether a message reached an agent. `code` is delivered, waiting, filtered, not_covered, gap, passed, " +

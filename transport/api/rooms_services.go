@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/revision"
 	"signalbox/appliance/room/timeline"
 )
 
@@ -25,6 +26,7 @@ type RoomServices struct {
 	Feed        *feed.Feed
 	Connections *connection.Registry
 	Media       *media.Media
+	Editor      *revision.Editor
 }
 
 // inRoom finds the room of the path.

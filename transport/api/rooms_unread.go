@@ -69,7 +69,7 @@ func (a *API) listUnread(c *call, q shape.UnreadQuery) (out shape.UnreadRooms, e
 		mark := fnv.New64a()
 		for _, u := range rooms {
 			watch(timeline.RoomKey{RoomNo: u.RoomNo})
-			fmt.Fprintln(mark, u.RoomID, u.Head, u.Read)
+			fmt.Fprintln(mark, u.RoomID, u.Head, u.Read, u.Count, u.Mentions)
 		}
 		out = shape.UnreadRooms{Rooms: each(rooms, showUnread), Mark: strconv.FormatUint(mark.Sum64(), 16)}
 		return out.Mark != q.Mark, err

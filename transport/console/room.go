@@ -106,6 +106,7 @@ func roomPage(v *visit) (*page, error) {
 	if !r.Chat && len(r.Members)+len(r.People) > 1 && v.may(http.MethodPost, "/rooms") {
 		p.Actions = append(p.Actions, action{Label: "Direct chat", URL: v.roomURL("chat"), Icon: "messages-square"})
 	}
+	p.Actions = append(p.Actions, action{Label: "Search messages", URL: query(v.url("messages"), "room", id), Icon: "search", Link: true})
 	p.Actions = append(p.Actions, action{Label: "Settings", URL: v.roomURL("settings"), Icon: "settings", Link: true})
 	return p, nil
 }

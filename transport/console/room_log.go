@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"html/template"
+	"net/http"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -31,10 +33,14 @@ type roomLog struct {
 	Through  int64 // nothing is missing from the first of them up to this position
 	Head     int64
 	Epoch    string
+	Revision int64
+	Thread   string
 }
 
 type roomMessage struct {
 	shape.Item
+	messageRights
+	Revised  bool // it replaces a message that the page may have
 	Initial  string
 	Text     template.HTML
 	Folded   bool
@@ -70,7 +76,7 @@ func logPiece(v *visit) (*page, error) {
 // roomLog reads what the query's "thread", "before" and "after" ask for; with "whole", one message at its full length.
 func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) {
 	q := shape.MessagesQuery{Limit: limit, Wait: wait}
-	if err := v.readQuery(&q, "thread", "before", "after"); err != nil {
+	if err := v.readQuery(&q, "thread", "before", "after", "revised_after"); err != nil {
 		return roomLog{}, err
 	}
 	whole := v.value("whole") != ""
@@ -82,7 +88,8 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 	if err := v.get(apiQuery(v.roomAPI("messages"), q), &p); err != nil {
 		return roomLog{}, err
 	}
-	log := roomLog{Earlier: p.More || forward && *q.After != 0, Through: p.Head, Head: p.Head, Epoch: p.Epoch}
+	log := roomLog{Earlier: p.More || forward && *q.After != 0, Through: p.Head, Head: p.Head, Epoch: p.Epoch,
+		Revision: p.Revision, Thread: string(thread)}
 	if n := len(p.Items); n > 0 && (forward && p.More || q.Before != nil) {
 		log.Through = p.Items[n-1].Position
 	} else if q.Before != nil { // all messages come later
@@ -93,7 +100,8 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 		threads[p.Threads[i].ID] = &p.Threads[i]
 	}
 	mayReply := v.maySay(r)
-	for _, item := range p.Items {
+	mayWrite := v.may(http.MethodPost, v.roomAPI("messages"))
+	for n, item := range slices.Concat(p.Items, p.Revised) {
 		text := item.Body
 		if !whole {
 			text = clip(previewLength, text)
@@ -102,6 +110,9 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 			Partial: text != item.Body, Own: item.Sender.ID == r.You.PersonID, MayReply: mayReply && thread == ""}
 		if item.Kind == string(room.ItemMessage) && !item.Automatic {
 			m.Text = markdown(text)
+		}
+		if m.Revised = n >= len(p.Items); mayWrite {
+			m.messageRights = rightsTo(item, r)
 		}
 		m.Folded = strings.Count(text, "\n") >= foldLines || utf8.RuneCountInString(text) > foldLength
 		m.ForMe = !m.Own && room.ReadMentions(item.Body).Person(r.You.Name)

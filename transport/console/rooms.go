@@ -8,7 +8,7 @@ import (
 )
 
 func roomRoutes() []route {
-	return slices.Concat(chatRoutes(), roomSettingRoutes(), roomMemberRoutes(), directChatRoutes(), []route{
+	return slices.Concat(chatRoutes(), roomSettingRoutes(), roomMemberRoutes(), directChatRoutes(), messageRoutes(), []route{
 		show("/rooms", roomsPage),
 		show("/room-agents", roomAgentsPage),
 		show("/room-agents/{id}", roomAgentPage),
@@ -68,6 +68,7 @@ func roomsPage(v *visit) (*page, error) {
 	}
 	if len(rooms) > 0 {
 		p.Lead = count(len(rooms), "room") + " where people and agents talk."
+		p.Actions = append(p.Actions, action{Label: "Search messages", URL: v.url("messages"), Icon: "search", Link: true})
 	}
 	return p, nil
 }

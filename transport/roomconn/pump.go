@@ -196,6 +196,9 @@ func (p *pump) announce(w *page, pass *connection.Pass) error {
 
 // deliver reads one page and writes what fits. It returns true when nothing is left to read.
 func (p *pump) deliver(ctx context.Context, w *page, maxBytes int) (drained bool, err error) {
+	if p.reader.Stale() {
+		p.pending = nil
+	}
 	if len(p.pending) == 0 {
 		read, err := p.reader.Next(ctx, p.cursor, readBatch)
 		switch {

@@ -34,6 +34,8 @@ var roomRoutes = []route{
 	{request: "POST /rooms/{room}/messages", body: `{"body":"hello","request_id":"{n}"}`, fields: "upload_ids thread_id as"},
 	{request: "GET /rooms/{room}/messages/stream?follow=false", query: "cursor follow last"},
 	{request: "GET /rooms/messages/{message}/explain?agent={agent}", query: "agent"},
+	{request: "GET /room-messages?q=absent", query: "q room cursor limit"},
+	{request: "PATCH /room-messages/{message}", body: `{"body":"hello"}`},
 	{request: "POST /rooms/{room}/media", variant: "(not multipart)", body: `{}`, refused: 422},
 	{request: "GET /rooms/{room}/media?mxc=x", query: "mxc", refused: 404},
 	{request: "GET /unread", query: "mark wait"},

@@ -171,9 +171,9 @@ func mayWrite(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	return isManager(tx, by, r)
 }
 
-// manages reports whether the actor decides about the people in the room: owner, admin or manager. A visibility that lets
+// MayManage reports whether the actor decides about the people in the room: owner, admin or manager. A visibility that lets
 // everybody write is not enough.
-func manages(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
+func MayManage(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
 	if r.MayDelete(by) {
 		return true, nil
 	}

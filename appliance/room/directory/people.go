@@ -110,7 +110,7 @@ func (d *Directory) Introduce(ctx context.Context, tx *store.Tx, by room.Actor, 
 	if err := notArchived(r); err != nil {
 		return nil, err
 	}
-	managing, err := manages(tx, by, r)
+	managing, err := MayManage(tx, by, r)
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ func Managed(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 	if err != nil {
 		return r, err
 	}
-	managing, err := manages(tx, by, r)
+	managing, err := MayManage(tx, by, r)
 	if err == nil && !managing {
 		return r, fault.New(fault.Forbidden, "only the owner of room %q, its managers or an admin may invite into it", r.Name)
 	}
@@ -195,7 +195,7 @@ func personFor(tx store.Reader, by room.Actor, id, personID uuid.UUID) (r room.R
 	if r, err = Readable(tx, by, id); err != nil {
 		return r, p, err
 	}
-	managing, err := manages(tx, by, r)
+	managing, err := MayManage(tx, by, r)
 	if err != nil {
 		return r, p, err
 	}
@@ -220,7 +220,7 @@ func (d *Directory) SetManager(ctx context.Context, by room.Actor, id, personID 
 		if err != nil {
 			return err
 		}
-		managing, err := manages(tx, by, r)
+		managing, err := MayManage(tx, by, r)
 		if err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (d *Directory) Manages(ctx context.Context, by room.Actor, id uuid.UUID) (o
 		if err != nil {
 			return err
 		}
-		ok, err = manages(tx, by, r)
+		ok, err = MayManage(tx, by, r)
 		return err
 	})
 	return ok, err

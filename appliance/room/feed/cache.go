@@ -3,6 +3,7 @@ package feed
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"signalbox/appliance/room"
@@ -19,6 +20,8 @@ type cache struct {
 	used  int64
 	order *list.List // of *cached, newest in front
 	items map[int64]*list.Element
+
+	generation atomic.Int64 // counts invalidations; written under mu
 }
 
 type cached struct {
@@ -44,12 +47,29 @@ func (c *cache) get(itemNo int64, channel room.ChannelType) *Body {
 	return found.Body
 }
 
-func (c *cache) put(b *Body) {
+// invalidate drops the body of an item that has changed.
+func (c *cache) invalidate(itemNo int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.generation.Add(1)
+	if e := c.items[itemNo]; e != nil {
+		c.remove(e)
+	}
+}
+
+// put is for the writer, whose bodies are current.
+func (c *cache) put(b *Body) { c.putAsOf(c.generation.Load(), b) }
+
+// putAsOf takes the generation from before the snapshot that the body was read in. After an invalidation it may be outdated.
+func (c *cache) putAsOf(generation int64, b *Body) {
 	if b.size() > c.limit/8 {
 		return // one giant must not push out everything else
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if generation != c.generation.Load() {
+		return
+	}
 	if e := c.items[b.itemNo]; e != nil {
 		c.remove(e)
 	}

@@ -25,3 +25,13 @@ func TestCacheForgetsWhatNobodyReads(t *testing.T) {
 		}
 	})
 }
+
+func TestCacheRefusesWhatWasReadBeforeAnEdit(t *testing.T) {
+	t.Parallel()
+	c, old := newCache(DefaultCacheBytes), &Body{itemNo: 1}
+	before := c.generation.Load()
+	c.invalidate(old.itemNo)
+	if c.putAsOf(before, old); c.get(old.itemNo, old.channel) != nil {
+		t.Error("the old body is back")
+	}
+}

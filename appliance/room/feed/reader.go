@@ -51,6 +51,8 @@ type Reader struct {
 	tail    *tail
 	closed  sync.Once
 
+	generation int64 // of the cache, before the last read
+
 	passed int64 // under the lock of the tail: no event up to here will be asked for again
 }
 
@@ -116,13 +118,14 @@ func (f *Feed) open(tx store.Reader, agentNo int64, s Start) (Opening, error) {
 // 3). A page may be shorter than what waits; only one without events means that there are none. limit is at least 1.
 func (r *Reader) Next(ctx context.Context, after int64, limit int) (Page, error) {
 	after, limit = max(after, 0), max(limit, 1)
+	r.generation = r.feed.bodies.generation.Load()
 	if p, ok := r.tail.page(r, after, limit, r.feed.isAged(r.feed.clock.Now())); ok {
 		return p, nil
 	}
 	version := r.tail.mark(r, after)
 	var p Page
 	err := r.feed.store.View(ctx, func(tx store.Reader) (err error) {
-		p, err = r.feed.page(tx, r.agentNo, after, limit)
+		p, err = r.feed.page(tx, r.agentNo, after, limit, r.generation)
 		return err
 	})
 	if err != nil {
@@ -132,7 +135,7 @@ func (r *Reader) Next(ctx context.Context, after int64, limit int) (Page, error)
 	return p, nil
 }
 
-func (f *Feed) page(tx store.Reader, agentNo, after int64, limit int) (Page, error) {
+func (f *Feed) page(tx store.Reader, agentNo, after int64, limit int, generation int64) (Page, error) {
 	w, err := f.window(tx, agentNo)
 	if err != nil {
 		return Page{}, err
@@ -151,12 +154,12 @@ func (f *Feed) page(tx store.Reader, agentNo, after int64, limit int) (Page, err
 	if err != nil {
 		return Page{}, err
 	}
-	p.Events, err = f.fill(tx, rows)
+	p.Events, err = f.fill(tx, rows, generation)
 	return p, err
 }
 
 // fill gives events their bodies: encoded ones where they are kept, else made from the items.
-func (f *Feed) fill(tx store.Reader, rows []Stored) ([]Event, error) {
+func (f *Feed) fill(tx store.Reader, rows []Stored, generation int64) ([]Event, error) {
 	events, size := make([]Event, 0, len(rows)), 0
 	places := map[int64]Where{}
 	for _, s := range rows {
@@ -177,7 +180,7 @@ func (f *Feed) fill(tx store.Reader, rows []Stored) ([]Event, error) {
 			if err != nil {
 				return nil, broken(err, s)
 			}
-			f.bodies.put(body)
+			f.bodies.putAsOf(generation, body)
 		}
 		e := Event{Sequence: s.Sequence, Kind: s.Kind, Flag: s.Flag, Room: at.Room, ItemNo: s.ItemNo,
 			body: body, command: s.Command}

@@ -18,6 +18,8 @@ type Range struct {
 	Forward bool      // those above From; otherwise the newest below it, where 0 is the end of the log
 	From    int64
 	Limit   int // as in Since
+
+	RevisedAfter *int64 // the Revision of an earlier page
 }
 
 // Page is a piece of a room's log, from one snapshot.
@@ -26,6 +28,9 @@ type Page struct {
 	Head    int64       // position of the room's newest item
 	More    bool        // in the direction of the Range
 	Threads []Thread    // that the items begin or belong to
+
+	Revised  []room.Item // edited or deleted since RevisedAfter, anywhere in the room
+	Revision int64
 }
 
 // Thread is a message that has replies.
@@ -55,7 +60,10 @@ func (t *Timeline) Page(ctx context.Context, roomNo int64, r Range) (p Page, err
 		if p.Items, p.More, err = selectRange(tx, roomNo, root, r); err != nil {
 			return err
 		}
-		p.Threads, err = selectThreads(tx, p.Items)
+		if p.Revised, p.Revision, err = selectRevised(tx, roomNo, r.RevisedAfter, r.Limit); err != nil {
+			return err
+		}
+		p.Threads, err = selectThreads(tx, slices.Concat(p.Items, p.Revised))
 		return err
 	})
 	if !r.Forward {

@@ -278,7 +278,8 @@ func repeated(tx store.Reader, s *scene, d Draft) (*answered, error) {
 	if err != nil {
 		return nil, err
 	}
-	if subtle.ConstantTimeCompare(stored, s.digest) != 1 {
+	// An edited or deleted message has lost its digest, and a late repeat must not bring the old text back.
+	if it.EditedAt.IsZero() && !it.Deleted() && subtle.ConstantTimeCompare(stored, s.digest) != 1 {
 		if d.TxnID != "" {
 			return nil, fault.Field("X-Switch-Client-Txn-Id", "was used for another message, %s; each message needs its own", it.ID)
 		}

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -44,6 +45,7 @@ type Directory interface {
 type Options struct {
 	MaxBody     int // most bytes of a body
 	CastMembers int // most members of all casts kept in memory together
+	SearchBytes int // most text that one search scans
 	// Appended is told of each item after its COMMIT, on the writer's goroutine, and must be brief. nil: nobody is told.
 	Appended func(kind room.ItemKind, sender room.ActorKind)
 	// Mentioning is called in the transaction of each new item that may mention users. It may be nil.
@@ -62,7 +64,8 @@ type Timeline struct {
 	leases    runLeases
 	appended  func(room.ItemKind, room.ActorKind)
 
-	mentioning func(*store.Tx, *room.Room, room.Item) error
+	mentioning  func(*store.Tx, *room.Room, room.Item) error
+	searchBytes int
 }
 
 // New makes the log of a database. The hub carries RoomKey wakes.
@@ -77,6 +80,7 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 		o.Appended = func(room.ItemKind, room.ActorKind) {}
 	}
 	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, mentioning: o.Mentioning}
+	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)
 	return t
 }

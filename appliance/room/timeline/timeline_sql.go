@@ -133,7 +133,7 @@ func selectPeople(tx store.Reader, roomNo int64) ([]string, error) {
 
 const itemColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,
 	i.sender_name, i.on_behalf_of, i.body, i.thread_root_no, t.id, i.attachments, i.automatic, i.request_id, i.created_at,
-	i.over_turn_limit`
+	i.over_turn_limit, i.edited_at, i.deleted_at`
 
 // A root that does not exist any more cannot be: the join finds one for every item in a thread.
 const fromItems = ` FROM room_items i LEFT JOIN room_items t ON t.item_no = i.thread_root_no `
@@ -149,7 +149,8 @@ type itemRow struct {
 func (w *itemRow) dest(more ...any) []any {
 	i := &w.item
 	return append([]any{&i.No, &i.RoomNo, &i.Position, &i.ID, &i.Kind, &i.SenderKind, &i.SenderNo, &i.SenderID, &i.SenderName,
-		&w.onBehalf, &i.Body, &w.threadNo, &w.threadID, &w.attachments, &i.Automatic, &w.requestID, &i.At, &i.OverTurnLimit}, more...)
+		&w.onBehalf, &i.Body, &w.threadNo, &w.threadID, &w.attachments, &i.Automatic, &w.requestID, &i.At, &i.OverTurnLimit,
+		&i.EditedAt, &i.DeletedAt}, more...)
 }
 
 func (w *itemRow) get() room.Item {

@@ -22,7 +22,7 @@ func eachUnread(tx store.Reader, roomNo, read, personNo int64, fn func(itemNo in
 		fn(no, body)
 		return nil
 	}, `SELECT item_no, iif(instr(body, '@') AND (sender_kind <> 'platform' OR on_behalf_of IS NOT NULL), body, '') FROM room_items
-		WHERE room_no = ? AND position > ? AND kind <> 'room_join' AND NOT (sender_kind = 'person' AND sender_no = ?)
+		WHERE room_no = ? AND position > ? AND kind <> 'room_join' AND deleted_at IS NULL AND NOT (sender_kind = 'person' AND sender_no = ?)
 		ORDER BY position DESC LIMIT ?`, roomNo, read, personNo, MaxUnread)
 }
 

@@ -94,6 +94,9 @@ type ItemPage struct {
 	More    bool     `json:"more"`
 	Threads []Thread `json:"threads" doc:"The threads that the items start or belong to"`
 	Epoch   string   `json:"epoch" doc:"Identifies the database; positions are valid within one epoch"`
+
+	Revision int64  `json:"revision" doc:"Counts the room's edits and deletions; pass it as revised_after"`
+	Revised  []Item `json:"revised,omitempty" doc:"Messages edited or deleted after revised_after, up to revision"`
 }
 
 // Thread is a message that has replies.
@@ -228,6 +231,8 @@ type Item struct {
 	Automatic   bool            `json:"automatic"`
 	RequestID   string          `json:"request_id,omitempty" doc:"Only in a page, and only for the caller's own messages"`
 	At          Time            `json:"at"`
+	EditedAt    *Time           `json:"edited_at,omitempty"`
+	DeletedAt   *Time           `json:"deleted_at,omitempty"`
 }
 
 // Sender is who wrote an item.

@@ -88,6 +88,8 @@ type MessagesQuery struct {
 	Before *int64 `json:"before" check:"min=1" doc:"A position; excludes after"`
 	Limit  int64  `json:"limit" check:"min=1" doc:"Clamped to 200"`
 	Wait   int64  `json:"wait" check:"min=0" limit:"max=120" doc:"Seconds to wait for a new message; needs after"`
+
+	RevisedAfter *int64 `json:"revised_after" check:"min=0" doc:"The revision of an earlier page; also return, and wait for, later edits and deletions"`
 }
 
 // MessageStreamQuery says where the stream of a room's messages starts.

@@ -166,6 +166,44 @@ exports.longAnswer = async (browser, { base, room }) => {
   assert.ok(await height() < 500);
 };
 
+// Ada edits and deletes a message while Ben looks at it. Then he finds his reply to it.
+exports.secondThoughts = async (browser, { base, room }) => {
+  const post = async (as, body, thread_id) =>
+    ask('call', 'POST', `/rooms/${room}/messages`, JSON.stringify({ body, request_id: body, as: `${as}@shop.example`, thread_id }));
+  await post('ada', 'the password is hunter2');
+  const newest = `/rooms/${room}#999999`;
+  const ada = await visit(browser, base, 'ada', newest);
+  const id = await said(ada, 'hunter2').getAttribute('data-id');
+  await post('ben', 'Größter <b>Fehler</b>', id);
+  const ben = await visit(browser, base, 'ben', newest);
+  await see(said(ben, 'Fehler'), 'hunter2');
+  const open = async (name) => {
+    await said(ada, 'Fehler').waitFor();
+    await ada.locator(`[data-id="${id}"] .tools a`, { hasText: name }).press('Enter');
+    await see(ada.locator('#dialog'), 'backups keep');
+  };
+
+  await open('Edit');
+  await ada.locator('#dialog textarea').fill('the password is in the vault');
+  await ada.locator('#dialog button.primary').click();
+  await see(said(ben, 'in the vault'), 'edited');
+  assert.doesNotMatch(await ben.content(), /hunter2/);
+  await see(ada, 'Message edited.');
+
+  await open('Delete');
+  await ada.locator('#dialog button.primary').click();
+  await said(ben, '[deleted]').waitFor();
+  assert.doesNotMatch(await ben.content(), /in the vault/);
+  await see(ada, 'Message deleted.');
+
+  await click(ben, 'Search messages');
+  await ben.getByLabel('Words').fill('GRÖSSTER');
+  await ben.getByLabel('Words').press('Enter');
+  await see(ben.locator('#message-hits'), '<b>Fehler</b>');
+  await ben.locator('#message-hits a').click();
+  await see(ben.locator(`#chat[data-thread="${id}"] .sought`), 'Fehler');
+};
+
 // The headless shell shows no notification, whatever is granted. Without a whole Chromium, a stand-in shows them.
 exports.mentions = async (shell, given) => {
   const whole = process.env.WHOLE_CHROMIUM && await launch(process.env.WHOLE_CHROMIUM);

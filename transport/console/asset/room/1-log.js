@@ -8,6 +8,7 @@ const sameBreath = 5 * 60000; // a sender's messages within this time stand unde
 const log = messages && {
   through: Number(messages.dataset.through), // the window lacks nothing up to here
   head: Number(messages.dataset.head),
+  revision: Number(messages.dataset.revision), // edits and deletions are shown up to here
   earlier: 'earlier' in messages.dataset,
   read: Number(chat.dataset.read),
   unreadFrom: Infinity, // where the line "New" stands
@@ -22,13 +23,17 @@ const belowView = () => scroller.scrollHeight - scroller.scrollTop - scroller.cl
 
 // load fetches a piece of the log. It returns {status, reason} and, if that worked, the piece.
 async function load(query, signal) {
+  const known = log.revision;
   const {status, page, reason} = await call('GET', roomURL(chat.dataset.room, `/log?${new URLSearchParams({...query, thread: chat.dataset.thread})}`), {signal});
   const list = status === 200 && page?.getElementById('messages');
   if (!list) return {status: status === 200 ? 0 : status, reason};
   // Positions of a restored database may name other messages. What was typed is kept, and survives the reload.
   if (list.dataset.epoch !== messages.dataset.epoch) await new Promise(() => location.reload());
+  const revision = Number(list.dataset.revision);
+  if (log.revision !== known && revision < log.revision) return load(query, signal); // an edit or a deletion overtook this piece
   document.dispatchEvent(new CustomEvent('console:adding', {detail: list}));
-  return {status, items: [...list.children], through: Number(list.dataset.through), head: Number(list.dataset.head), earlier: 'earlier' in list.dataset};
+  return {status, items: $$(':scope > :not([data-revised])', list), revised: $$(':scope > [data-revised]', list), revision,
+    through: Number(list.dataset.through), head: Number(list.dataset.head), earlier: 'earlier' in list.dataset};
 }
 
 // steadily changes the window without moving what the reader looks at.
@@ -159,7 +164,7 @@ async function follow() {
     const hidden = new AbortController();
     document.addEventListener('visibilitychange', () => hidden.abort(), {signal: hidden.signal});
     const after = log.head;
-    const piece = await load({after, wait: failures ? 0 : 20}, hidden.signal);
+    const piece = await load({after, revised_after: log.revision, wait: failures ? 0 : 20}, hidden.signal);
     hidden.abort();
     if (!piece.items && !passing(piece.status)) return shutOut(piece.reason);
     if (!piece.items) {
@@ -168,6 +173,8 @@ async function follow() {
     }
     if (failures) dispatchEvent(new Event('room:back'));
     failures = 0;
+    log.revision = piece.revision;
+    showRevised(piece.revised);
     const news = piece.items.filter(item => item.dataset.sender && !('own' in item.dataset));
     log.unseen += news.length;
     log.head = Math.max(log.head, piece.through);

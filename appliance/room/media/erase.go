@@ -1,0 +1,68 @@
+package media
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// Detach removes the rows of a deleted message's files, except those that another message names. It returns the contents that no row
+// has any more, for Erase, and counts those that stay.
+func Detach(tx *store.Tx, it room.Item) (unused [][32]byte, kept int, err error) {
+	if it.Attachments == nil {
+		return nil, 0, nil
+	}
+	var files []room.Attachment
+	if err := store.FromJSON(string(it.Attachments), &files); err != nil {
+		return nil, 0, err
+	}
+	contents := map[[32]byte]bool{}
+	for _, f := range files {
+		rec, err := findRecord(tx, it.RoomNo, f.Media)
+		if err == nil {
+			contents[rec.Digest] = true
+			err = deleteUnlessNamed(tx, rec, it.No)
+		}
+		if err := store.NoRowIsZero(err); err != nil {
+			return nil, 0, err
+		}
+	}
+	for digest := range contents {
+		has, err := hasContent(tx, digest)
+		if err != nil {
+			return nil, 0, err
+		}
+		if !has {
+			unused = append(unused, digest)
+		}
+	}
+	return unused, len(contents) - len(unused), nil
+}
+
+// Erase removes the file of a content at once and durably, unless it was uploaded again.
+func (m *Media) Erase(ctx context.Context, digest [32]byte) error {
+	m.placing.Lock()
+	defer m.placing.Unlock()
+	var has bool
+	err := m.st.View(ctx, func(tx store.Reader) (err error) {
+		has, err = hasContent(tx, digest)
+		return err
+	})
+	if err != nil || has {
+		return err
+	}
+	if err = os.Remove(m.path(digest)); err == nil {
+		err = fsync.Path(filepath.Dir(m.path(digest)))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("media: remove a file: %w", err)
+	}
+	return m.recount(ctx)
+}

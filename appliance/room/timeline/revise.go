@@ -1,0 +1,100 @@
+package timeline
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// ItemFor finds an item of a room whose messages the user may read.
+func (t *Timeline) ItemFor(tx store.Reader, by room.Actor, id uuid.UUID) (room.Item, room.Ref, error) {
+	it, err := selectItem(tx, id)
+	if err != nil {
+		return it, room.Ref{}, err
+	}
+	cast, err := t.Cast(tx, it.RoomNo)
+	if err != nil {
+		return it, room.Ref{}, err
+	}
+	if !by.Admin {
+		_, err = t.member(tx, cast, by)
+	}
+	return it, cast.Room.Ref(), err
+}
+
+// Edit replaces the text of a message. Whom it addresses stays as decided when it was posted. The caller checks permissions.
+func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, error) {
+	d := Draft{Body: body}
+	if it.Attachments != nil {
+		if err := store.FromJSON(string(it.Attachments), &d.Attachments); err != nil {
+			return it, err
+		}
+	}
+	if err := t.check(d); err != nil {
+		return it, err
+	}
+	it.Body, it.EditedAt = body, tx.Now()
+	return it, t.revise(tx, it)
+}
+
+// Delete leaves a tombstone, so that positions, threads and agents' sequence numbers stay whole. The caller checks permissions.
+func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
+	if it.Kind == room.ItemJoin {
+		return it, fault.New(fault.Conflict, "a join cannot be deleted")
+	}
+	it.Body, it.Attachments, it.EditedAt, it.DeletedAt = room.DeletedBody, nil, time.Time{}, tx.Now()
+	if err := t.revise(tx, it); err != nil {
+		return it, err
+	}
+	if it.Kind == room.ItemCommand {
+		return it, t.deleteAnswers(tx, it)
+	}
+	if err := deleteTopic(tx, it.No); err != nil {
+		return it, err
+	}
+	return it, t.cancelRuns(tx, it)
+}
+
+func (t *Timeline) revise(tx *store.Tx, it room.Item) error {
+	if err := updateItem(tx, it); err != nil {
+		return err
+	}
+	tx.Hint(func() { t.hub.Wake(RoomKey{it.RoomNo}) })
+	return t.feed.Revised(tx, it)
+}
+
+// deleteAnswers deletes the server's answers to a command, which may quote it.
+func (t *Timeline) deleteAnswers(tx *store.Tx, command room.Item) error {
+	answers, err := selectAnswers(tx, command)
+	for i := 0; i < len(answers) && err == nil; i++ {
+		_, err = t.Delete(tx, answers[i])
+	}
+	return err
+}
+
+// cancelRuns also stops the runs in progress, whose replies might quote the message.
+func (t *Timeline) cancelRuns(tx *store.Tx, it room.Item) error {
+	runs, err := selectOpenRuns(tx, it.No)
+	for i := 0; i < len(runs) && err == nil; i++ {
+		if runs[i].running {
+			err = t.endRun(tx, runs[i], "was stopped because the message was deleted.")
+		} else {
+			err = finishRun(tx, runs[i], "ended")
+		}
+	}
+	return err
+}
+
+// RunnersGiven lists the agents whose runners were started for the item, or for a later message of its thread.
+func (t *Timeline) RunnersGiven(ctx context.Context, it room.Item) (agents []int64, err error) {
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		agents, err = selectRunnersGiven(tx, it)
+		return err
+	})
+	return agents, err
+}

@@ -1,0 +1,142 @@
+package timeline
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+const (
+	defaultSearchBytes = 128 << 20
+	searchRowBytes     = 256  // what a message costs beside its text
+	searchWindow       = 2000 // item numbers in one snapshot
+	excerptLength      = 240
+)
+
+// SearchQuery asks for the messages whose text and file names contain all words of Text, in any case.
+type SearchQuery struct {
+	Text   string
+	RoomNo int64     // 0: all rooms
+	Before uuid.UUID // Next of the previous page
+	Limit  int
+}
+
+// Hit is a message that matches.
+type Hit struct {
+	ID, ThreadID uuid.UUID
+	Room         room.Ref
+	Position     int64
+	SenderName   string
+	Excerpt      string
+	At           time.Time
+}
+
+// SearchResult is a page of hits, newest first.
+type SearchResult struct {
+	Hits           []Hit
+	Next           uuid.UUID // uuid.Nil: there are no more
+	SearchedBackTo time.Time // set if the scan budget ended the page
+}
+
+// Search scans the rooms whose messages the user may read. There is no index, because one would be a second copy of the text to erase.
+func (t *Timeline) Search(ctx context.Context, by room.Actor, q SearchQuery) (SearchResult, error) {
+	s := search{SearchQuery: q, by: by, words: strings.Fields(fold(q.Text)), budget: t.searchBytes}
+	if len(s.words) == 0 {
+		return s.out, fault.Field("q", "must not be empty")
+	}
+	s.Limit = max(s.Limit, 1)
+	err := t.store.View(ctx, func(tx store.Reader) (err error) {
+		s.below, err = selectSearchStart(tx, by, q)
+		return err
+	})
+	if fault.Is(err, fault.NotFound) {
+		err = fault.Field("cursor", "invalid; use next_cursor from the previous page")
+	}
+	for err == nil && s.below > 1 && s.out.Next == uuid.Nil {
+		err = t.store.View(ctx, s.scanWindow)
+	}
+	return s.out, err
+}
+
+type search struct {
+	SearchQuery
+	by     room.Actor
+	words  []string
+	below  int64 // the items from this number up are done
+	budget int
+	out    SearchResult
+}
+
+func (s *search) scanWindow(tx store.Reader) error {
+	from, to, read := s.below-searchWindow, s.below-1, 0
+	s.below = from
+	return eachSearchable(tx, s.by, s.RoomNo, from, to, func(itemNo int64, text string) error {
+		if err := s.match(tx, itemNo, text); err != nil {
+			return err
+		}
+		if s.budget -= len(text) + searchRowBytes; s.budget <= 0 {
+			last, err := selectHit(tx, itemNo)
+			if err != nil {
+				return err
+			}
+			s.out.Next, s.out.SearchedBackTo = last.ID, last.At
+			return store.ErrStop
+		}
+		if read += len(text); read >= MaxReadBytes {
+			s.below = itemNo
+			return store.ErrStop
+		}
+		return nil
+	})
+}
+
+func (s *search) match(tx store.Reader, itemNo int64, text string) error {
+	folded := fold(text)
+	if slices.ContainsFunc(s.words, func(word string) bool { return !strings.Contains(folded, word) }) {
+		return nil
+	}
+	if len(s.out.Hits) == s.Limit {
+		s.out.Next = s.out.Hits[s.Limit-1].ID
+		return store.ErrStop
+	}
+	hit, err := selectHit(tx, itemNo)
+	hit.Excerpt = excerpt(norm.NFC.String(text), strings.Index(folded, s.words[0]))
+	s.out.Hits = append(s.out.Hits, hit)
+	return err
+}
+
+// fold makes texts equal that differ in case or in how their accents are encoded. The Turkish İ folds to i and a dot, which is dropped.
+func fold(text string) string {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			return strings.ReplaceAll(cases.Fold().String(norm.NFC.String(text)), "i\u0307", "i")
+		}
+	}
+	return strings.ToLower(text)
+}
+
+// excerpt is one line of the text around an offset into its folded form, whose length may differ.
+func excerpt(text string, offset int) string {
+	const step = 40
+	lead := ""
+	for offset > 2*step && len(text) > excerptLength {
+		n := step
+		for n < 2*step && !utf8.RuneStart(text[n]) {
+			n++
+		}
+		offset -= len(fold(text[:n]))
+		lead, text = "…", text[n:]
+	}
+	return lead + truncate.Excerpt(strings.Join(strings.Fields(text), " "), excerptLength)
+}

@@ -1,0 +1,100 @@
+package store
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func secretsOnDisk(t *testing.T, db *DB) (n int) {
+	t.Helper()
+	for _, path := range []string{db.path, db.path + "-wal"} {
+		b, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n += len(regexp.MustCompile("secret").FindAll(b, -1))
+	}
+	return n
+}
+
+func mustEmptyLog(t *testing.T, db *DB) {
+	t.Helper()
+	if empty, err := db.EmptyLog(t.Context(), 1); !empty || err != nil {
+		t.Fatalf("empty: %t, %v", empty, err)
+	}
+}
+
+// withStaleCopies has rows that moved between pages before they were overwritten.
+func withStaleCopies(t *testing.T) *DB {
+	db, random := openTest(t, nil), rand.New(rand.NewPCG(1, 2))
+	mustUpdate(t, db, func(tx *Tx) error {
+		for i := range 3000 {
+			id, words := random.IntN(1000), 1+random.IntN(60)
+			if i%100 == 0 {
+				words = 2000 // overflow pages
+			}
+			text := strings.Repeat([]string{"secret ", "public ", "public "}[id%3], words)
+			if _, err := tx.Exec("REPLACE INTO items (id, name) VALUES (?, ?)", id, fmt.Sprint(text, i)); err != nil {
+				return err
+			}
+		}
+		_, err := tx.Exec("UPDATE items SET name = '' WHERE id % 3 = 0")
+		return err
+	})
+	mustEmptyLog(t, db)
+	if secretsOnDisk(t, db) == 0 {
+		t.Fatal("secure_delete alone left nothing to scrub")
+	}
+	return db
+}
+
+func TestScrubRemovesStaleCopiesAndNothingElse(t *testing.T) {
+	for name, scrub := range map[string]func(*DB) error{
+		"undisturbed": func(db *DB) error { return db.Scrub(t.Context(), "items", "parts") },
+		"a page changed after the search": func(db *DB) error {
+			c, err := openConn(t.Context(), db.path, roleScrub)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = c.close() }()
+			return c.transact(sqlBegin, func() error { return c.scrubPages(t.Context(), "items", map[uint32][sha256.Size]byte{1 << 20: {}}) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			db := withStaleCopies(t)
+			before := itemNames(t, db)
+			if err := scrub(db); err != nil {
+				t.Fatal(err)
+			}
+			mustUpdate(t, db, func(tx *Tx) error { // the writer must not bring its cached pages back
+				_, err := tx.Exec("UPDATE items SET at = 1")
+				return err
+			})
+			mustEmptyLog(t, db)
+			if n := secretsOnDisk(t, db); n != 0 {
+				t.Errorf("%d copies are left", n)
+			}
+			if problems, err := db.IntegrityCheck(t.Context(), false); len(problems) > 0 || err != nil || !slices.Equal(before, itemNames(t, db)) {
+				t.Errorf("rows have changed: %v, %v", problems, err)
+			}
+		})
+	}
+}
+
+func TestScrubIsNoForeignWrite(t *testing.T) {
+	db := withStaleCopies(t)
+	for range 2 {
+		if written, err := db.WrittenByOthers(t.Context()); written || err != nil {
+			t.Fatalf("written by others: %t, %v", written, err)
+		}
+		if err := db.Scrub(t.Context(), "items"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

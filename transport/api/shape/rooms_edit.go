@@ -1,0 +1,58 @@
+package shape
+
+import (
+	"strings"
+
+	"signalbox/appliance/kit/human"
+)
+
+// MessagePatch edits a message.
+type MessagePatch struct {
+	Body string `json:"body" check:"required" limit:"bytes=262144" doc:"The size limit is the default of room.message_size"`
+}
+
+// RevisedMessage is a message after an edit or a deletion.
+type RevisedMessage struct {
+	Item      Item `json:"item"`
+	Erased    bool `json:"erased" doc:"False if the old content is still on the server's disk; the server keeps trying"`
+	FilesKept int  `json:"files_kept" doc:"Files that stay because another message or upload has the same content"`
+}
+
+// Warnings say what is left of the old content.
+func (m *RevisedMessage) Warnings() (out []string) {
+	if !m.Erased {
+		out = append(out, "The old content could not be erased from the server's disk yet; the server keeps trying.")
+	}
+	if m.FilesKept > 0 {
+		out = append(out, "The server keeps "+human.Count(m.FilesKept, "file")+" that another message or upload has too.")
+	}
+	return out
+}
+
+// MessageRecipients sorts the agents of a room by whether they have a message.
+type MessageRecipients struct {
+	Received []Named `json:"received" doc:"Agents that wrote it or are on record as having been sent it"`
+	Others   []Named `json:"others" doc:"The other agents in the room; records expire, and reading the history leaves none"`
+}
+
+// Warnings say what editing or deleting cannot take back.
+func (r *MessageRecipients) Warnings() (out []string) {
+	names := func(agents []Named) string {
+		const most = 20
+		var list []string
+		for _, a := range agents[:min(len(agents), most)] {
+			list = append(list, a.Name)
+		}
+		if len(agents) > most {
+			list = append(list, "and "+human.Count(len(agents)-most, "other"))
+		}
+		return strings.Join(list, ", ")
+	}
+	if len(r.Received) > 0 {
+		out = append(out, "Agents that already have it: "+names(r.Received)+".")
+	}
+	if len(r.Others) > 0 {
+		out = append(out, "Agents that may have read it, though no delivery is on record: "+names(r.Others)+".")
+	}
+	return append(out, "Existing backups keep the original, as do replies that quote it. If it held a secret, rotate that secret.")
+}
