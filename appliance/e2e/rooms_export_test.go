@@ -46,4 +46,9 @@ func TestRoomExport(t *testing.T) {
 	if got := r.exported("viewer")("export.json"); !strings.Contains(got, "not a member") || strings.Contains(got, `"path"`) {
 		t.Errorf("a read-only key got %s", got)
 	}
+	r.want(200, "ann", "DELETE /api/v1/room-messages/$root")
+	entry := r.exported("ann")
+	if all := entry("messages.jsonl") + entry("export.json"); strings.Contains(all, "hunter2") || strings.Contains(all, "a.txt") {
+		t.Error("the export has a deleted message or its file")
+	}
 }
