@@ -146,6 +146,29 @@ func clientThatLooksInAnotherFolder(t *testing.T, start clientStarter) {
 	r.settles(before, from.machine, to.machine)
 }
 
+func TestClientThatForgetsACopyBeforeItIsListed(t *testing.T) {
+	eachMockOf(t, func(t *testing.T, start clientStarter) {
+		r, from, to, _ := towards(t, start)
+		p := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+		preview := r.preview(r.transfer("pack", map[string]any{"destination": map[string]any{"root": "to-content", "dir": "tv"},
+			"policies": map[string]any{"keep_free_bytes": 1, "activation": "leave_stopped"}}))
+		if warnings := strings.Join(preview.Warnings, "\n"); !strings.Contains(warnings, "saves a stopped torrent only after some minutes") {
+			t.Errorf("warnings: %s", warnings)
+		}
+		g := to.hold("commit: checked")
+		j := r.startJob(preview)
+		g.await()
+		to.program.Kill(t, func() {})
+		to.program.Await(t, p.hash, func(torrents.Torrent) bool { return true })
+		g.release()
+		r.await(j.ID, "completed")
+		c := r.settles("pack single to:lacking!", from.machine, to.machine).Items[0]
+		if !strings.Contains(c.Remedy(), `"tv" in the content root to-content, set its location`) {
+			t.Errorf("reason %q, remedy %q", c.Reason, c.Remedy())
+		}
+	}, "transmission 3.00")
+}
+
 func TestSetLocationDuringTheRetention(t *testing.T) {
 	eachMockOf(t, setLocationDuringTheRetention, "qbittorrent 5.3.0")
 }

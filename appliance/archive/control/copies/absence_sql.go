@@ -163,6 +163,15 @@ func selectCommitted(tx store.Reader, key string) ([]committedCopy, error) {
 			WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0 AND substr(c.verified_key, 6) = `+digestOf+`)`, key)
 }
 
+// selectFreshTransfer finds the transfer that committed a copy by that time, if the inventory has not caught up with the copy since.
+func selectFreshTransfer(tx store.Reader, p place, by time.Time) (jobNo int64, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`SELECT j.job_no FROM archive_copies c CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no
+			CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.outdated > 0 AND c.verified_key <> '' AND j.operation = ? AND e.stored_at <= ?`,
+		int32(pb.JobStep_JOB_STEP_COMMIT), p.daemonNo, p.resource, int32(pb.JobOperation_JOB_OPERATION_TRANSFER), by).Scan(&jobNo))
+	return jobNo, found, err
+}
+
 // trashed is an eviction whose content can still be restored.
 type trashed struct {
 	daemonNo   int64

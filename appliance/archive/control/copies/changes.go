@@ -48,7 +48,7 @@ func stateOf(s *pb.ResourceSummary, r *pb.CopyReport) pb.ReadState {
 // OnListed is told of resources as a daemon has listed them for a request of that time, in the transaction that stores them. It
 // ends the readings that no longer hold, and orders the scrubs that the daemon does not queue by itself (archive 11.4).
 func (s *Service) OnListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, list []*pb.ResourceSummary) error {
-	if err := s.reviewListed(tx, d.No, list); err != nil {
+	if err := s.reviewListed(tx, d.No, asked, list); err != nil {
 		return err
 	}
 	var due, back []string

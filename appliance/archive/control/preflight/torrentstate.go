@@ -304,6 +304,10 @@ func (f *Facts) stateWarnings() (out term.Sentences) {
 	if category := f.Destination.GetCategory(); category != "" && c.GetCategoryAsLabel() {
 		add("category_as_label", "%s has no categories: the torrent gets the label %s", f.targetText(), quote(backend.CategoryLabel+category))
 	}
+	if c.GetKind() == "transmission" && !f.starts() {
+		add("saved_late", "%s saves a stopped torrent only after some minutes; if it crashes before that, check the copy's location and settings there",
+			f.targetText())
+	}
 	if s := f.Resource.GetSeeding(); s.GetRatio() > 0 {
 		add("ratio_reset", "no client can be given a ratio or a seeding time: %s counts from 0, not from ratio %.2f", f.targetText(), s.GetRatio())
 	}

@@ -17,7 +17,11 @@ import (
 // commit makes the target's content count (archive 3.2, 3.7): the record first, durable, then what the backend is
 // asked to do, then the evidence. With a record from before it only rolls forward.
 func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	return despiteRestart(ctx, w, t, w.commitOnce)
+	evidence, err := despiteRestart(ctx, w, t, w.commitOnce)
+	if err == nil {
+		w.o.Reached("commit: checked")
+	}
+	return evidence, err
 }
 
 func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
