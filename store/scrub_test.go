@@ -98,3 +98,31 @@ func TestScrubIsNoForeignWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestScrubLosesNoConcurrentWrite(t *testing.T) {
+	db, want := withStaleCopies(t), make([]string, 1000)
+	written := make(chan error, 1)
+	go func() {
+		next := 0
+		written <- db.Slices(t.Context(), "test", func(tx *Tx) (more bool, err error) {
+			for end := next + 20; next < end && err == nil; next++ {
+				id := next * 7 % len(want)
+				want[id] = strings.Repeat(fmt.Sprint(id), 1+next*13%200)
+				_, err = tx.Exec("REPLACE INTO items (id, name) VALUES (?, ?)", id, want[id])
+			}
+			return next < len(want), err
+		})
+	}()
+	for last := false; !last; {
+		last = len(written) > 0
+		if err := db.Scrub(t.Context(), "items"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := <-written; err != nil {
+		t.Fatal(err)
+	}
+	if problems, err := db.IntegrityCheck(t.Context(), false); len(problems) > 0 || err != nil || !slices.Equal(want, itemNames(t, db)) {
+		t.Errorf("rows have changed: %v, %v", problems, err)
+	}
+}

@@ -6,7 +6,7 @@ function showRevised(items) {
   $('#announce').textContent = '';
   steadily(() => {
     for (const item of items) {
-      const excerpt = $('.said', item).textContent.trim().slice(0, 200);
+      const excerpt = item.querySelector('.said')?.textContent?.trim().slice(0, 200);
       for (const quote of $$(`[data-root="${item.id}"] bdi:last-child`)) quote.textContent = excerpt;
       if ($('#composer [name=thread_id]')?.value === item.dataset.id) $('#replying span').textContent = excerpt;
       document.getElementById(item.id)?.replaceWith(item);
