@@ -67,6 +67,7 @@ func apiServices(b *base, s *services) api.Services {
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
 		Held:          s.held,
+		Proposals:     s.proposals,
 		Upkeep:        b.db,
 		Backups:       s.backups.directory,
 		Drill:         s.backups.verify,

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/held"
+	"signalbox/appliance/proposal"
 	"signalbox/transport"
 	"signalbox/transport/api"
 )
@@ -24,6 +25,7 @@ func planes() []builder {
 		buildAccounts,
 		buildArchive,
 		buildHeld,
+		buildProposals,
 		buildBackups,
 		buildDoctor,
 		buildAPI,
@@ -44,6 +46,7 @@ type services struct {
 	accounts      *account.Service
 	archive       *archiveControl
 	held          *held.Service
+	proposals     *proposal.Service
 	backups       *backups
 	doctor        *examiner
 	api           *api.API

@@ -13,7 +13,10 @@ const HeaderRun = "X-Signalbox-Run-Id"
 const CodeRunEnded = "run_ended"
 
 // RunScope is where the holder of a run token acts.
-type RunScope struct{ Room Ref }
+type RunScope struct {
+	Room     Ref
+	ThreadID uuid.UUID
+}
 
 // RunPoll is a runner's request for work. It also renews the leases of the runs that it lists.
 type RunPoll struct {

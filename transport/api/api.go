@@ -81,7 +81,7 @@ func New(s Services, o Options) *API {
 	l := newLane()
 	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
 	a.openAPI = a.describeOnce()
-	a.client.table = sync.OnceValue(a.clientTable)
+	a.client = Client{table: sync.OnceValue(a.clientTable), proposals: s.Proposals}
 	return a
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/proposal"
 	"signalbox/transport"
 )
 
@@ -23,6 +24,8 @@ type Proof func(context.Context) (access.Principal, error)
 // HTTP. Call holds answers in memory, so it is not for streams or exports. Safe for concurrent use.
 type Client struct {
 	table func() clientTable // made at the first call, so that a start does not wait for it
+
+	proposals *proposal.Service
 }
 
 type clientTable struct {

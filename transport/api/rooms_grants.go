@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/proposal"
 	"signalbox/appliance/room/grant"
 	"signalbox/transport/api/shape"
 )
@@ -58,6 +59,7 @@ func (a *API) createGrants(c *call, in shape.NewRoomGrants) ([]shape.RoomGrant, 
 }
 
 func (a *API) revokeGrant(c *call) (none, error) {
+	defer a.Hub.Wake(proposal.Changed{}) // closes the cards that rested on it
 	return none{}, a.Rooms.Grants.Revoke(c.Context(), c.who, c.id("id"))
 }
 

@@ -59,8 +59,13 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	if err != nil {
 		return out, err
 	}
+	proposals, err := a.Proposals.Among(ctx, p.Items)
+	if err != nil {
+		return out, err
+	}
 	show := func(i *room.Item) shape.Item {
 		out := showItem(r.ID, i)
+		out.Proposal = a.showProposal(c, proposals[i.ID])
 		if i.SenderKind == room.KindPerson && i.SenderNo == by.No {
 			out.RequestID = i.RequestID
 		}

@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/maker"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/proposal"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/api/shape"
 )
@@ -183,6 +184,7 @@ type Services struct {
 	System        System
 	Attention     Attention
 	Held          *held.Service
+	Proposals     *proposal.Service
 	Upkeep        Upkeep
 	Backups       backup.Directory
 	Drill         func(ctx context.Context, path string) (backup.Drilled, error) // "" is the newest of Backups

@@ -21,6 +21,8 @@ func chatRoutes() []route {
 		show("/rooms/{id}", roomPage),
 		show("/rooms/{id}/log", logPiece),
 		act("/rooms/{id}/runs/{run}/stop", stopRoomRun),
+		act("/rooms/{id}/proposals/{proposal}/approve", decideProposal(true)),
+		act("/rooms/{id}/proposals/{proposal}/decline", decideProposal(false)),
 		show("/unread", func(v *visit) (*page, error) { return v.pass("/unread") }),
 		{path: "/rooms/{id}/media", get: func(v *visit) (*page, error) { return v.pass(v.roomAPI("media")) }, post: upload},
 		// Both are safe to repeat by themselves, also after a restart.

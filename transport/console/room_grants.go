@@ -43,7 +43,8 @@ func grantForm(v *visit) (*form, error) {
 	for _, r := range a.Rooms {
 		rooms.Options = append(rooms.Options, option{Value: r.ID, Label: r.Name})
 	}
-	f.Text = []string{"The agent gets read-only tools for a project’s tasks, failures, workers, queues and schedules, or for the archive’s jobs and copies.",
+	f.Text = []string{"The agent gets read-only tools for a project’s tasks, failures, workers, queues and schedules, or for the archive’s jobs and copies. " +
+		"It can also propose actions, which run only if a user approves them.",
 		"Members of these rooms can learn whatever the agent can read, including task arguments, results and file names. So can " +
 			"anybody who joins later, the agent’s owner, and whoever has its key."}
 	f.Fields = []field{{Name: "project", Label: "What it can read", Kind: "select", Options: v.grantChoices(), Value: v.project.Slug}, rooms}

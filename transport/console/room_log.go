@@ -46,6 +46,7 @@ type roomMessage struct {
 	Folded   bool
 	Partial  bool // Text is only the beginning
 	Files    []roomFile
+	Card     *proposalCard
 	Root     *shape.Thread // of a reply that is shown outside its thread
 	Replies  int
 	Own      bool
@@ -123,6 +124,9 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 		}
 		if item.Sender.Kind == string(room.KindPlatform) && item.OnBehalfOf == nil {
 			m.fromServer(text)
+		}
+		if m.Card = v.proposalCard(item); m.Card != nil {
+			m.Folded, m.Partial = false, false
 		}
 		if err := json.Unmarshal(item.Attachments, &m.Files); err != nil {
 			return log, err

@@ -48,8 +48,8 @@ func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, after uuid.
 	return list, next, err
 }
 
-// bulkRetryNamed finds the tasks with an id of an engine.
-func bulkRetryNamed(tx store.Reader, projectNo int64, engine, taskID string) (t Task, found bool, err error) {
+// TaskNamed finds the tasks with an id of an engine.
+func TaskNamed(tx store.Reader, projectNo int64, engine, taskID string) (t Task, found bool, err error) {
 	list, err := bulkTasks(tx, sqlBulkNamed, projectNo, engine, taskID)
 	if err != nil || len(list) == 0 {
 		return t, false, err
@@ -65,8 +65,8 @@ func bulkRetryMatches(tx store.Reader, projectNo int64, f Filter, id uuid.UUID) 
 	return matches, err
 }
 
-// witnessOf finds the agent that last told of a task; the nil UUID when all that did are revoked.
-func witnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid.UUID, err error) {
+// WitnessOf finds the agent that last told of a task; the nil UUID when all that did are revoked.
+func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid.UUID, err error) {
 	err = tx.QueryRow(`SELECT a.id FROM tasks t CROSS JOIN events e ON e.task_no = t.task_no CROSS JOIN agents a ON a.agent_no = e.agent_no
 		WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ? AND a.revoked_at IS NULL ORDER BY e.event_no DESC LIMIT 1`,
 		projectNo, engine, taskID).Scan(&id)

@@ -129,7 +129,7 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 	if err != nil {
 		return t, "", err
 	}
-	t, found, err := bulkRetryNamed(tx, r.ProjectNo, ref.Engine, ref.TaskID)
+	t, found, err := TaskNamed(tx, r.ProjectNo, ref.Engine, ref.TaskID)
 	if err != nil {
 		return t, "", err
 	}

@@ -371,7 +371,7 @@ func asRecorded(tx store.Reader, b *BulkRetry, taskID string, req *command.Issue
 	if req.Payload = payload; b.AgentNo != 0 {
 		return nil
 	}
-	witness, err := witnessOf(tx, b.ProjectNo, b.Engine, taskID)
+	witness, err := WitnessOf(tx, b.ProjectNo, b.Engine, taskID)
 	if witness != uuid.Nil {
 		req.AgentID = witness
 	}

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
+	"signalbox/store/precondition"
 )
 
 // Sizes of the work: tasks read in one snapshot, tasks written in one transaction, tasks that a plan shows.
@@ -232,6 +233,9 @@ func (s *Service) write(ctx context.Context, p access.Principal, r Request, task
 		err = s.st.Update(ctx, "write bulk retry", func(tx *store.Tx) (err error) {
 			if replayed = false; last {
 				if found, replayed, err = underKey(tx, r); err != nil || replayed {
+					return err
+				}
+				if err := precondition.Check(ctx, tx); err != nil {
 					return err
 				}
 			}

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
+	"signalbox/store/precondition"
 )
 
 // IssueRequest asks for a command.
@@ -69,6 +70,9 @@ func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest
 	direct := c.beginHandOver()
 	err = c.st.Update(ctx, "issue command", func(tx *store.Tx) error {
 		out = Issued{}
+		if err := precondition.Check(ctx, tx); err != nil {
+			return err
+		}
 		if target, err = c.admitted(tx, d); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
+	"signalbox/store/precondition"
 )
 
 const (
@@ -70,7 +71,7 @@ func Cursor(g *Group) agent.Cursor { return agent.Cursor{At: g.LastSeen, ID: g.I
 // Get returns a group of the project; NotFound when there is none.
 func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (g Group, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		g, err = group(tx, projectNo, id)
+		g, err = GroupByID(tx, projectNo, id)
 		return err
 	})
 	return g, err
@@ -80,7 +81,7 @@ func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (g Gro
 // such group.
 func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, limit int) (g Group, latest []Failure, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		if g, err = group(tx, projectNo, id); err != nil {
+		if g, err = GroupByID(tx, projectNo, id); err != nil {
 			return err
 		}
 		latest, err = failuresOf(tx, g.No, min(limit, MaxShown))
@@ -113,7 +114,10 @@ func (s *Service) SetState(ctx context.Context, who access.Principal, projectNo 
 		return Group{}, fault.Field("state", "must be one of %v", States())
 	}
 	err = s.st.Update(ctx, "set failure state", func(tx *store.Tx) (err error) {
-		if g, err = group(tx, projectNo, id); err != nil || g.State == to {
+		if err := precondition.Check(ctx, tx); err != nil {
+			return err
+		}
+		if g, err = GroupByID(tx, projectNo, id); err != nil || g.State == to {
 			return err
 		}
 		from := g.State
@@ -188,7 +192,8 @@ func (s *Service) cutoff(p task.ProjectRetention) time.Time {
 	return s.clock.Now().Add(-time.Duration(days) * 24 * time.Hour)
 }
 
-func group(tx store.Reader, projectNo int64, id uuid.UUID) (Group, error) {
+// GroupByID finds a group in the caller's transaction.
+func GroupByID(tx store.Reader, projectNo int64, id uuid.UUID) (Group, error) {
 	g, err := failureGroup(tx, projectNo, id)
 	if fault.Is(err, fault.NotFound) {
 		return Group{}, fault.New(fault.NotFound, "failure group not found")

@@ -230,6 +230,7 @@ type Item struct {
 	Attachments json.RawMessage `json:"attachments" limit:"type=array"`
 	Automatic   bool            `json:"automatic"`
 	RequestID   string          `json:"request_id,omitempty" doc:"Only in a page, and only for the caller's own messages"`
+	Proposal    *Proposal       `json:"proposal,omitempty" doc:"Only in a page, on the card of a proposal"`
 	At          Time            `json:"at"`
 	EditedAt    *Time           `json:"edited_at,omitempty"`
 	DeletedAt   *Time           `json:"deleted_at,omitempty"`

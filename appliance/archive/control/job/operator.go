@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
+	"signalbox/store/precondition"
 )
 
 // Bounds of what an operator says.
@@ -274,6 +275,9 @@ func (e *Engine) Resolve(ctx context.Context, id uuid.UUID, d Decision, reason s
 // decision carries a decision of a person out. What the job's state does not take is refused and changes nothing.
 func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c cause) error {
 	return e.update(ctx, "job_decision", func(tx *store.Tx) error {
+		if err := precondition.Check(ctx, tx); err != nil {
+			return err
+		}
 		row, err := find(tx, id)
 		if err != nil {
 			return err

@@ -75,11 +75,7 @@ type Sent struct {
 // Show returns one job.
 func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
 	err = e.st.View(ctx, func(tx store.Reader) error {
-		row, err := find(tx, id)
-		if err != nil {
-			return err
-		}
-		d, err = e.detail(tx, row)
+		d, err = e.DetailIn(tx, id)
 		return err
 	})
 	if err != nil {
@@ -87,6 +83,15 @@ func (e *Engine) Show(ctx context.Context, id uuid.UUID) (d Detail, err error) {
 	}
 	d.Alerts, err = e.daemons.Alerts(ctx, registry.AlertFilter{JobNo: d.No})
 	return d, err
+}
+
+// DetailIn is Show in the caller's transaction, without the alerts.
+func (e *Engine) DetailIn(tx store.Reader, id uuid.UUID) (Detail, error) {
+	row, err := find(tx, id)
+	if err != nil {
+		return Detail{}, err
+	}
+	return e.detail(tx, row)
 }
 
 func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {

@@ -1,0 +1,42 @@
+// A task fails, the room hears of it, an agent proposes a retry, and a user approves it.
+const assert = require('node:assert/strict');
+const { examine } = require('./axe');
+const { ask, click, liveState, openTab, see } = require('./harness');
+
+module.exports = async (browser, { link, pictures }) => {
+  const page = await openTab(browser, link.url);
+  await page.goto(link.url);
+  await page.getByLabel('Your name').fill('Ada');
+  await page.locator('main [name=email]').fill('ada@example.org');
+  await page.locator('main [name=password]').fill('long enough');
+  await page.locator('main [name=password]').press('Enter');
+  await page.waitForURL((url) => !url.pathname.endsWith('/account/new'));
+  await page.goto(new URL('/console/p/default/tasks', link.url).href);
+  await click(page, 'Connect a worker');
+  await page.locator('#dialog [name=current_password]').fill('long enough');
+  await click(page, 'Create agent');
+  const example = await page.locator('#example pre').textContent();
+  await page.goto(new URL('/console/rooms/ops', link.url).href);
+  await liveState(page, 'live');
+
+  await ask('paste', example);
+  await see(page.locator('#messages'), 'I proposed a retry');
+  await see(page.locator('#messages'), 'the payment gateway did not answer');
+  const card = page.locator('.proposal');
+  await see(card, 'shop.charge');
+  assert.equal(await ask('payments'), 0);
+  await examine(page, { axe: true });
+
+  // This tab shows the failure's thread, and is never reloaded.
+  const onlooker = await page.context().newPage();
+  await onlooker.goto(await page.locator('#messages > li:has(.proposal) .root').evaluate((root) => root.href));
+  await see(onlooker.locator('.proposal'), 'pending');
+  if (pictures) await onlooker.screenshot({ path: `${pictures}/proposal-pending.png` });
+
+  await page.bringToFront();
+  await click(card, 'Approve');
+  await see(card, 'Approved by Ada. The task was queued again.');
+  if (pictures) await page.screenshot({ path: `${pictures}/proposal-phone.png` });
+  await onlooker.bringToFront();
+  await see(onlooker.locator('.proposal'), 'Approved by Ada. The task was queued again.');
+};

@@ -1,0 +1,180 @@
+package proposal
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+	"signalbox/store/precondition"
+)
+
+// Approve has perform carry out the proposal as who, whose permission the caller has checked. perform must call an operation that
+// honours the context's precondition, and give its command the idempotency key.
+//
+// A repeat by the same user succeeds and does nothing. Conflict says why the proposal is closed; after any other error it is
+// still pending.
+func (s *Service) Approve(ctx context.Context, who access.Principal, p Proposal, perform func(ctx context.Context, key string) error) error {
+	var refusal error
+	if p.State == Pending {
+		key := "proposal:" + p.ID.String() + ":" + uuid.NewString() // nobody can have used it before
+		refusal = perform(precondition.With(ctx, func(tx *store.Tx) error { return s.approve(tx, who, p.ID, key) }), key)
+		if !isFinal(refusal) {
+			return refusal
+		}
+	}
+	p, err := s.change(ctx, p.ID, func(tx *store.Tx, p *Proposal) error {
+		if p.State != Pending {
+			return nil
+		}
+		if err := s.check(tx, p); err != nil { // an operation may refuse before its precondition runs, in terms of its own request
+			refusal = err
+		}
+		return s.close(tx, p, refusal)
+	})
+	if err != nil || p.decidedBy == who.ID && p.State != Declined {
+		return err
+	}
+	return p.closed()
+}
+
+// isFinal tells a refusal that is about the proposal from one that is about the approver or the moment.
+func isFinal(err error) bool {
+	return fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Invalid)
+}
+
+func (s *Service) approve(tx *store.Tx, who access.Principal, id uuid.UUID, key string) error {
+	p, err := selectProposal(tx, id)
+	if err != nil {
+		return err
+	}
+	if p.State != Pending {
+		return p.closed()
+	}
+	if err := s.check(tx, &p); err != nil {
+		return err
+	}
+	switch p.Action {
+	case Resolve:
+		p.State, p.Outcome = Done, "The failure group is resolved."
+	case Resume:
+		p.State, p.Outcome = Done, "The copy was resumed."
+	default:
+		p.State = Running
+		tx.AtEnd(func() error {
+			cmd, err := command.ByKey(tx, p.Project.No, key)
+			if err != nil {
+				return err
+			}
+			p.CommandID = cmd.ID
+			return updateProposal(tx, &p)
+		})
+	}
+	return s.decide(tx, &p, who, "approved")
+}
+
+// Decline closes a pending proposal. Permission, repeats and errors are as for Approve.
+func (s *Service) Decline(ctx context.Context, who access.Principal, id uuid.UUID) error {
+	p, err := s.change(ctx, id, func(tx *store.Tx, p *Proposal) error {
+		if p.State != Pending {
+			return nil
+		}
+		p.State = Declined
+		return s.decide(tx, p, who, "declined")
+	})
+	if err != nil || p.decidedBy == who.ID && p.State == Declined {
+		return err
+	}
+	return p.closed()
+}
+
+func (s *Service) change(ctx context.Context, id uuid.UUID, apply func(*store.Tx, *Proposal) error) (p Proposal, err error) {
+	err = s.Store.Update(ctx, "change proposal", func(tx *store.Tx) (err error) {
+		if p, err = selectProposal(tx, id); err != nil {
+			return err
+		}
+		return apply(tx, &p)
+	})
+	return p, err
+}
+
+func (s *Service) decide(tx *store.Tx, p *Proposal, who access.Principal, verb string) error {
+	p.decidedBy, p.DeciderName = who.ID, who.Name
+	if err := s.record(tx, p, who, "proposal."+verb); err != nil {
+		return err
+	}
+	return s.save(tx, p, fmt.Sprintf("%s %s %s's proposal to %s. %s", who.Name, verb, p.AgentName, p.Title, p.Outcome))
+}
+
+// save stores a new state and announces it in the thread, which is how clients and open pages learn of it.
+func (s *Service) save(tx *store.Tx, p *Proposal, notice string) error {
+	if err := updateProposal(tx, p); err != nil || p.deleted {
+		return err
+	}
+	return s.Timeline.NoticeAbout(tx, p.ID, strings.TrimSpace(notice))
+}
+
+func (s *Service) end(tx *store.Tx, p *Proposal, state State, outcome string) error {
+	p.State, p.Outcome = state, outcome
+	return s.save(tx, p, fmt.Sprintf("%s's proposal to %s: %s. %s", p.AgentName, p.Title, state, outcome))
+}
+
+// close ends a pending proposal for a final reason, and returns any other.
+func (s *Service) close(tx *store.Tx, p *Proposal, reason error) error {
+	switch {
+	case !isFinal(reason):
+		return reason
+	case p.epoch == s.Epoch && !tx.Now().Before(p.ExpiresAt):
+		return s.end(tx, p, Expired, "Nobody approved it in time.")
+	}
+	return s.end(tx, p, Outdated, "It can no longer be approved: "+fault.Message(reason)+".")
+}
+
+func (p *Proposal) closed() error {
+	switch p.State {
+	case Declined:
+		return fault.New(fault.Conflict, "%s has already declined this proposal", p.DeciderName)
+	case Expired, Outdated:
+		return fault.New(fault.Conflict, "this proposal is %s. %s", p.State, strings.TrimSuffix(p.Outcome, "."))
+	}
+	return fault.New(fault.Conflict, "%s has already approved this proposal", p.DeciderName)
+}
+
+// checkStanding is the part of check that does not read the targets.
+func (s *Service) checkStanding(tx store.Reader, p *Proposal) error {
+	switch {
+	case p.epoch != s.Epoch:
+		return fault.New(fault.Conflict, "the database was restored from a backup, so it may have run already")
+	case !tx.Now().Before(p.ExpiresAt):
+		return fault.New(fault.Conflict, "it has expired")
+	case p.deleted:
+		return fault.New(fault.Conflict, "its card was deleted")
+	}
+	err := p.checkGrant(tx)
+	if fault.Is(err, fault.Forbidden) {
+		return fault.New(fault.Conflict, "%s no longer has the grant in this room", p.AgentName)
+	}
+	return err
+}
+
+// check refuses a proposal that would no longer do what its card says.
+func (s *Service) check(tx store.Reader, p *Proposal) error {
+	if err := s.checkStanding(tx, p); err != nil {
+		return err
+	}
+	now, err := s.plan(tx, p.Project, p.Action, p.Engine, p.IDs)
+	switch {
+	case err != nil || now.Version == p.Version:
+		return err
+	case p.Action == Resolve:
+		return fault.New(fault.Conflict, "the group has failed again or was reopened")
+	case p.Action == Resume:
+		return fault.New(fault.Conflict, "the job has changed")
+	}
+	return fault.New(fault.Conflict, "a task has run again")
+}

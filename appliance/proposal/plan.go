@@ -1,0 +1,263 @@
+package proposal
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/store"
+)
+
+// Action is what can be proposed. None deletes content.
+type Action string
+
+// The actions.
+const (
+	Retry     Action = "retry"
+	BulkRetry Action = "bulk_retry"
+	Cancel    Action = "cancel"
+	Resolve   Action = "resolve"
+	Resume    Action = "resume"
+)
+
+// Actions lists them all.
+func Actions() []Action { return []Action{Retry, BulkRetry, Cancel, Resolve, Resume} }
+
+// MaxTasks bounds a bulk retry, whose tasks are all checked in one transaction.
+const MaxTasks = 500
+
+// maxNames bounds the task names of a bulk retry, since its card must list every one.
+const maxNames = 20
+
+// Plan is an action with its frozen targets.
+type Plan struct {
+	Action  Action    `json:"action"`
+	IDs     []string  `json:"ids"` // of tasks, a failure group or a job
+	Engine  string    `json:"engine,omitzero"`
+	Through uuid.UUID `json:"through,omitzero"` // the agent that gets the command for a single task
+	Held    bool      `json:"held,omitzero"`    // the job waits for a decision, not for more attempts
+	Version string    `json:"version"`          // digest of the targets' identity and state
+
+	Title   string `json:"title"`   // follows "proposes to"
+	Effect  string `json:"effect"`  // like Title, only the server's words
+	Subject string `json:"subject"` // lines with names from tasks and files
+}
+
+func (r *Request) validate() error {
+	switch {
+	case !slices.Contains(Actions(), r.Action):
+		return fault.Field("action", "must be retry, bulk_retry, cancel, resolve or resume")
+	case len(r.TaskIDs) > 0 && (r.Action != BulkRetry || r.ID != ""):
+		return fault.Field("task_ids", "is only for bulk_retry, instead of id")
+	case len(r.TaskIDs) > MaxTasks:
+		return fault.Field("task_ids", "must have at most %d entries", MaxTasks)
+	case len(r.TaskIDs) == 0 && r.ID == "":
+		return fault.Field("id", "is required")
+	}
+	return nil
+}
+
+func (s *Service) planRequest(tx store.Reader, in Project, r Request) (Plan, error) {
+	switch {
+	case r.Action != BulkRetry:
+		return s.plan(tx, in, r.Action, "", []string{r.ID})
+	case r.ID == "":
+		return planTasks(tx, in, BulkRetry, "", r.TaskIDs)
+	}
+	g, err := findGroup(tx, in, r.ID)
+	if err != nil {
+		return Plan{}, err
+	}
+	ids, err := selectRetryable(tx, in.No, g.ID, MaxTasks+1)
+	if err != nil {
+		return Plan{}, err
+	}
+	if len(ids) == 0 {
+		return Plan{}, fault.New(fault.Conflict, "the failure group has no failed task that is not retried already")
+	}
+	p, err := planTasks(tx, in, BulkRetry, g.Engine, ids[:min(len(ids), MaxTasks)])
+	if len(ids) > MaxTasks {
+		p.Effect += " These are the oldest of the failure group, which has more."
+	}
+	return p, err
+}
+
+// plan checks that the action applies to the targets now. It runs for the proposal and again for the approval.
+func (s *Service) plan(tx store.Reader, in Project, action Action, engine string, ids []string) (Plan, error) {
+	switch action {
+	case Resolve:
+		return planResolve(tx, in, ids[0])
+	case Resume:
+		return s.planResume(tx, ids[0])
+	}
+	return planTasks(tx, in, action, engine, ids)
+}
+
+func version(parts ...any) string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendln(nil, parts...)))
+}
+
+// line keeps a name from adding lines to a card or hiding a part of one.
+func line(text string) string {
+	if short := truncate.Runes(text, 200); short != text {
+		text = short + "…"
+	}
+	quoted := strconv.Quote(text)
+	return quoted[1 : len(quoted)-1]
+}
+
+func planTasks(tx store.Reader, in Project, action Action, engine string, ids []string) (p Plan, err error) {
+	p = Plan{Action: action}
+	var names []string
+	counts := map[string]int{}
+	for _, id := range ids {
+		t, err := findTask(tx, in, action, engine, id)
+		switch {
+		case err != nil:
+			return p, err
+		case p.Engine != "" && t.Engine != p.Engine:
+			return p, fault.Field("task_ids", "must all be of one engine")
+		case slices.Contains(p.IDs, t.TaskID):
+			continue
+		}
+		p.Engine, p.IDs, p.Version = t.Engine, append(p.IDs, t.TaskID), version(p.Version, t.ID)
+		if action != Cancel && t.Engine != "celery" && t.FinishedAt != nil { // see task.SQLOfThisFailure
+			p.Version = version(p.Version, t.FinishedAt.UnixMicro())
+		}
+		if counts[t.Name]++; counts[t.Name] == 1 {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) > maxNames {
+		return p, fault.Field("task_ids", "must have at most %d different task names", maxNames)
+	}
+	p.describeTasks(in, names, counts)
+	if action != Cancel && command.AdmitRetry(nil, p.Engine) != nil {
+		return p, fault.New(fault.Conflict, "a retry on %s needs the task's arguments, which a user must enter on the task's page", line(p.Engine))
+	}
+	if action == BulkRetry {
+		return p, nil
+	}
+	// Agents may use different brokers, so only one that has reported the task will do.
+	if p.Through, err = bulkretry.WitnessOf(tx, in.No, p.Engine, p.IDs[0]); err == nil && p.Through == uuid.Nil {
+		err = fault.New(fault.Conflict, "no active agent has reported the task")
+	}
+	return p, err
+}
+
+func findTask(tx store.Reader, in Project, action Action, engine, id string) (bulkretry.Task, error) {
+	ref, err := task.Resolve(tx, in.No, engine, id)
+	if err != nil {
+		return bulkretry.Task{}, err
+	}
+	t, found, err := bulkretry.TaskNamed(tx, in.No, ref.Engine, ref.TaskID)
+	switch {
+	case err != nil:
+	case !found:
+		err = fault.New(fault.NotFound, "task %.80q not found", id)
+	case action == Cancel && task.Terminal(t.State):
+		err = fault.New(fault.Conflict, "task %.80q has ended", id)
+	case action == Cancel:
+	case t.Retried:
+		err = fault.New(fault.Conflict, "task %.80q has been retried already", id)
+	case t.Unconfirmed:
+		err = fault.New(fault.Conflict, "task %.80q has an unconfirmed retry, which may have run", id)
+	case t.State != task.Failure:
+		err = fault.New(fault.Conflict, "task %.80q is in the state %s, not failure", id, t.State)
+	}
+	return t, err
+}
+
+func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) {
+	p.Subject = line(names[0]) + "\n" + line(p.Engine) + ":" + line(p.IDs[0])
+	switch p.Action {
+	case Cancel:
+		p.Title = "cancel a task in project " + in.Slug
+		p.Effect = "If the task is waiting, it will not run. If it is running, it is stopped where the worker supports that. " +
+			"Work it has already done is not undone."
+		return
+	case Retry:
+		p.Title, p.Effect = "retry a task in project "+in.Slug, "The task runs once more, with the same arguments."
+	default:
+		p.Title = "retry " + human.Count(len(p.IDs), "task") + " in project " + in.Slug
+		p.Effect = "Each task runs once more, with the same arguments. Tasks that fail later are not included."
+		var lines []string
+		for _, name := range names {
+			lines = append(lines, fmt.Sprintf("%d × %s", counts[name], line(name)))
+		}
+		p.Subject = strings.Join(lines, "\n")
+	}
+	if p.RecordedArguments() {
+		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text. " +
+			"The rest of a chain or chord does not run."
+	}
+}
+
+// RecordedArguments reports whether a retry may fall back on the arguments that events carried.
+func (p *Plan) RecordedArguments() bool { return p.Engine == "celery" }
+
+func findGroup(tx store.Reader, in Project, text string) (failure.Group, error) {
+	id, err := uuid.Parse(text)
+	if err != nil {
+		return failure.Group{}, fault.Field("id", "must be the whole id of a failure group")
+	}
+	return failure.GroupByID(tx, in.No, id)
+}
+
+func planResolve(tx store.Reader, in Project, id string) (Plan, error) {
+	g, err := findGroup(tx, in, id)
+	if err == nil && g.State != failure.Open {
+		err = fault.New(fault.Conflict, "the failure group is %s already", g.State)
+	}
+	return Plan{Action: Resolve, IDs: []string{g.ID.String()}, Version: version(g.ID, g.Failures, g.StateAt.UnixMicro()),
+		Title:   "resolve a failure group in project " + in.Slug,
+		Effect:  "The group is marked as resolved. No task is retried, and a later failure reopens it.",
+		Subject: fmt.Sprintf("%s in %s, %s\n%s", line(g.Class), line(g.TaskName), human.Count(g.Failures, "failure"), g.ID)}, err
+}
+
+func (s *Service) planResume(tx store.Reader, text string) (Plan, error) {
+	id, err := uuid.Parse(text)
+	if err != nil {
+		return Plan{}, fault.Field("id", "must be the whole id of a job")
+	}
+	if s.Jobs == nil {
+		return Plan{}, fault.New(fault.Conflict, "the archive is turned off")
+	}
+	d, err := s.Jobs.DetailIn(tx, id)
+	if err != nil {
+		return Plan{}, err
+	}
+	asked := d.Asked()
+	evicts, err := policyEvicts(tx, asked.Origin.Policy)
+	held := slices.Contains(d.Offers, job.Offer{Name: string(job.Resume)})
+	switch {
+	case err != nil:
+	case d.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || d.Placeholder || asked.Refresh || asked.Mend != "":
+		err = fault.New(fault.Conflict, "the job is not a plain copy, so a user must resume it on its own page")
+	case asked.EvictAfter || evicts:
+		err = fault.New(fault.Conflict, "an evict follows this copy, so a user must resume it on its own page")
+	case !held && !slices.Contains(d.Offers, job.Offer{Name: "retry"}):
+		err = fault.New(fault.Conflict, "the job cannot be resumed in its present state")
+	}
+	p := Plan{Action: Resume, IDs: []string{id.String()}, Held: held, Version: version(id, d.State, d.Revision, d.Job.Error),
+		Title: "resume a copy", Effect: "The waiting job is retried now, with more attempts if it has none left.",
+		Subject: fmt.Sprintf("%s\nfrom %s to %s\njob %s", line(d.Title), line(d.Source.Name), line(d.Target.Name), id)}
+	if held {
+		p.Effect = "The daemons take over the server's view of the held job, and it continues from there."
+	}
+	p.Effect += " The source stays."
+	return p, err
+}

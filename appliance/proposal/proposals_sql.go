@@ -1,0 +1,76 @@
+package proposal
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/store"
+)
+
+const (
+	sqlProposal = `SELECT o.item_no, i.id, i.deleted_at IS NOT NULL, r.room_no, r.id, o.room_agent_no, o.agent_id, o.agent_name,
+	coalesce(o.project_no, 0), p.id, coalesce(p.slug, ''), o.epoch, o.expires_at, o.state, o.decided_by, o.decider_name, o.command_id,
+	o.outcome, o.plan FROM room_proposals o CROSS JOIN room_items i ON i.item_no = o.item_no CROSS JOIN rooms r ON r.room_no = i.room_no
+	LEFT JOIN projects p ON p.project_no = o.project_no`
+	sqlOpen = sqlProposal + ` WHERE o.state IN ('pending', 'running')`
+)
+
+func scanProposal(row *store.Row) (p Proposal, err error) {
+	var plan string
+	if err := row.Scan(&p.itemNo, &p.ID, &p.deleted, &p.roomNo, &p.RoomID, &p.agentNo, &p.AgentID, &p.AgentName, &p.Project.No, &p.Project.ID,
+		&p.Project.Slug, &p.epoch, &p.ExpiresAt, &p.State, &p.decidedBy, &p.DeciderName, &p.CommandID, &p.Outcome, &plan); err != nil {
+		return p, err
+	}
+	err = store.FromJSON(plan, &p.Plan)
+	return p, err
+}
+
+func selectProposal(tx store.Reader, id uuid.UUID) (Proposal, error) {
+	return scanProposal(tx.QueryRow(sqlProposal+` WHERE o.item_no = (SELECT item_no FROM room_items WHERE id = ?)`, id))
+}
+
+func selectOpen(tx store.Reader) ([]Proposal, error) { return store.All(tx, scanProposal, sqlOpen) }
+
+func selectOpenOf(tx store.Reader, agentNo, roomNo int64) ([]Proposal, error) {
+	return store.All(tx, scanProposal, sqlOpen+` AND o.room_agent_no = ? AND i.room_no = ?`, agentNo, roomNo)
+}
+
+func insertProposal(tx *store.Tx, p *Proposal) error {
+	plan, err := store.JSONText(p.Plan)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO room_proposals (item_no, room_agent_no, agent_id, agent_name, project_no, epoch, expires_at, state, plan)
+		VALUES (?, ?, ?, ?, ?, ?, ?, 'pending', ?)`, p.itemNo, p.agentNo, p.AgentID, p.AgentName, store.OrNull(p.Project.No), p.epoch,
+		p.ExpiresAt, plan)
+	return err
+}
+
+func updateProposal(tx *store.Tx, p *Proposal) error {
+	_, err := tx.Exec(`UPDATE room_proposals SET state = ?, decided_by = ?, decider_name = ?, command_id = ?, outcome = ? WHERE item_no = ?`,
+		string(p.State), p.decidedBy, p.DeciderName, store.IDOrNull(p.CommandID), p.Outcome, p.itemNo)
+	return err
+}
+
+// selectRetryable lists the failed tasks of a failure group that nobody has retried, oldest first.
+func selectRetryable(tx store.Reader, projectNo int64, group uuid.UUID, limit int) ([]string, error) {
+	var q store.Where
+	task.MatchTasks(&q, projectNo, task.Filter{State: task.Failure, Failure: group})
+	q.And(`NOT ` + task.SQLRetried + ` AND NOT ` + task.SQLRetryUnconfirmed)
+	return store.Column[string](tx, q.Text(`SELECT t.task_id FROM tasks t`)+` ORDER BY t.id LIMIT ?`, append(q.Args, limit)...)
+}
+
+// selectFallback finds the retry of the same task that was issued in the transaction in which a retry failed.
+func selectFallback(tx store.Reader, commandNo int64) (no int64, err error) {
+	err = tx.QueryRow(`SELECT n.command_no FROM commands c CROSS JOIN commands n ON n.project_no = c.project_no AND n.action = 'retry_task'
+		AND n.target_id = c.target_id AND n.command_no > c.command_no AND n.issued_by = c.issued_by AND n.issued_at = c.completed_at
+		WHERE c.command_no = ? ORDER BY n.command_no LIMIT 1`, commandNo).Scan(&no)
+	return no, err
+}
+
+// policyEvicts reports whether the policy evicts a source once its copies are complete.
+func policyEvicts(tx store.Reader, id uuid.UUID) (evicts bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batches b CROSS JOIN archive_policies p ON p.batch_no = b.batch_no
+		WHERE b.id = ? AND p.rule -> 'give_up' IS NOT NULL)`, id).Scan(&evicts)
+	return evicts, err
+}

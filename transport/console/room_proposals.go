@@ -1,0 +1,66 @@
+package console
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/proposal"
+	"signalbox/transport/api/shape"
+)
+
+// proposalCard is drawn from the stored proposal and never from a message's text, so no sender can imitate it.
+type proposalCard struct {
+	*shape.Proposal
+	Actions []action
+}
+
+func (v *visit) proposalCard(item shape.Item) *proposalCard {
+	p := item.Proposal
+	if p == nil {
+		return nil
+	}
+	card := &proposalCard{Proposal: p}
+	if p.MayDecide {
+		url := func(verb string) string {
+			return query(v.roomURL("proposals", item.ID, verb), "thread", v.value("thread"), "position", strconv.FormatInt(item.Position, 10))
+		}
+		card.Actions = []action{{Label: "Approve", URL: url("approve"), Post: true, Tone: "primary"}, {Label: "Decline", URL: url("decline"), Post: true}}
+	}
+	slug, id, kind := plain(p.Project), p.IDs[0], proposal.Action(p.Action)
+	link := func(label string, parts ...any) {
+		card.Actions = append(card.Actions, action{Label: label, URL: v.url(parts...), Link: true})
+	}
+	switch {
+	case kind == proposal.Resume && v.may(http.MethodGet, "/jobs"):
+		link("View job", "jobs", id)
+	case kind == proposal.Resume || !v.may(http.MethodGet, path("projects", slug, "tasks")):
+	case kind == proposal.Resolve:
+		link("View failure group", "p", slug, "failures", id)
+	case kind != proposal.BulkRetry:
+		link("View task", "p", slug, "tasks", plain(p.Engine), id)
+		if p.CommandID != nil {
+			link("View command", "p", slug, "commands", *p.CommandID)
+		}
+	case p.CommandID != nil:
+		link("View bulk retry", "p", slug, "bulk-retries", *p.CommandID)
+	}
+	return card
+}
+
+func decideProposal(approve bool) handler {
+	return func(v *visit) (*page, error) {
+		roomID, badRoom := uuid.Parse(v.PathValue("id"))
+		id, badID := uuid.Parse(v.PathValue("proposal"))
+		if badRoom != nil || badID != nil {
+			return nil, fault.New(fault.NotFound, "proposal not found")
+		}
+		back := query(v.roomURL(), "thread", v.value("thread"))
+		if position, err := strconv.Atoi(v.value("position")); err == nil {
+			back += "#" + strconv.Itoa(position)
+		}
+		return goTo(back), v.c.client().DecideProposal(v.Context(), v.prove, roomID, id, approve)
+	}
+}
