@@ -197,7 +197,9 @@ func TestProposalLosesItsStanding(t *testing.T) {
 			r.roomSays("outdated")
 		},
 		"its card was deleted": func(r *proposalRig, card string) {
+			r.s.Do("PATCH", "/room-messages/"+path.Base(card), shape.MessagePatch{Body: "x"}, 403, nil)
 			r.s.Do("DELETE", "/room-messages/"+path.Base(card), nil, 200, nil)
+			r.has(0, `room_proposals WHERE instr(plan, 'mail.send')`)
 			r.olga.get(r.room).lacks("mail.send", "Approve")
 		},
 		"Nobody approved it in time": func(r *proposalRig, _ string) {

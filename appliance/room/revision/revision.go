@@ -28,7 +28,7 @@ const SweepEvery = 5 * time.Minute
 const logAttempts = 40
 
 // contentTables hold texts, file names and the arguments of commands. None of these is in an index.
-var contentTables = []string{"room_items", "room_media", "room_events"}
+var contentTables = []string{"room_items", "room_media", "room_events", "room_proposals"}
 
 // Editor is safe for concurrent use.
 type Editor struct {

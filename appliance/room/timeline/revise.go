@@ -57,6 +57,9 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 	if err := deleteTopic(tx, it.No); err != nil {
 		return it, err
 	}
+	if err := clearCard(tx, it.No); err != nil {
+		return it, err
+	}
 	return it, t.cancelRuns(tx, it)
 }
 

@@ -44,6 +44,12 @@ func deleteTopic(tx *store.Tx, itemNo int64) error {
 	return err
 }
 
+// clearCard removes a proposal's copy of what its card quotes. Its ids and state stay, since it may be running.
+func clearCard(tx *store.Tx, itemNo int64) error {
+	_, err := tx.Exec(`UPDATE room_proposals SET plan = json_set(plan, '$.subject', '') WHERE item_no = ?`, itemNo)
+	return err
+}
+
 func selectOpenRuns(tx store.Reader, itemNo int64) ([]Run, error) {
 	return store.List(tx, scanRun, runColumns+runJoins+`WHERE u.item_no = ? AND u.state IN ('queued', 'running')`, itemNo)
 }
