@@ -77,7 +77,8 @@ func (c Cause) Advice(daemon, root, dir string) string {
 		if dir != "" {
 			where = fmt.Sprintf("%q in %s", dir, where)
 		}
-		return stop + "; if its files are still in " + where + ", set its location to that without moving data, verify it and start it"
+		return stop + "; if its files are still in " + where + ", set its location to that without moving data, verify it, " +
+			"and check its selection, labels and limits"
 	case ClientIncomplete:
 		return stop + " and verify it there; its files may be intact"
 	}
