@@ -156,6 +156,11 @@ func zeroUnused(page []byte) (children []uint32, err error) {
 		if end = block + u16(block+2); end < block+4 || end > len(page) {
 			return nil, errMalformedPage
 		}
+		for at := pointers; at < unallocated; at += 2 {
+			if cell := u16(at); block <= cell && cell < end { // a damaged list of freeblocks must not cost a row
+				return nil, errMalformedPage
+			}
+		}
 		clear(page[block+4 : end])
 	}
 	return children, nil

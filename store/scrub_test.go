@@ -2,6 +2,7 @@ package store
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -125,4 +126,30 @@ func TestScrubLosesNoConcurrentWrite(t *testing.T) {
 	if problems, err := db.IntegrityCheck(t.Context(), false); len(problems) > 0 || err != nil || !slices.Equal(want, itemNames(t, db)) {
 		t.Errorf("rows have changed: %v, %v", problems, err)
 	}
+}
+
+// However damaged a page is, it is refused or keeps its header, its cell pointers and the cells that they point to.
+func FuzzZeroUnused(f *testing.F) {
+	f.Add([]byte("\x0d\x00\x10\x00\x01\x00\x0c\x00" + "\x00\x0c" + ".." + "cell" + "\x00\x00\x00\x08free"))
+	f.Add([]byte("\x0d\x00\x0c\x00\x01\x00\x0c\x00" + "\x00\x10" + ".." + "\x00\x00\x00\x08cell"))
+	f.Add([]byte("\x05\x00\x00\x00\x01\x00\x10\x00last" + "\x00\x10" + ".." + "cell"))
+	f.Fuzz(func(t *testing.T, start []byte) {
+		was := slices.Repeat([]byte{0xff}, 512) // SQLite's smallest page
+		copy(was, start)
+		page := slices.Clone(was)
+		children, err := zeroUnused(page)
+		if err != nil {
+			return
+		}
+		pointers := 8 + 4*min(len(children), 1)
+		end := pointers + 2*int(binary.BigEndian.Uint16(was[3:]))
+		if !slices.Equal(page[:end], was[:end]) {
+			t.Error("the header or a cell pointer has changed")
+		}
+		for at := pointers; at < end; at += 2 {
+			if cell := binary.BigEndian.Uint16(was[at:]); !slices.Equal(page[cell:cell+4], was[cell:cell+4]) {
+				t.Errorf("the cell at %d has changed", cell)
+			}
+		}
+	})
 }
