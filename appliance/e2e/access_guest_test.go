@@ -182,6 +182,7 @@ func (r *accessRig) checkGuest(status int, pattern, rest string) {
 func TestGuestFindsNobodyOutsideHerRooms(t *testing.T) {
 	t.Parallel()
 	r := newGuestRig(t)
+	r.contains("guest", "GET /console/account", "only the rooms you are in")
 	for _, page := range []string{"/rooms", "/rooms/$plaza", "/rooms/$plaza/settings", "/room-agents", "/room-agents/$ann_bot",
 		"/messages/$said", "/search?q=hid", "/search?q=ann", "/"} {
 		body := r.want(200, "guest", "GET /console"+page)

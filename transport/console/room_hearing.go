@@ -35,7 +35,7 @@ func whoListens(agents []hearing) string {
 	case len(agents) == 0:
 		return ""
 	case len(deaf) == 1:
-		return deaf[0].Name + " is " + deaf[0].State() + " and will not respond."
+		return deaf[0].Name + " is " + deaf[0].State() + " and cannot respond now."
 	case len(deaf) > 1:
 		return number(len(deaf)) + " of " + count(len(agents), "agent") + " are not listening."
 	case len(agents) == 1:
