@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/maker"
+	"signalbox/appliance/notify"
 	"signalbox/transport"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
@@ -63,12 +64,13 @@ func apiServices(b *base, s *services) api.Services {
 		Presence:      s.agents,
 		Notifications: s.notifications.service,
 		Makers:        maker.New(b.db),
-		Audit:         b.auditLog.Bind(b.db),
+		Audit:         checkedAudit{b.auditLog.Bind(b.db), b},
+		MasterSecret:  b.masterSecret(),
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
 		Held:          s.held,
 		Proposals:     s.proposals,
-		Upkeep:        b.db,
+		Upkeep:        checkedDatabase{b.db, b},
 		Backups:       s.backups.directory,
 		Drill:         s.backups.verify,
 		Hub:           b.hub,
@@ -161,6 +163,9 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 	st.Backup = s.backups.schedule.Status()
 	if reason := s.readiness.Reason(ctx); reason != "" {
 		st.Degraded = append(st.Degraded, reason)
+	}
+	if text := s.damageTrouble(); text != "" {
+		st.Degraded = append(st.Degraded, notify.TroubleConcern(notify.TroubleDamage, text).Title)
 	}
 	return st, nil
 }

@@ -114,9 +114,6 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 			}
 		}
 	}
-	if err := a.checkAuditKey(ctx); err != nil {
-		return err
-	}
 	for _, p := range slices.Backward(a.planes) {
 		if p.prepare != nil {
 			if err := p.prepare(ctx); err != nil {

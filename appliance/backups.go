@@ -31,7 +31,7 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 	if p.directory, err = b.backupDirectory(); err != nil {
 		return plane{}, err
 	}
-	p.directory.DB, p.directory.Check = b.db, p.checkCopy
+	p.directory.DB, p.directory.Check, p.directory.BadCopy = b.db, p.checkCopy, b.checkOriginal
 	if err := p.directory.Sweep(); err != nil {
 		b.trouble("remove an unfinished backup", err)
 	}
@@ -105,22 +105,22 @@ func (b *base) judgeAudit(ctx context.Context, log *audit.Log, copied audit.Repo
 	return fmt.Errorf("the audit chain breaks at row %d: %s", copied.Broken.No, copied.Broken.Reason)
 }
 
-// ownAudit walks the database's own chain. That of a stopped server excuses nothing if it cannot be read, or if it ends under
+// ownAudit walks the database's own chain. That of a stopped server excuses nothing if it cannot be read, or if it expects
 // another master secret: with a wrong one, every chain breaks at the same row.
 func (b *base) ownAudit(ctx context.Context, log *audit.Log) (own audit.Report, err error) {
 	if b.db != nil {
-		return log.Verify(ctx, b.db)
+		return checkedAudit{log.Bind(b.db), b}.Verify(ctx)
 	}
 	f, err := store.OpenFile(ctx, filepath.Join(b.cfg.DataDir, DatabaseFile))
 	if err != nil {
 		return audit.Report{}, ctx.Err()
 	}
 	defer f.Close()
+	if fit, err := CompareSecret(ctx, b.cfg, f.Path()); err != nil || !fit.Matches {
+		return audit.Report{}, ctx.Err()
+	}
 	err = f.Read(ctx, func(stopped store.Lane) error {
-		end, err := log.CheckEnd(ctx, stopped)
-		if err == nil && (end == nil || end.Reason != audit.UnknownKey) {
-			own, err = log.Verify(ctx, stopped)
-		}
+		own, err = log.Verify(ctx, stopped)
 		return err
 	})
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
@@ -43,6 +44,7 @@ type base struct {
 	doors     *doors
 	readiness *transport.Readiness
 	notices   *doctor.Notices
+	findings  *store.Findings
 	swallowed *prometheus.CounterVec
 
 	restored     bool          // see Options
@@ -64,6 +66,7 @@ func newBase(o Options) *base {
 		clock:     o.Clock,
 		hub:       wake.New(),
 		registry:  prometheus.NewRegistry(),
+		findings:  store.NewFindings(filepath.Join(o.Config.DataDir, DatabaseFile)),
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that were not reported to their caller.", "module", "site"),
 
 		restored:     o.Restored,
@@ -84,6 +87,9 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrati
 		return err
 	}
 	b.auditLog = audit.New(b.master.AuditKeys())
+	if err := errors.Join(b.checkSecret(ctx), b.checkAuditEnd(ctx)); err != nil {
+		return err
+	}
 	if b.sessions, err = session.NewGroup(b.clock, b.logOf("session"), b.registry); err != nil {
 		return err
 	}
@@ -111,15 +117,24 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 			BatchCallers: s.BatchMaxWrites,
 			BatchRows:    s.BatchMaxRows,
 		},
-		Hooks:      o.Hooks,
-		OnFatal:    onFatal,
+		Hooks: o.Hooks,
+		OnFatal: func(err error) {
+			b.noteDamage(err)
+			onFatal(err)
+		},
 		Migrating:  migrating,
 		Registerer: b.registry,
 	})
+	if fault.Is(err, fault.Corrupt) {
+		b.noteDamage(err)
+	}
 	if err != nil {
 		return fmt.Errorf("open database: %w", err)
 	}
 	b.db = db
+	if text := b.damageTrouble(); text != "" {
+		b.log.Error().Msg(text)
+	}
 	// What a run that was killed has left. Only now is the directory ours.
 	return errors.Join(removeAddresses(b.cfg.DataDir), removeTemporary(b.cfg.DataDir))
 }
@@ -156,18 +171,6 @@ func (b *base) loadSecrets() error {
 }
 
 func (b *base) daysAgo(days int) time.Time { return b.clock.Now().AddDate(0, 0, -days) }
-
-// checkAuditKey warns of a master secret that is not the database's.
-func (b *base) checkAuditKey(ctx context.Context) error {
-	if broken, err := b.auditLog.CheckEnd(ctx, b.db); err != nil {
-		return fmt.Errorf("end of the audit log: %w", err)
-	} else if broken != nil && broken.Reason == audit.UnknownKey {
-		b.log.Error().Int64("audit_row", broken.No).Msg("this master secret is not the one the database was written under: " +
-			"agents and API keys made before are refused; put the right secret back, or name it among the previous ones")
-		b.notices.Keep(doctor.WrongSecret())
-	}
-	return nil
-}
 
 func (b *base) checkDatabase(ctx context.Context) error {
 	if err := b.db.Trouble(); err != nil { // it can be read and not written: a full disk

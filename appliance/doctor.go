@@ -14,7 +14,6 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/loop"
@@ -58,6 +57,7 @@ func buildDoctor(_ context.Context, b *base, s *services) (plane, error) {
 			return transport.BodyLimit{Bytes: doctorapi.MaxBody, Origin: "no setting changes that"}, isUpload(r)
 		},
 		isUpload: isUpload,
+		metrics:  b.findingMetrics(),
 		answered: p.answered,
 		runners:  []runner{{"other writers", p.watchWriters}},
 		start:    p.noticeStorage,
@@ -174,6 +174,9 @@ func (p *examiner) watchWriters(ctx context.Context) error {
 // as soon as the agent gets in.
 func (p *examiner) noticed() []doctor.Notice {
 	list := p.notices.List()
+	if f := p.findings.Get(store.AuditBroken); f != nil {
+		list = append(list, doctor.Notice{Result: doctor.AuditBroken(*f), Since: f.At})
+	}
 	if r, at, found := p.services.agents.refused.Latest(agentconn.CauseClock, doctor.NoticeLasts); found {
 		result := doctor.Clock.Is(doctor.Problem, "Agent %s is refused: %s.", r.Name, r.Why).Do("%s", r.Remedy)
 		list = append(list, doctor.Notice{Result: result, LastAt: at})
@@ -198,6 +201,10 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 	for _, probe := range p.services.notifications.probes {
 		switch text := probe.Check(); {
 		case text == "", probe.Name == notify.TroubleDisk: // the disk is judged above
+		case probe.Name == notify.TroubleDamage:
+			if f := p.findings.Get(store.Damaged); f != nil {
+				report = report.With(doctor.Damaged(*f))
+			}
 		case probe.Name == notify.TroubleTLS:
 			report = report.With(doctor.TLS.Is(doctor.Warning, "%s", text))
 		default:
@@ -254,8 +261,8 @@ func LookAtMachine(ctx context.Context, c *config.Config, now time.Time) doctor.
 	}
 	m := doctor.Look(ctx, s)
 	if m.DatabaseBytes > 0 {
-		m.Master = new(doctor.Master)
-		m.Master.Wrong, m.Master.Err = hasWrongSecret(ctx, c)
+		fit, err := CompareSecret(ctx, c, filepath.Join(s.Dir, s.Database))
+		m.Master = &doctor.Master{Wrong: !fit.Matches, Err: err}
 	}
 	if c.Server.OwnAuthority() {
 		var former string
@@ -266,24 +273,6 @@ func LookAtMachine(ctx context.Context, c *config.Config, now time.Time) doctor.
 		_, m.AuthorityErr = AuthorityPlace(c).Check(former != "")
 	}
 	return m
-}
-
-// hasWrongSecret asks of a server that is down what its start would.
-func hasWrongSecret(ctx context.Context, c *config.Config) (wrong bool, err error) {
-	master := configuredMaster(c)
-	if c.Secret.Secret.IsZero() {
-		text, err := readSecret(filepath.Join(c.DataDir, SecretFile))
-		if err != nil {
-			return false, err
-		}
-		master.Current = secret.NewBytes([]byte(text.Reveal()))
-	}
-	err = store.Peek(ctx, filepath.Join(c.DataDir, DatabaseFile), func(tx store.Reader) error {
-		end, err := audit.New(master.AuditKeys()).CheckEndIn(tx)
-		wrong = end != nil && end.Reason == audit.UnknownKey
-		return err
-	})
-	return wrong, err
 }
 
 // JudgeOwner says whether this user may serve the data directory.

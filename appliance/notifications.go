@@ -33,6 +33,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	p := &notifications{base: b}
 	p.probes = []notify.Probe{
 		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
+		{Name: notify.TroubleDamage, Check: b.damageTrouble},
 		{Name: notify.TroubleDisk, Check: p.diskTrouble},
 		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
 	}

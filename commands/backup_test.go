@@ -159,6 +159,14 @@ func TestDamageIsFound(t *testing.T) {
 	if found.Check.OK || len(found.Check.Problems) == 0 {
 		t.Errorf("found %+v", found)
 	}
+	if err := os.WriteFile(database, before, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	serveAgain(t, r.dir)
+	runJSON(t, r, ExitDegraded, &struct{}{}, "status")
+	runJSON(t, r, ExitOK, &struct{}{}, "healthcheck")
+	runJSON(t, r, ExitOK, &found, "db", "check")
+	runJSON(t, r, ExitOK, &struct{}{}, "status")
 }
 
 func TestRestoreBringsAttachmentsBack(t *testing.T) {

@@ -27,7 +27,9 @@ func newDBCheckCommand(opts *options) *cobra.Command {
 		Use:   "check",
 		Short: "Read the whole database and report corruption; exit code 1 when there is any",
 		Long: `Read the whole database, compare indexes with tables and follow every reference, while the server runs or when it is
-stopped. Nothing is changed. On a large database it takes minutes, and the write-ahead log grows meanwhile.`,
+stopped. The database is not changed. On a large one it takes minutes, and the write-ahead log grows meanwhile.
+
+Damage stays listed in signalbox status until a check without --quick passes or a backup is restored.`,
 		Example: `  signalbox db check
   signalbox db check --quick --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,6 +46,9 @@ stopped. Nothing is changed. On a large database it takes minutes, and the write
 			if err != nil {
 				return err
 			}
+			if path, err := u.database(); err == nil && r.OK && store.NewFindings(path).Get(store.Damaged) != nil {
+				opts.out.say("damage that was found earlier stays listed until a check without --quick passes")
+			}
 			return opts.showCheck(r)
 		},
 	}
@@ -54,7 +59,7 @@ stopped. Nothing is changed. On a large database it takes minutes, and the write
 func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (shape.Check, error) {
 	o.out.say("no server is running; checking %s itself", f.Path())
 	start := o.now()
-	problems, err := f.IntegrityCheck(ctx, quick)
+	problems, err := store.NewFindings(f.Path()).CheckIntegrity(ctx, f.IntegrityCheck, quick, func(err error) { o.out.say("%v", err) })
 	return shape.Check{OK: len(problems) == 0, Quick: quick, SchemaVersion: f.SchemaVersion(),
 		Seconds: o.now().Sub(start).Seconds(), Problems: nonNil(problems)}, err
 }

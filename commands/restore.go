@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,8 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/backup"
 	"signalbox/store"
+	"signalbox/transport/api"
+	"signalbox/transport/api/shape"
 )
 
 type restoreResult struct {
@@ -40,7 +43,8 @@ What came due after the backup may have run already: scheduled runs, open comman
 listed, and the server holds it until you run or skip it with ` + "`signalbox held`" + `.
 
 Run it as the user of the server. The master secret is not in a backup: it must be in /etc/signalbox/secret.key for
-the packaged service, and otherwise in secret.key in the data directory, unless it is configured.
+the packaged service, and otherwise in secret.key in the data directory, unless it is configured. It is compared with the
+backup first; a mismatch is a warning, and does not prevent the restore.
 
 With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollback.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
@@ -70,6 +74,7 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 			if err := refuseDirectory(args[0]); err != nil {
 				return err
 			}
+			fit := opts.compareSecret(cmd.Context(), u, args[0])
 			if !confirm.yes {
 				if err := opts.previewHeld(cmd.Context(), args[0]); err != nil {
 					return err
@@ -83,7 +88,7 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 				return inUse(err, "stop the server first; nothing was changed")
 			}
 			due := opts.forecast(cmd.Context(), r.Path, opts.now())
-			if err := opts.showRestored(r, due.field()); err != nil {
+			if err := opts.showRestored(r, due.field(), field{"master_secret", fit}); err != nil {
 				return err
 			}
 			if err := opts.sayHeld(due); err != nil {
@@ -92,13 +97,42 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 			if len(due.Due) > 0 && !due.CanHold {
 				opts.out.say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 			}
-			opts.sayAfterRestore(u)
+			opts.sayAfterRestore(u, fit != nil)
 			return opts.restoreAttachments(cmd.Context(), u, args[0])
 		},
 	}
 	confirm.add(cmd)
 	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "roll back to the snapshot from before the last upgrade")
 	return cmd
+}
+
+// compareSecret says whether the master secret is the backup's; nil if it cannot tell. It refuses nothing: the secret may be lost,
+// or be put in place afterwards.
+func (o *options) compareSecret(ctx context.Context, u *localUpkeep, file string) *shape.MasterSecret {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	cfg := *u.cfg
+	if all, _, _, err := o.loadConfig(nil); err == nil { // the master secret may come from a variable
+		cfg.Secret = all.Secret
+	}
+	s, err := appliance.CompareSecret(ctx, &cfg, file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		o.out.say("the master secret was not compared with the backup: this command sees none; SIGNALBOX_SECRET_FILE names one")
+		return nil
+	case err != nil:
+		o.out.say("the master secret was not compared with the backup: %v", err)
+		return nil
+	case s.Matches:
+		o.out.say("the master secret matches the backup")
+	default:
+		o.out.say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
+			"that will not work: %d", s.Current, s.Expected, len(s.Lost))
+		o.out.say("put the right secret in place before you start; if it is lost, start and run `signalbox secret accept-loss`")
+	}
+	fit := api.MasterSecretOf(s)
+	return &fit
 }
 
 // refuseDirectory names the newest backup but does not take it: that may be the one with the mistake in it, or another server's.
@@ -130,13 +164,16 @@ func (o *options) showRestored(r store.Restored, more ...field) error {
 }
 
 // sayAfterRestore tells what a restored database still needs.
-func (o *options) sayAfterRestore(u *localUpkeep) {
+func (o *options) sayAfterRestore(u *localUpkeep, secretCompared bool) {
 	o.out.say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
+	if secretCompared {
+		return
+	}
 	secret := filepath.Join(u.cfg.DataDir, appliance.SecretFile)
 	if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
 		o.out.say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
 			"the server does not start without it", absolute(secret))
 		return
 	}
-	o.out.say("start the server and run `signalbox audit verify`: it also checks whether the master secret is the right one")
+	o.out.say("start the server and run `signalbox secret check` and `signalbox audit verify`")
 }

@@ -74,6 +74,7 @@ var topCommands = map[string]struct {
 	"held":          {adminGroup, newHeldCommand},
 	"upgrade":       {adminGroup, newUpgradeCommand},
 	"db":            {adminGroup, newDBCommand},
+	"secret":        {adminGroup, newSecretCommand},
 	"bench":         {adminGroup, newBenchCommand},
 	"conformance":   {adminGroup, newConformanceCommand},
 

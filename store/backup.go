@@ -124,8 +124,8 @@ func checkTarget(source, path string) error {
 	return nil
 }
 
-// companions are the suffixes of files that SQLite and the lock keep beside a database.
-var companions = []string{"", "-wal", "-shm", "-journal", ".lock"}
+// companions are the suffixes of files that SQLite, the lock and Findings keep beside a database.
+var companions = []string{"", "-wal", "-shm", "-journal", ".lock", string(Damaged), string(AuditBroken)}
 
 // copyFailed keeps what callers branch on and words the rest, which is about the copy and not about the database.
 func copyFailed(path string, err error) error {

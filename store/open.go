@@ -49,7 +49,7 @@ type Options struct {
 	// Hooks are failpoints for tests.
 	Hooks Hooks
 	// OnFatal, when set, is called once, on the store's goroutine, when the file is damaged or its disk fails; all
-	// later writes are refused. It must not block.
+	// later writes are refused. It must not wait for the store.
 	OnFatal func(error)
 	// Migrating, when set, is called while Open migrates the file: before the snapshot, every 5 s, and with Over at the
 	// end. Calls do not overlap, and the migration waits for the first and the last.

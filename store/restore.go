@@ -242,7 +242,8 @@ func undoRestore(path, stamp string) error {
 		return err // too late
 	}
 	kept := path + suffixBefore + stamp
-	if err := errors.Join(moveIfThere(kept+"-wal", path+"-wal"), moveIfThere(kept+"-journal", path+"-journal")); err != nil {
+	if err := errors.Join(moveIfThere(kept+"-wal", path+"-wal"), moveIfThere(kept+"-journal", path+"-journal"),
+		moveFindings(kept, path)); err != nil {
 		return err
 	}
 	present, err := os.Lstat(path)
@@ -290,6 +291,7 @@ func restoreSteps(path, stamp string) []func() error {
 		func() error { return keepFormer(path, kept) },
 		func() error { return moveIfThere(path+"-wal", kept+"-wal") },
 		func() error { return moveIfThere(path+"-journal", kept+"-journal") },
+		func() error { return moveFindings(path, kept) },
 		func() error { return removeIfThere(path + "-shm") },
 		func() error { return fsync.Path(dir) },
 		func() error { return os.Rename(path+suffixRestore+stamp, path) },

@@ -8,6 +8,7 @@ import (
 	"hash"
 
 	"signalbox/appliance/kit/secret"
+	"signalbox/store"
 )
 
 // Labels keep the three uses of the chain key, and the key itself, apart.
@@ -183,4 +184,19 @@ func (k Keys) checkMark(label string, b []byte) (m mark, reason Reason) {
 		return m, MarkChanged
 	}
 	return m, ""
+}
+
+// Fingerprints returns the ids of the keys, the current one first. An id identifies a master secret without revealing it.
+func (k Keys) Fingerprints() (ids []string) {
+	for _, key := range k.keys {
+		ids = append(ids, key.id)
+	}
+	return ids
+}
+
+// HeadFingerprint returns the id of the key that wrote last, also after retention has removed every row; "" if none has.
+func HeadFingerprint(tx store.Reader) (string, error) {
+	b, err := auditHead(tx)
+	head, _ := parseMark(b)
+	return head.keyID, err
 }

@@ -50,6 +50,8 @@ type Directory struct {
 
 	// Check judges a copy that has passed SQLite's integrity check. It may be nil.
 	Check func(context.Context, *store.File) error
+	// BadCopy is called when the database could not be copied, or the copy failed its check. It may be nil.
+	BadCopy func(context.Context)
 	// Free returns the free bytes of a directory's disk; nil asks the system.
 	Free func(dir string) (int64, error)
 
@@ -141,6 +143,7 @@ func (d Directory) add(ctx context.Context, now time.Time, mark Mark, spare int6
 		return File{}, err
 	}
 	need := Need{database: size, attachments: d.Media, earlier: d.earlierAttachments(), spare: spare}
+	bad := false
 	err = d.Stage(ctx, need, func(ctx context.Context, dir string) error {
 		staged := filepath.Join(dir, "copy.db")
 		// Before the copy for the attachments that are deleted right after it, and afterwards for those that came meanwhile.
@@ -148,12 +151,14 @@ func (d Directory) add(ctx context.Context, now time.Time, mark Mark, spare int6
 			return failed(err)
 		}
 		if err := d.DB.Backup(ctx, staged); err != nil {
+			bad = true
 			return err
 		}
 		if err := d.takeAttachments(ctx, staged, need.earlier); err != nil {
 			return failed(err)
 		}
 		if err := d.check(ctx, staged); err != nil {
+			bad = true
 			return fault.Wrap(fault.Unavailable, err, "the copy did not pass its check and was discarded: %v", err)
 		}
 		if f, err = d.publish(staged, now, mark); err != nil {
@@ -161,6 +166,9 @@ func (d Directory) add(ctx context.Context, now time.Time, mark Mark, spare int6
 		}
 		return nil
 	})
+	if bad && d.BadCopy != nil {
+		d.BadCopy(ctx)
+	}
 	return f, err
 }
 

@@ -33,6 +33,8 @@ const (
 	TLS         Check = "tls"
 	OtherWriter Check = "other_writer"
 	Secret      Check = "master_secret"
+	Integrity   Check = "integrity"
+	AuditChain  Check = "audit_chain"
 )
 
 // Level is how a check came out.
@@ -107,10 +109,11 @@ func AddressLost(proxy netip.Addr) Result {
 		Do("If that is your proxy, add `%s` to `server.trusted_proxies`.", proxy)
 }
 
-// WrongSecret is the result for a database that was last written under a master secret which the server does not have.
+// WrongSecret is the result for a database that expects a master secret which the server does not have.
 func WrongSecret() Result {
-	return Secret.Is(Problem, "The database was last written under another master secret; agents and API keys made under that one are refused.").
-		Do("Put the right secret back, or name the other in `secret.previous_secrets`, and restart.")
+	return Secret.Is(Problem, "The database was written under another master secret; agents and API keys made under that one are refused.").
+		Do("Put the right secret back, or name the other in `secret.previous_secrets`, and restart. " +
+			"If it is lost, run `signalbox secret accept-loss`.")
 }
 
 // RaiseTimeout is the remedy for connections that are cut.

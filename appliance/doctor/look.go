@@ -52,6 +52,9 @@ func Look(ctx context.Context, s Subject) Machine {
 	}
 	database := filepath.Join(s.Dir, s.Database)
 	m.Free, m.DatabaseBytes, m.SpaceErr = measureSpace(database)
+	if !s.Running {
+		m.Findings = lookAtFindings(database)
+	}
 	read := func(tx store.Reader) (err error) {
 		m.Contents, err = SelectContents(tx)
 		return err

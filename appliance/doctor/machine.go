@@ -36,7 +36,8 @@ type Machine struct {
 
 	AuthorityErr error // why a server that is down would not open its own authority
 
-	Master *Master // of a server that is down and has a database
+	Master   *Master // of a server that is down and has a database
+	Findings Report  // recorded for a server that is down
 }
 
 // Master is how the master secret fits the database.
@@ -87,6 +88,7 @@ func (m Machine) Judge() Report {
 	for _, p := range m.Ports {
 		r = append(r, p.judge())
 	}
+	r = append(r, m.Findings...)
 	if m.Master != nil {
 		r = append(r, m.Master.judge())
 	}

@@ -29,6 +29,7 @@ var titles = map[Check]string{
 	Synced:      "the data directory is in a synced folder",
 	OtherWriter: "another program writes to the database",
 	Secret:      "the master secret does not match the database",
+	AuditChain:  "the audit chain is broken",
 }
 
 // Title is the notice in a few words.
@@ -36,7 +37,7 @@ func (n Notice) Title() string { return titles[n.Check] }
 
 // EndangersData tells trouble with the data directory from trouble with connections.
 func (n Notice) EndangersData() bool {
-	return n.Check == FileSystem || n.Check == Synced || n.Check == OtherWriter
+	return n.Check == FileSystem || n.Check == Synced || n.Check == OtherWriter || n.Check == AuditChain
 }
 
 // Notices keeps one notice for each check, in memory. Callers note only what a proven peer or the machine has shown, so a stranger
@@ -62,6 +63,18 @@ func (n *Notices) Note(r Result) {
 
 // Keep records something that holds until the server is started again.
 func (n *Notices) Keep(r Result) { n.put(Notice{Result: r, Since: n.clock.Now()}) }
+
+// End removes the notice of a check.
+func (n *Notices) End(c Check) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.notices, c)
+}
+
+// Has reports whether List has a notice of the check.
+func (n *Notices) Has(c Check) bool {
+	return slices.ContainsFunc(n.List(), func(notice Notice) bool { return notice.Check == c })
+}
 
 func (n *Notices) put(next Notice) {
 	n.mu.Lock()

@@ -148,6 +148,9 @@ func TestBrokerSurvivesRotation(t *testing.T) {
 		s.Config.Secret.PreviousSecrets = previous
 		s.Restart()
 		s.Do("POST", brokersPath, shape.SetBroker{Engine: "rq"}, http.StatusOK, &b)
+		if _, lost := s.Admin("POST", "/secret/check", nil); strings.Contains(string(lost), `"broker"`) != (b.Error != nil) {
+			t.Errorf("%+v, and lost are %s", b, lost)
+		}
 		return b
 	}
 	second := rand.Text() + rand.Text()

@@ -137,6 +137,19 @@ func TestReleasedServerTakesOneSnapshotAndKeepsTheOthers(t *testing.T) {
 	checkRowsKept(t, unpackReleased(t, releasedServer, t.TempDir(), "DELETE FROM meta WHERE key = 'epoch'"), before[3])
 }
 
+func TestReleasedDatabaseTellsItsSecret(t *testing.T) {
+	t.Parallel()
+	c, path := releasedConfig(t)
+	unpackReleased(t, releasedServer, c.DataDir)
+	if s, err := appliance.CompareSecret(t.Context(), c, path); err != nil || !s.Matches || len(s.Lost) > 0 {
+		t.Errorf("its own: %+v, %v", s, err)
+	}
+	c.Secret.Secret = config.NewSecret(strings.Repeat("b", 32))
+	if s, err := appliance.CompareSecret(t.Context(), c, path); err != nil || s.Matches || len(s.Lost) == 0 {
+		t.Errorf("another: %+v, %v", s, err)
+	}
+}
+
 // releasedConfig makes a data directory with the fixtures' master secret, and says where its database belongs.
 func releasedConfig(t *testing.T) (c *config.Config, database string) {
 	t.Helper()

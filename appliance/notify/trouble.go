@@ -16,7 +16,7 @@ import (
 const (
 	TroubleDisk     = "disk"     // space runs out
 	TroubleDatabase = "database" // writes fail
-	TroubleDamage   = "damage"   // the database is damaged or its disk fails; the appliance stops
+	TroubleDamage   = "damage"   // the database is damaged or its disk fails
 	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
 	TroubleTLS      = "tls"      // a certificate is missing, or its renewal is overdue
 	TroubleBackup   = "backup"   // a scheduled backup failed, or the last good one is too old
@@ -105,7 +105,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
-	TroubleDamage: "the database is damaged; the server stops", TroubleTLS: "a TLS certificate is missing or about to expire"}
+	TroubleDamage: "the database is damaged", TroubleTLS: "a TLS certificate is missing or about to expire"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {
 	return Occurrence{ProjectNo: projectNo, Trigger: SystemTrouble, Name: name, GroupKey: name, Title: "Signalbox: " + troubleTitles[name],

@@ -56,6 +56,27 @@ groups:
           summary: "{{ $labels.instance }} has no good scheduled backup."
           description: "`signalbox status` says why none succeeded. See docs/backups.md#when-you-are-told."
 
+      - alert: SignalboxDatabaseDamaged
+        expr: signalbox_database_damaged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The database of {{ $labels.instance }} is damaged."
+          description: "Run `signalbox db check`, and restore a backup if it fails. See docs/operations.md#a-damaged-database."
+
+      - alert: SignalboxWrongMasterSecret
+        expr: signalbox_master_secret_mismatch == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The master secret of {{ $labels.instance }} does not match its database."
+          description: "Put the right secret back, or accept its loss. See docs/operations.md#a-wrong-or-lost-master-secret."
+
+      - alert: SignalboxAuditChainBroken
+        expr: signalbox_audit_chain_broken == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The audit chain of {{ $labels.instance }} is broken."
+          description: "`signalbox status` names the row. See docs/doctor.md#what-the-server-notices-by-itself."
+
       - alert: SignalboxCertificateExpires
         expr: ((signalbox_tls_certificate_expiry_timestamp_seconds{source!="authority"} > 0) - time()) / 86400 < 14
         for: 1h

@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/maker"
+	"signalbox/appliance/mastersecret"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/proposal"
 	"signalbox/appliance/refusal"
@@ -185,6 +186,7 @@ type Services struct {
 	Attention     Attention
 	Held          *held.Service
 	Proposals     *proposal.Service
+	MasterSecret  *mastersecret.Service
 	Upkeep        Upkeep
 	Backups       backup.Directory
 	Drill         func(ctx context.Context, path string) (backup.Drilled, error) // "" is the newest of Backups

@@ -68,7 +68,13 @@ func TestTwoFactor(t *testing.T) {
 	signIn(strings.ToUpper(recovery[0]), 200)
 	signIn(recovery[0], 422)
 	s.Config.Secret.PreviousSecrets = nil
-	s.Restart()
+	for _, letter := range []string{"c", "b"} {
+		s.Config.Secret.Secret = config.NewSecret(strings.Repeat(letter, 32))
+		s.Restart()
+		if _, lost := s.Admin("POST", "/secret/check", nil); strings.Contains(string(lost), "second_factor") != (letter == "c") {
+			t.Errorf("lost under secret %s: %s", letter, lost)
+		}
+	}
 	signIn(app(), 200)
 
 	ada.get("/account").shows("9 left")

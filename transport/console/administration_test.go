@@ -185,6 +185,17 @@ func TestWhatTheServerNoticesIsShown(t *testing.T) {
 	}
 }
 
+func TestKnownDamageIsShown(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.DiskFreeWarning = 0 }))
+	if err := os.WriteFile(s.DatabasePath()+".damaged", []byte("page 7"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	admin := signedIn(t, s, "admin")
+	admin.get("/").shows("The database is damaged", "signalbox db check")
+	admin.get("/system").shows("degraded", "1 problem", "page 7", "signalbox db check")
+}
+
 func TestSystemPageOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.DiskFreeWarning = 1 << 60 }))

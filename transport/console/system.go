@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/kit/fault"
@@ -37,9 +38,10 @@ func systemPage(v *visit) (*page, error) {
 	if b := data.Backups; b != nil && len(b.Items) > shownBackups {
 		data.OlderBackups, b.Items = len(b.Items)-shownBackups, b.Items[:shownBackups]
 	}
-	data.Problems = data.Degraded
+	data.Problems = slices.Clone(data.Degraded)
 	for _, c := range data.Attention {
 		if strings.HasPrefix(c.Key, "trouble-") {
+			data.Problems = slices.DeleteFunc(data.Problems, func(reason string) bool { return reason == c.Title })
 			data.Problems = append(data.Problems, sentence(c.Title)+" "+plain(c.Detail))
 		}
 	}

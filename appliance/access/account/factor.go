@@ -34,7 +34,10 @@ type factor struct {
 	failedAt time.Time
 }
 
-func (f factor) label() []byte { return fmt.Appendf(nil, "second factor %d", f.personNo) }
+func (f factor) label() []byte { return FactorLabel(f.personNo) }
+
+// FactorLabel is the label under which a user's second factor is encrypted.
+func FactorLabel(personNo int64) []byte { return fmt.Appendf(nil, "second factor %d", personNo) }
 
 func (f factor) wait(now time.Time) time.Duration {
 	if f.failures < freeGuesses {

@@ -1,0 +1,102 @@
+package appliance
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"signalbox/appliance/audit"
+	"signalbox/appliance/doctor"
+	"signalbox/store"
+)
+
+func (b *base) unrecorded(err error) {
+	if err != nil {
+		b.log.Error().Err(err).Msg("the outcome of a check cannot be saved beside the database")
+	}
+}
+
+func (b *base) noteDamage(cause error) { b.unrecorded(b.findings.Note(store.Damaged, cause.Error())) }
+
+// damageTrouble is no part of readiness: a restart repairs nothing, and the server may well serve.
+func (b *base) damageTrouble() string {
+	if f := b.findings.Get(store.Damaged); f != nil {
+		return doctor.Damaged(*f).String()
+	}
+	return ""
+}
+
+// checkedDatabase records what its checks find.
+type checkedDatabase struct {
+	*store.DB
+	b *base
+}
+
+// IntegrityCheck implements api.Upkeep.
+func (d checkedDatabase) IntegrityCheck(ctx context.Context, quick bool) ([]string, error) {
+	return d.b.findings.CheckIntegrity(ctx, d.DB.IntegrityCheck, quick, d.b.unrecorded)
+}
+
+// checkOriginal follows a bad copy, which may as well be the fault of the disk that it was written to.
+func (b *base) checkOriginal(ctx context.Context) {
+	if _, err := (checkedDatabase{b.db, b}).IntegrityCheck(ctx, false); err != nil && ctx.Err() == nil {
+		b.log.Warn().Err(err).Msg("the database could not be checked after a failed backup")
+	}
+}
+
+// checkedAudit records what its checks find.
+type checkedAudit struct {
+	audit.Bound
+	b *base
+}
+
+// Verify implements api.AuditLog.
+func (a checkedAudit) Verify(ctx context.Context) (audit.Report, error) {
+	passed := a.b.findings.BeginCheck(store.AuditBroken)
+	report, err := a.Bound.Verify(ctx)
+	if err == nil && report.OK() {
+		a.b.unrecorded(passed())
+	}
+	a.b.noteAudit(report.Broken)
+	return report, err
+}
+
+// noteAudit passes over rows under a secret that is gone: they cannot be checked, which does not make them wrong.
+func (b *base) noteAudit(broken *audit.Broken) {
+	if broken != nil && broken.Reason != audit.UnknownKey {
+		if b.findings.Get(store.AuditBroken) == nil {
+			b.log.Error().Int64("audit_row", broken.No).Str("reason", string(broken.Reason)).Msg("the audit chain is broken")
+		}
+		b.unrecorded(b.findings.Note(store.AuditBroken, fmt.Sprintf("row %d: %s", broken.No, broken.Reason)))
+	}
+}
+
+// checkAuditEnd must come before the first new row, which would cover up rows that were cut off.
+func (b *base) checkAuditEnd(ctx context.Context) error {
+	broken, err := b.auditLog.CheckEnd(ctx, b.db)
+	if err != nil {
+		return fmt.Errorf("end of the audit log: %w", err)
+	}
+	b.noteAudit(broken)
+	return nil
+}
+
+func (b *base) findingMetrics() []prometheus.Collector {
+	flag := func(name, help string, set func() bool) prometheus.Collector {
+		return gauge(name, help, func() float64 {
+			if set() {
+				return 1
+			}
+			return 0
+		})
+	}
+	return []prometheus.Collector{
+		flag("signalbox_database_damaged", "1 from when damage is found until `signalbox db check` passes or a backup is restored.",
+			func() bool { return b.findings.Get(store.Damaged) != nil }),
+		flag("signalbox_audit_chain_broken", "1 from when a break is found until `signalbox audit verify` passes or a backup is restored.",
+			func() bool { return b.findings.Get(store.AuditBroken) != nil }),
+		flag("signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run.",
+			func() bool { return b.notices.Has(doctor.Secret) }),
+	}
+}

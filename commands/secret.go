@@ -1,0 +1,108 @@
+package commands
+
+import (
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+func newSecretCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "secret",
+		Short:   "Check the master secret, or accept its loss",
+		Example: "  signalbox secret check",
+	}
+	cmd.AddCommand(newSecretCheckCommand(opts), newSecretAcceptLossCommand(opts))
+	return cmd
+}
+
+func newSecretCheckCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "check",
+		Short: "Compare the master secret with the database; exit code 1 if it does not match",
+		Long: `Compare the running server's master secret with the fingerprint in the database, and list the credentials and settings
+that depend on a secret which the server does not have. For a stopped server, use signalbox doctor.`,
+		Example: `  signalbox secret check
+  signalbox secret check --data-dir /var/lib/signalbox --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := opts.askSecret(cmd, "/secret/check")
+			if err != nil {
+				return err
+			}
+			if err := opts.showSecret(s); err != nil || s.Matches {
+				return err
+			}
+			e := exitf(ExitFailed, "the master secret does not match the database")
+			e.hint = "put the right secret back and restart; if it is lost, run `signalbox secret accept-loss`"
+			return e
+		},
+	}
+}
+
+func newSecretAcceptLossCommand(opts *options) *cobra.Command {
+	var confirm confirmation
+	cmd := &cobra.Command{
+		Use:   "accept-loss",
+		Short: "Go on without a lost master secret, and list what must be created again",
+		Long: `List what depends on the lost master secret, then make the running server's secret that of the database, which ends the
+warning. Nothing is deleted: if the old secret turns up, add it to secret.previous_secrets. Audit rows written under it
+cannot be verified without it.`,
+		Example: `  signalbox secret accept-loss
+  signalbox secret accept-loss --data-dir /var/lib/signalbox --yes --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := opts.askSecret(cmd, "/secret/check")
+			if err != nil {
+				return err
+			}
+			if !s.Matches && !confirm.yes {
+				for _, row := range lostRows(s) {
+					opts.out.say("lost: %s %s (project: %s)", row[0], oneLine(row[2]), row[1])
+				}
+				if err := confirm.ask(opts, "Accept the loss of the master secret?"); err != nil {
+					return err
+				}
+			}
+			if s, err = opts.askSecret(cmd, "/secret/accept-loss"); err != nil {
+				return err
+			}
+			opts.out.say("loss accepted: keep a copy of the current secret, and make a new backup; `signalbox secret check` lists what is left to do")
+			return opts.showSecret(s)
+		},
+	}
+	confirm.add(cmd)
+	return cmd
+}
+
+func (o *options) askSecret(cmd *cobra.Command, path string) (s shape.MasterSecret, err error) {
+	u, err := o.newUpkeep(cmd)
+	if err == nil {
+		err = u.client.post(cmd.Context(), path, nil, &s)
+	}
+	return s, err
+}
+
+func (o *options) showSecret(s shape.MasterSecret) error {
+	if o.json {
+		return o.out.object("master_secret", s)
+	}
+	if s.Matches {
+		o.out.text("the master secret matches the database (fingerprint %s)", oneLine(s.Fingerprint))
+	} else {
+		o.out.text("the master secret has fingerprint %s; the database expects %s", oneLine(s.Fingerprint), oneLine(s.DatabaseFingerprint))
+	}
+	if len(s.Lost) == 0 {
+		return nil
+	}
+	return o.out.table([]string{"LOST", "PROJECT", "NAME", "WHAT TO DO"}, lostRows(s))
+}
+
+func lostRows(s shape.MasterSecret) (rows [][]string) {
+	for _, l := range s.Lost {
+		project := "-"
+		if l.Project != nil {
+			project = *l.Project
+		}
+		rows = append(rows, []string{l.Kind, project, l.Name, l.Remedy})
+	}
+	return rows
+}
