@@ -73,6 +73,7 @@ func apiServices(b *base, s *services) api.Services {
 		Upkeep:        checkedDatabase{b.db, b},
 		Backups:       s.backups.directory,
 		Drill:         s.backups.verify,
+		OwnBackup:     s.backups.own,
 		Hub:           b.hub,
 		Refused: api.Refused{
 			Agents:     s.agents.refused,

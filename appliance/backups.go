@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -136,6 +138,27 @@ func (p *backups) verify(ctx context.Context, path string) (backup.Drilled, erro
 		p.schedule.NoteDrill(found)
 	}
 	return found, err
+}
+
+// own finds a backup by name. Servers may share a directory and manual backups have no mark, so the master secret tells whose it is.
+func (p *backups) own(ctx context.Context, name string) (backup.File, error) {
+	f, err := p.directory.Named(name)
+	if err != nil {
+		return f, err
+	}
+	var fingerprint string
+	err = store.ReadCopy(ctx, f.Path, func(tx store.Reader) (err error) {
+		fingerprint, err = audit.HeadFingerprint(tx)
+		return err
+	})
+	if err != nil {
+		return f, fault.New(fault.Unavailable, "the backup cannot be read: %v", err)
+	}
+	if !slices.Contains(p.master.AuditKeys().Fingerprints(), fingerprint) {
+		return f, fault.New(fault.Forbidden, "this backup was made under another master secret, so it may be another server's; "+
+			"copy it on the server's machine instead")
+	}
+	return f, nil
 }
 
 func (p *backups) collectors() []prometheus.Collector {

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 )
 
@@ -64,6 +65,7 @@ func (b *base) drillConfig() (*config.Config, error) {
 	c := config.Default()
 	c.Secret, c.Agent, c.Schedules, c.Room, c.Archive = b.cfg.Secret, b.cfg.Agent, b.cfg.Schedules, b.cfg.Room, b.cfg.Archive
 	c.Server.Listen, c.Backup.Every = "", 0
+	c.Archive.Token = config.NewSecret(secret.NewToken().Reveal()) // its file would need hard links, which a share may lack
 	if c.Secret.Secret.IsZero() {
 		text, err := readSecret(filepath.Join(b.cfg.DataDir, SecretFile))
 		if err != nil {

@@ -237,6 +237,9 @@ func subjectOf(c *config.Config) doctor.Subject {
 	if abs, err := filepath.Abs(s.Dir); err == nil {
 		s.Dir = abs
 	}
+	if abs, err := filepath.Abs(c.BackupDir()); err == nil && (c.Backup.Every != 0 || c.Backup.Dir != "") {
+		s.BackupDir, s.BackupState = abs, BackupStateFile
+	}
 	if c.Secret.Secret.IsZero() {
 		s.Secrets = append(s.Secrets, SecretFile)
 	}

@@ -34,8 +34,12 @@ type localUpkeep struct {
 	client *client
 }
 
+func (o *options) namesRemoteServer() bool {
+	return o.server != "" || o.dataDir == "" && o.stdio.env("SIGNALBOX_SERVER") != ""
+}
+
 func (o *options) newUpkeep(cmd *cobra.Command) (*localUpkeep, error) {
-	if o.server != "" || o.dataDir == "" && o.stdio.env("SIGNALBOX_SERVER") != "" {
+	if o.namesRemoteServer() {
 		return nil, usagef("%s works on the server's machine only: leave out --server and SIGNALBOX_SERVER, name the "+
 			"data directory with --data-dir", cmd.CommandPath())
 	}
@@ -105,7 +109,7 @@ An existing file is never overwritten. The master secret is not in the copy: kee
 apart from the copy. Without it every credential in the copy is invalid. Files that people and agents attached to messages
 are not in it either: copy the directory media of the data directory afterwards.
 
-The server also makes scheduled backups, which include those files: see backup.every and backup.dir.`,
+The server also makes scheduled backups, which include those files: see "signalbox backups".`,
 		Example: `  signalbox backup /var/backups/signalbox.db
   signalbox backup "/backup/signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
 		Args: cobra.ExactArgs(1),
@@ -119,6 +123,9 @@ The server also makes scheduled backups, which include those files: see backup.e
 			}
 			u, err := opts.newUpkeep(cmd)
 			if err != nil {
+				return err
+			}
+			if err := opts.confirmCommandAsFile(args[0]); err != nil {
 				return err
 			}
 			var r shape.Backup
@@ -143,8 +150,22 @@ The server also makes scheduled backups, which include those files: see backup.e
 		},
 	}
 	cmd.SuggestionsMinimumDistance = 2
-	cmd.AddCommand(newBackupVerifyCommand(opts))
+	cmd.AddCommand(newBackupVerifyCommand(opts, "backup"))
 	return cmd
+}
+
+// meantByBackup are the words that people type after backup without meaning a file, and what they want of backups.
+var meantByBackup = map[string]string{"list": "list", "ls": "list", "show": "list", "status": "list",
+	"now": "create", "create": "create", "new": "create", "run": "create", "help": "--help", "download": "--help"}
+
+// confirmCommandAsFile asks on a terminal before such a word becomes a file. A script gets its file, and the hint.
+func (o *options) confirmCommandAsFile(word string) error {
+	meant, ok := meantByBackup[strings.ToLower(word)]
+	if !ok {
+		return nil
+	}
+	o.out.say("%q is a file name here; did you mean `signalbox backups %s`?", word, meant)
+	return new(confirmation).askIfAttended(o, false, "Copy the database to the file ./"+word+"?")
 }
 
 // checkCopyIsHere looks for the copy that a server has reported, whose file systems need not be the caller's. systemd gives it

@@ -212,11 +212,30 @@ func TestServerThatSeesOtherFilesIsNotTakenAtItsWord(t *testing.T) {
 		{[]string{"/var/tmp" + absent}, ExitFailed, "deleted when it stops"},
 		{[]string{absent}, ExitOK, "this command sees no such file"},
 		{[]string{"verify", "backup_test.go"}, ExitNotFound, "the server does not see this file"},
-		{[]string{"verify"}, ExitNotFound, "Back up now"},
+		{[]string{"verify"}, ExitNotFound, "backups create"},
 	} {
 		opts, _, talk := r.options("", false)
 		if code := opts.execute(t.Context(), append([]string{"backup"}, c.args...)); code != c.code || !strings.Contains(talk.String(), c.says) {
 			t.Errorf("%v: exit code %d, want %d: %s", c.args, code, c.code, talk)
+		}
+	}
+}
+
+func TestBackupAsksBeforeItTakesACommandForAFile(t *testing.T) {
+	t.Parallel()
+	r := &run{dir: appliancetest.ShortDir(t)} // without a database, so a copy that is begun ends as not found
+	for _, c := range []struct {
+		word, answer string // no answer: no terminal
+		asks         bool
+		code         int
+	}{
+		{"list", "\n", true, ExitFailed}, {"now", "n\n", true, ExitFailed}, {"Help", "n\n", true, ExitFailed},
+		{"list", "y\n", true, ExitNotFound}, {"list", "", false, ExitNotFound},
+		{"./list", "n\n", false, ExitNotFound}, {"weekly", "n\n", false, ExitNotFound},
+	} {
+		opts, _, talk := r.options(c.answer, c.answer != "")
+		if code := opts.execute(t.Context(), []string{"backup", c.word}); code != c.code || strings.Contains(talk.String(), "[y/N]") != c.asks {
+			t.Errorf("%+v: exit code %d: %s", c, code, talk)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func newBackupVerifyCommand(opts *options) *cobra.Command {
+func newBackupVerifyCommand(opts *options, parent string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify [FILE]",
 		Short: "Test that a backup restores and starts; exit code 1 if it does not",
@@ -26,8 +26,8 @@ once a month.
 
 The started copy opens no port, sends no notification and runs no schedule. It needs the master secret, and as much space in
 backup.dir as the backup takes. A running server does the work itself, as its own user.`,
-		Example: `  signalbox backup verify
-  signalbox backup verify /mnt/offsite/backups --json`,
+		Example: fmt.Sprintf(`  signalbox %[1]s verify
+  signalbox %[1]s verify /mnt/offsite/backups --json`, parent),
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			u, err := opts.newUpkeep(cmd)
@@ -60,7 +60,7 @@ func hintNoBackup(err error, path string) error {
 		return err
 	}
 	if path == "" {
-		api.hint = "`signalbox status` says when the schedule makes the first; \"Back up now\" on the console's System page makes one at once"
+		api.hint = "`signalbox status` says when the schedule makes the first; `signalbox backups create` makes one at once"
 	} else if info, err := os.Stat(path); err == nil && !info.IsDir() {
 		api.hint = "the server does not see this file: under systemd it has its own /tmp and no /home, so move the file elsewhere"
 	}

@@ -70,6 +70,7 @@ var topCommands = map[string]struct {
 	"tls":           {adminGroup, newTLSCommand},
 	"healthcheck":   {adminGroup, newHealthcheckCommand},
 	"backup":        {adminGroup, newBackupCommand},
+	"backups":       {adminGroup, newBackupsCommand},
 	"restore":       {adminGroup, newRestoreCommand},
 	"held":          {adminGroup, newHeldCommand},
 	"upgrade":       {adminGroup, newUpgradeCommand},

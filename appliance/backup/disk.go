@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -15,22 +16,47 @@ import (
 // minReserve leaves room for the write-ahead log, which may grow while the copy is made.
 const minReserve = 256 << 20
 
-// make makes the directory, but none above it, and not in what may be an empty mount point: a mistyped path or a disk that
-// is not mounted must not put the backups on another disk than the one that was meant.
+// make makes the directory, but none above it.
 func (d Directory) make() error {
-	parent := filepath.Dir(filepath.Clean(d.Path()))
-	if !exists(d.Path()) && parent != d.DataDir && mayAwaitDisk(parent) {
-		return fault.New(fault.Unavailable, "%s is empty and no disk is mounted on it: mount the disk; if there is to be none, make %s yourself",
-			parent, d.Path())
+	if err := d.checkParent(); err != nil {
+		return err
 	}
-	switch err := os.Mkdir(d.Path(), 0o700); {
-	case errors.Is(err, fs.ErrNotExist):
-		return fault.New(fault.Unavailable, "there is no directory %s to hold backup.dir: mount its disk, make it, or correct the setting", parent)
-	case err != nil && !errors.Is(err, fs.ErrExist):
+	if err := os.Mkdir(d.Path(), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return unwritable(err)
 	}
 	return nil
 }
+
+// checkParent keeps a mistyped path or a disk that is not mounted from putting the backups on another disk than was meant.
+func (d Directory) checkParent() error {
+	parent := filepath.Dir(filepath.Clean(d.Path()))
+	if exists(d.Path()) || parent == d.DataDir {
+		return nil
+	}
+	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
+		return fault.New(fault.Unavailable, "there is no directory %s to hold backup.dir: mount its disk, make it, or correct the setting", parent)
+	}
+	if mayAwaitDisk(parent) {
+		return fault.New(fault.Unavailable, "%s is empty and no disk is mounted on it: mount the disk; if there is to be none, make %s yourself",
+			parent, d.Path())
+	}
+	return nil
+}
+
+func (d Directory) checkStillMounted(st state) error {
+	if st.Dir == d.Path() && st.Mounted && mayAwaitDisk(d.Path()) {
+		return fault.New(fault.Unavailable, "the disk that was mounted on %s is not there: mount it, or set backup.dir to another directory", d.Path())
+	}
+	return nil
+}
+
+// CheckPlace says why the schedule with this state file would refuse the directory. It writes nothing.
+func (d Directory) CheckPlace(stateFile string) error {
+	return cmp.Or(d.checkStillMounted(readState(stateFile)), d.checkParent())
+}
+
+// RoomFor is the free space that a backup of such a database and its restore test need, apart from attachments.
+func (d Directory) RoomFor(database int64) int64 { return 2*database + d.reserve() }
 
 // mayAwaitDisk reports whether dir looks like a mount point without its disk.
 func mayAwaitDisk(dir string) bool {

@@ -123,8 +123,8 @@ func (s *Schedule) attempt(ctx context.Context, what string, of func(*state) *jo
 
 func (s *Schedule) backUp(ctx context.Context) error {
 	d, stopwatch := s.o.Directory, time.Now()
-	if s.look().Mounted && mayAwaitDisk(d.Path()) {
-		return fault.New(fault.Unavailable, "the disk that was mounted on %s is not there: mount it, or set backup.dir to another directory", d.Path())
+	if err := d.checkStillMounted(s.look()); err != nil {
+		return err
 	}
 	d.doubt = s.look().Drill.Error != ""
 	spare, err := s.spare(ctx)
@@ -311,7 +311,7 @@ func (s *Schedule) Trouble() string {
 
 // DrillTrouble says what is wrong with the drill, "" when nothing is. It does not touch the disk.
 func (s *Schedule) DrillTrouble() string {
-	const next = " Run `signalbox backup verify` to try again."
+	const next = " Run `signalbox backups verify` to try again."
 	switch j := s.look().Drill; {
 	case j.Error != "":
 		return "The restore test of the last backup failed: " + j.Error + "." + next

@@ -24,6 +24,7 @@ const (
 	Clock       Check = "clock"
 	Descriptors Check = "descriptors"
 	Disk        Check = "disk"
+	BackupDir   Check = "backup_dir"
 	Fsync       Check = "fsync"
 	FileSystem  Check = "file_system"
 	Synced      Check = "synced_folder"

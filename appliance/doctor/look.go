@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/input"
 	"signalbox/store"
 )
@@ -27,6 +28,9 @@ type Subject struct {
 	Database string   // its name in Dir
 	Files    []string // the other names in Dir that the server opens
 	Secrets  []string // those that nobody else may read
+
+	BackupDir   string // absolute; "": none to look at
+	BackupState string // the name in Dir of the schedule's state
 
 	Running   bool // this process is the server
 	Sessions  int  // open now
@@ -54,6 +58,10 @@ func Look(ctx context.Context, s Subject) Machine {
 	m.Free, m.DatabaseBytes, m.SpaceErr = measureSpace(database)
 	if !s.Running {
 		m.Findings = lookAtFindings(database)
+	}
+	if s.BackupDir != "" {
+		d := backup.Directory{Dir: s.BackupDir, DataDir: s.Dir, Reserve: s.LeastFree}
+		m.Backups = lookAtBackups(d, filepath.Join(s.Dir, s.BackupState), m.DatabaseBytes)
 	}
 	read := func(tx store.Reader) (err error) {
 		m.Contents, err = SelectContents(tx)
@@ -140,13 +148,17 @@ func LookAtOwnership(s Subject) Ownership {
 			o.Owned = append(o.Owned, File{Path: path, UID: int(info.Sys().(*syscall.Stat_t).Uid), Mode: info.Mode(), Secret: slices.Contains(s.Secrets, name)})
 		}
 	}
-	f, err := scratch(nearest(s.Dir))
-	if err == nil {
-		_, err = f.Write([]byte{0})
-		err = errors.Join(err, f.Close())
-	}
-	o.WriteErr = err
+	o.WriteErr = tryWrite(nearest(s.Dir))
 	return o
+}
+
+func tryWrite(dir string) error {
+	f, err := scratch(dir)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write([]byte{0})
+	return errors.Join(err, f.Close())
 }
 
 // scratch opens a file without a name, so that not even a kill leaves it behind.

@@ -24,6 +24,8 @@ type Machine struct {
 	Free, DatabaseBytes int64 // the database with its log
 	SpaceErr            error
 
+	Backups *BackupPlace // nil without a schedule or backup.dir
+
 	Contents
 	ContentsErr error
 
@@ -85,6 +87,9 @@ type BoundPort struct {
 // Judge turns facts into results.
 func (m Machine) Judge() Report {
 	r := Report{m.Ownership.Judge(m.Running), m.Storage.fileSystem(), m.Storage.synced(), m.space(), m.fsync(), m.descriptors(), m.otherWriter()}
+	if m.Backups != nil {
+		r = append(r, m.backups())
+	}
 	for _, p := range m.Ports {
 		r = append(r, p.judge())
 	}

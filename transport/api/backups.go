@@ -31,9 +31,12 @@ func backupRoutes() []route {
 	)
 }
 
-func (a *API) listBackups(*call) (shape.Backups, error) {
-	all, err := a.Backups.List()
-	return shape.Backups{Directory: a.Backups.Path(), Items: each(all, func(f *backup.File) shape.StoredBackup {
+func (a *API) listBackups(*call) (shape.Backups, error) { return BackupsIn(a.Backups) }
+
+// BackupsIn lists a directory, also for the command line when no server runs.
+func BackupsIn(d backup.Directory) (shape.Backups, error) {
+	all, err := d.List()
+	return shape.Backups{Directory: d.Path(), Items: each(all, func(f *backup.File) shape.StoredBackup {
 		return shape.StoredBackup{Name: filepath.Base(f.Path), Path: f.Path, SizeBytes: f.Size, CreatedAt: shape.Time(f.At),
 			Scheduled: f.Scheduled()}
 	})}, err

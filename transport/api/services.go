@@ -190,6 +190,7 @@ type Services struct {
 	Upkeep        Upkeep
 	Backups       backup.Directory
 	Drill         func(ctx context.Context, path string) (backup.Drilled, error) // "" is the newest of Backups
+	OwnBackup     func(ctx context.Context, name string) (backup.File, error)    // one of Backups, unless it is another server's
 	Hub           *wake.Hub
 	Rooms         RoomServices
 	Notifications *notify.Service

@@ -43,7 +43,7 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 	return f, nil
 }
 
-// askingAgain is a form that always issues a credential.
+// askingAgain is a form that always needs that field.
 func askingAgain(build func(*visit) (*form, error)) func(*visit) (*form, error) {
 	return func(v *visit) (*form, error) {
 		f, err := build(v)

@@ -30,6 +30,7 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			shop.Fill(c.data)
 			if c.data != "empty" {
 				shop.Call("POST", "/projects/default/brokers", shape.SetBroker{Engine: "rq", URL: "unix://" + s.Config.DataDir + "/absent.sock"}, nil)
+				shop.Call("POST", "/backups", nil, nil)
 			}
 			var all []*browser.Page
 			roles := browser.Roles(shop)

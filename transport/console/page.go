@@ -34,6 +34,9 @@ type page struct {
 	cookie   *http.Cookie // of a new session; a form that is sent twice gets it both times
 	redirect string
 	notice   *notice // shown once, after the redirect
+
+	// download sends a file instead of a view. It runs for each sending of a form, and outside the time limit of an act.
+	download func(*visit) error
 }
 
 type link struct {
@@ -103,6 +106,9 @@ const dialogHeader = "Console-Dialog"
 
 // answer sends what a handler returned.
 func (v *visit) answer(p *page, err error) {
+	if err == nil && p != nil && p.download != nil {
+		p, err = nil, p.download(v)
+	}
 	if err != nil {
 		p = v.errorPage(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
 
@@ -13,6 +14,7 @@ func systemRoutes() []route {
 	return []route{
 		show("/system", systemPage),
 		dialog("/system/backup", backupForm),
+		dialog("/system/download", askingAgain(downloadBackupForm)),
 	}
 }
 
@@ -25,10 +27,11 @@ type systemView struct {
 	Backups      *shape.Backups // nil for a visitor who may not see them
 	BackupError  string
 	OlderBackups int
+	MayDownload  bool
 }
 
 func systemPage(v *visit) (*page, error) {
-	var data systemView
+	data := systemView{MayDownload: api.MayDownloadBackups(v.who) == nil}
 	if err := v.get("/status", &data.Status); err != nil {
 		return nil, err
 	}
@@ -61,7 +64,7 @@ func backupForm(v *visit) (*form, error) {
 	if err := v.get("/backups", &backups); err != nil {
 		return nil, err
 	}
-	return &form{Title: "Back up the database", Verb: "Back up now", Cancel: v.url("system"), CLI: cli("backup", "/backup/signalbox.db"),
+	return &form{Title: "Back up the database", Verb: "Back up now", Cancel: v.url("system"), CLI: cli("backups", "create"),
 		Text: []string{"Signalbox copies its database and attachments to " + backups.Directory + " and checks the copy, while it keeps running.",
 			"A large database takes minutes. Keep this page open until it is done."},
 		Do: func() (*page, error) {
@@ -72,4 +75,23 @@ func backupForm(v *visit) (*form, error) {
 			return done(v.url("system"), "Backed up and checked "+size(b.SizeBytes)+" in "+seconds(b.Seconds)+"."), nil
 		},
 	}, v.need(http.MethodPost, "/backups")
+}
+
+// downloadBackupForm is linked as a page of its own: the script of a dialog would swallow the file.
+func downloadBackupForm(v *visit) (*form, error) {
+	if err := api.MayDownloadBackups(v.who); err != nil {
+		return nil, err
+	}
+	name := v.value("name")
+	f, err := v.c.API.OwnBackup(v.Context(), name)
+	if err != nil {
+		return nil, err
+	}
+	send := func(v *visit) error { return v.c.API.SendBackup(v.w, v.Request, v.prove, name) }
+	return &form{Title: "Download a backup", Verb: "Download", Cancel: v.url("system"),
+		Text: []string{f.TarName() + " holds the database (" + size(f.Size) + ") and its attachments, with all projects and private rooms. " +
+			"It is not encrypted. The download is recorded in the audit log.",
+			"To restore it you also need the master secret, which is not in it."},
+		Do: func() (*page, error) { return &page{download: send}, v.confirmed(func() error { return nil }) },
+	}, nil
 }

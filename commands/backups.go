@@ -1,0 +1,112 @@
+package commands
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/backup"
+	"signalbox/transport/api"
+	"signalbox/transport/api/shape"
+)
+
+func newBackupsCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backups",
+		Short: "List, create and verify the backups in backup.dir",
+		Long: `The server keeps checked backups of its database and attachments in backup.dir. Admins can download one on the console's
+System page. "signalbox backup FILE" copies the database alone, to a file of your choice.`,
+		Example: `  signalbox backups list
+  signalbox backups create
+  signalbox backups verify`,
+	}
+	cmd.AddCommand(newBackupsListCommand(opts), newBackupsCreateCommand(opts), newBackupVerifyCommand(opts, "backups"))
+	return cmd
+}
+
+func newBackupsListCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the backups, newest first",
+		Long: `List the backups in backup.dir, newest first, whether or not the server runs. SIZE is that of the database, without
+attachments. Scheduled backups are pruned as they age; manual ones stay until you delete them.`,
+		Example: `  signalbox backups list
+  signalbox backups list --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, err := opts.fetchBackups(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if opts.json {
+				return opts.out.document(field{"items", nonNil(all.Items)}, field{"next_cursor", nil}, field{"directory", all.Directory})
+			}
+			if len(all.Items) == 0 {
+				opts.out.say("no backups in %s; `signalbox backups create` makes one", all.Directory)
+				return nil
+			}
+			var rows [][]string
+			for _, b := range all.Items {
+				kind := "manual"
+				if b.Scheduled {
+					kind = "scheduled"
+				}
+				rows = append(rows, []string{opts.out.when(&b.CreatedAt), bytesText(b.SizeBytes), kind, b.Path})
+			}
+			return opts.out.table([]string{"CREATED", "SIZE", "KIND", "FILE"}, rows)
+		},
+	}
+}
+
+// fetchBackups also works while this machine's server is down, which is when a backup is chosen for a restore.
+func (o *options) fetchBackups(ctx context.Context) (all shape.Backups, err error) {
+	c, err := o.newClient()
+	if err != nil {
+		return all, err
+	}
+	if err = c.get(ctx, "/backups", nil, &all); o.namesRemoteServer() || !nothingListens(err) {
+		return all, err
+	}
+	cfg, _, _, err := o.loadConfig(nil) // all of it: backup.dir may come from a variable
+	if err != nil {
+		return all, &usageError{err: err}
+	}
+	o.out.say("no server is running; if its configuration sets backup.dir, name that file with --config")
+	return api.BackupsIn(backup.Directory{Dir: absolute(cfg.BackupDir())})
+}
+
+func newBackupsCreateCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "create",
+		Short: "Create a checked backup, with attachments",
+		Long: `Have the running server copy its database and attachments to backup.dir and check the copy. It keeps serving meanwhile.
+The backup stays until you delete it. The master secret is not in it.`,
+		Example: `  signalbox backups create
+  signalbox backups create --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("request-timeout") {
+				c.timeout = upkeepPatience
+			}
+			var b shape.Backup
+			err = c.do(cmd.Context(), "POST", "/backups", nil, nil, &b)
+			if down := (*unreachableError)(nil); errors.As(err, &down) && nothingListens(err) && !opts.namesRemoteServer() {
+				down.hint = "start the server or name its --data-dir; `signalbox backup FILE` copies the database of a stopped one"
+			}
+			if err != nil {
+				return err
+			}
+			if opts.json {
+				return opts.out.object("backup", b)
+			}
+			opts.out.text("%s (%s)", printable(b.Path), bytesText(b.SizeBytes))
+			opts.out.say("the master secret is not in it: keep that too, but apart from the backup")
+			return nil
+		},
+	}
+}
