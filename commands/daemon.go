@@ -36,7 +36,8 @@ server ("signalbox serve"). A daemon keeps its own database and needs one config
 	cmd.PersistentFlags().StringVar(&file, "config", "", "configuration file of the daemon (SIGNALBOX_DAEMON_CONFIG)")
 	load := func() (*daemonconfig.Config, error) { return opts.loadDaemonConfig(file) }
 	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
-		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load))
+		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load),
+		newDaemonRollbackCommand(opts, load))
 	return cmd
 }
 

@@ -53,7 +53,9 @@ func newUpgradeRollbackCommand(opts *options) *cobra.Command {
 		Long: `Roll back to the database snapshot from before the last upgrade. It first shows what would be lost, even while the server
 runs; the rollback itself needs a stopped server. Run it with the newer binary, then start the old version.
 
-If the old version cannot hold work that may have run since the snapshot, the command skips what it can and lists the rest.`,
+If the old version cannot hold work that may have run since the snapshot, the command skips what it can and lists the rest.
+
+For an archive daemon, see "signalbox daemon rollback".`,
 		Example: `  signalbox upgrade rollback
   signalbox upgrade rollback --data-dir /var/lib/signalbox --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return opts.rollBack(cmd, confirm) },

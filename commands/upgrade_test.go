@@ -16,7 +16,15 @@ import (
 // releasedDataDir makes a data directory as 544f8da left it.
 func releasedDataDir(t *testing.T, dir string) {
 	t.Helper()
-	packed, err := os.Open("../appliance/e2e/testdata/released/schema-7/server.db.gz")
+	unpackReleased(t, "schema-7/server.db.gz", filepath.Join(dir, "signalbox.db"))
+	if err := os.WriteFile(filepath.Join(dir, "secret.key"), []byte("the-master-secret-of-the-released-fixtures"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func unpackReleased(t *testing.T, fixture, to string) {
+	t.Helper()
+	packed, err := os.Open("../appliance/e2e/testdata/released/" + fixture)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,8 +34,7 @@ func releasedDataDir(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	content, err := io.ReadAll(r)
-	if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "signalbox.db"), content, 0o600),
-		os.WriteFile(filepath.Join(dir, "secret.key"), []byte("the-master-secret-of-the-released-fixtures"), 0o600)); err != nil {
+	if err := errors.Join(err, os.WriteFile(to, content, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -114,7 +114,8 @@ func inspect(ctx context.Context, file string, id uint32, newest int) (fileState
 
 func tooNew(file string, version, newest int) error {
 	return fault.New(fault.Conflict, "database %s has version %d, this program knows versions up to %d: run the newer program, "+
-		"or restore the snapshot from before the upgrade (of a server: signalbox restore --before-upgrade)", file, version, newest)
+		"or restore the snapshot from before the upgrade (of a server: signalbox restore --before-upgrade; "+
+		"of a daemon: signalbox daemon rollback)", file, version, newest)
 }
 
 func foreign(file, what string) error {

@@ -45,7 +45,7 @@ func Rehearse(ctx context.Context, o Options, dir string) (r Rehearsal, err erro
 	if err != nil {
 		return r, err
 	}
-	source, err := openVisit(ctx, o.Path)
+	source, err := serverFormat.openVisit(ctx, o.Path)
 	if err != nil {
 		return r, err
 	}

@@ -112,7 +112,7 @@ func TestStartRemovesTheCopyOfAKilledRehearsal(t *testing.T) {
 func TestVisitNoticesAServerThatStarts(t *testing.T) {
 	t.Parallel()
 	path := oldDatabase(t)
-	v, err := openVisit(t.Context(), path)
+	v, err := serverFormat.openVisit(t.Context(), path)
 	if err != nil {
 		t.Fatal(err)
 	}

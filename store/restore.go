@@ -49,7 +49,7 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 	if err := errors.Join(err1, err2); err != nil {
 		return r, fmt.Errorf("restore: %w", err)
 	}
-	if err := checkSource(from, to); err != nil {
+	if err := serverFormat.checkSource(from, to); err != nil {
 		return r, err
 	}
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
@@ -63,13 +63,13 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 	if err := finishRestore(to); err != nil {
 		return r, err
 	}
-	return restoreLocked(ctx, from, to, now, nil)
+	return serverFormat.restoreLocked(ctx, from, to, now, nil)
 }
 
 // restoreLocked is Restore for the holder of the lock. The statements of adapt run on the copy.
-func restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []string) (r Restored, err error) {
+func (f Format) restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []string) (r Restored, err error) {
 	tmp, stamp := to+suffixRestoring, now.UTC().Format(restoreStamp)
-	if r, err = takeCopy(ctx, from, tmp, adapt); err != nil {
+	if r, err = f.takeCopy(ctx, from, tmp, adapt); err != nil {
 		removeCopy(tmp)
 		return Restored{}, fmt.Errorf("restore %s: %w", from, err)
 	}
@@ -102,7 +102,7 @@ func giveToOwner(tmp, database string) {
 }
 
 // checkSource looks at the file without opening it as a database.
-func checkSource(from, to string) error {
+func (f Format) checkSource(from, to string) error {
 	info, err := os.Stat(from)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fault.New(fault.NotFound, "there is no file %s", from)
@@ -116,7 +116,7 @@ func checkSource(from, to string) error {
 	if present, err := os.Stat(to); err == nil && os.SameFile(info, present) {
 		return fault.New(fault.Invalid, "%s is the database itself", from)
 	}
-	empty, err := checkHeader(from, applicationID)
+	empty, err := checkHeader(from, f.ApplicationID)
 	if err != nil {
 		return err
 	}
@@ -133,16 +133,16 @@ func checkSource(from, to string) error {
 }
 
 // takeCopy copies the file, checks the copy, and makes it durable.
-func takeCopy(ctx context.Context, from, tmp string, adapt []string) (r Restored, err error) {
+func (f Format) takeCopy(ctx context.Context, from, tmp string, adapt []string) (r Restored, err error) {
 	removeCopy(tmp)
 	if r.Bytes, err = copyFile(ctx, from, tmp); err != nil {
 		return r, err
 	}
-	scripts, err := loadMigrations(nil)
+	scripts, err := loadMigrations(f.Migrations)
 	if err != nil {
 		return r, err
 	}
-	state, err := inspect(ctx, tmp, applicationID, scripts.version())
+	state, err := inspect(ctx, tmp, f.ApplicationID, scripts.version())
 	if err != nil {
 		return r, err
 	}

@@ -123,7 +123,7 @@ func TestRestoreSurvivesAKillAnywhere(t *testing.T) {
 		from, _ := closedWith(t, "restored")
 		path := filepath.Join(t.TempDir(), "test.db")
 		crashed(t, path, "former")
-		if _, err := takeCopy(context.Background(), from, path+suffixRestoring, nil); err != nil {
+		if _, err := serverFormat.takeCopy(context.Background(), from, path+suffixRestoring, nil); err != nil {
 			t.Fatal(err)
 		}
 		want := []string{"former"}
@@ -261,7 +261,7 @@ func TestStartSaysWhatToDoAboutARestoreThatCannotFinish(t *testing.T) {
 			o := tempOptions(t)
 			crashed(t, o.Path, "former")
 			pending := o.Path + suffixRestore + restoreName
-			if _, err := takeCopy(t.Context(), from, pending, nil); err != nil {
+			if _, err := serverFormat.takeCopy(t.Context(), from, pending, nil); err != nil {
 				t.Fatal(err)
 			}
 			remove := obstruct(t, o.Path)

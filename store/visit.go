@@ -11,7 +11,7 @@ import (
 	"signalbox/appliance/kit/fault"
 )
 
-// visit reads a server's database without its lock, served or not, and leaves no file behind.
+// visit reads a database without its lock, served or not, and leaves no file behind.
 type visit struct {
 	*conn
 	path    string
@@ -22,12 +22,12 @@ type visit struct {
 }
 
 // openVisit takes a database of any version, also one newer than this program. The caller must close it.
-func openVisit(ctx context.Context, path string) (*visit, error) {
+func (f Format) openVisit(ctx context.Context, path string) (*visit, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.New(fault.NotFound, "there is no database %s", path)
 	}
-	empty, err := checkHeader(path, applicationID)
+	empty, err := checkHeader(path, f.ApplicationID)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func openVisit(ctx context.Context, path string) (*visit, error) {
 	v.conn = &conn{db: db, sc: sc, stmts: map[string]*stmt{}}
 	app, err1 := v.int64("PRAGMA application_id")
 	version, err2 := v.int64("PRAGMA user_version")
-	if err = mapError(errors.Join(err1, err2)); err == nil && (app != applicationID || version < firstVersion) {
+	if err = mapError(errors.Join(err1, err2)); err == nil && (app != int64(f.ApplicationID) || version < firstVersion) {
 		err = foreign(path, fmt.Sprintf("application id %#x, version %d", app, version))
 	}
 	if err != nil {
@@ -61,7 +61,11 @@ func openVisit(ctx context.Context, path string) (*visit, error) {
 
 // ReadCopy lets fn read a database that nobody writes to, of any version.
 func ReadCopy(ctx context.Context, path string, fn func(Reader) error) error {
-	v, err := openVisit(ctx, path)
+	return serverFormat.readCopy(ctx, path, fn)
+}
+
+func (f Format) readCopy(ctx context.Context, path string, fn func(Reader) error) error {
+	v, err := f.openVisit(ctx, path)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -17,7 +18,7 @@ import (
 // lastStrictVersion is the last schema whose program refuses to start beside tables of others, such as Litestream's.
 const lastStrictVersion = 7
 
-// WayBack leads from a server's database to its snapshot from before the last upgrade. The program that takes it may be the
+// WayBack leads from a database to its snapshot from before the last upgrade. The program that takes it may be the
 // newer one or the older.
 type WayBack struct {
 	Snapshot Snapshot
@@ -29,16 +30,22 @@ type WayBack struct {
 	// Adapt are statements that Take runs on its copy of the snapshot. The caller may set them.
 	Adapt []string
 
-	path string
-	lock *fileLock
-	busy error // why there is no lock
+	format Format
+	path   string
+	lock   *fileLock
+	busy   error // why there is no lock
+}
+
+// FindWayBack is Format.FindWayBack for the server's database.
+func FindWayBack(ctx context.Context, path, schema string) (*WayBack, error) {
+	return serverFormat.FindWayBack(ctx, path, schema)
 }
 
 // FindWayBack chooses the snapshot and changes nothing. It locks the database, so that what Count says holds until Take; a
 // database that is being served can still be looked at. NotFound when there is no snapshot. The caller must Close it.
-func FindWayBack(ctx context.Context, path, schema string) (_ *WayBack, err error) {
+func (f Format) FindWayBack(ctx context.Context, path, schema string) (_ *WayBack, err error) {
 	processSettings()
-	w := &WayBack{}
+	w := &WayBack{format: f}
 	if w.path, err = filepath.Abs(path); err != nil {
 		return nil, fmt.Errorf("database path: %w", err)
 	}
@@ -55,10 +62,10 @@ func FindWayBack(ctx context.Context, path, schema string) (_ *WayBack, err erro
 		err = w.choose(ctx)
 	}
 	if err == nil {
-		err = checkSource(w.Snapshot.Path, w.path)
+		err = f.checkSource(w.Snapshot.Path, w.path)
 	}
 	if err == nil && w.Snapshot.Version <= lastStrictVersion {
-		w.Drops, err = objectsOfOthers(ctx, w.Snapshot.Path, schema)
+		w.Drops, err = f.objectsOfOthers(ctx, w.Snapshot.Path, schema)
 	}
 	if err != nil {
 		w.Close()
@@ -69,7 +76,7 @@ func FindWayBack(ctx context.Context, path, schema string) (_ *WayBack, err erro
 
 // choose prefers the snapshot that the database names, since the times of the others may be of a wrong clock.
 func (w *WayBack) choose(ctx context.Context) error {
-	scripts, err := loadMigrations(nil)
+	scripts, err := loadMigrations(w.format.Migrations)
 	if err != nil {
 		return err
 	}
@@ -77,7 +84,7 @@ func (w *WayBack) choose(ctx context.Context) error {
 		return s.Version <= scripts.version() && (w.Version == 0 || s.Version < w.Version)
 	}
 	// A database that is damaged or gone is a reason to go back, not an obstacle.
-	if present, err := openVisit(ctx, w.path); err == nil {
+	if present, err := w.format.openVisit(ctx, w.path); err == nil {
 		defer func() { _ = present.close() }()
 		w.Version = present.version
 		for _, key := range []string{metaSnapshot, metaLastSnapshot} {
@@ -113,12 +120,12 @@ func (w *WayBack) choose(ctx context.Context) error {
 
 // objectsOfOthers lists what a snapshot has and schema.sql does not. That takes every name of lastStrictVersion to be still
 // in schema.sql, which the tests of released databases hold.
-func objectsOfOthers(ctx context.Context, snapshot, schema string) ([]string, error) {
+func (f Format) objectsOfOthers(ctx context.Context, snapshot, schema string) ([]string, error) {
 	ours, err := wantedSchema(ctx, schema)
 	if err != nil {
 		return nil, fmt.Errorf("schema.sql: %w", err)
 	}
-	v, err := openVisit(ctx, snapshot)
+	v, err := f.openVisit(ctx, snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -137,15 +144,11 @@ type Tally struct {
 
 // Count answers the tallies in their order. It fails when a database cannot be read, or lacks a table or column.
 func (w *WayBack) Count(ctx context.Context, tallies []Tally) ([]int64, error) {
-	present, err := openVisit(ctx, w.path)
+	present, err := w.openBoth(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = present.close() }()
-	snapshot := url.URL{Scheme: "file", Path: w.Snapshot.Path, RawQuery: "mode=ro&immutable=1"}
-	if _, err := present.sc.ExecContext(ctx, "ATTACH ? AS snapshot", snapshot.String()); err != nil {
-		return nil, mapError(err)
-	}
 	counts := make([]int64, len(tallies))
 	for i, t := range tallies {
 		join := "LEFT JOIN"
@@ -159,6 +162,42 @@ func (w *WayBack) Count(ctx context.Context, tallies []Tally) ([]int64, error) {
 		}
 	}
 	return counts, nil
+}
+
+func (w *WayBack) openBoth(ctx context.Context) (*visit, error) {
+	present, err := w.format.openVisit(ctx, w.path)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := present.sc.ExecContext(ctx, attachReadOnly(w.Snapshot.Path, "snapshot")); err != nil {
+		return nil, errors.Join(mapError(err), present.close())
+	}
+	return present, nil
+}
+
+// ReadSnapshot lets fn read the snapshot.
+func (w *WayBack) ReadSnapshot(ctx context.Context, fn func(Reader) error) error {
+	return w.format.readCopy(ctx, w.Snapshot.Path, fn)
+}
+
+// ReadBoth lets fn read the present database as "main" and the snapshot as "snapshot".
+func (w *WayBack) ReadBoth(ctx context.Context, fn func(Reader) error) error {
+	v, err := w.openBoth(ctx)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fileLane{v.conn}.View(ctx, fn), v.close())
+}
+
+// AttachPresent is a statement for Adapt, after which the others can read the present database as "present".
+func (w *WayBack) AttachPresent() string { return attachReadOnly(w.path, "present") }
+
+func attachReadOnly(path, as string) string {
+	file := url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro"}
+	if !hasLog(path) { // or SQLite would make one
+		file.RawQuery += "&immutable=1"
+	}
+	return "ATTACH '" + strings.ReplaceAll(file.String(), "'", "''") + "' AS " + as
 }
 
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
@@ -176,7 +215,7 @@ func (w *WayBack) Take(ctx context.Context, now time.Time) (Restored, error) {
 		kind, name, _ := strings.Cut(object, " ")
 		drops = append(drops, "DROP "+kind+" IF EXISTS "+quoteName(name))
 	}
-	return restoreLocked(ctx, w.Snapshot.Path, w.path, now, append(drops, w.Adapt...))
+	return w.format.restoreLocked(ctx, w.Snapshot.Path, w.path, now, append(drops, w.Adapt...))
 }
 
 // Close gives the lock back.

@@ -119,7 +119,7 @@ func TestWayBackCountsBesideAServerAndLeavesOutTablesOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, want := range map[string][]string{path: nil, w.Snapshot.Path: {`index my "own"`, "table _litestream_seq"}} {
-		if got, err := objectsOfOthers(t.Context(), file, schemaV1); err != nil || !slices.Equal(got, want) {
+		if got, err := serverFormat.objectsOfOthers(t.Context(), file, schemaV1); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s has %q (%v), want %q", file, got, err, want)
 		}
 	}

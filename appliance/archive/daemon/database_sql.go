@@ -112,7 +112,7 @@ func deleteExpired(tx *store.Tx, before time.Time, limit int) (bool, error) {
 		return false, err
 	}
 	for _, id := range jobs {
-		for _, table := range []string{"journal", "outbox", "leases", "commit_records", "commands", "jobs"} {
+		for _, table := range jobTables {
 			if err := exec(tx, "DELETE FROM "+table+" WHERE job_id = ?", id); err != nil {
 				return false, err
 			}
