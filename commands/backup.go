@@ -154,17 +154,20 @@ The server also makes scheduled backups, which include those files: see "signalb
 	return cmd
 }
 
-// meantByBackup are the words that people type after backup without meaning a file, and what they want of backups.
-var meantByBackup = map[string]string{"list": "list", "ls": "list", "show": "list", "status": "list",
-	"now": "create", "create": "create", "new": "create", "run": "create", "help": "--help", "download": "--help"}
-
-// confirmCommandAsFile asks on a terminal before such a word becomes a file. A script gets its file, and the hint.
+// confirmCommandAsFile asks on a terminal before a word that sounds like a command becomes a file. A script gets its file, and the hint.
 func (o *options) confirmCommandAsFile(word string) error {
-	meant, ok := meantByBackup[strings.ToLower(word)]
-	if !ok {
+	var meant string
+	switch strings.ToLower(word) {
+	case "list", "ls", "show", "status":
+		meant = "`signalbox backups list`"
+	case "now", "create", "new", "run":
+		meant = "`signalbox backups create`"
+	case "help", "download":
+		meant = "`signalbox backups --help`"
+	default:
 		return nil
 	}
-	o.out.say("%q is a file name here; did you mean `signalbox backups %s`?", word, meant)
+	o.out.say("%q is a file name here; did you mean %s?", word, meant)
 	return new(confirmation).askIfAttended(o, false, "Copy the database to the file ./"+word+"?")
 }
 
