@@ -29,13 +29,13 @@ const (
 )
 
 var remedies = map[Kind]string{
-	AgentToken:    "revoke the agent, then `signalbox agents create`",
-	SigningSecret: "give the agent the new one: `signalbox agents secret`",
-	APIKey:        "revoke the key, then `signalbox apikeys create`",
-	Channel:       "enter its settings again: `signalbox notifications channels update`",
+	AgentToken:    "revoke the agent, then `signalbox agents create NAME`",
+	SigningSecret: "give the agent the new one: `signalbox agents secret AGENT`",
+	APIKey:        "revoke the key, then `signalbox apikeys create NAME`",
+	Channel:       "enter its settings again: `signalbox notifications channels update CHANNEL`",
 	UserChannel:   "the user sets up notifications for mentions again",
 	Broker:        "enter its URL again: `signalbox brokers set`",
-	SecondFactor:  "`signalbox people reset --reset-two-factor`",
+	SecondFactor:  "`signalbox people reset PERSON --reset-two-factor`",
 }
 
 // Remedy says how to replace a lost thing of this kind.
