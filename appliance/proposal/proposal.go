@@ -6,7 +6,6 @@ package proposal
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -186,12 +185,7 @@ func (s *Service) record(tx *store.Tx, p *Proposal, who access.Principal, action
 	if p.decidedBy != "" {
 		fields["decided_by"] = p.DeciderName
 	}
-	metadata, err := json.Marshal(fields)
-	if err != nil {
-		return fault.Wrap(fault.Internal, err, "encode audit metadata")
-	}
-	return s.Audit.Append(tx, who.Did(audit.Entry{ProjectNo: p.Project.No, Action: action, TargetType: "proposal",
-		TargetID: new(p.ID.String()), Metadata: metadata}))
+	return access.Record(tx, s.Audit, who, action, p.Project.No, "proposal", p.ID.String(), fields)
 }
 
 // Get finds a proposal of a room.

@@ -4,7 +4,6 @@ package grant
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -191,12 +190,6 @@ func (s *Service) Revoke(ctx context.Context, who access.Principal, id uuid.UUID
 
 // record names the room by its id alone, since a project's auditors may not know of it.
 func (s *Service) record(tx *store.Tx, who access.Principal, action string, g Grant) error {
-	meta, err := json.Marshal(map[string]any{"name": g.AgentName, "agent_id": g.AgentID, "room_id": g.Room.ID, "project": g.Project,
-		"archive": g.Project == nil})
-	if err != nil {
-		return err
-	}
-	return s.audit.Append(tx, audit.Entry{ProjectNo: optional.Value(g.projectNo), UserID: &who.ID, Action: action, TargetType: "room_grant",
-		TargetID: new(g.ID.String()), Result: audit.Success, Outcome: audit.Allow, Metadata: meta,
-		SourceIP: optional.Of(who.SourceIP), UserAgent: optional.Of(who.UserAgent)})
+	return access.Record(tx, s.audit, who, action, optional.Value(g.projectNo), "room_grant", g.ID.String(),
+		map[string]any{"name": g.AgentName, "agent_id": g.AgentID, "room_id": g.Room.ID, "project": g.Project, "archive": g.Project == nil})
 }
