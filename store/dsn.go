@@ -22,8 +22,8 @@ const (
 	roleCheckpoint
 	// roleInspect looks at a file that may not be ours: it must not change a byte of it.
 	roleInspect
-	// roleScrub zeroes the unused space of pages, while the writer waits.
-	roleScrub
+	// roleWipe zeroes the unused space of pages, while the writer waits.
+	roleWipe
 )
 
 const (
@@ -88,7 +88,7 @@ func (r role) pragmas() []pragma {
 			pragma{"wal_autocheckpoint", strconv.Itoa(autoCheckpointPages), strconv.Itoa(autoCheckpointPages)},
 			pragma{"journal_size_limit", strconv.Itoa(journalSizeLimit), strconv.Itoa(journalSizeLimit)},
 		)
-	case roleScrub:
+	case roleWipe:
 		p = append(p, pragma{"synchronous", "FULL", "2"})
 	case roleCheckpoint:
 		p = append(p, pragma{"journal_size_limit", strconv.Itoa(journalSizeLimit), strconv.Itoa(journalSizeLimit)})
@@ -106,7 +106,7 @@ func dsn(path string, r role) string {
 	q := url.Values{}
 	// "text" is a string literal only where the quotes are single: a misspelled column is an error, not a constant.
 	q.Set("_dqs", "0")
-	if r != roleScrub {
+	if r != roleWipe {
 		// Refuse to write to the schema table or to raw pages, or to turn the journal off.
 		q.Set("_defensive", "1")
 	}

@@ -146,7 +146,7 @@ func (e *Editor) erase(ctx context.Context, attempts int) (n int, done bool, err
 			fileErr = errors.Join(fileErr, e.media.Erase(ctx, [32]byte(d.digest)))
 		}
 	}
-	if err = e.db.Scrub(ctx, contentTables...); err == nil {
+	if err = e.db.Wipe(ctx, contentTables...); err == nil {
 		done, err = e.db.EmptyLog(ctx, attempts)
 	}
 	if err = errors.Join(fileErr, err); err != nil || !done {

@@ -77,9 +77,9 @@ func BenchmarkLongHistory(b *testing.B) {
 			}
 		}
 	})
-	b.Run("scrub", func(b *testing.B) {
+	b.Run("wipe", func(b *testing.B) {
 		for b.Loop() {
-			if err := r.db.Scrub(ctx, "room_items"); err != nil {
+			if err := r.db.Wipe(ctx, "room_items"); err != nil {
 				b.Fatal(err)
 			}
 		}

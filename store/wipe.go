@@ -9,24 +9,24 @@ import (
 	"fmt"
 )
 
-// Scrub zeroes the unused space in the pages of the tables, not in those of their indexes. secure_delete overwrites a row where it is,
+// Wipe zeroes the unused space in the pages of the tables, not in those of their indexes. secure_delete overwrites a row where it is,
 // but not the copies that SQLite left behind when it moved the row between pages. See "Erasing" in DESIGN.md.
-func (db *DB) Scrub(ctx context.Context, tables ...string) error {
-	c, err := openConn(ctx, db.path, roleScrub)
+func (db *DB) Wipe(ctx context.Context, tables ...string) error {
+	c, err := openConn(ctx, db.path, roleWipe)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.close() }() // also rolls back
 	for _, table := range tables {
-		if err := db.scrubTable(ctx, c, table); err != nil {
-			return fmt.Errorf("scrub %s: %w", table, mapError(err))
+		if err := db.wipeTable(ctx, c, table); err != nil {
+			return fmt.Errorf("wipe %s: %w", table, mapError(err))
 		}
 	}
 	return nil
 }
 
-// scrubTable searches beside the writer, and holds it up only to write what it found.
-func (db *DB) scrubTable(ctx context.Context, c *conn, table string) error {
+// wipeTable searches beside the writer, and holds it up only to write what it found.
+func (db *DB) wipeTable(ctx context.Context, c *conn, table string) error {
 	found := map[uint32][sha256.Size]byte{}
 	err := c.transact("BEGIN DEFERRED", func() error {
 		return c.eachStalePage(ctx, table, func(no uint32, page, _ []byte) error {
@@ -37,13 +37,13 @@ func (db *DB) scrubTable(ctx context.Context, c *conn, table string) error {
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	return db.maintain(ctx, "scrub", func(*conn) error {
+	return db.maintain(ctx, "wipe", func(*conn) error {
 		db.writer.resets.Add(2)
-		return c.transact(sqlBegin, func() error { return c.scrubPages(ctx, table, found) })
+		return c.transact(sqlBegin, func() error { return c.wipePages(ctx, table, found) })
 	})
 }
 
-func (c *conn) scrubPages(ctx context.Context, table string, found map[uint32][sha256.Size]byte) error {
+func (c *conn) wipePages(ctx context.Context, table string, found map[uint32][sha256.Size]byte) error {
 	for no, sum := range found {
 		page, err := c.readPage(no)
 		if err != nil {

@@ -50,27 +50,27 @@ func withStaleCopies(t *testing.T) *DB {
 	})
 	mustEmptyLog(t, db)
 	if secretsOnDisk(t, db) == 0 {
-		t.Fatal("secure_delete alone left nothing to scrub")
+		t.Fatal("secure_delete alone left nothing to wipe")
 	}
 	return db
 }
 
-func TestScrubRemovesStaleCopiesAndNothingElse(t *testing.T) {
-	for name, scrub := range map[string]func(*DB) error{
-		"undisturbed": func(db *DB) error { return db.Scrub(t.Context(), "items", "parts") },
+func TestWipeRemovesStaleCopiesAndNothingElse(t *testing.T) {
+	for name, wipe := range map[string]func(*DB) error{
+		"undisturbed": func(db *DB) error { return db.Wipe(t.Context(), "items", "parts") },
 		"a page changed after the search": func(db *DB) error {
-			c, err := openConn(t.Context(), db.path, roleScrub)
+			c, err := openConn(t.Context(), db.path, roleWipe)
 			if err != nil {
 				return err
 			}
 			defer func() { _ = c.close() }()
-			return c.transact(sqlBegin, func() error { return c.scrubPages(t.Context(), "items", map[uint32][sha256.Size]byte{1 << 20: {}}) })
+			return c.transact(sqlBegin, func() error { return c.wipePages(t.Context(), "items", map[uint32][sha256.Size]byte{1 << 20: {}}) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := withStaleCopies(t)
 			before := itemNames(t, db)
-			if err := scrub(db); err != nil {
+			if err := wipe(db); err != nil {
 				t.Fatal(err)
 			}
 			mustUpdate(t, db, func(tx *Tx) error { // the writer must not bring its cached pages back
@@ -88,19 +88,19 @@ func TestScrubRemovesStaleCopiesAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestScrubIsNoForeignWrite(t *testing.T) {
+func TestWipeIsNoForeignWrite(t *testing.T) {
 	db := withStaleCopies(t)
 	for range 2 {
 		if written, err := db.WrittenByOthers(t.Context()); written || err != nil {
 			t.Fatalf("written by others: %t, %v", written, err)
 		}
-		if err := db.Scrub(t.Context(), "items"); err != nil {
+		if err := db.Wipe(t.Context(), "items"); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func TestScrubLosesNoConcurrentWrite(t *testing.T) {
+func TestWipeLosesNoConcurrentWrite(t *testing.T) {
 	db, want := withStaleCopies(t), make([]string, 1000)
 	written := make(chan error, 1)
 	go func() {
@@ -116,7 +116,7 @@ func TestScrubLosesNoConcurrentWrite(t *testing.T) {
 	}()
 	for last := false; !last; {
 		last = len(written) > 0
-		if err := db.Scrub(t.Context(), "items"); err != nil {
+		if err := db.Wipe(t.Context(), "items"); err != nil {
 			t.Fatal(err)
 		}
 	}
