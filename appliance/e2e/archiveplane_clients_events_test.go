@@ -109,16 +109,22 @@ func jobOutlivesAKilledClient(t *testing.T, start clientStarter) {
 	}
 }
 
+// towardsForgetful needs Transmission 3.00, which Debian 12 installs.
+func towardsForgetful(t *testing.T, start clientStarter) (r *clientRig, from, to *holder) {
+	r, from, to, _ = towards(t, start)
+	if to.program.Version >= "4" {
+		t.Skip("Transmission 4 saves the location when a torrent is added")
+	}
+	return r, from, to
+}
+
 func TestClientThatLooksInAnotherFolder(t *testing.T) {
 	eachMockOf(t, clientThatLooksInAnotherFolder, "transmission 3.00")
 }
 
 // A copy that was left stopped is not saved, so a killed Transmission 3.00 looks for it in its default folder.
 func clientThatLooksInAnotherFolder(t *testing.T, start clientStarter) {
-	r, from, to, _ := towards(t, start)
-	if to.program.Version >= "4" {
-		t.Skip("it saves the location when a torrent is added")
-	}
+	r, from, to := towardsForgetful(t, start)
 	p := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
 	r.await(r.startJob(r.preview(r.transfer("pack", map[string]any{"destination": map[string]any{"root": "to-content", "dir": "tv"},
 		"policies": map[string]any{"keep_free_bytes": 1, "activation": "leave_stopped"}}))).ID, "completed")
@@ -147,26 +153,28 @@ func clientThatLooksInAnotherFolder(t *testing.T, start clientStarter) {
 }
 
 func TestClientThatForgetsACopyBeforeItIsListed(t *testing.T) {
-	eachMockOf(t, func(t *testing.T, start clientStarter) {
-		r, from, to, _ := towards(t, start)
-		p := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
-		preview := r.preview(r.transfer("pack", map[string]any{"destination": map[string]any{"root": "to-content", "dir": "tv"},
-			"policies": map[string]any{"keep_free_bytes": 1, "activation": "leave_stopped"}}))
-		if warnings := strings.Join(preview.Warnings, "\n"); !strings.Contains(warnings, "saves a stopped torrent only after some minutes") {
-			t.Errorf("warnings: %s", warnings)
-		}
-		g := to.hold("commit: checked")
-		j := r.startJob(preview)
-		g.await()
-		to.program.Kill(t, func() {})
-		to.program.Await(t, p.hash, func(torrents.Torrent) bool { return true })
-		g.release()
-		r.await(j.ID, "completed")
-		c := r.settles("pack single to:lacking!", from.machine, to.machine).Items[0]
-		if !strings.Contains(c.Remedy(), `"tv" in the content root to-content, set its location`) {
-			t.Errorf("reason %q, remedy %q", c.Reason, c.Remedy())
-		}
-	}, "transmission 3.00")
+	eachMockOf(t, clientThatForgetsACopyBeforeItIsListed, "transmission 3.00")
+}
+
+func clientThatForgetsACopyBeforeItIsListed(t *testing.T, start clientStarter) {
+	r, from, to := towardsForgetful(t, start)
+	p := r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+	preview := r.preview(r.transfer("pack", map[string]any{"destination": map[string]any{"root": "to-content", "dir": "tv"},
+		"policies": map[string]any{"keep_free_bytes": 1, "activation": "leave_stopped"}}))
+	if warnings := strings.Join(preview.Warnings, "\n"); !strings.Contains(warnings, "saves a stopped torrent only after some minutes") {
+		t.Errorf("warnings: %s", warnings)
+	}
+	g := to.hold("commit: checked")
+	j := r.startJob(preview)
+	g.await()
+	to.program.Kill(t, func() {})
+	to.program.Await(t, p.hash, func(torrents.Torrent) bool { return true })
+	g.release()
+	r.await(j.ID, "completed")
+	c := r.settles("pack single to:lacking!", from.machine, to.machine).Items[0]
+	if !strings.Contains(c.Remedy(), `"tv" in the content root to-content, set its location`) {
+		t.Errorf("reason %q, remedy %q", c.Reason, c.Remedy())
+	}
 }
 
 func TestSetLocationDuringTheRetention(t *testing.T) {

@@ -67,6 +67,11 @@ func TestInteropJobOutlivesAKilledClient(t *testing.T) {
 	eachReal(t, clienttest.Transmission, clienttest.Suites(), jobOutlivesAKilledClient)
 }
 
+func TestInteropClientThatForgetsACopyBeforeItIsListed(t *testing.T) {
+	t.Parallel()
+	eachReal(t, clienttest.Transmission, []string{clienttest.Installed}, clientThatForgetsACopyBeforeItIsListed)
+}
+
 func TestInteropClientThatLooksInAnotherFolder(t *testing.T) {
 	t.Parallel()
 	eachReal(t, clienttest.Transmission, []string{clienttest.Installed}, clientThatLooksInAnotherFolder)
