@@ -72,7 +72,7 @@ func (b *base) noteAudit(broken *audit.Broken) {
 	}
 }
 
-// checkAuditEnd must come before the first new row, which would cover up rows that were cut off.
+// checkAuditEnd must come before the first new row: after it, only a walk along the whole chain finds rows that were cut off.
 func (b *base) checkAuditEnd(ctx context.Context) error {
 	broken, err := b.auditLog.CheckEnd(ctx, b.db)
 	if err != nil {

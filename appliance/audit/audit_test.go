@@ -203,6 +203,10 @@ func TestBrokenChainIsPlaced(t *testing.T) {
 			b.fill(5)
 			b.sql(tc.tamper...)
 			b.wantBroken(tc.no, tc.why)
+			b.fill(2)
+			if b.verify().OK() {
+				t.Error("new rows covered up the break")
+			}
 		})
 	}
 }

@@ -16,7 +16,7 @@ type Log struct{ keys Keys }
 // New returns a log under the keys.
 func New(keys Keys) *Log { return &Log{keys: keys} }
 
-// Append adds one row at the end of the chain, in the caller's transaction. It costs one indexed read and two writes,
+// Append adds one row at the end of the chain, in the caller's transaction. It costs two indexed reads and two writes,
 // and one more for an act whose maker is recorded.
 // An error is the store's, or Internal for an entry that misses what every entry has.
 func (l *Log) Append(tx *store.Tx, e Entry) error {
@@ -24,9 +24,12 @@ func (l *Log) Append(tx *store.Tx, e Entry) error {
 	if err != nil {
 		return err
 	}
-	no, prev, err := l.last(tx)
+	no, prev, broken, err := l.checkTail(tx)
 	if err != nil {
 		return err
+	}
+	if broken != nil && broken.Reason != UnknownKey {
+		no++ // the new row seals the end again, so only a skipped number can keep the evidence of the break
 	}
 	if no >= maxRowNo {
 		return fault.New(fault.Internal, "the audit log has no numbers left")

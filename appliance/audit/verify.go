@@ -58,7 +58,7 @@ func (l *Log) Verify(ctx context.Context, st store.Lane) (Report, error) {
 	var end int64
 	var tail *Broken
 	err := st.View(ctx, func(tx store.Reader) (err error) {
-		end, tail, err = l.checkTail(tx)
+		end, _, tail, err = l.checkTail(tx)
 		return err
 	})
 	if err != nil {
@@ -95,36 +95,36 @@ func (l *Log) CheckEnd(ctx context.Context, st store.Lane) (broken *Broken, err 
 
 // CheckEndIn is CheckEnd within the caller's snapshot.
 func (l *Log) CheckEndIn(tx store.Reader) (*Broken, error) {
-	end, broken, err := l.checkTail(tx)
+	end, _, broken, err := l.checkTail(tx)
 	if end == 0 {
 		return nil, err
 	}
 	return broken, err
 }
 
-// checkTail compares the last row with the head, in one snapshot. end is the number of the last row.
-func (l *Log) checkTail(tx store.Reader) (end int64, broken *Broken, err error) {
+// checkTail compares the last row with the head, in one snapshot. end and mac are those of the last row.
+func (l *Log) checkTail(tx store.Reader) (end int64, mac []byte, broken *Broken, err error) {
 	b, err := auditHead(tx)
 	if err != nil {
-		return 0, nil, err
+		return 0, nil, nil, err
 	}
-	end, mac, err := l.last(tx)
+	end, mac, err = l.last(tx)
 	if err != nil {
-		return 0, nil, err
+		return 0, nil, nil, err
 	}
 	head, why := l.keys.checkMark(labelHead, b)
 	switch {
 	case why != "":
-		return end, &Broken{No: end, Reason: why}, nil
+		return end, mac, &Broken{No: end, Reason: why}, nil
 	case head.no > end:
-		return end, &Broken{No: end + 1, Reason: TailCut}, nil
+		return end, mac, &Broken{No: end + 1, Reason: TailCut}, nil
 	case head.no < end:
 		// Rows beyond the head, or a head that was removed or put back from an older copy.
-		return end, &Broken{No: head.no + 1, Reason: MarkChanged}, nil
+		return end, mac, &Broken{No: head.no + 1, Reason: MarkChanged}, nil
 	case !hmac.Equal(head.mac, mac):
-		return end, &Broken{No: end, Reason: RowChanged}, nil
+		return end, mac, &Broken{No: end, Reason: RowChanged}, nil
 	}
-	return end, nil, nil
+	return end, mac, nil, nil
 }
 
 // checkPage checks the next page of rows up to number end.
