@@ -24,6 +24,7 @@ func lockFile(path string) (*fileLock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("database lock: %w", err)
 	}
+	giveToOwner(path, strings.TrimSuffix(path, ".lock"))
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if err != nil {
 		defer func() { _ = f.Close() }()

@@ -43,7 +43,6 @@ type Restored struct {
 // The former database is kept beside the new one together with its log. The restored
 // database has a new epoch. A crash leaves the old database or the new one in place, each whole.
 func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, err error) {
-	processSettings()
 	to, err1 := filepath.Abs(to)
 	from, err2 := filepath.Abs(from)
 	if err := errors.Join(err1, err2); err != nil {
@@ -52,19 +51,47 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 	if err := serverFormat.checkSource(from, to); err != nil {
 		return r, err
 	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-		return r, fmt.Errorf("database directory: %w", err)
-	}
-	lock, err := lockFile(to + ".lock")
+	target, err := LockTarget(to)
 	if err != nil {
 		return r, err
 	}
-	defer lock.release()
-	if err := finishRestore(to); err != nil {
-		return r, err
-	}
+	defer target.Close()
 	return serverFormat.restoreLocked(ctx, from, to, now, nil)
 }
+
+// Target is the place of a database, locked for a restore that has more steps than the database's own.
+type Target struct {
+	path string
+	lock *fileLock
+}
+
+// LockTarget locks an absolute path, where there need not be a database yet; see InUse. The caller must Close it.
+func LockTarget(path string) (*Target, error) {
+	processSettings()
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, fmt.Errorf("database directory: %w", err)
+	}
+	lock, err := lockFile(path + ".lock")
+	if err != nil {
+		return nil, err
+	}
+	if err := finishRestore(path); err != nil {
+		lock.release()
+		return nil, err
+	}
+	return &Target{path, lock}, nil
+}
+
+// Restore is the function Restore under the target's lock.
+func (t *Target) Restore(ctx context.Context, from string, now time.Time) (Restored, error) {
+	if err := serverFormat.checkSource(from, t.path); err != nil {
+		return Restored{}, err
+	}
+	return serverFormat.restoreLocked(ctx, from, t.path, now, nil)
+}
+
+// Close gives the lock back.
+func (t *Target) Close() { t.lock.release() }
 
 // restoreLocked is Restore for the holder of the lock. The statements of adapt run on the copy.
 func (f Format) restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []string) (r Restored, err error) {
@@ -93,10 +120,10 @@ func (f Format) restoreLocked(ctx context.Context, from, to string, now time.Tim
 	return r, nil
 }
 
-// giveToOwner hands a copy that root made to the owner of the database, or of its directory, who could not open it otherwise.
+// giveToOwner hands a file that root made to the owner of the database, or of its directory, who could not open it otherwise.
 func giveToOwner(tmp, database string) {
 	var st syscall.Stat_t
-	if os.Geteuid() == 0 && (syscall.Stat(database, &st) == nil || syscall.Stat(filepath.Dir(database), &st) == nil) {
+	if os.Geteuid() == 0 && (syscall.Stat(database, &st) == nil || syscall.Stat(filepath.Dir(database), &st) == nil) && st.Uid|st.Gid != 0 {
 		_ = os.Lchown(tmp, int(st.Uid), int(st.Gid)) // a file system without owners
 	}
 }
