@@ -99,7 +99,7 @@ func (p *agents) sweepStarted(ctx context.Context) (int, error) {
 func (p *agents) pruneRecords(ctx context.Context) (total int, err error) {
 	u := &p.upkeep
 	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune,
-		u.trends.Prune, p.pruneRuns, p.pruneAbsences} {
+		u.trends.Prune, p.pruneRuns, p.pruneAbsences, u.records.PruneSuccessful(p.cfg.Agent.SuccessRetentionDays)} {
 		n, err := sliced.Paced(ctx, p.clock, prune)
 		total += n
 		if err != nil {

@@ -195,6 +195,8 @@ type Agent struct {
 	// EventRetentionDays and AuditRetentionDays are how long events and audit rows are kept.
 	EventRetentionDays int `toml:"event_retention_days"`
 	AuditRetentionDays int `toml:"audit_retention_days"`
+	// SuccessRetentionDays is how long successful tasks are kept; 0: as long as others.
+	SuccessRetentionDays int `toml:"success_retention_days"`
 	// FailureGroups is how many groups of failed tasks a project has at most.
 	FailureGroups int `toml:"failure_groups"`
 	// RedactionExtraKeyPatterns are regular expressions (RE2, matched case-insensitively) of further keys to redact.

@@ -143,6 +143,7 @@ func TestRanges(t *testing.T) {
 		"agent.registry_reconcile_interval": {s(1), s(600)},
 		"agent.default_page_size":           {1, 1000},
 		"agent.max_page_size":               {1, 5000},
+		"agent.success_retention_days":      {0, 3650},
 		"agent.event_retention_days":        {1, 3650},
 	}
 	for _, b := range bind(Default()) {

@@ -78,3 +78,12 @@ func TestTasksAreFoundByTheirIdentity(t *testing.T) {
 		}
 	}
 }
+
+func TestEvictionSearchesByKey(t *testing.T) {
+	db := storetest.Open(t)
+	for _, step := range storetest.Plan(t, db, sqlStillEvictable) {
+		if strings.HasPrefix(step, "SCAN") || strings.HasSuffix(step, "(project_no=?)") {
+			t.Errorf("for each task: %s", step)
+		}
+	}
+}
