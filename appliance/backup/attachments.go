@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -20,6 +21,21 @@ import (
 // HasAttachments reports whether the backup at path was made with its attachments, which a plain copy of the database is not.
 func HasAttachments(path string) bool {
 	return exists(beside(path, suffixAttachments)) || exists(beside(path, suffixMark))
+}
+
+// AttachmentDir is where the backup at path has its attachments.
+func AttachmentDir(path string) string { return beside(path, suffixAttachments) }
+
+// EachAttachment calls fn with the name below AttachmentDir of every attachment. It fails if the backup is removed meanwhile.
+func (f File) EachAttachment(ctx context.Context, fn func(name string, size int64) error) error {
+	var failure error
+	err := eachAttachment(ctx, AttachmentDir(f.Path), func(name string, st *unix.Stat_t) {
+		if failure == nil {
+			failure = fn(name, st.Size)
+		}
+	})
+	_, removed := os.Stat(f.Path) // Remove begins with this file
+	return cmp.Or(failure, err, removed)
 }
 
 // RestoreAttachments gives the directory media the attachments of the backup at path that it lacks or has damaged, and

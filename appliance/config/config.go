@@ -26,6 +26,8 @@ type Config struct {
 	Store Store `toml:"store"`
 	// Backup is the schedule of backups.
 	Backup Backup `toml:"backup"`
+	// Offsite is where backups are copied to.
+	Offsite Offsite `toml:"offsite"`
 	// Agent is the agent plane.
 	Agent Agent `toml:"agent"`
 	// Schedules is the scheduler of the agent plane.

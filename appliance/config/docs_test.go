@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"filippo.io/age"
 )
 
 var update = flag.Bool("update", false, "write the generated documentation")
@@ -168,6 +170,11 @@ func otherValue(b binding) string {
 		return "22:00-06:00"
 	case "server.public_url", "server.acme_directory":
 		return "https://example.com/signalbox"
+	case "offsite.endpoint":
+		return "https://s3.example.com"
+	case "offsite.encryption_key":
+		key, _ := age.GenerateX25519Identity()
+		return key.String()
 	case "server.tls":
 		return TLSInternal
 	case "server.acme_hosts":

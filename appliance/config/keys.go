@@ -71,6 +71,7 @@ func bind(c *Config) []binding {
 	all = append(all, bindSecret(&c.Secret)...)
 	all = append(all, bindStore(&c.Store)...)
 	all = append(all, bindBackup(&c.Backup)...)
+	all = append(all, bindOffsite(&c.Offsite)...)
 	all = append(all, bindAgentCommands(&c.Agent)...)
 	all = append(all, bindAgentRetries(&c.Agent)...)
 	all = append(all, bindAgentSessions(&c.Agent)...)

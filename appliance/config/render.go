@@ -23,6 +23,8 @@ func sectionDoc(section string) string {
 		return "SQLite. The defaults suit a small machine with an SSD."
 	case "backup":
 		return "Scheduled backups: each is checked, and old ones are pruned."
+	case "offsite":
+		return "Encrypted copies of the backups in an S3-compatible bucket."
 	case "agent":
 		return "Task queues: commands, sessions, limits, retention."
 	case "schedules":

@@ -1,0 +1,105 @@
+package s3test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/appliancetest/usercache"
+)
+
+const seaweedVersion = "4.18"
+
+// Real starts SeaweedFS: `weed` from PATH, or else conda-forge's build.
+func Real(t testing.TB) *Server {
+	t.Helper()
+	address := startWeed(t)
+	transport := &http.Transport{DisableCompression: true}
+	t.Cleanup(transport.CloseIdleConnections)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy.Transport = transport
+	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+	s := serve(t, proxy)
+	admin := testkit.Must(minio.New(address, &minio.Options{
+		Creds: credentials.NewStaticV4(accessKeyID, secretAccessKey, ""), Transport: transport, MaxRetries: 1}))
+	testkit.Eventually(t, "SeaweedFS stores an object", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		err := admin.MakeBucket(ctx, bucket, minio.MakeBucketOptions{})
+		made := err == nil || minio.ToErrorResponse(err).StatusCode == http.StatusConflict
+		return made && s.direct.Put(ctx, "probe", make([]byte, 1<<16)) == nil
+	})
+	s.Remove("probe")
+	return s
+}
+
+func startWeed(t testing.TB) (address string) {
+	program, dir, port := weed(t), t.TempDir(), freePort(t)
+	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}],
+		"actions": ["Admin", "Read", "Write", "List"]}]}`, accessKeyID, secretAccessKey)
+	testkit.NoError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
+	cmd := exec.Command(program, "-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
+		"-master.peers=none", "-master.volumeSizeLimitMB=1024", "-volume.max=32", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
+		"-s3", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0", "-s3.port="+port, "-s3.port.grpc="+freePort(t))
+	for _, part := range []string{"master", "volume", "filer"} {
+		cmd.Args = append(cmd.Args, "-"+part+".port="+freePort(t), "-"+part+".port.grpc="+freePort(t))
+	}
+	log := testkit.Must(os.Create(filepath.Join(dir, "log")))
+	defer log.Close()
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, log, log
+	testkit.NoError(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		if text, _ := os.ReadFile(log.Name()); t.Failed() {
+			t.Logf("the end of SeaweedFS's log:\n%s", text[max(len(text)-3000, 0):])
+		}
+	})
+	return "127.0.0.1:" + port
+}
+
+func weed(t testing.TB) string {
+	if path, err := exec.LookPath("weed"); err == nil {
+		return path
+	}
+	dir, err := usercache.Dir("seaweedfs-"+seaweedVersion, func(dir string) error {
+		out, err := exec.Command("micromamba", "create", "-y", "-p", filepath.Join(dir, "env"), "-c", "conda-forge", "seaweedfs="+seaweedVersion).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("this test needs SeaweedFS's weed in PATH, or micromamba to install it: %w\n%s", err, out)
+		}
+		return nil
+	})
+	testkit.NoError(t, err)
+	return filepath.Join(dir, "env", "bin", "weed")
+}
+
+// freePort picks below the ports that the kernel and other tests hand out. The UDP port of that number reserves it meanwhile.
+func freePort(t testing.TB) string {
+	for range 1000 {
+		port := strconv.Itoa(2000 + rand.IntN(2000))
+		claim, err := net.ListenPacket("udp", "127.0.0.1:"+port)
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { _ = claim.Close() })
+		if l, err := net.Listen("tcp", "127.0.0.1:"+port); err == nil && l.Close() == nil {
+			return port
+		}
+	}
+	t.Fatal("no free port")
+	return ""
+}
