@@ -7,25 +7,26 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/sliced"
 )
 
-func (p *agents) runners() []runner {
+func (p *agents) runners(own *offsite.Ownership) []runner {
 	return []runner{
 		{"command deadlines", p.watchDeadlines},
-		{"bulk retries", p.bulkRetries.Run},
-		{"fires", func(ctx context.Context) error { p.fires.Run(ctx); return nil }},
-		{"automation", p.rules.Run},
+		{"bulk retries", own.While(p.bulkRetries.Run)},
+		{"fires", own.While(func(ctx context.Context) error { p.fires.Run(ctx); return nil })},
+		{"automation", own.While(p.rules.Run)},
 		{"automation of absent agents", p.rules.WatchAgents},
 		{"brokers", p.brokers.Run},
-		{"scheduler", p.scheduler.Run},
+		{"scheduler", own.While(p.scheduler.Run)},
 		{"deleted schedules", p.upkeep.schedules.RunPurge},
 	}
 }
 
-func (p *agents) workers() []worker {
+func (p *agents) workers(own *offsite.Ownership) []worker {
 	g, s := p.cfg.Agent, p.cfg.Schedules
 	return []worker{
 		{"agent liveness", g.HealthSweep.Std(), p.directory.SweepOffline},
@@ -41,7 +42,12 @@ func (p *agents) workers() []worker {
 		}},
 		{"started tasks", g.ReconcileSweep.Std(), p.sweepStarted},
 		{"circuit breakers", s.CircuitBreakerInterval.Std(), p.fires.TripBreakers},
-		{"overdue schedules", p.overdue.Interval(), p.overdue.Check},
+		{"overdue schedules", p.overdue.Interval(), func(ctx context.Context) (int, error) {
+			if own.Replaced() { // they run on the other server
+				return 0, nil
+			}
+			return p.overdue.Check(ctx)
+		}},
 		{"schedules of revoked agents", retentionEvery, p.upkeep.schedules.PruneReported},
 		{"fire retention", retentionEvery, func(ctx context.Context) (int, error) {
 			return p.upkeep.fires.Prune(ctx, p.daysAgo(s.FiresRetentionDays))

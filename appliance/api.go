@@ -74,6 +74,8 @@ func apiServices(b *base, s *services) api.Services {
 		Backups:       s.backups.directory,
 		Drill:         s.backups.verify,
 		OwnBackup:     s.backups.own,
+		Offsite:       s.backups.offsite,
+		TakeOver:      s.takeOver,
 		Hub:           b.hub,
 		Refused: api.Refused{
 			Agents:     s.agents.refused,

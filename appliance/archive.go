@@ -68,7 +68,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 	if err := p.buildRegistry(); err != nil {
 		return plane{}, err
 	}
-	p.buildServices(log)
+	p.buildServices(log, s.ownership.Replaced)
 	p.buildQueue()
 	p.handleCommands()
 	p.daemons.SetHooks(registry.Hooks{
@@ -120,8 +120,8 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"regular listings", p.copies.RunListings},
 			{"preflights", p.preflight.Run},
 			{"archive jobs", p.jobs.Run},
-			{"archive queue", p.batches.Run},
-			{"archive policies", p.policies.Run},
+			{"archive queue", s.ownership.While(p.batches.Run)},
+			{"archive policies", s.ownership.While(p.policies.Run)},
 		},
 		workers: []worker{
 			{"inventory retention", retentionEvery, p.inventory.Prune},
@@ -176,7 +176,7 @@ func (p *archiveControl) buildRegistry() error {
 
 // buildServices makes the parts above the registry, lowest first. A part calls a higher one through a closure, because that
 // one is not there yet.
-func (p *archiveControl) buildServices(log zerolog.Logger) {
+func (p *archiveControl) buildServices(log zerolog.Logger, replaced func() bool) {
 	p.commands = command.NewQueue(p.db, p.daemons, command.Options{
 		Clock:    p.clock,
 		Hub:      p.hub,
@@ -238,6 +238,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger) {
 		Clock:        p.clock,
 		Observer:     p.metrics,
 		CommandRetry: p.cfg.Archive.CommandRetry.Std(),
+		Replaced:     replaced,
 	})
 }
 

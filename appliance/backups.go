@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -24,7 +25,8 @@ const BackupStateFile = "backups.json"
 type backups struct {
 	*base
 	directory backup.Directory
-	schedule  *backup.Schedule // nil: turned off
+	schedule  *backup.Schedule  // nil: turned off
+	offsite   *offsite.Uploader // nil: turned off
 }
 
 func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
@@ -38,25 +40,40 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 		b.trouble("remove an unfinished backup", err)
 	}
 	s.backups = p
-	c := b.cfg.Backup
-	if c.Every == 0 {
-		return plane{metrics: p.collectors()}, nil
+	c, own := b.cfg.Backup, s.ownership
+	keep := backup.Keep{Daily: c.KeepDaily, Weekly: c.KeepWeekly, Monthly: c.KeepMonthly}
+	out := plane{metrics: p.collectors()}
+	if c.Every != 0 {
+		p.schedule = backup.NewSchedule(backup.ScheduleOptions{
+			Directory: p.directory,
+			Every:     c.Every.Std(),
+			Keep:      keep,
+			Epoch:     b.db.Epoch(),
+			StateFile: b.backupStateFile(),
+			Drill:     b.drill,
+			Tried:     func() { p.offsite.Wake() },
+			Clock:     b.clock,
+			Log:       b.logOf("backup"),
+		})
+		p.directory.Owner = p.schedule.Owner()
+		trouble := func() string {
+			if own.Replaced() { // which has its own report
+				return ""
+			}
+			return p.schedule.Trouble()
+		}
+		s.notifications.probes = append(s.notifications.probes,
+			notify.Probe{Name: notify.TroubleBackup, Check: trouble},
+			notify.Probe{Name: notify.TroubleDrill, Check: p.schedule.DrillTrouble})
+		out.runners = append(out.runners, runner{"backups", own.While(p.schedule.Run)})
 	}
-	p.schedule = backup.NewSchedule(backup.ScheduleOptions{
-		Directory: p.directory,
-		Every:     c.Every.Std(),
-		Keep:      backup.Keep{Daily: c.KeepDaily, Weekly: c.KeepWeekly, Monthly: c.KeepMonthly},
-		Epoch:     b.db.Epoch(),
-		StateFile: b.backupStateFile(),
-		Drill:     b.drill,
-		Clock:     b.clock,
-		Log:       b.logOf("backup"),
-	})
-	p.directory.Owner = p.schedule.Owner()
-	s.notifications.probes = append(s.notifications.probes,
-		notify.Probe{Name: notify.TroubleBackup, Check: p.schedule.Trouble},
-		notify.Probe{Name: notify.TroubleDrill, Check: p.schedule.DrillTrouble})
-	return plane{metrics: p.collectors(), runners: []runner{{"backups", p.schedule.Run}}}, nil
+	p.offsite = offsite.NewUploader(own, offsite.Options{Directory: p.directory, Epoch: b.db.Epoch(), Every: c.Every.Std(), Keep: keep,
+		Start: b.startFetched})
+	if p.offsite != nil {
+		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleOffsite, Check: p.offsiteTrouble})
+		out.runners = append(out.runners, runner{"off-site backups", own.While(p.offsite.Run)})
+	}
+	return out, nil
 }
 
 func (b *base) backupStateFile() string { return filepath.Join(b.cfg.DataDir, BackupStateFile) }
@@ -174,5 +191,11 @@ func (p *backups) collectors() []prometheus.Collector {
 			func() float64 { return unix(p.schedule.Status().LastDrill) }),
 		gauge("signalbox_backup_interval_seconds", "The setting backup.every; 0 when the schedule is off.",
 			func() float64 { return p.schedule.Status().Every.Seconds() }),
+		gauge("signalbox_offsite_last_backup_timestamp_seconds", "When the newest backup in the bucket was made; 0 without one.",
+			func() float64 { return unix(p.offsite.Status().Last) }),
+		gauge("signalbox_offsite_last_restore_test_timestamp_seconds", "When an off-site backup last passed a restore test; 0 without one.",
+			func() float64 { return unix(p.offsite.Status().Tested) }),
+		boolGauge("signalbox_offsite_failing", "1 while uploads, pruning or the restore test of off-site backups fail.",
+			func() bool { return p.offsiteTrouble() != "" }),
 	}
 }

@@ -77,14 +77,18 @@ func (b *base) drillConfig() (*config.Config, error) {
 	return c, nil
 }
 
-// restoreAndStart takes the backup through every step of a start that reads the database. The appliance binds nothing and is
-// never run, so no schedule fires and no notification leaves it.
-func (b *base) restoreAndStart(ctx context.Context, cfg *config.Config, found *backup.Drilled) (err error) {
+func (b *base) restoreAndStart(ctx context.Context, cfg *config.Config, found *backup.Drilled) error {
 	restored, err := store.Restore(ctx, found.Path, filepath.Join(cfg.DataDir, DatabaseFile), time.Now())
 	if err != nil {
 		return err
 	}
 	found.SchemaVersion = restored.Version
+	return b.startRestored(ctx, cfg, found)
+}
+
+// startRestored takes the backup through every step of a start that reads the database. The appliance binds nothing and is
+// never run, so no schedule fires and no notification leaves it.
+func (b *base) startRestored(ctx context.Context, cfg *config.Config, found *backup.Drilled) (err error) {
 	if _, err := backup.RestoreAttachments(ctx, found.Path, filepath.Join(cfg.DataDir, MediaDir)); err != nil {
 		return err
 	}

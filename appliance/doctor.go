@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/loop"
@@ -198,6 +199,9 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 	machine := doctor.Look(r.Context(), s)
 	p.looking.Unlock()
 	report := append(doctor.Report{doctor.Server.Is(doctor.OK, "Signalbox %s runs at %s.", p.version, p.listenerURL)}, machine.Judge()...)
+	if s := p.services.backups.offsite.Status(); s.Location != "" && s.Trouble == "" && !s.Stopped {
+		report = append(report, doctor.Offsite.Is(doctor.OK, "Backups go to %s, which has %d.", s.Location, len(s.Backups)))
+	}
 	for _, probe := range p.services.notifications.probes {
 		switch text := probe.Check(); {
 		case text == "", probe.Name == notify.TroubleDisk: // the disk is judged above
@@ -207,6 +211,8 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 			}
 		case probe.Name == notify.TroubleTLS:
 			report = report.With(doctor.TLS.Is(doctor.Warning, "%s", text))
+		case probe.Name == notify.TroubleOffsite, probe.Name == notify.TroubleReplaced:
+			report = report.With(doctor.Offsite.Is(doctor.Problem, "%s", text))
 		default:
 			report = report.With(doctor.Server.Is(doctor.Problem, "%s", text))
 		}
@@ -233,7 +239,7 @@ func servedChain(ctx context.Context, address, host string) ([]*x509.Certificate
 }
 
 func subjectOf(c *config.Config) doctor.Subject {
-	s := doctor.Subject{Dir: c.DataDir, Database: DatabaseFile, Files: []string{StampFile, MediaDir}, LeastFree: c.Agent.DiskFreeWarning.Bytes()}
+	s := doctor.Subject{Dir: c.DataDir, Database: DatabaseFile, Files: []string{StampFile, MediaDir, offsite.StateFile}, LeastFree: c.Agent.DiskFreeWarning.Bytes()}
 	if abs, err := filepath.Abs(s.Dir); err == nil {
 		s.Dir = abs
 	}
@@ -242,6 +248,9 @@ func subjectOf(c *config.Config) doctor.Subject {
 	}
 	if c.Secret.Secret.IsZero() {
 		s.Secrets = append(s.Secrets, SecretFile)
+	}
+	if c.Offsite.Enabled() && c.Offsite.EncryptionKey.IsZero() {
+		s.Secrets = append(s.Secrets, offsite.KeyFile)
 	}
 	if c.Archive.Enabled && c.Archive.Token.IsZero() {
 		s.Secrets = append(s.Secrets, DaemonTokenFile)

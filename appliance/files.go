@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
@@ -53,7 +54,7 @@ func temporary(path string) string { return "." + filepath.Base(path) + ".*.tmp"
 // removeTemporary tidies what a crash within publish has left. The caller owns the directory.
 func removeTemporary(dir string) error {
 	var errs []error
-	for _, file := range []string{SecretFile, AdminKeyFile, AddressesFile} {
+	for _, file := range []string{SecretFile, AdminKeyFile, offsite.KeyFile, AddressesFile} {
 		left, err := filepath.Glob(filepath.Join(dir, temporary(file)))
 		errs = append(errs, err)
 		for _, path := range left {

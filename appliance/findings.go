@@ -83,20 +83,12 @@ func (b *base) checkAuditEnd(ctx context.Context) error {
 }
 
 func (b *base) findingMetrics() []prometheus.Collector {
-	flag := func(name, help string, set func() bool) prometheus.Collector {
-		return gauge(name, help, func() float64 {
-			if set() {
-				return 1
-			}
-			return 0
-		})
-	}
 	return []prometheus.Collector{
-		flag("signalbox_database_damaged", "1 from when damage is found until `signalbox db check` passes or a backup is restored.",
+		boolGauge("signalbox_database_damaged", "1 from when damage is found until `signalbox db check` passes or a backup is restored.",
 			func() bool { return b.findings.Get(store.Damaged) != nil }),
-		flag("signalbox_audit_chain_broken", "1 from when a break is found until `signalbox audit verify` passes or a backup is restored.",
+		boolGauge("signalbox_audit_chain_broken", "1 from when a break is found until `signalbox audit verify` passes or a backup is restored.",
 			func() bool { return b.findings.Get(store.AuditBroken) != nil }),
-		flag("signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run.",
+		boolGauge("signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run.",
 			func() bool { return b.notices.Has(doctor.Secret) }),
 	}
 }

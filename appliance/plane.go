@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/account"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/held"
 	"signalbox/appliance/proposal"
 	"signalbox/transport"
@@ -19,6 +20,7 @@ func planes() []builder {
 	return []builder{
 		buildTLS,
 		buildNotifications,
+		buildOwnership,
 		buildAccess,
 		buildAgents,
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
@@ -40,6 +42,7 @@ type builder func(context.Context, *base, *services) (plane, error)
 type services struct {
 	certificates  *certificates
 	notifications *notifications
+	ownership     *offsite.Ownership
 	access        *access.Directory
 	agents        *agents
 	rooms         *rooms

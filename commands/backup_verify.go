@@ -17,7 +17,8 @@ import (
 )
 
 func newBackupVerifyCommand(opts *options, parent string) *cobra.Command {
-	return &cobra.Command{
+	var fromBucket bool
+	cmd := &cobra.Command{
 		Use:   "verify [FILE]",
 		Short: "Test that a backup restores and starts; exit code 1 if it does not",
 		Long: `Restore a backup into a temporary directory, start it, check database, audit chain and attachments, and remove it again.
@@ -30,6 +31,9 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
   signalbox %[1]s verify /mnt/offsite/backups --json`, parent),
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if fromBucket && len(args) > 0 {
+				return &usageError{err: errors.New("--offsite tests the newest backup in the bucket, and takes no FILE")}
+			}
 			u, err := opts.newUpkeep(cmd)
 			if err != nil {
 				return err
@@ -42,7 +46,9 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 			}
 			var r shape.Drill
 			body := shape.VerifyBackup{Path: optional.Of(path)}
-			if err = u.client.do(cmd.Context(), "POST", "/backups/verify", nil, body, &r); nothingListens(err) {
+			if fromBucket {
+				err = u.client.post(cmd.Context(), "/backups/offsite/verify", nil, &r)
+			} else if err = u.client.do(cmd.Context(), "POST", "/backups/verify", nil, body, &r); nothingListens(err) {
 				r, err = opts.drillStopped(cmd.Context(), path)
 			}
 			if err != nil {
@@ -51,6 +57,8 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 			return opts.showDrill(r)
 		},
 	}
+	cmd.Flags().BoolVar(&fromBucket, "offsite", false, "have the running server fetch and test the newest off-site backup")
+	return cmd
 }
 
 // hintNoBackup adds the next step to a running server's answer that it finds no backup at path; "" stands for backup.dir.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/backup"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
@@ -21,7 +22,8 @@ System page. "signalbox backup FILE" copies the database alone, to a file of you
   signalbox backups create
   signalbox backups verify`,
 	}
-	cmd.AddCommand(newBackupsListCommand(opts), newBackupsCreateCommand(opts), newBackupVerifyCommand(opts, "backups"))
+	cmd.AddCommand(newBackupsListCommand(opts), newBackupsCreateCommand(opts), newBackupVerifyCommand(opts, "backups"),
+		newBackupsTakeOverCommand(opts))
 	return cmd
 }
 
@@ -30,7 +32,8 @@ func newBackupsListCommand(opts *options) *cobra.Command {
 		Use:   "list",
 		Short: "List the backups, newest first",
 		Long: `List the backups in backup.dir, newest first, whether or not the server runs. SIZE is that of the database, without
-attachments. Scheduled backups are pruned as they age; manual ones stay until you delete them.`,
+attachments. Scheduled backups are pruned as they age; manual ones stay until you delete them. Off-site backups follow, as
+the server last saw them.`,
 		Example: `  signalbox backups list
   signalbox backups list --json`,
 		Args: cobra.NoArgs,
@@ -39,24 +42,35 @@ attachments. Scheduled backups are pruned as they age; manual ones stay until yo
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"items", nonNil(all.Items)}, field{"next_cursor", nil}, field{"directory", all.Directory})
+			if !opts.json {
+				return errors.Join(opts.showBackups(all), opts.showOffsiteBackups(all.Offsite))
 			}
-			if len(all.Items) == 0 {
-				opts.out.say("no backups in %s; `signalbox backups create` makes one", all.Directory)
-				return nil
+			fields := []field{{"items", nonNil(all.Items)}, {"next_cursor", nil}, {"directory", all.Directory}}
+			if all.Offsite != nil {
+				fields = append(fields, field{"offsite", all.Offsite})
 			}
-			var rows [][]string
-			for _, b := range all.Items {
-				kind := "manual"
-				if b.Scheduled {
-					kind = "scheduled"
-				}
-				rows = append(rows, []string{opts.out.when(&b.CreatedAt), bytesText(b.SizeBytes), kind, b.Path})
-			}
-			return opts.out.table([]string{"CREATED", "SIZE", "KIND", "FILE"}, rows)
+			return opts.out.document(fields...)
 		},
 	}
+}
+
+func (o *options) showBackups(all shape.Backups) error {
+	if len(all.Items) == 0 {
+		o.out.say("no backups in %s; `signalbox backups create` makes one", all.Directory)
+		return nil
+	}
+	var rows [][]string
+	for _, b := range all.Items {
+		rows = append(rows, []string{o.out.when(&b.CreatedAt), bytesText(b.SizeBytes), backupKind(b.Scheduled), b.Path})
+	}
+	return o.out.table([]string{"CREATED", "SIZE", "KIND", "FILE"}, rows)
+}
+
+func backupKind(scheduled bool) string {
+	if scheduled {
+		return "scheduled"
+	}
+	return "manual"
 }
 
 // fetchBackups also works while this machine's server is down, which is when a backup is chosen for a restore.
@@ -73,7 +87,11 @@ func (o *options) fetchBackups(ctx context.Context) (all shape.Backups, err erro
 		return all, &usageError{err: err}
 	}
 	o.out.say("no server is running; if its configuration sets backup.dir, name that file with --config")
-	return api.BackupsIn(backup.Directory{Dir: absolute(cfg.BackupDir())})
+	sent, err := offsite.SavedStatus(cfg.DataDir)
+	if err != nil {
+		o.out.say("off-site backups are not listed: %v", err)
+	}
+	return api.BackupsIn(backup.Directory{Dir: absolute(cfg.BackupDir())}, sent)
 }
 
 func newBackupsCreateCommand(opts *options) *cobra.Command {
@@ -81,7 +99,7 @@ func newBackupsCreateCommand(opts *options) *cobra.Command {
 		Use:   "create",
 		Short: "Create a checked backup, with attachments",
 		Long: `Have the running server copy its database and attachments to backup.dir and check the copy. It keeps serving meanwhile.
-The backup stays until you delete it. The master secret is not in it.`,
+The backup stays until you delete it. The master secret is not in it. With off-site backups, it is then sent in the background.`,
 		Example: `  signalbox backups create
   signalbox backups create --json`,
 		Args: cobra.NoArgs,
@@ -105,6 +123,9 @@ The backup stays until you delete it. The master secret is not in it.`,
 				return opts.out.object("backup", b)
 			}
 			opts.out.text("%s (%s)", printable(b.Path), bytesText(b.SizeBytes))
+			if b.Offsite {
+				opts.out.say("it is being sent off-site; `signalbox backups list` shows when it has arrived")
+			}
 			opts.out.say("the master secret is not in it: keep that too, but apart from the backup")
 			return nil
 		},

@@ -24,7 +24,7 @@ const (
 	catchUp = time.Hour
 )
 
-// ScheduleOptions are what a Schedule is made of. All but Log are required.
+// ScheduleOptions are what a Schedule is made of. All but Tried and Log are required.
 type ScheduleOptions struct {
 	Directory Directory
 	Every     time.Duration
@@ -33,6 +33,8 @@ type ScheduleOptions struct {
 	StateFile string // beside the database: it must be there when the backups' disk is not
 	// Drill restores and starts the backup at path, working in d.
 	Drill func(ctx context.Context, d Directory, path string) (Drilled, error)
+	// Tried is called after each attempt at a backup, when its drill is over too.
+	Tried func()
 	Clock clock.Clock
 	Log   zerolog.Logger
 }
@@ -101,6 +103,9 @@ func (s *Schedule) turn(ctx context.Context) {
 	if !s.o.Clock.Now().Before(st.Backup.due(s.o.Every)) {
 		s.attempt(ctx, "scheduled backup", func(st *state) *job { return &st.Backup }, s.o.Every, s.backUp)
 		st = s.look()
+		if s.o.Tried != nil {
+			defer s.o.Tried()
+		}
 	}
 	if ctx.Err() == nil && st.drillIsDue(s.o.Clock.Now()) && exists(st.Path) {
 		s.attempt(ctx, "restore test of the last backup", func(st *state) *job { return &st.Drill }, DrillEvery, s.drill)

@@ -39,6 +39,9 @@ func (f File) Need() Need {
 	return Need{database: f.Size, attachments: beside(f.Path, suffixAttachments)}
 }
 
+// NeedBytes is the Need of work that links nothing.
+func NeedBytes(n int64) Need { return Need{database: n} }
+
 // Stage gives work an empty directory on the backups' disk and removes it afterwards. It refuses (Conflict) when the need
 // would cut into the reserve, and ends work's context when anything does so meanwhile.
 func (d Directory) Stage(ctx context.Context, need Need, work func(ctx context.Context, dir string) error) error {

@@ -57,6 +57,12 @@ func (k Keep) Thin(made File, others []File, spare int64) (drop []File, early in
 	return drop, early
 }
 
+// Expired is the rule of the schedule for a place that has no limit of space.
+func (k Keep) Expired(made File, others []File) []File {
+	drop, _ := k.Thin(made, thinnable(others, made.Mark), 1<<62)
+	return drop
+}
+
 // thinnable picks, from a list that is newest first, the backups that the schedule with this mark may remove: none of
 // another server. The last backup of each of its former databases stays, so that a server whose database was lost or restored
 // cannot thin out the one that is needed.

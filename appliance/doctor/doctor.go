@@ -25,6 +25,7 @@ const (
 	Descriptors Check = "descriptors"
 	Disk        Check = "disk"
 	BackupDir   Check = "backup_dir"
+	Offsite     Check = "offsite"
 	Fsync       Check = "fsync"
 	FileSystem  Check = "file_system"
 	Synced      Check = "synced_folder"

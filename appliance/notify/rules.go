@@ -92,7 +92,8 @@ func (r *Rule) checkPattern() error {
 	var names []string
 	switch r.Trigger {
 	case SystemTrouble:
-		names = []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive, TroubleTLS, TroubleBackup, TroubleDrill}
+		names = []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive, TroubleTLS, TroubleBackup, TroubleDrill,
+			TroubleOffsite, TroubleReplaced}
 	case JobFailed, JobHeld:
 		names = []string{"transfer", "adopt", "evict"}
 	case DaemonOffline, RouteBroken:

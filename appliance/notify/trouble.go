@@ -21,6 +21,8 @@ const (
 	TroubleTLS      = "tls"      // a certificate is missing, or its renewal is overdue
 	TroubleBackup   = "backup"   // a scheduled backup failed, or the last good one is too old
 	TroubleDrill    = "drill"    // the last backup was not shown to restore and start
+	TroubleOffsite  = "offsite"  // backups do not reach the bucket, or do not come back from it
+	TroubleReplaced = "replaced" // another server has taken over
 )
 
 // Probe reports whether the appliance is in one kind of trouble.
@@ -105,6 +107,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
+	TroubleOffsite: "off-site backups are failing", TroubleReplaced: "another server has taken over",
 	TroubleDamage: "the database is damaged", TroubleTLS: "a TLS certificate is missing or about to expire"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {

@@ -56,6 +56,21 @@ groups:
           summary: "{{ $labels.instance }} has no good scheduled backup."
           description: "`signalbox status` says why none succeeded. See docs/backups.md#when-you-are-told."
 
+      - alert: SignalboxOffsiteFailing
+        expr: signalbox_offsite_failing == 1
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "The off-site backups of {{ $labels.instance }} are failing."
+          description: "`signalbox status` says why. See docs/backups.md#off-site."
+
+      - alert: SignalboxReplaced
+        expr: signalbox_server_replaced == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Another server has taken over from {{ $labels.instance }}."
+          description: "It runs no schedules, rules, policies or backups. See docs/backups.md#ownership."
+
       - alert: SignalboxDatabaseDamaged
         expr: signalbox_database_damaged == 1
         labels: {severity: critical}

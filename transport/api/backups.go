@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/transport/api/shape"
 )
 
@@ -28,15 +29,21 @@ func backupRoutes() []route {
 		route{at: "POST /backups/verify", id: "verifyBackup", op: withBody[deferred[shape.VerifyBackup], shape.Drill]((*API).verifyBackup),
 			local: true, bodyOptional: true,
 			about: "Run a restore test. See [backups](backups.md). 404 without a backup; 409 without enough disk space."},
+		route{at: "POST /backups/offsite/verify", id: "verifyOffsiteBackup", op: noInput[shape.Drill]((*API).verifyOffsiteBackup), local: true,
+			about: "Run a restore test of the newest off-site backup. 404 without one; 409 without a bucket or enough disk space."},
+		route{at: "POST /backups/offsite/take-over", id: "takeOver", op: noInput[shape.TakeOver]((*API).takeOver), local: true,
+			about: "Make this server the owner of the off-site backups. See [ownership](backups.md#ownership). 409 unless another has taken over."},
 	)
 }
 
-func (a *API) listBackups(*call) (shape.Backups, error) { return BackupsIn(a.Backups) }
+func (a *API) listBackups(*call) (shape.Backups, error) {
+	return BackupsIn(a.Backups, a.Offsite.Status())
+}
 
 // BackupsIn lists a directory, also for the command line when no server runs.
-func BackupsIn(d backup.Directory) (shape.Backups, error) {
+func BackupsIn(d backup.Directory, sent offsite.Status) (shape.Backups, error) {
 	all, err := d.List()
-	return shape.Backups{Directory: d.Path(), Items: each(all, func(f *backup.File) shape.StoredBackup {
+	return shape.Backups{Directory: d.Path(), Offsite: offsiteBackupsOf(sent), Items: each(all, func(f *backup.File) shape.StoredBackup {
 		return shape.StoredBackup{Name: filepath.Base(f.Path), Path: f.Path, SizeBytes: f.Size, CreatedAt: shape.Time(f.At),
 			Scheduled: f.Scheduled()}
 	})}, err
@@ -52,6 +59,7 @@ func (a *API) addBackup(c *call) (out shape.Backup, err error) {
 		if err := a.recordBackup(c, out); err != nil { // a copy that nobody knows of must not lie around
 			return errors.Join(err, backup.Remove(f))
 		}
+		out.Offsite = a.Offsite.Add(f)
 		return nil
 	})
 	return out, err

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/maker"
@@ -191,6 +192,8 @@ type Services struct {
 	Backups       backup.Directory
 	Drill         func(ctx context.Context, path string) (backup.Drilled, error) // "" is the newest of Backups
 	OwnBackup     func(ctx context.Context, name string) (backup.File, error)    // one of Backups, unless it is another server's
+	Offsite       *offsite.Uploader                                              // nil: turned off
+	TakeOver      func(ctx context.Context, record func(from offsite.Owner) error) (offsite.Owner, error)
 	Hub           *wake.Hub
 	Rooms         RoomServices
 	Notifications *notify.Service

@@ -62,6 +62,7 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 		Sessions: shape.SessionCounts{WS: s.WebSockets, LongPoll: s.LongPolls}, Agents: shape.AgentCounts{Online: agents.Online, Total: agents.Total},
 		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
 		Backup:       backupStatusOf(s.Backup),
+		Offsite:      offsiteStatusOf(a.Offsite.Status()),
 		Certificates: s.Certificates,
 		Attention:    concerns.Items, MoreAttention: concerns.Truncated, MoreOutages: concerns.MoreOutages, Failures: concerns.Failures,
 		Projects: summary.Projects}, nil

@@ -14,10 +14,11 @@ import (
 
 // Run replays buffered fires as soon as an agent can take them and ends those whose buffer time runs out, until ctx ends.
 // It is woken by agents that come online, by commands that end, and by new fires; besides, it looks at the interval while
-// anything is buffered, and sleeps when nothing is. Failures go to Options.Trouble and are tried again. Run it once.
+// anything is buffered, and sleeps when nothing is. Failures go to Options.Trouble and are tried again. One runs at a time.
 func (f *Fires) Run(ctx context.Context) {
 	w := newWatcher(f)
 	defer w.stop()
+	defer f.buffer.again() // the next Run has nothing in view
 	loop.Loop{
 		Clock: f.opts.Clock,
 		Hint:  f.buffer.kick,

@@ -42,7 +42,7 @@ func (s *Store) Claim(ctx context.Context, dataDir string, now time.Time) (Owner
 	}
 	own := newOwner(last.Generation+1, now)
 	// The file comes first: a server sends a claim that it holds and the bucket lacks.
-	if err := writeState(dataDir, state{KeyID: s.keyID, Claim: own}); err != nil {
+	if err := newStateFile(dataDir, state{KeyID: s.keyID, Claim: own}).save(); err != nil {
 		return Owner{}, err
 	}
 	return own, s.putJSON(ctx, own.object(), own)

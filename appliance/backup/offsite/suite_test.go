@@ -32,6 +32,13 @@ func runSuite(t *testing.T, server *s3test.Server) {
 		"order":                  order,
 		"claims":                 claims,
 		"wrong settings":         wrongSettings,
+		"prunes":                 prunes,
+		"damaged manifest":       damagedManifestKeepsItsParts,
+		"outage":                 outage,
+		"restore test":           restoreTest,
+		"empty server":           emptyServerWithTheSameKey,
+		"replaced":               replacedDuringAnUpload,
+		"take-over":              takeOver,
 	} {
 		t.Run(name, func(t *testing.T) { run(newFixture(t, server)) })
 	}

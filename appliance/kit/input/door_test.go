@@ -35,7 +35,7 @@ var ownReaders = map[string][]string{
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",
-		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf"},
+		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf", "appliance/backup/offsite:readState"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {

@@ -62,7 +62,8 @@ type Status struct {
 	Degraded  []string      `json:"degraded"`
 	Backup    *BackupStatus `json:"backup" doc:"null without a schedule"`
 
-	Certificates []Certificate `json:"certificates,omitempty"`
+	Certificates []Certificate  `json:"certificates,omitempty"`
+	Offsite      *OffsiteStatus `json:"offsite,omitempty" doc:"Absent without off-site backups"`
 
 	Attention     []Concern    `json:"attention"`
 	MoreAttention bool         `json:"attention_truncated"`
@@ -173,12 +174,14 @@ type Backup struct {
 	Path      string  `json:"path"`
 	SizeBytes int64   `json:"size_bytes"`
 	Seconds   float64 `json:"seconds"`
+	Offsite   bool    `json:"offsite,omitempty" doc:"It is being sent off-site"`
 }
 
 // Backups are the copies in the server's own backup directory, newest first.
 type Backups struct {
-	Directory string         `json:"directory"`
-	Items     []StoredBackup `json:"items"`
+	Directory string          `json:"directory"`
+	Items     []StoredBackup  `json:"items"`
+	Offsite   *OffsiteBackups `json:"offsite,omitempty" doc:"Absent without off-site backups"`
 }
 
 // StoredBackup is a copy in that directory.

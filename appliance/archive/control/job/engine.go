@@ -128,6 +128,8 @@ type Options struct {
 	KeepProgress int
 	// Checks is how many preflights and looks at storage run at once: 8.
 	Checks int
+	// Replaced reports whether another server has taken over, so that this one must not remove content. It may be nil.
+	Replaced func() bool
 }
 
 func (o *Options) setDefaults() {

@@ -59,10 +59,13 @@ func (h heldJobs) Decide(tx *store.Tx, it held.Item, d held.Decision) error {
 	return nil
 }
 
-// heldAfterRestore says why a step that removes content is not sent; "" if the job is not held.
-func (jt *jobTx) heldAfterRestore(row command.Row) (string, error) {
+// heldRemoval says why a step that removes content is not sent; "" if the job is not held.
+func (jt *jobTx) heldRemoval(row command.Row) (string, error) {
 	if row.Step != pb.JobStep_JOB_STEP_RELEASE && row.Step != pb.JobStep_JOB_STEP_PURGE {
 		return "", nil
+	}
+	if replaced := jt.e.o.Replaced; replaced != nil && replaced() {
+		return "Another server has taken over: this one removes no content.", nil
 	}
 	if on, err := jobOnHold(jt.rtx, jt.row.No); err != nil || !on {
 		return "", err

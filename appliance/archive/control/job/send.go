@@ -81,7 +81,7 @@ func (jt *jobTx) heldStep(row command.Row) (string, error) {
 	if row.Kind != archive.ExecuteStep {
 		return "", nil
 	}
-	if why, err := jt.heldAfterRestore(row); err != nil || why != "" {
+	if why, err := jt.heldRemoval(row); err != nil || why != "" {
 		return why, err
 	}
 	if jt.expired(row) {

@@ -41,6 +41,7 @@ func (s *Service) Run(ctx context.Context) error {
 	for _, w := range s.watches {
 		w.Stop()
 	}
+	clear(s.watches)
 	return nil
 }
 

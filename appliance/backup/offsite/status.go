@@ -1,0 +1,70 @@
+package offsite
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"signalbox/appliance/kit/fault"
+)
+
+// Status is how off-site backups stand; zero if they are off.
+type Status struct {
+	Location     string
+	Backups      []Backup  // as last listed
+	Last, Tested time.Time // when the newest was made; when a restore test last passed
+	Pending      int
+	Stopped      bool   // another server has taken over
+	Trouble      string // "" if there is none, or if Stopped
+}
+
+// Status touches neither disk nor network.
+func (u *Uploader) Status() Status {
+	if u == nil {
+		return Status{}
+	}
+	s := u.own.state.get()
+	s.Error = cmp.Or(s.Error, textOf(u.own.outage()))
+	if s.Error == "" && !s.Waiting.IsZero() && u.own.clock.Now().Sub(s.Waiting) > max(cmp.Or(u.o.Every, 24*time.Hour), time.Hour) {
+		s.Error = "no upload has finished since " + s.Waiting.UTC().Format(timeLayout)
+	}
+	return s.status()
+}
+
+// SavedStatus is what the stopped server of dataDir knew last.
+func SavedStatus(dataDir string) (Status, error) {
+	s, err := readState(dataDir)
+	return s.status(), err
+}
+
+func (s state) status() Status {
+	out := Status{Location: s.Location, Backups: s.Backups, Tested: s.Test.Passed, Pending: s.Pending, Stopped: s.ReplacedBy.ID != ""}
+	last := "No off-site backup is known."
+	if len(s.Backups) > 0 && s.Backups[0].Problem == "" {
+		out.Last = s.Backups[0].At
+		last = "The newest off-site backup is from " + out.Last.Format(timeLayout) + "."
+	}
+	switch {
+	case out.Stopped:
+	case s.Error != "":
+		out.Trouble = fmt.Sprintf("Off-site backups are failing: %s. %s The server keeps trying.", s.Error, last)
+	case s.Test.Error != "":
+		out.Trouble = "The restore test of the off-site backup failed: " + s.Test.Error +
+			". Run `signalbox backups verify --offsite` to try again; `signalbox backups create` sends a new backup."
+	}
+	return out
+}
+
+// textOf fits an error into a sentence of the status.
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := err.Error()
+	if f := (*fault.Error)(nil); errors.As(err, &f) {
+		text = fault.Message(f)
+	}
+	return fmt.Sprintf("%.400s", strings.Join(strings.Fields(text), " "))
+}

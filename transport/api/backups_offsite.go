@@ -1,0 +1,49 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"signalbox/appliance/backup"
+	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/shape"
+)
+
+func (a *API) verifyOffsiteBackup(c *call) (shape.Drill, error) {
+	var found backup.Drilled
+	seconds, err := a.doUpkeep(c, func(ctx context.Context) (err error) {
+		found, err = a.Offsite.Verify(ctx)
+		return err
+	})
+	return DrillOf(found, seconds), err
+}
+
+func (a *API) takeOver(c *call) (shape.TakeOver, error) {
+	from, err := a.TakeOver(c.Context(), func(from offsite.Owner) error {
+		e, err := c.auditEntry("backup.taken_over", "database", "signalbox", map[string]any{"from_host": from.Host, "from_id": from.ID})
+		if err != nil {
+			return err
+		}
+		return a.Audit.Append(c.Context(), e)
+	})
+	return shape.TakeOver{FromHost: from.Host}, err
+}
+
+func offsiteStatusOf(s offsite.Status) *shape.OffsiteStatus {
+	if s.Location == "" {
+		return nil
+	}
+	return &shape.OffsiteStatus{LastAt: instant(s.Last), TestedAt: instant(s.Tested), Pending: s.Pending, Stopped: s.Stopped,
+		Problem: optional.Of(s.Trouble)}
+}
+
+func offsiteBackupsOf(s offsite.Status) *shape.OffsiteBackups {
+	if s.Location == "" {
+		return nil
+	}
+	return &shape.OffsiteBackups{Location: s.Location, Status: *offsiteStatusOf(s), Items: each(s.Backups, func(b *offsite.Backup) shape.OffsiteBackup {
+		return shape.OffsiteBackup{ID: b.ID, Name: cmp.Or(b.Name, b.ID), SizeBytes: b.Size, CreatedAt: instant(b.At), Scheduled: b.Epoch != "",
+			Damaged: b.Problem != ""}
+	})}
+}

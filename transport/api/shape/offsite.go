@@ -1,0 +1,32 @@
+package shape
+
+// OffsiteStatus is how the uploads to the bucket stand.
+type OffsiteStatus struct {
+	LastAt   *Time   `json:"last_at" doc:"When the newest backup in the bucket was made"`
+	TestedAt *Time   `json:"tested_at" doc:"Of the last restore test that passed"`
+	Pending  int     `json:"pending" doc:"Backups that are still to be sent"`
+	Stopped  bool    `json:"stopped" doc:"Another server has taken over"`
+	Problem  *string `json:"problem"`
+}
+
+// OffsiteBackups is the bucket as the server last saw it.
+type OffsiteBackups struct {
+	Location string          `json:"location"`
+	Status   OffsiteStatus   `json:"status"`
+	Items    []OffsiteBackup `json:"items"`
+}
+
+// OffsiteBackup is a finished backup in the bucket.
+type OffsiteBackup struct {
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+	SizeBytes int64  `json:"size_bytes" doc:"Of the database, uncompressed"`
+	CreatedAt *Time  `json:"created_at"`
+	Scheduled bool   `json:"scheduled" doc:"Subject to retention"`
+	Damaged   bool   `json:"damaged" doc:"Its manifest cannot be read, so only its id is known"`
+}
+
+// TakeOver names the server that was the owner before.
+type TakeOver struct {
+	FromHost string `json:"from_host"`
+}
