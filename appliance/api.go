@@ -65,6 +65,7 @@ func apiServices(b *base, s *services) api.Services {
 		Notifications: s.notifications.service,
 		Makers:        maker.New(b.db),
 		Audit:         checkedAudit{b.auditLog.Bind(b.db), b},
+		Capacity:      s.capacity,
 		MasterSecret:  b.masterSecret(),
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
@@ -122,6 +123,7 @@ func newAttention(b *base, s *services) *attention.Service {
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,
 		Probes:        s.notifications.probes,
+		LimitQuestion: func() string { return s.capacity.Latest().Question() },
 		Notices:       s.doctor.noticed,
 		Connections:   s.rooms.connections,
 		Held:          s.held,
@@ -160,6 +162,9 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 		return api.Status{}, err
 	}
 	st.DiskFreeBytes, st.DiskBytes, _ = backup.DiskSpace(s.db.Path()) // some file systems do not tell
+	if st.Capacity, err = s.capacity.Report(ctx); err != nil {
+		return api.Status{}, err
+	}
 	st.Certificates = ShowCertificates(s.certificates.States())
 	st.MediaBytes = s.rooms.media.Used()
 	st.SchemaVersion = s.db.SchemaVersion()

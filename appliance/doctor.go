@@ -202,6 +202,7 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 	if s := p.services.backups.offsite.Status(); s.Location != "" && s.Trouble == "" && !s.Stopped {
 		report = append(report, doctor.Offsite.Is(doctor.OK, "Backups go to %s, which has %d.", s.Location, len(s.Backups)))
 	}
+	report = append(report, p.judgeGrowth(r.Context()))
 	for _, probe := range p.services.notifications.probes {
 		switch text := probe.Check(); {
 		case text == "", probe.Name == notify.TroubleDisk: // the disk is judged above
@@ -225,6 +226,19 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 	transport.WriteJSON(w, r, http.StatusOK, report)
 }
 
+func (p *examiner) judgeGrowth(ctx context.Context) doctor.Result {
+	r, err := p.services.capacity.Report(ctx)
+	switch warning := p.services.capacity.Warning(); {
+	case err != nil:
+		return doctor.Growth.Is(doctor.Skipped, "The database cannot be measured: %v.", err)
+	case warning != "":
+		return doctor.Growth.Is(doctor.Warning, "%s %s", r.UsageText(), warning)
+	case r.Question() != "":
+		return doctor.Growth.Is(doctor.Note, "%s %s", r.UsageText(), r.ForecastText()).Do("%s", r.Question())
+	}
+	return doctor.Growth.Is(doctor.OK, "%s %s %s", r.UsageText(), r.ForecastText(), r.LimitText())
+}
+
 // servedChain asks our own listener, which knows best after a reload or a renewal.
 func servedChain(ctx context.Context, address, host string) ([]*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -239,7 +253,7 @@ func servedChain(ctx context.Context, address, host string) ([]*x509.Certificate
 }
 
 func subjectOf(c *config.Config) doctor.Subject {
-	s := doctor.Subject{Dir: c.DataDir, Database: DatabaseFile, Files: []string{StampFile, MediaDir, offsite.StateFile}, LeastFree: c.Agent.DiskFreeWarning.Bytes()}
+	s := doctor.Subject{Dir: c.DataDir, Database: DatabaseFile, Files: []string{StampFile, MediaDir, offsite.StateFile}, LeastFree: leastFree(c)}
 	if abs, err := filepath.Abs(s.Dir); err == nil {
 		s.Dir = abs
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
-	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
@@ -34,7 +33,6 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	p.probes = []notify.Probe{
 		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
 		{Name: notify.TroubleDamage, Check: b.damageTrouble},
-		{Name: notify.TroubleDisk, Check: p.diskTrouble},
 		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
 	}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
@@ -108,20 +106,6 @@ func (p *notifications) databaseTrouble() string {
 	}
 	return "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged. " +
 		"See the server log for details."
-}
-
-// diskTrouble looks at the free space of the data directory.
-func (p *notifications) diskTrouble() string {
-	least := p.cfg.Agent.DiskFreeWarning.Bytes()
-	var fs unix.Statfs_t
-	if least == 0 || unix.Statfs(p.cfg.DataDir, &fs) != nil {
-		return ""
-	}
-	free := uint64(fs.Bavail) * uint64(fs.Bsize)
-	if free >= uint64(least) {
-		return ""
-	}
-	return fmt.Sprintf("The data directory has %d MiB left, less than the %d MiB of agent.disk_free_warning.", free>>20, least>>20)
 }
 
 // notifyMetrics observes the notifications.

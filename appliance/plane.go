@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/capacity"
 	"signalbox/appliance/held"
 	"signalbox/appliance/proposal"
 	"signalbox/transport"
@@ -29,6 +30,7 @@ func planes() []builder {
 		buildHeld,
 		buildProposals,
 		buildBackups,
+		buildCapacity,
 		buildDoctor,
 		buildAPI,
 		buildConsole,
@@ -51,6 +53,7 @@ type services struct {
 	held          *held.Service
 	proposals     *proposal.Service
 	backups       *backups
+	capacity      *capacity.Service
 	doctor        *examiner
 	api           *api.API
 }

@@ -55,10 +55,12 @@ These leave the exit code at 0; it is 8 when the server itself is degraded.`,
 }
 
 func (o *options) showStatus(s shape.Status) error {
+	space, forecast, history := diskFacts(s)
 	err := o.out.facts(
 		[2]string{"version", s.Version}, [2]string{"started", o.out.when(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
 		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, bytesText(s.Store.SizeBytes),
 			bytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
+		space, forecast, history,
 		[2]string{"certificate", o.certificateFacts(s.Certificates)},
 		[2]string{"backups", o.backupLine(s.Backup)}, [2]string{"off-site", o.offsiteLine(s.Offsite)},
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},

@@ -25,6 +25,7 @@ var topCommands = map[string]struct {
 	"serve":      {startGroup, newServeCommand},
 	"console":    {startGroup, newConsoleCommand},
 	"status":     {startGroup, newStatusCommand},
+	"disk":       {adminGroup, newDiskCommand},
 	"doctor":     {startGroup, newDoctorCommand},
 	"config":     {startGroup, newConfigCommand},
 	"version":    {startGroup, newVersionCommand},

@@ -57,6 +57,7 @@ const (
 	ChannelFailing notify.Trigger = "channel_failing"
 	DaemonPaused   notify.Trigger = "daemon_paused"
 	SetupFault     notify.Trigger = "setup_fault"
+	LimitUnset     notify.Trigger = "history_limit_unset"
 	WorkHeld       notify.Trigger = "work_held"
 )
 
@@ -90,6 +91,7 @@ type Sources struct {
 	Notifications *notify.Service
 	Probes        []notify.Probe
 	Notices       func() []doctor.Notice
+	LimitQuestion func() string // "" once a size limit of history is chosen
 	Connections   *connection.Registry
 	Held          *held.Service
 	Archive       *Archive // nil: turned off
@@ -194,6 +196,9 @@ func (s *Service) ofServer(q Query, l *List) {
 			}
 			l.add(c)
 		}
+	}
+	if text := s.src.LimitQuestion(); text != "" {
+		l.add(Concern{Key: "history-limit", Kind: LimitUnset, Level: Waiting, Title: "choose a size limit for history", Detail: text, Next: text, Count: 1})
 	}
 	for _, n := range s.src.Notices() {
 		c := Concern{Key: "trouble-" + string(n.Check), Kind: SetupFault, Level: Failing, Title: n.Title(), Detail: n.String(), Next: n.String(),

@@ -16,6 +16,9 @@ import (
 // minReserve leaves room for the write-ahead log, which may grow while the copy is made.
 const minReserve = 256 << 20
 
+// defaultWarning is the default of agent.disk_free_warning.
+const defaultWarning = 1 << 30
+
 // make makes the directory, but none above it.
 func (d Directory) make() error {
 	if err := d.checkParent(); err != nil {
@@ -103,7 +106,45 @@ func (d Directory) checkRoom(need, more int64) error {
 	return nil
 }
 
-func (d Directory) reserve() int64 { return max(d.Reserve, minReserve) }
+func (d Directory) reserve() int64 {
+	var total int64
+	if d.Free == nil {
+		_, total, _ = DiskSpace(nearestExisting(d.Path()))
+	}
+	return Reserve(d.Reserve, total)
+}
+
+// Reserve is what backups leave free of a disk of total bytes (0: unknown), given agent.disk_free_warning. Unless that was
+// raised, it is at most a quarter, or a small disk would never get a backup.
+func Reserve(warning, total int64) int64 {
+	reserve := max(warning, minReserve)
+	if total > 0 && warning <= defaultWarning {
+		return min(reserve, total/4)
+	}
+	return reserve
+}
+
+// SpaceOn reports whether the schedule writes to the disk of dir, and what the backups that it may thin out take there.
+// A nil Schedule does not.
+func (s *Schedule) SpaceOn(dir string) (bytes int64, shared bool) {
+	var ours, theirs unix.Stat_t
+	if s == nil || unix.Stat(nearestExisting(s.o.Directory.Path()), &ours) != nil || unix.Stat(dir, &theirs) != nil || ours.Dev != theirs.Dev {
+		return 0, false
+	}
+	files, _ := s.o.Directory.List() // what cannot be listed cannot be thinned out
+	for _, f := range thinnable(files, s.mark) {
+		bytes += f.Size
+	}
+	return bytes, true
+}
+
+// nearestExisting is path, or the directory in which it will be made.
+func nearestExisting(path string) string {
+	for !exists(path) && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+	}
+	return path
+}
 
 func (d Directory) free() (int64, error) {
 	if d.Free != nil {

@@ -42,7 +42,7 @@ func Owner(stateFile string) string { return readState(stateFile).Owner }
 // takeOwner returns the server's name and its home, given what was saved. A copy of a data directory holds the name of the
 // original, which may still run; so a new home takes a new name, unless the backups lie within it and came along.
 func takeOwner(saved state, dataDir, backups string) (owner, home string) {
-	home = homeOf(dataDir)
+	home = HomeOf(dataDir)
 	if saved.Owner != "" && (saved.Home == home || liesWithin(dataDir, backups)) {
 		return saved.Owner, home
 	}
@@ -59,9 +59,9 @@ func liesWithin(dir, sub string) bool {
 		strings.HasPrefix(sub, dir+"/") && outer.Dev == inner.Dev
 }
 
-// homeOf tells a directory from its copies, as far as that can be done. The host's name would not do: a container gets a
+// HomeOf tells a directory from its copies, as far as that can be done. The host's name would not do: a container gets a
 // new one whenever it is made again.
-func homeOf(dir string) string {
+func HomeOf(dir string) string {
 	machine, _ := os.ReadFile("/etc/machine-id") // a container has none
 	var st unix.Stat_t
 	_ = unix.Stat(dir, &st)

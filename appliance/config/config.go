@@ -199,6 +199,8 @@ type Agent struct {
 	AuditRetentionDays int `toml:"audit_retention_days"`
 	// SuccessRetentionDays is how long successful tasks are kept; 0: as long as others.
 	SuccessRetentionDays int `toml:"success_retention_days"`
+	// HistorySizeLimit is a SizeLimit; empty leaves the choice to the one stored in the database.
+	HistorySizeLimit string `toml:"history_size_limit"`
 	// FailureGroups is how many groups of failed tasks a project has at most.
 	FailureGroups int `toml:"failure_groups"`
 	// RedactionExtraKeyPatterns are regular expressions (RE2, matched case-insensitively) of further keys to redact.

@@ -166,6 +166,8 @@ func changeAll(t *testing.T, c *Config) {
 
 func otherValue(b binding) string {
 	switch b.Path {
+	case "agent.history_size_limit":
+		return "20GiB"
 	case "archive.scrub_hours":
 		return "22:00-06:00"
 	case "server.public_url", "server.acme_directory":

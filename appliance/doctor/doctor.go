@@ -24,6 +24,7 @@ const (
 	Clock       Check = "clock"
 	Descriptors Check = "descriptors"
 	Disk        Check = "disk"
+	Growth      Check = "growth"
 	BackupDir   Check = "backup_dir"
 	Offsite     Check = "offsite"
 	Fsync       Check = "fsync"

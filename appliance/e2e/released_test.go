@@ -94,6 +94,8 @@ func TestReleasedServerIsRestoredAndServesBesideForeignTables(t *testing.T) {
 		"/projects/default/notifications/channels": "ops@example.com",
 		"/projects/default/notifications/rules":    "tasks.*",
 		"/rooms":                                   "plaza",
+		"/attention":                               "history_limit_unset",
+		"/status":                                  `"limit_bytes":0`,
 		"/jobs?state=completed":                    `"transfer"`,
 		"/jobs?state=waiting":                      `"evict"`,
 	} {

@@ -3,6 +3,7 @@ package notify_test
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -167,6 +168,26 @@ func TestTrouble(t *testing.T) {
 	g.s.WaitDirect(ctx)
 	if got := g.out.await(2); got[1].Subject != "[one] Signalbox: database writes are failing" {
 		t.Errorf("%s", got[1].Subject)
+	}
+}
+
+func TestForeseenTroubleIsToldAgainWhenItComes(t *testing.T) {
+	g := newRig(t)
+	g.rule("r", notify.SystemTrouble, "disk", time.Minute, g.channel("ops"))
+	defer g.run(g.s.Run)()
+	var come atomic.Bool
+	defer g.run(func(c context.Context) error {
+		return g.s.WatchTrouble(c, []notify.Probe{{Name: notify.TroubleDisk, Check: func() string { return "filling" }, Urgent: come.Load}})
+	})()
+	for told := range 2 {
+		for len(g.outbox(notify.Filter{})) == told {
+			g.clock.BlockUntil(1)
+			g.clock.Advance(5 * time.Second)
+		}
+		if m := g.out.await(told + 1)[told]; !strings.Contains(m.Text, "filling") {
+			t.Error(m.Text)
+		}
+		come.Store(true)
 	}
 }
 

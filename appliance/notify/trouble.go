@@ -23,12 +23,17 @@ const (
 	TroubleDrill    = "drill"    // the last backup was not shown to restore and start
 	TroubleOffsite  = "offsite"  // backups do not reach the bucket, or do not come back from it
 	TroubleReplaced = "replaced" // another server has taken over
+
+	TroubleHistoryLimit  = "history_limit"  // history will soon be deleted by size
+	TroubleHistoryPruned = "history_pruned" // that has begun
 )
 
 // Probe reports whether the appliance is in one kind of trouble.
 type Probe struct {
 	Name  string
 	Check func() (trouble string) // a sentence; "" when all is well. It must not block for long
+	// Urgent reports whether a trouble that was only foreseen has come, which is told once more. It may be nil.
+	Urgent func() bool
 }
 
 const (
@@ -45,15 +50,17 @@ const (
 // WatchTrouble looks at the probes until ctx ends and collects each trouble once while it lasts, for every project that
 // has a rule about it. When the database takes no write, the message is sent directly: there is no outbox then.
 func (s *Service) WatchTrouble(ctx context.Context, probes []Probe) error {
-	seen := make([]int, len(probes))
+	seen, toldUrgent := make([]int, len(probes)), make([]bool, len(probes))
 	loop.Every(ctx, s.opts.Clock, probeEvery, probeEvery, func() {
 		for i, p := range probes {
 			text, _ := s.Look(p)
 			if text == "" {
-				seen[i] = 0
+				seen[i], toldUrgent[i] = 0, false
 				continue
 			}
-			if seen[i]++; seen[i] == probeTwice {
+			urgent := p.Urgent != nil && p.Urgent()
+			if seen[i]++; seen[i] == probeTwice || seen[i] > probeTwice && urgent && !toldUrgent[i] {
+				toldUrgent[i] = urgent
 				s.Trouble(ctx, p.Name, text)
 			}
 		}
@@ -108,6 +115,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
 	TroubleOffsite: "off-site backups are failing", TroubleReplaced: "another server has taken over",
+	TroubleHistoryLimit: "history is near its size limit", TroubleHistoryPruned: "old history was deleted to save space",
 	TroubleDamage: "the database is damaged", TroubleTLS: "a TLS certificate is missing or about to expire"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {

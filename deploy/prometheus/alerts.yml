@@ -21,23 +21,20 @@ groups:
           description: "Without one, nobody is told when the server is down. See docs/metrics.md."
 
       - alert: SignalboxDiskLow
-        expr: signalbox_disk_free_bytes < 1024 ^ 3
+        expr: signalbox_disk_free_bytes < 1024 ^ 3 and signalbox_disk_free_bytes / signalbox_disk_size_bytes < 0.25
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "The data directory of {{ $labels.instance }} has {{ $value | humanize1024 }}B left."
           description: "On a full disk nothing is stored or acknowledged. Free space or keep fewer days. See docs/operations.md#something-is-wrong."
 
-      # The second line keeps a single step, such as a new backup, from counting as a trend on a roomy disk.
       - alert: SignalboxDiskFilling
-        expr: |
-          predict_linear(signalbox_disk_free_bytes[12h], 3 * 86400) < 0
-            and signalbox_disk_free_bytes / signalbox_disk_size_bytes < 0.2
+        expr: signalbox_disk_days_left < 7
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "At this rate the disk of {{ $labels.instance }} is full within three days."
-          description: "Find what grows: the database, attachments, backups or another program. See docs/operations.md#something-is-wrong."
+          summary: "At this rate the disk of {{ $labels.instance }} is full within a week."
+          description: "`signalbox disk show` says what takes the space, and which retention would fit. See docs/disk.md#the-forecast."
 
       # "for" gives a server that was switched off the time to catch up.
       - alert: SignalboxBackupOld

@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/capacity"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/maker"
@@ -154,6 +155,7 @@ type Status struct {
 	WALBytes      int64
 	DiskBytes     int64 // 0: unknown
 	DiskFreeBytes int64
+	Capacity      capacity.Report
 	SchemaVersion int
 	Backup        backup.Status
 	WebSockets    int   // live sessions
@@ -170,6 +172,7 @@ type Status struct {
 type Services struct {
 	Accounts      *account.Service
 	BulkRetries   BulkRetries
+	Capacity      *capacity.Service
 	Access        *access.Directory
 	Directory     *agent.Directory
 	Commands      Commands

@@ -63,6 +63,7 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 		Commands: shape.CommandCounts{Pending: open.Pending, Dispatched: open.Dispatched}, Rooms: a.roomsOf(s), Degraded: texts(s.Degraded),
 		Backup:       backupStatusOf(s.Backup),
 		Offsite:      offsiteStatusOf(a.Offsite.Status()),
+		Disk:         diskOf(s.Capacity),
 		Certificates: s.Certificates,
 		Attention:    concerns.Items, MoreAttention: concerns.Truncated, MoreOutages: concerns.MoreOutages, Failures: concerns.Failures,
 		Projects: summary.Projects}, nil

@@ -195,6 +195,9 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 
 func (v *visit) leadElsewhere(l *concernLine) {
 	switch of := plain(l.Of); {
+	case l.Trigger == "history_limit_unset" && v.may(http.MethodPut, "/disk/limit"):
+		l.URL = v.url("system")
+		l.Actions = append(l.Actions, action{Label: "Choose…", URL: v.url("system", "limit")})
 	case of == "":
 		l.leadTo("View system", v.url("system"))
 	case of == "room":

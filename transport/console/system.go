@@ -13,6 +13,7 @@ import (
 func systemRoutes() []route {
 	return []route{
 		show("/system", systemPage),
+		dialog("/system/limit", historyLimitForm),
 		dialog("/system/backup", backupForm),
 		dialog("/system/download", askingAgain(downloadBackupForm)),
 	}
@@ -53,6 +54,9 @@ func systemPage(v *visit) (*page, error) {
 		p.State, p.Lead = "degraded", "Signalbox itself has "+count(n, "problem")+"."
 	}
 	p.Actions = []action{{Label: "Sessions", URL: v.url("sessions"), Link: true}}
+	if v.may(http.MethodPut, "/disk/limit") && !data.Disk.History.Configured {
+		p.Actions = append(p.Actions, action{Label: "Size limit…", URL: v.url("system", "limit")})
+	}
 	if v.may(http.MethodPost, "/backups") {
 		p.Actions = append(p.Actions, action{Label: "Back up now…", URL: v.url("system", "backup"), Icon: "database", Tone: "primary"})
 	}

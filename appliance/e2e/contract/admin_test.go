@@ -39,6 +39,7 @@ var adminRoutes = []route{
 	{request: "POST /backup", body: `{"path":"{dir}/{n}.db"}`, also: []string{`{"path":"/no/such/directory/backup.db"}`}},
 	{request: "POST /backups/verify", body: `{}`, fields: "path", refused: 404},
 	{request: "POST /db/check?quick=true", query: "quick"},
+	{request: "PUT /disk/limit", body: `{"limit":"20GiB"}`, fields: "dry_run"},
 	{request: "GET /held", query: "limit"},
 	{request: "POST /projects/{slug}/held/run", body: `{"all":true}`, fields: "ids", also: []string{`{"ids":["x","y"]}`,
 		`{"ids":["{unknown}"]}`}},

@@ -55,6 +55,7 @@ type Status struct {
 	StartedAt Time          `json:"started_at"`
 	Epoch     string        `json:"epoch"`
 	Store     StoreStatus   `json:"store"`
+	Disk      *Disk         `json:"disk,omitempty"`
 	Sessions  SessionCounts `json:"sessions"`
 	Agents    AgentCounts   `json:"agents"`
 	Commands  CommandCounts `json:"commands"`

@@ -1,0 +1,105 @@
+package commands
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/transport/api/shape"
+)
+
+func newDiskCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "disk",
+		Short:   "Show disk usage and its forecast, and limit the size of history",
+		Example: "  signalbox disk show\n  signalbox disk limit auto",
+	}
+	cmd.AddCommand(newDiskShowCommand(opts), newDiskLimitCommand(opts))
+	return cmd
+}
+
+func newDiskShowCommand(opts *options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "show",
+		Short:   "Show what takes the space, how fast it grows, and which retention would fit",
+		Example: "  signalbox disk show\n  signalbox disk show --json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			var s shape.Status
+			switch err := c.get(cmd.Context(), "/status", nil, &s); {
+			case err != nil:
+				return err
+			case s.Disk == nil:
+				return exitf(ExitFailed, "the server is too old to report its disk usage")
+			case opts.json:
+				return opts.out.object("disk", s.Disk)
+			}
+			var rows [][]string
+			for _, p := range s.Disk.Usage {
+				rows = append(rows, []string{p.Label, bytesText(p.Bytes)})
+			}
+			space, forecast, history := diskFacts(s)
+			err = opts.out.facts(space, forecast, history)
+			opts.out.text("")
+			return errors.Join(err, opts.out.table([]string{"USED BY", "SIZE"}, rows))
+		},
+	}
+}
+
+// diskFacts have no values for a server that does not report them.
+func diskFacts(s shape.Status) (space, forecast, history [2]string) {
+	space[0], forecast[0], history[0] = "disk", "forecast", "history"
+	if d := s.Disk; d != nil {
+		space[1] = bytesText(s.Store.DiskFreeBytes) + " of " + bytesText(s.Store.DiskBytes) + " free. " + d.UsageText
+		forecast[1], history[1] = d.ForecastText, d.History.Text
+	}
+	return space, forecast, history
+}
+
+func newDiskLimitCommand(opts *options) *cobra.Command {
+	var confirm confirmation
+	cmd := &cobra.Command{
+		Use:   "limit LIMIT",
+		Short: "Set the size of the database at which the oldest history is deleted",
+		Long: `LIMIT is auto, which leaves room for backups and upgrades; a size; or off. At the limit the oldest successful tasks
+are deleted first, then other events and failed tasks. Open work, the audit log, messages and archive state always stay.
+It asks first if the database is already larger than the limit.`,
+		Example: "  signalbox disk limit auto\n  signalbox disk limit 20GiB --yes\n  signalbox disk limit off",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			var effect shape.HistoryLimitEffect
+			put := func(dryRun bool) error {
+				return c.do(cmd.Context(), http.MethodPut, "/disk/limit", nil, shape.SetHistoryLimit{Limit: args[0], DryRun: dryRun}, &effect)
+			}
+			if err := put(true); err != nil {
+				return err
+			}
+			if effect.ExcessBytes > 0 {
+				if err := confirm.ask(opts, "Permanently delete up to "+bytesText(effect.ExcessBytes)+" of the oldest history now?"); err != nil {
+					return err
+				}
+			}
+			switch err := put(false); {
+			case err != nil:
+				return err
+			case opts.json:
+				return opts.out.object("limit", effect)
+			case effect.LimitBytes == 0:
+				opts.out.text("no size limit: history is deleted only by age")
+			default:
+				opts.out.text("the oldest history is deleted when the database exceeds %s", bytesText(effect.LimitBytes))
+			}
+			return nil
+		},
+	}
+	confirm.add(cmd)
+	return cmd
+}
