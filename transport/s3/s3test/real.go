@@ -43,6 +43,9 @@ func Real(t testing.TB) *Server {
 		made := err == nil || minio.ToErrorResponse(err).StatusCode == http.StatusConflict
 		return made && s.direct.Put(ctx, "probe", make([]byte, 1<<16)) == nil
 	})
+	for range 5 { // a new master stalls one of the next writes for up to 15 seconds, which no test should meet
+		s.Put("probe", make([]byte, 1<<16))
+	}
 	s.Remove("probe")
 	return s
 }
@@ -54,13 +57,19 @@ func startWeed(t testing.TB) (address string) {
 	testkit.NoError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
 	cmd := exec.Command(program, "-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
 		"-master.peers=none", "-master.volumeSizeLimitMB=1024", "-volume.max=32", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
-		"-s3", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0", "-s3.port="+port, "-s3.port.grpc="+freePort(t))
+		"-s3", "-s3.config=s3.json", "-s3.localSocket=s3.sock", "-s3.port.iceberg=0", "-s3.port="+port)
 	for _, part := range []string{"master", "volume", "filer"} {
-		cmd.Args = append(cmd.Args, "-"+part+".port="+freePort(t), "-"+part+".port.grpc="+freePort(t))
+		cmd.Args = append(cmd.Args, "-"+part+".port="+freePort(t))
+	}
+	for _, part := range []string{"master", "volume", "filer", "s3"} {
+		grpc := freePort(t)
+		cmd.Args = append(cmd.Args, "-"+part+".port.grpc="+grpc)
+		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + part + "-grpc-" + grpc + ".sock") }) // no flag moves it
 	}
 	log := testkit.Must(os.Create(filepath.Join(dir, "log")))
 	defer log.Close()
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}, log, log
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	cmd.Env = []string{"HOME=" + dir, "TMPDIR=" + dir}
 	testkit.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
