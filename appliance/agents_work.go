@@ -37,6 +37,9 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"agent hygiene", g.HygieneSweep.Std(), p.hygiene},
 		{"trends", trend.FoldEvery, p.trends.Fold},
 		{"event retention", retentionEvery, p.pruneRecords},
+		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
+			return sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
+		}},
 		{"command retention", retentionEvery, func(ctx context.Context) (int, error) {
 			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))
 		}},

@@ -3,11 +3,13 @@ package commands
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
@@ -115,6 +117,13 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 		tallies[i] = l.tally
 	}
 	counts, err := w.Count(ctx, tallies)
+	if err == nil {
+		err = w.ReadBoth(ctx, func(tx store.Reader) error {
+			packed, err := task.PackedAfterSnapshot(tx)
+			counts[slices.IndexFunc(tallies, func(t store.Tally) bool { return t.Table == "events" })] += packed
+			return err
+		})
+	}
 	if err != nil {
 		o.out.say("You lose everything since %s. It cannot be counted: %s", since, oneLine(err.Error()))
 		return nil

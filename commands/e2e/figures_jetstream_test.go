@@ -26,6 +26,7 @@ type jetStream struct {
 	b    *testing.B
 	conn net.Conn
 	in   *bufio.Reader
+	pid  int
 }
 
 // startJetStream starts the server on loopback, syncing before each acknowledgement as Signalbox does.
@@ -56,7 +57,7 @@ func startJetStream(b *testing.B, binary string) *jetStream {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { conn.Close() })
-	j := &jetStream{b, conn, bufio.NewReader(conn)}
+	j := &jetStream{b, conn, bufio.NewReader(conn), cmd.Process.Pid}
 	j.send([]byte("CONNECT {\"verbose\":false}\r\nSUB answer 1\r\n"))
 	j.request("$JS.API.STREAM.CREATE.events", []byte(`{"name":"events","subjects":["events"],"storage":"file"}`), `"did_create":true`)
 	return j
@@ -99,7 +100,8 @@ func BenchmarkServeBesideJetStream(b *testing.B) {
 		b.Skip("SIGNALBOX_NATS_SERVER names no nats-server")
 	}
 	j := startJetStream(b, binary)
-	ws, err := agentclient.DialWS(b.Context(), figureProcess(b).mint("agent").cfg)
+	p := figureProcess(b)
+	ws, err := agentclient.DialWS(b.Context(), p.mint("agent").cfg)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -121,6 +123,7 @@ func BenchmarkServeBesideJetStream(b *testing.B) {
 
 	const turns, firstTurns, tasksOfTurn = 45, 4, 40
 	var ours, theirs, ratios []float64
+	ourBytes, theirBytes := writtenBy(b, p.cmd.Process.Pid), writtenBy(b, j.pid)
 	for range turns {
 		var payloads [][]byte
 		for range tasksOfTurn {
@@ -145,5 +148,20 @@ func BenchmarkServeBesideJetStream(b *testing.B) {
 	b.ReportMetric(middle(theirs[firstTurns:]), "jetstream/s")
 	b.ReportMetric(middle(ratios[firstTurns:]), "events/jetstream")
 	b.ReportMetric(middle(ratios[:firstTurns]), "first/jetstream")
+	b.ReportMetric((writtenBy(b, p.cmd.Process.Pid)-ourBytes)/float64(sent), "written_B/event")
+	b.ReportMetric((writtenBy(b, j.pid)-theirBytes)/float64(sent), "jetstream_written_B/event")
 	b.ReportMetric(0, "ns/op")
+}
+
+// writtenBy is the bytes that a process has sent to disks, in whole pages. A RAM disk counts none.
+func writtenBy(b *testing.B, pid int) (n float64) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err == nil {
+		_, rest, _ := strings.Cut(string(text), "\nwrite_bytes:")
+		_, err = fmt.Sscan(rest, &n)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	return n
 }

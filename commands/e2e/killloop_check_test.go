@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/uuid"
 	_ "modernc.org/sqlite"
+
+	"signalbox/appliance/agent/task/eventblock"
 )
 
 // checkLedger compares the database with what the clients know.
@@ -24,10 +26,38 @@ func checkLedger(t *testing.T, path string, led *ledger) {
 	checkCommands(t, db, led)
 }
 
+// packedEvents counts the events in blocks, which only a long run has, by task and kind.
+func packedEvents(t *testing.T, db *sql.DB) map[string]int {
+	t.Helper()
+	rows, err := db.Query("SELECT heads, payloads FROM event_blocks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	stored := map[string]int{}
+	for rows.Next() {
+		var heads, payloads []byte
+		if err := rows.Scan(&heads, &payloads); err != nil {
+			t.Fatal(err)
+		}
+		events, err := eventblock.Decode(heads, payloads)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range events {
+			stored[e.TaskID+" "+e.Kind]++
+		}
+	}
+	if err := rows.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return stored
+}
+
 // checkEvents: acknowledged ⊆ stored ⊆ sent, and one row for every identity.
 func checkEvents(t *testing.T, db *sql.DB, led *ledger) {
 	t.Helper()
-	stored := map[string]int{}
+	stored := packedEvents(t, db)
 	rows, err := db.Query("SELECT task_id, kind FROM events")
 	if err != nil {
 		t.Fatal(err)

@@ -67,10 +67,13 @@ func bulkRetryMatches(tx store.Reader, projectNo int64, f Filter, id uuid.UUID) 
 
 // WitnessOf finds the agent that last told of a task; the nil UUID when all that did are revoked.
 func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT a.id FROM tasks t CROSS JOIN events e ON e.task_no = t.task_no CROSS JOIN agents a ON a.agent_no = e.agent_no
-		WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ? AND a.revoked_at IS NULL ORDER BY e.event_no DESC LIMIT 1`,
-		projectNo, engine, taskID).Scan(&id)
-	return id, store.NoRowIsZero(err)
+	var taskNo int64
+	err = tx.QueryRow(`SELECT task_no FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).Scan(&taskNo)
+	if err != nil {
+		return id, store.NoRowIsZero(err)
+	}
+	last, err := task.LastReporter(tx, taskNo, false)
+	return last.AgentID, err
 }
 
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {

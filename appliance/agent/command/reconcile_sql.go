@@ -1,18 +1,16 @@
 package command
 
 import (
-	"database/sql"
+	"errors"
 	"time"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/store"
 )
 
 const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.started_at,
-		t.reconcile_run, t.reconcile_answers, t.reconcile_next_at,
-		(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1) AS reporter,
-		coalesce((SELECT a.revoked_at IS NOT NULL FROM agents a WHERE a.agent_no =
-			(SELECT e.agent_no FROM events e WHERE e.task_no = t.task_no ORDER BY e.event_no DESC LIMIT 1)), 0)
+		t.reconcile_run, t.reconcile_answers, t.reconcile_next_at
 		FROM tasks t INDEXED BY tasks_started JOIN projects p ON p.project_no = +t.project_no
 		WHERE t.state = 'started' AND (t.started_at < ?1 OR ` + task.SQLLost + `)
 		AND t.started_at >= ?2 AND (t.started_at > ?2 OR t.task_no > ?3)
@@ -24,13 +22,15 @@ const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands
 // began, behind a place. The plus keeps it on the index of started tasks, which holds what runs now.
 func startedTasks(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
 	return store.All(tx, func(row *store.Row) (t StartedTask, err error) {
-		var reporter sql.NullInt64
-		if err := row.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until,
-			&reporter, &t.Revoked); err != nil {
+		if err := row.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until); err != nil {
 			return t, err
 		}
-		t.ReporterNo = reporter.Int64
-		return t, nil
+		last, err := task.LastReporter(tx, t.No, true)
+		t.ReporterNo, t.Revoked = last.AgentNo, last.Revoked
+		if errors.Is(err, eventblock.ErrDamaged) { // as if those events had expired: the sweep must reach the other tasks
+			err = nil
+		}
+		return t, err
 	}, sqlTasksStarted, before.UnixMicro(), microsOrZero(at), after, limit)
 }
 

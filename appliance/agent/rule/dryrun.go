@@ -166,7 +166,7 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 			out.Notes = append(out.Notes, "Note that "+caveat+".")
 		}
 	}
-	first, err := firstEventAt(tx, r.project.No)
+	first, err := task.FirstEventAt(tx, r.project.No)
 	switch {
 	case first.IsZero():
 		out.Notes = append(out.Notes, "The project has no events to replay.")

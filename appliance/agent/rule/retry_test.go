@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/task/tasktest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store/storetest"
@@ -76,11 +77,17 @@ func TestRetryThatKeepsTheID(t *testing.T) {
 
 func TestJobWithAFixedIDIsCountedAnewEachTimeItIsQueued(t *testing.T) {
 	t.Parallel()
+	t.Run("rows", func(t *testing.T) { queueFixedID(t, func(*rig) {}) })
+	t.Run("packed", func(t *testing.T) { queueFixedID(t, func(r *rig) { tasktest.PackAll(t, r.db, r.clock.Now()) }) })
+}
+
+func queueFixedID(t *testing.T, meanwhile func(*rig)) {
 	r := newRig(t)
 	r.rule("times", 1)
 	r.clock.Advance(600 * time.Millisecond) // a task keeps the fraction, its events do not
 	retried := func() {
 		t.Helper()
+		meanwhile(r)
 		r.fail("rq:j")
 		r.pass(time.Minute)
 		r.answer(r.claim(1)[0], "j")
@@ -89,6 +96,7 @@ func TestJobWithAFixedIDIsCountedAnewEachTimeItIsQueued(t *testing.T) {
 	leftAlone := func() {
 		t.Helper()
 		r.report(r.event("task.started", "rq:j", object{})) // twice
+		meanwhile(r)
 		r.fail("rq:j")
 		r.pass(time.Minute)
 		r.claim(0)

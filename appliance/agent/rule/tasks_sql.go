@@ -63,14 +63,29 @@ const sqlQueuedAnew = `SELECT coalesce(max(kind = 'task.succeeded'), 0) OR count
 (SELECT count(*) FROM automation_runs u CROSS JOIN commands c ON c.project_no = u.project_no AND c.action = 'retry_task'
 AND c.target_id = substr(u.engine || ':' || u.target, 1, 200) WHERE u.run_no = ?1 AND c.issued_at >= u.created_at AND c.dispatched_at IS NOT NULL
 AND (c.status <> 'failed' OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)))
-FROM (SELECT e.kind, lag(e.kind) OVER (ORDER BY e.occurred_at, e.event_no) AS previous FROM automation_runs u
-CROSS JOIN tasks t ON t.project_no = u.project_no AND t.engine = u.engine AND t.task_id = u.target CROSS JOIN events e ON e.task_no = t.task_no
-WHERE u.run_no = ?1 AND e.occurred_at >= u.failed_at / 1000000 * 1000000 AND e.time_replaced = 0
-AND e.kind IN ('task.started', 'task.failed', 'task.succeeded'))`
+FROM (SELECT kind, lag(kind) OVER (ORDER BY occurred_at, event_no) AS previous FROM (
+SELECT kind, occurred_at, event_no FROM events WHERE task_no = ?2 AND occurred_at >= ?3 / 1000000 * 1000000 AND time_replaced = 0
+UNION ALL SELECT value ->> 'Kind', (value ->> 'Second') * 1000000, value ->> 'No' FROM json_each(?4))
+WHERE kind IN ('task.started', 'task.failed', 'task.succeeded'))`
 
 // queuedAnew reports whether the task of a run has succeeded since, or has run more often than retries account for.
 func queuedAnew(tx store.Reader, runNo int64) (anew bool, err error) {
-	err = tx.QueryRow(sqlQueuedAnew, runNo).Scan(&anew)
+	var taskNo int64
+	var failedAt time.Time
+	err = tx.QueryRow(`SELECT t.task_no, u.failed_at FROM automation_runs u CROSS JOIN tasks t ON t.project_no = u.project_no
+AND t.engine = u.engine AND t.task_id = u.target WHERE u.run_no = ? AND u.failed_at IS NOT NULL`, runNo).Scan(&taskNo, &failedAt)
+	if err != nil {
+		return false, store.NoRowIsZero(err)
+	}
+	events, err := task.PackedSince(tx, taskNo, failedAt)
+	if err != nil {
+		return false, err
+	}
+	packed, err := store.JSONText(events)
+	if err != nil {
+		return false, err
+	}
+	err = tx.QueryRow(sqlQueuedAnew, runNo, taskNo, failedAt, packed).Scan(&anew)
 	return anew, err
 }
 
@@ -140,9 +155,4 @@ func failuresOf(tx store.Reader, groupNo int64, since time.Time, limit int, text
 		f.text = task.ExceptionText(exception, message, f.traceback)
 		return f, err
 	}, sqlFailuresOf, groupNo, since, limit, texts)
-}
-
-func firstEventAt(tx store.Reader, projectNo int64) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT min(occurred_at) FROM events WHERE project_no = ?`, projectNo).Scan(&at)
-	return at, err
 }

@@ -178,13 +178,7 @@ func (d *eventDecoder) identify(ev *ingestEvent, id rawjson.Value) (agentID uuid
 	case ev.TaskID != "" && !(ev.TimeReplaced && valid):
 		sec := ev.at.Unix() // floors: never before 1970, step 3 has replaced such times
 		ev.OccurredAt = time.Unix(sec, 0).UTC()
-		b = append(b, ':')
-		b = append(b, ev.TaskID...)
-		b = append(b, ':')
-		b = append(b, ev.Kind...)
-		b = append(b, ':')
-		b = appendInt(b, sec)
-		ev.ID = nameUUID(b)
+		ev.ID = taskEventID(d.project, ev.TaskID, ev.Kind, sec)
 	case valid:
 		b = append(b, ':')
 		b = append(b, agentID.String()...)
@@ -196,6 +190,15 @@ func (d *eventDecoder) identify(ev *ingestEvent, id rawjson.Value) (agentID uuid
 	}
 	d.name = b
 	return agentID
+}
+
+// taskEventID is the identity of an event of a task.
+func taskEventID(project, taskID, kind string, second int64) uuid.UUID {
+	b := make([]byte, 0, 256)
+	for _, part := range [...]string{project, taskID, kind} {
+		b = append(append(b, part...), ':')
+	}
+	return nameUUID(appendInt(b, second))
 }
 
 // content redacts the event's data and reads what the projection needs from the redacted form.

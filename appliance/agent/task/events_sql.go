@@ -17,7 +17,11 @@ FROM events e CROSS JOIN projects p ON p.project_no = e.project_no CROSS JOIN ag
 // eventsBetween returns the project's events with positions in (after, upTo], oldest first.
 func eventsBetween(tx store.Reader, projectNo, after, upTo int64, f EventFilter, limit int) ([]Event, error) {
 	text, args := streamQuery(projectNo, after, upTo, f, limit)
-	return queryEvents(tx, text, args...)
+	rows, err := queryEvents(tx, text, args...)
+	if err != nil {
+		return nil, err
+	}
+	return (&blockSearch{tx: tx, projectNo: projectNo, filter: f}).stream(rows, after, upTo, limit)
 }
 
 func streamQuery(projectNo, after, upTo int64, f EventFilter, limit int) (string, []any) {
@@ -115,20 +119,38 @@ func querySequence(tx store.Reader, table string) (int64, error) {
 	return n, err
 }
 
-const sqlEventsExpired = `SELECT EXISTS (SELECT 1 FROM events WHERE project_no = ? AND occurred_at < ?)`
+const sqlFirstEventAt = `SELECT min(at) FROM (SELECT min(occurred_at) AS at FROM events WHERE project_no = ?1
+UNION ALL SELECT min(second) * 1000000 FROM event_block_seconds WHERE project_no = ?1)`
+
+// FirstEventAt is the time of the project's oldest event; zero when it has none.
+func FirstEventAt(tx store.Reader, projectNo int64) (at time.Time, err error) {
+	err = tx.QueryRow(sqlFirstEventAt, projectNo).Scan(&at)
+	return at, err
+}
 
 // eventsExpired reports whether the project has events before the cutoff.
-func eventsExpired(tx store.Reader, projectNo int64, cutoff time.Time) (found bool, err error) {
-	err = tx.QueryRow(sqlEventsExpired, projectNo, cutoff.UnixMicro()).Scan(&found)
-	return found, err
+func eventsExpired(tx store.Reader, projectNo int64, cutoff time.Time) (bool, error) {
+	first, err := FirstEventAt(tx, projectNo)
+	return !first.IsZero() && first.UnixMicro() < cutoff.UnixMicro(), err
 }
 
 const sqlPruneEvents = `DELETE FROM events WHERE event_no IN
 (SELECT event_no FROM events WHERE project_no = ? AND occurred_at < ? ORDER BY occurred_at, id LIMIT ?) RETURNING event_no`
 
-// pruneEvents removes at most limit of the project's oldest events before the cutoff, and raises the low watermark of
-// its log to the highest position removed.
-func pruneEvents(tx *store.Tx, projectNo int64, cutoff time.Time, limit int) (removed int, err error) {
+// pruneEvents removes at most limit of the project's oldest rows before the cutoff, then those events of one block.
+func pruneEvents(tx *store.Tx, projectNo int64, cutoff time.Time, limit int) (removed int, more bool, err error) {
+	if removed, err = pruneRows(tx, projectNo, cutoff, limit); err != nil || removed == limit {
+		return removed, true, err
+	}
+	no, at, err := oldestBlock(tx, projectNo)
+	if err != nil || no == 0 || at.UnixMicro() >= cutoff.UnixMicro() {
+		return removed, false, err
+	}
+	packed, err := pruneBlock(tx, projectNo, no, cutoff)
+	return removed + packed, true, err
+}
+
+func pruneRows(tx *store.Tx, projectNo int64, cutoff time.Time, limit int) (removed int, err error) {
 	var highest int64
 	err = store.Each(tx, func(row *store.Row) error {
 		var no int64
@@ -142,8 +164,13 @@ func pruneEvents(tx *store.Tx, projectNo int64, cutoff time.Time, limit int) (re
 	if err != nil || removed == 0 {
 		return 0, err
 	}
-	_, err = tx.Exec(sqlRaiseMeta, eventsPrunedKey(projectNo), strconv.FormatInt(highest, 10))
-	return removed, err
+	return removed, raisePruned(tx, projectNo, highest)
+}
+
+// raisePruned raises the low watermark of the project's log to a position that was removed.
+func raisePruned(tx *store.Tx, projectNo, position int64) error {
+	_, err := tx.Exec(sqlRaiseMeta, eventsPrunedKey(projectNo), strconv.FormatInt(position, 10))
+	return err
 }
 
 const sqlRetention = `SELECT project_no, retention_days FROM projects ORDER BY project_no`

@@ -18,6 +18,8 @@ const (
 	// evictRows and evictBytes bound a transaction of Evict, which has to keep up with ingest.
 	evictRows  = 500
 	evictBytes = 2 << 20
+	// evictBlocks ends a transaction sooner, when it has that many blocks of packed events to write again.
+	evictBlocks = 8
 	// weighEvery is after how many rows a transaction checks what it has freed.
 	weighEvery = 10
 )
@@ -42,9 +44,14 @@ type evictable interface {
 type removal struct {
 	tasks, events int64
 	highest       map[int64]int64 // position of an event, by project
+
+	// The events of these tasks leave these blocks at the end, so that each block is written once.
+	packedTasks, blocks map[int64]bool
 }
 
-func newRemoval() *removal { return &removal{highest: map[int64]int64{}} }
+func newRemoval() *removal {
+	return &removal{highest: map[int64]int64{}, packedTasks: map[int64]bool{}, blocks: map[int64]bool{}}
+}
 
 func (r *removal) addEvents(projectNo, n, highest int64) {
 	r.events += n
@@ -82,7 +89,8 @@ func (r *Records) Evict(ctx context.Context, bytes int64) (freed int64, err erro
 		return 0, err
 	}
 	last -= keptEvents
-	for _, class := range []evictable{finishedTasks{onlySuccessful: true, lastEvent: last}, looseEvents{last}, finishedTasks{lastEvent: last}} {
+	for _, class := range []evictable{finishedTasks{onlySuccessful: true, lastEvent: last}, loosePacked{last}, looseEvents{last},
+		finishedTasks{lastEvent: last}} {
 		for w := (evictionWalk{class: class}); w.more() && freed < bytes; {
 			if err := w.fill(ctx, r.st); err != nil {
 				return freed, err
@@ -111,11 +119,11 @@ func evictSlice(tx *store.Tx, class evictable, rows []int64, bytes int64) (done 
 		return 0, 0, err
 	}
 	gone := newRemoval()
-	for done < len(rows) && freed < bytes {
+	for done < len(rows) && freed < bytes && len(gone.blocks) < evictBlocks {
 		if err := class.remove(tx, rows[done], gone); err != nil {
 			return 0, 0, err
 		}
-		if done++; done%weighEvery == 0 || done == len(rows) {
+		if done++; done%weighEvery == 0 {
 			unused, err := unusedBytes(tx)
 			if err != nil {
 				return 0, 0, err
@@ -123,13 +131,14 @@ func evictSlice(tx *store.Tx, class evictable, rows []int64, bytes int64) (done 
 			freed = unused - before
 		}
 	}
-	if gone.tasks+gone.events == 0 {
-		return done, 0, nil
+	if err := gone.finish(tx); err != nil || gone.tasks+gone.events == 0 {
+		return done, 0, err
 	}
-	if err := markGaps(tx, gone); err != nil {
+	unused, err := unusedBytes(tx)
+	if err != nil {
 		return 0, 0, err
 	}
-	return done, freed, addEvicted(tx, gone, freed)
+	return done, unused - before, addEvicted(tx, gone, unused-before)
 }
 
 // Evicted reads the totals, which are written with the deletes themselves.
@@ -154,12 +163,16 @@ func (r *Records) PruneSuccessful(days int) sliced.Slice[int] {
 		var gone *removal
 		if err := r.st.Update(ctx, "prune successful tasks", func(tx *store.Tx) error {
 			gone = newRemoval()
-			for _, no := range rows {
+			for i, no := range rows {
+				if len(gone.blocks) >= evictBlocks {
+					rows = rows[:i]
+					break
+				}
 				if err := w.class.remove(tx, no, gone); err != nil {
 					return err
 				}
 			}
-			return markGaps(tx, gone)
+			return gone.finish(tx)
 		}); err != nil {
 			return 0, false, err
 		}

@@ -3,9 +3,9 @@ package task
 import (
 	"encoding/json"
 	"errors"
-	"strconv"
 	"time"
 
+	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/store"
 )
 
@@ -33,7 +33,8 @@ OR t.task_id IN (SELECT (SELECT task_id FROM fires f WHERE f.schedule_no = s.sch
 
 // sqlEvictable takes the fields of finishedTasks.
 const sqlEvictable = `t.state IN ` + sqlFinished + ` AND (t.state = 'success' OR NOT ?1) AND (?2 IS NULL OR t.updated_at < ?2)
-AND NOT EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.event_no > ?3)`
+AND NOT EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no AND e.event_no > ?3)
+AND NOT EXISTS (SELECT 1 FROM event_block_tasks b WHERE b.task_no = t.task_no AND b.block_no > ?3)`
 
 const (
 	sqlScanEvictable = `SELECT t.task_no, coalesce(t.created_at >= ?2, 0), iif(` + sqlEvictable + ` AND ` + sqlNamed + ` IS NOT TRUE
@@ -86,9 +87,29 @@ func deleteTaskWithEvents(tx *store.Tx, projectNo, taskNo int64, gone *removal) 
 	}
 	gone.tasks++
 	gone.addEvents(projectNo, events, highest)
-	_, err := tx.Exec(sqlDeleteTaskNo, taskNo)
+	if _, err := tx.Exec(sqlDeleteTaskNo, taskNo); err != nil {
+		return err
+	}
+	return gone.addPacked(tx, taskNo)
+}
+
+func (r *removal) addPacked(tx store.Reader, taskNo int64) error {
+	blocks, err := blocksOfTask(tx, taskNo)
+	for _, no := range blocks {
+		r.packedTasks[taskNo], r.blocks[no] = true, true
+	}
 	return err
 }
+
+// loosePacked are the numbers of deleted tasks that have packed events up to a position.
+type loosePacked struct{ lastEvent int64 }
+
+func (l loosePacked) scan(tx store.Reader, after int64) (found []int64, next int64, err error) {
+	return scanLoose(tx, `SELECT b.task_no, max(b.block_no) <= ?2 AND NOT EXISTS (SELECT 1 FROM tasks t WHERE t.task_no = b.task_no)
+FROM event_block_tasks b WHERE b.task_no > ?1 GROUP BY b.task_no ORDER BY b.task_no LIMIT ?3`, after, l.lastEvent)
+}
+
+func (loosePacked) remove(tx *store.Tx, no int64, gone *removal) error { return gone.addPacked(tx, no) }
 
 // looseEvents are the events up to a position that belong to no stored task.
 type looseEvents struct{ lastEvent int64 }
@@ -99,6 +120,10 @@ AND iif(e.kind = 'schedule.snapshot' AND json_valid(e.payload), e.payload -> '$.
 FROM events e WHERE e.event_no > ? AND e.event_no <= ? ORDER BY e.event_no LIMIT ?`
 
 func (l looseEvents) scan(tx store.Reader, after int64) (found []int64, next int64, err error) {
+	return scanLoose(tx, sqlScanLooseEvents, after, l.lastEvent)
+}
+
+func scanLoose(tx store.Reader, query string, after, lastEvent int64) (found []int64, next int64, err error) {
 	err = store.Each(tx, func(row *store.Row) error {
 		var loose bool
 		err := row.Scan(&next, &loose)
@@ -106,7 +131,7 @@ func (l looseEvents) scan(tx store.Reader, after int64) (found []int64, next int
 			found = append(found, next)
 		}
 		return err
-	}, sqlScanLooseEvents, after, l.lastEvent, evictScan)
+	}, query, after, lastEvent, evictScan)
 	return found, next, err
 }
 
@@ -118,10 +143,17 @@ func (looseEvents) remove(tx *store.Tx, no int64, gone *removal) error {
 	return err
 }
 
-// markGaps lets the streams that are behind a removed event know.
-func markGaps(tx *store.Tx, gone *removal) error {
-	for projectNo, highest := range gone.highest {
-		if _, err := tx.Exec(sqlRaiseMeta, eventsPrunedKey(projectNo), strconv.FormatInt(highest, 10)); err != nil {
+// finish removes the packed events, and lets the streams that are behind a removed event know. A damaged block is left to retention.
+func (r *removal) finish(tx *store.Tx) error {
+	for no := range r.blocks {
+		n, err := editBlock(tx, no, func(e *eventblock.Event) bool { return !r.packedTasks[e.TaskNo] })
+		if err != nil && !isDamaged(err) {
+			return err
+		}
+		r.events += int64(n)
+	}
+	for projectNo, highest := range r.highest {
+		if err := raisePruned(tx, projectNo, highest); err != nil {
 			return err
 		}
 	}

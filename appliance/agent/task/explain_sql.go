@@ -37,9 +37,21 @@ type news struct {
 
 // selectNews returns the zero value when retention has removed the task's events.
 func selectNews(tx store.Reader, taskNo int64) (n news, err error) {
+	last, err := LastReporter(tx, taskNo, true)
+	if err != nil {
+		return n, err
+	}
+	var packed []byte
+	if last.blockNo != 0 {
+		b, err := readBlock(tx, last.blockNo)
+		if err != nil {
+			return n, err
+		}
+		packed = b.payloadAt(last.eventNo)
+	}
 	err = tx.QueryRow(`SELECT CASE WHEN json_valid(e.payload) THEN CAST(coalesce(e.payload ->> 'eta', '') AS TEXT) ELSE '' END,
 		a.name, coalesce(a.offline_since, a.revoked_at)
-		FROM events e JOIN agents a ON a.agent_no = e.agent_no WHERE e.task_no = ? ORDER BY e.event_no DESC LIMIT 1`, taskNo).
-		Scan(&n.eta, &n.agent, &n.goneAt)
+		FROM (SELECT coalesce(?, (SELECT payload FROM events WHERE event_no = ?)) AS payload) e, agents a WHERE a.agent_no = ?`,
+		taskJSON(packed), last.eventNo, last.AgentNo).Scan(&n.eta, &n.agent, &n.goneAt)
 	return n, store.NoRowIsZero(err)
 }

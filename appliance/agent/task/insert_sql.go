@@ -34,6 +34,10 @@ func InsertEvents(tx *store.Tx, events ...*NewEvent) error {
 // insertAlike stores events that agree in the shared columns.
 func insertAlike(tx *store.Tx, events []*NewEvent) error {
 	shared := []any{events[0].ProjectNo, events[0].AgentNo, events[0].Engine, events[0].TimeReplaced}
+	events, err := withoutPacked(tx, events)
+	if err != nil {
+		return err
+	}
 	return store.ExecMany(tx, sqlInsertEvents, shared, events, func(args []any, e *NewEvent) []any {
 		e.No = 0
 		return append(args, e.ID[:], store.OrNull(e.TaskNo), e.TaskID, e.Kind, e.OccurredAt.UnixMicro(), e.Payload)

@@ -164,7 +164,7 @@ func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page
 		}
 		if taskNo = h.No; taskNo != 0 {
 			f.Engine, f.TaskID = "", ""
-			if few, err = store.AtMost(tx, fewRows, `SELECT 1 FROM events WHERE task_no = ?`, taskNo); err != nil {
+			if few, err = hasFewEvents(tx, taskNo); err != nil {
 				return s, err
 			}
 		}
@@ -178,15 +178,31 @@ func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page
 	}
 	text, args := eventsQuery(projectNo, taskNo, f, few, page, edge)
 	rows, err := queryEvents(tx, text, args...)
-	return agent.StretchTo(edge, rows, page), err
+	if err != nil {
+		return s, err
+	}
+	return (&blockSearch{tx: tx, projectNo: projectNo, taskNo: taskNo, filter: f}).list(rows, edge, few, page)
+}
+
+// placesOfRows lists the rows of a stretch that is known to end at floor or sooner.
+func placesOfRows(tx store.Reader, projectNo int64, f EventFilter, page agent.Page, floor agent.Cursor) ([]place, error) {
+	text, args := eventPlacesQuery(projectNo, f, page, floor)
+	return store.All(tx, func(row *store.Row) (p place, err error) {
+		err = row.Scan(&p.at, &p.id)
+		return p, err
+	}, text+` LIMIT ?`, append(args, page.EdgeOffset()+1)...)
 }
 
 func eventEdgeQuery(projectNo int64, f EventFilter, page agent.Page) (string, []any) {
+	text, args := eventPlacesQuery(projectNo, f, page, agent.Cursor{})
+	return text + ` LIMIT 1 OFFSET ?`, append(args, page.EdgeOffset())
+}
+
+func eventPlacesQuery(projectNo int64, f EventFilter, page agent.Page, edge agent.Cursor) (string, []any) {
 	q := store.Where{}
 	q.And("e.project_no = ?", projectNo)
-	boundEvents(&q, f, page, agent.Cursor{})
-	return q.Text(`SELECT e.occurred_at, e.id FROM events e`) + ` ORDER BY e.occurred_at DESC, e.id DESC LIMIT 1 OFFSET ?`,
-		append(q.Args, page.EdgeOffset())
+	boundEvents(&q, f, page, edge)
+	return q.Text(`SELECT e.occurred_at, e.id FROM events e`) + ` ORDER BY e.occurred_at DESC, e.id DESC`, q.Args
 }
 
 // eventsQuery reads the few events of a task by its number alone: a condition on the project would tempt the planner to walk the

@@ -2,6 +2,7 @@ package task
 
 import (
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/store"
 )
 
@@ -40,7 +41,19 @@ AND NOT EXISTS (SELECT 1 FROM events WHERE task_no = ?7 AND event_no < ?8 AND ki
 // nothing: one from before the process began, one that names a worker which ran beside this process (both come from an inherited
 // buffer), and that of a job which ran before, because the job keeps the name of its former worker.
 func bindByStart(tx *store.Tx, p agent.Peer, start *ingestEvent) error {
-	_, err := tx.Exec(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, start.TaskNo, start.No, tx.Now())
+	ranBefore := false
+	err := eachPacked(tx, start.TaskNo, 0, 0, func(_ int64, e *eventblock.Event) error {
+		if ranBefore = e.Kind == kindStarted; ranBefore {
+			return store.ErrStop
+		}
+		return nil
+	})
+	if ranBefore || isDamaged(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	_, err = tx.Exec(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, start.TaskNo, start.No, tx.Now())
 	return err
 }
 

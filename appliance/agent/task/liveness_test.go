@@ -209,6 +209,11 @@ func TestRollingRestartUnderOneName(t *testing.T) {
 }
 
 func TestRQWorkerIsBoundByItsJobs(t *testing.T) {
+	t.Run("rows", func(t *testing.T) { bindRQWorkers(t, func(*ingestRig) {}) })
+	t.Run("packed", func(t *testing.T) { bindRQWorkers(t, (*ingestRig).packAll) })
+}
+
+func bindRQWorkers(t *testing.T, meanwhile func(*ingestRig)) {
 	g := newFleetRig(t)
 	first := g.start(1)
 	first.says("rq", "task.started", "job", "first")
@@ -219,6 +224,7 @@ func TestRQWorkerIsBoundByItsJobs(t *testing.T) {
 	first.end(agent.EndConnectionLost)
 	beside.says("rq", "task.started", "inherited", "first")
 	g.pass(10*time.Second, beside)
+	meanwhile(g.ingestRig)
 	second := g.start(3)
 	second.says("rq", "task.started", "job", "first") // requeued, with the name of its former worker
 	g.wantStates("starts that prove nothing", "first offline connection_lost")

@@ -54,7 +54,15 @@ func TestPlansOfRecords(t *testing.T) {
 		{"original of a retry", sqlRetryThatMade, "commands_new_task (project_no=? AND <expr>=?)", false},
 		{"prune events", sqlPruneEvents, "events USING COVERING INDEX events_identity (project_no=? AND occurred_at<?)", false},
 		{"prune tasks", sqlPruneTasksScan, "t USING INDEX sqlite_autoindex_tasks_1 (project_no=? AND id>? AND id<?)", false},
-		{"expired events", sqlEventsExpired, "events USING COVERING INDEX events_identity", false},
+		{"expired events", sqlFirstEventAt, "events USING COVERING INDEX events_identity", false},
+		{"last reporter", sqlLastReporter, "e USING INDEX events_of_task (task_no=?)", false},
+		{"blocks of a stream", sqlBlocksAfter, "event_blocks_of_project (project_no=? AND block_no>?)", false},
+		{"blocks of a list", sqlBlocksByTime, "PRIMARY KEY (project_no=? AND second>? AND second<?)", false},
+		{"blocks of a task", sqlBlocksOfTask, "t USING PRIMARY KEY (task_no=?)", true},
+		{"last blocks of a task", sqlLastBlocksOfTask, "t USING PRIMARY KEY (task_no=? AND block_no>?)", false},
+		{"delete packed rows", sqlDeletePacked.Texts()[0], "INTEGER PRIMARY KEY (rowid=?)", false},
+		{"drop seconds of a block", sqlDropSeconds.Texts()[0], "(project_no=? AND second=? AND block_no=?)", false},
+		{"drop tasks of a block", sqlDropTasks.Texts()[0], "(task_no=? AND block_no=?)", false},
 	} {
 		got := strings.Join(storetest.Plan(t, db, c.query), "; ")
 		if !strings.Contains(got, c.has) {

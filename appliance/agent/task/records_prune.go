@@ -162,10 +162,10 @@ func (r *Records) PruneEvents(ctx context.Context) (removed int, more bool, err 
 	}
 	p := due[0]
 	err = r.st.Update(ctx, "prune events", func(tx *store.Tx) (err error) {
-		removed, err = pruneEvents(tx, p.ProjectNo, r.cutoff(p), pruneSlice)
+		removed, more, err = pruneEvents(tx, p.ProjectNo, r.cutoff(p), pruneSlice)
 		return err
 	})
-	return removed, err == nil && (len(due) > 1 || removed == pruneSlice), err
+	return removed, err == nil && (len(due) > 1 || more), err
 }
 
 // pruneCursor is where the walk over the old tasks of all projects stands.

@@ -119,8 +119,10 @@ const sqlRelinkEvents = `UPDATE events SET task_no = ? WHERE task_no = ?`
 
 // relinkEvents gives the events of one task number another.
 func relinkEvents(tx *store.Tx, from, to int64) error {
-	_, err := tx.Exec(sqlRelinkEvents, to, from)
-	return err
+	if _, err := tx.Exec(sqlRelinkEvents, to, from); err != nil {
+		return err
+	}
+	return relinkPacked(tx, from, to)
 }
 
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
@@ -233,7 +235,7 @@ func deleteTasks(tx *store.Tx, projectNo int64, f Filter, ids []uuid.UUID) (remo
 }
 
 const sqlPruneTasksScan = `SELECT t.task_no, t.id, t.updated_at,
-EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no)
+EXISTS (SELECT 1 FROM events e WHERE e.task_no = t.task_no) OR EXISTS (SELECT 1 FROM event_block_tasks b WHERE b.task_no = t.task_no)
 FROM tasks t WHERE t.project_no = ? AND t.id > ? AND t.id < ? ORDER BY t.id LIMIT ?`
 
 const sqlDeleteTaskNo = `DELETE FROM tasks WHERE task_no = ?`

@@ -34,6 +34,7 @@ var ownReaders = map[string][]string{
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
+		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",
 		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf", "appliance/backup/offsite:readState"},
 }

@@ -1,0 +1,36 @@
+// Package tasktest helps the tests of packages that read tasks and events.
+package tasktest
+
+import (
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/task/eventblock"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/sliced"
+	"signalbox/store"
+)
+
+// PackAll packs the stored events, however few and young they are, and returns how many.
+func PackAll(t testing.TB, db store.Lane, now time.Time) int {
+	t.Helper()
+	exec := func(statement string, args ...any) {
+		if err := db.Update(t.Context(), "test", func(tx *store.Tx) error { _, err := tx.Exec(statement, args...); return err }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?)
+INSERT INTO events (id, project_no, agent_no, engine, task_id, kind, occurred_at, payload)
+SELECT randomblob(16), project_no, agent_no, '', '', 'filler', i, '{}' FROM n, (SELECT * FROM agents LIMIT 1)`, eventblock.MaxEvents)
+	defer exec(`DELETE FROM events WHERE kind = 'filler'`)
+	records, err := task.NewRecords(db, task.RecordsOptions{RetentionDays: 1, Clock: clock.NewFake(now.Add(time.Hour))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := sliced.Run(t.Context(), records.PackEvents)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
