@@ -36,7 +36,8 @@ var ownReaders = map[string][]string{
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",
-		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:homeOf", "appliance/backup/offsite:readState"},
+		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:HomeOf", "appliance/capacity:readState",
+		"appliance/backup/offsite:readState"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
