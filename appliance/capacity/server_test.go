@@ -22,7 +22,7 @@ func statusOf(s *appliancetest.Server) (disk *shape.Disk, asked bool) {
 
 func TestOlderDatabaseIsAskedBeforeAnythingIsDeleted(t *testing.T) {
 	t.Parallel()
-	s := appliancetest.Start(t)
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now())) // so that no packing shrinks the database
 	if d, asked := statusOf(s); asked || *d.History.Limit != "auto" || d.History.LimitBytes == 0 {
 		t.Fatalf("new: %+v, asked %v", d.History, asked)
 	}
