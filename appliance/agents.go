@@ -30,6 +30,7 @@ type agents struct {
 	notify  *notify.Service
 	metrics *agentMetrics
 	refused *refusal.Book
+	backlog *task.Backlog
 
 	access      *access.Directory
 	directory   *agent.Directory
@@ -68,6 +69,7 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 		notify:  s.notifications.service,
 		metrics: newAgentMetrics(b.logOf("agent")),
 		refused: b.newRefusalBook("agent", "agent"),
+		backlog: task.NewBacklog(b.clock, b.holdsEventsBack),
 	}
 	if err := p.buildServices(); err != nil {
 		return plane{}, err
@@ -128,13 +130,14 @@ func (p *agents) buildServices() (err error) {
 		OnDepths:      p.onDepths,
 		OnSnapshot:    p.onSnapshot,
 		OnBrokers:     p.onBrokerHealth,
+		Backlog:       p.backlog,
 		Trends:        true,
 	})
 	if err != nil {
 		return err
 	}
 	p.trends, p.upkeep.trends = trend.New(p.db), trend.New(p.db.Upkeep())
-	records := task.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: p.clock, Audit: p.auditLog}
+	records := task.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: p.clock, Audit: p.auditLog, Backlog: p.backlog}
 	if p.records, err = task.NewRecords(p.db, records); err != nil {
 		return err
 	}
@@ -218,7 +221,8 @@ func (p *agents) buildSchedules() {
 		LeftOut: func(scheduler string, why error) {
 			p.log.Warn().Err(why).Str("part", "schedules").Str("scheduler", scheduler).Msg("an agent's report of its schedules was not applied in full")
 		}}
-	p.overdue = p.fires.NewWatch(fire.WatchOptions{Grace: g.OverdueAfter.Std(), Refresh: o.Refresh, Overdue: fireNews{p.notify}.overdue})
+	p.overdue = p.fires.NewWatch(fire.WatchOptions{Grace: g.OverdueAfter.Std(), Backlog: p.backlog, Refresh: o.Refresh,
+		Overdue: fireNews{p.notify}.overdue})
 	p.schedules = schedule.NewSchedules(p.db, p.fires, p.commands, p.auditLog, p.hub, o)
 	p.commands.AddHook(p.schedules)
 	p.upkeep.schedules = schedule.NewSchedules(p.db.Upkeep(), p.fires, p.commands, p.auditLog, p.hub, o)

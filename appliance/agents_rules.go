@@ -15,7 +15,7 @@ import (
 // buildRules makes the automation rules.
 func (p *agents) buildRules(ctx context.Context) (err error) {
 	p.rules, err = rule.New(ctx, rule.Options{Store: p.db, Commands: p.commands, Trends: p.trends, Teller: ruleNews{p.notify},
-		Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Trouble: p.trouble, Ended: p.metrics.RunEnded})
+		Backlog: p.backlog, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Trouble: p.trouble, Ended: p.metrics.RunEnded})
 	if err != nil {
 		return fmt.Errorf("read automation rules: %w", err)
 	}

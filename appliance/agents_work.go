@@ -32,7 +32,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"agent liveness", g.HealthSweep.Std(), p.directory.SweepOffline},
 		{"worker connections", g.HealthSweep.Std(), p.directory.SweepSlots},
 		{"worker liveness", time.Minute, p.records.SweepWorkers},
-		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify).Check},
+		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify, p.backlog).Check},
 		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
 		{"agent hygiene", g.HygieneSweep.Std(), p.hygiene},
 		{"trends", trend.FoldEvery, p.trends.Fold},
@@ -101,6 +101,9 @@ func (p *agents) hygiene(ctx context.Context) (int, error) {
 
 // sweepStarted asks once about tasks that have been running for longer than agent.reconcile_after, and returns how many.
 func (p *agents) sweepStarted(ctx context.Context) (int, error) {
+	if p.backlog.Pending() {
+		return 0, nil
+	}
 	return p.commands.SweepStarted(ctx, p.clock.Now().Add(-p.cfg.Agent.ReconcileAfter.Std()))
 }
 

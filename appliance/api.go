@@ -120,6 +120,7 @@ func newAttention(b *base, s *services) *attention.Service {
 		Clock:         b.clock,
 		Access:        s.access,
 		Directory:     s.agents.directory,
+		Backlog:       s.agents.backlog,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,
 		Probes:        s.notifications.probes,
@@ -171,6 +172,9 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 	st.Backup = s.backups.schedule.Status()
 	if reason := s.readiness.Reason(ctx); reason != "" {
 		st.Degraded = append(st.Degraded, reason)
+	}
+	if text := s.ingestTrouble(); text != "" {
+		st.Degraded = append(st.Degraded, notify.TroubleConcern(notify.TroubleIngest, text).Title)
 	}
 	if text := s.damageTrouble(); text != "" {
 		st.Degraded = append(st.Degraded, notify.TroubleConcern(notify.TroubleDamage, text).Title)

@@ -31,6 +31,7 @@ func planes() []builder {
 		buildProposals,
 		buildBackups,
 		buildCapacity,
+		buildHoldBack,
 		buildDoctor,
 		buildAPI,
 		buildConsole,

@@ -88,8 +88,9 @@ type checkpointer struct {
 
 	passive, truncate backoff
 
-	partial  bool  // the last checkpoint had somebody in its way
-	copied   int64 // how far into the log it came
+	partial  bool         // the last checkpoint had somebody in its way
+	copied   int64        // how far into the log it came
+	uncopied atomic.Int64 // bytes of log that it left
 	asleep   atomic.Bool
 	wake     chan struct{}
 	requests chan chan error
@@ -259,6 +260,7 @@ func (p *checkpointer) checkpoint(mode string) error {
 		result = "partial"
 	}
 	p.partial, p.copied = result == "partial", copied
+	p.uncopied.Store((logged - copied) * frameBytes)
 	p.size() // for the gauge
 	p.metrics.checkpoints.WithLabelValues(mode, result).Inc()
 	if p.hook != nil {

@@ -35,7 +35,8 @@ func lockFile(path string) (*fileLock, error) {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
 	l := &fileLock{f: f}
-	if err := errors.Join(f.Truncate(0), writeOwner(f)); err != nil {
+	// The owner is only for messages, so a full disk is no reason to fail.
+	if err := errors.Join(f.Truncate(0), writeOwner(f)); err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
 		l.release()
 		return nil, fmt.Errorf("write %s: %w", path, err)
 	}

@@ -56,17 +56,23 @@ const vacuumPages = 256
 func (db *DB) Vacuum(ctx context.Context) error {
 	last := int64(-1)
 	return db.Slices(ctx, "vacuum", func(tx *Tx) (bool, error) {
-		if _, err := tx.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", vacuumPages)); err != nil {
-			return false, err
-		}
-		var free int64
-		if err := tx.QueryRow("PRAGMA freelist_count").Scan(&free); err != nil {
+		free, err := vacuumSlice(tx, vacuumPages)
+		if err != nil {
 			return false, err
 		}
 		stuck := free == last // a file made by others, without the bookkeeping that giving back needs
 		last = free
 		return free > 0 && !stuck, nil
 	})
+}
+
+// vacuumSlice returns how many unused pages are left.
+func vacuumSlice(tx *Tx, pages int) (left int64, err error) {
+	if _, err := tx.Exec(fmt.Sprintf("PRAGMA incremental_vacuum(%d)", pages)); err != nil {
+		return 0, err
+	}
+	err = tx.QueryRow("PRAGMA freelist_count").Scan(&left)
+	return left, err
 }
 
 // Space reads how large the database is without its log, and how much of that holds nothing.

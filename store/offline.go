@@ -38,6 +38,7 @@ func OpenFile(ctx context.Context, path string) (f *File, err error) {
 			lock.release()
 		}
 	}()
+	reserveOf(path).releaseIfNeeded()
 	if err := finishRestore(path); err != nil {
 		return nil, err
 	}

@@ -133,9 +133,12 @@ type DB struct {
 	epoch   string
 	version int // of the schema
 	viewed  func()
+	disk    diskWatch
 
 	snapshot string // suffix of the snapshot of the upgrade that Open found or began; "" without one
 
+	started   chan struct{} // closed by Started
+	startOnce sync.Once
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -170,6 +173,7 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 			lock.release()
 		}
 	}()
+	reserveOf(o.Path).releaseIfNeeded()
 	if err := finishRestore(o.Path); err != nil {
 		return nil, err
 	}
@@ -238,7 +242,8 @@ func start(ctx context.Context, o Options, c *conn, lock *fileLock, readers func
 	if err != nil {
 		return nil, err
 	}
-	db := &DB{path: o.Path, clock: o.Clock, log: o.Log, lock: lock, epoch: epoch, snapshot: snapshot, viewed: o.Hooks.Viewed}
+	db := &DB{path: o.Path, clock: o.Clock, log: o.Log, lock: lock, epoch: epoch, snapshot: snapshot, viewed: o.Hooks.Viewed,
+		started: make(chan struct{})}
 	w, err := newWriter(c, &o)
 	if err != nil {
 		return nil, err

@@ -14,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"signalbox/appliance/kit/fault"
 )
 
@@ -132,11 +130,11 @@ func freeBytes(dir string, h Hooks) (int64, error) {
 	if h.FreeBytes != nil {
 		return h.FreeBytes(), nil
 	}
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+	free, _, err := diskSpace(dir)
+	if err != nil {
 		return 0, fmt.Errorf("free space in %s: %w", dir, err)
 	}
-	return int64(st.Bavail) * int64(st.Bsize), nil
+	return free, nil
 }
 
 // writeSnapshot writes a durable copy of one state of the database, by way of path + ".tmp".
@@ -162,6 +160,7 @@ func writeSnapshot(ctx context.Context, c *conn, path string) error {
 // rest of its start has succeeded. After an error it must not go on serving, because the next upgrade would rely on a
 // snapshot that lacks everything written since.
 func (db *DB) Started() error {
+	defer db.startOnce.Do(func() { close(db.started) })
 	s, begun := snapshotAt(db.path, db.snapshot)
 	if !begun {
 		return nil

@@ -35,4 +35,6 @@ type Outcome struct {
 	Message  string // for errors[] of a long-poll upload; "" when there is nothing to say
 	// Archived tells, beside Revoked, that the agent's project is archived rather than the agent revoked.
 	Archived bool
+	// Reconnect asks for the WebSocket to be closed, so that the agent sends what was held back.
+	Reconnect bool
 }

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/clock"
@@ -87,6 +88,7 @@ type Sources struct {
 	Clock         clock.Clock
 	Access        *access.Directory
 	Directory     *agent.Directory
+	Backlog       *task.Backlog
 	OfflineGrace  time.Duration // as for notifications
 	Notifications *notify.Service
 	Probes        []notify.Probe

@@ -65,8 +65,9 @@ type Options struct {
 
 // Service measures and enforces. Safe for concurrent use.
 type Service struct {
-	o       Options
-	changed chan struct{} // the limit has
+	o         Options
+	changed   chan struct{} // the limit has
+	enforcing chan struct{} // full during EnforceNow
 
 	choosing sync.Mutex // orders stored choices with those in memory
 	saving   sync.Mutex
@@ -86,7 +87,7 @@ type Service struct {
 
 // New must be called before the first project is created: only a database that was never used gets the automatic limit unasked.
 func New(ctx context.Context, o Options) (*Service, error) {
-	s := &Service{o: o, changed: make(chan struct{}, 1), state: readState(o.StateFile, o.FileID), interrupt: func() {}}
+	s := &Service{o: o, changed: make(chan struct{}, 1), enforcing: make(chan struct{}, 1), state: readState(o.StateFile, o.FileID), interrupt: func() {}}
 	var isNew bool
 	err := o.DB.View(ctx, func(tx store.Reader) (err error) { s.limit, isNew, err = selectLimit(tx); return err })
 	if err == nil && isNew && s.limit == config.LimitUnset {

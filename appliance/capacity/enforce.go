@@ -50,11 +50,18 @@ func (s *Service) Enforce(ctx context.Context) error {
 		if timer.Stop(); ctx.Err() != nil {
 			return nil
 		}
-		s.note(ctx, s.enforce(ctx))
+		s.note(ctx, s.EnforceNow(ctx))
 	}
 }
 
-func (s *Service) enforce(ctx context.Context) error {
+// EnforceNow is one turn of Enforce. Turns do not overlap, or each would delete the same excess.
+func (s *Service) EnforceNow(ctx context.Context) error {
+	select {
+	case s.enforcing <- struct{}{}:
+		defer func() { <-s.enforcing }()
+	case <-ctx.Done():
+		return nil
+	}
 	if err := s.readDatabase(ctx); err != nil {
 		return err
 	}
@@ -67,7 +74,7 @@ func (s *Service) enforce(ctx context.Context) error {
 		s.stuck = stuck{}
 	}
 	s.mu.Unlock()
-	s.announce(ctx, r)
+	s.announce(context.WithoutCancel(ctx), r) // it is said only once
 	if !over || r.stuck && r.Used < last.used+r.LimitBytes/slack && s.o.Clock.Elapsed() < last.at+stuckPause {
 		return nil
 	}
@@ -77,7 +84,7 @@ func (s *Service) enforce(ctx context.Context) error {
 	if err := s.readDatabase(ctx); err != nil {
 		return err
 	}
-	s.announce(ctx, s.Latest())
+	s.announce(context.WithoutCancel(ctx), s.Latest())
 	return nil
 }
 

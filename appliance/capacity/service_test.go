@@ -74,7 +74,7 @@ func (r *rig) pass(hours int, hourlyGrowth int64) {
 		r.clock.Advance(time.Hour)
 		r.used += hourlyGrowth
 		testkit.NoError(r.t, r.s.measure(r.t.Context()))
-		testkit.NoError(r.t, r.s.enforce(r.t.Context()))
+		testkit.NoError(r.t, r.s.EnforceNow(r.t.Context()))
 	}
 }
 

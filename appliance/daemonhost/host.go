@@ -11,6 +11,7 @@ import (
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -228,8 +229,14 @@ func groupID(group string) (int, error) {
 func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error) {
 	sparse := true
 	var hard, clone bool
+	earlier, measured := readMeasurements(h.o.Config.DataDir), measurements{}
 	for _, r := range h.roots.list {
+		r.dir.Recall(earlier[r.Path])
 		m, err := r.dir.Probe(ctx)
+		if beneath.CodeOf(err) == beneath.NoSpace {
+			h.log.Warn().Err(err).Str("root", r.ID).Msg("root is full: it cannot be used until some space is free")
+			continue
+		}
 		if mayStayReadOnly(h.o.Config, r, err) {
 			h.log.Warn().Err(err).Str("root", r.ID).Msg("root is read-only: content can be copied from it, but not evicted or received")
 			continue
@@ -240,6 +247,10 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 		sparse = sparse && m.Profile.GetSupportsSparse()
 		hard = hard || m.Profile.GetSupportsHardlink()
 		clone = clone || m.Profile.GetSupportsReflink()
+		measured[r.Path] = m
+	}
+	if err := measured.save(h.o.Config.DataDir); err != nil {
+		h.log.Warn().Err(err).Msg("the measurements of the roots were not saved")
 	}
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone, archive.CapRepairInPlace: true,
 		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
@@ -288,6 +299,10 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 		case <-ctx.Done():
 		}
 	}()
+	var keeper sync.WaitGroup
+	defer keeper.Wait()
+	defer cancel(nil)
+	keeper.Go(func() { h.db.KeepSpace(ctx, nil) })
 	if ready != nil {
 		ready()
 	}

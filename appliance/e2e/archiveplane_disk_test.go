@@ -287,3 +287,31 @@ func TestArchiveTargetFoldsCase(t *testing.T) {
 	r.start()
 	r.refused(r.preview(r.transfer("films", nil)), "path_conflict", "films/One", "films/one")
 }
+
+func TestDaemonStartsOnFullDisksAndMovesContentAway(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t)
+	disks := []string{r.nas.Path("state", ""), r.nas.Path("content", "")}
+	for _, dir := range disks {
+		r.must(os.MkdirAll(dir, 0o700))
+		beneathtest.MountTmpfs(t, dir, "size=64m,mode=0700")
+	}
+	r.start()
+	r.nas.Put("content", "films/a", noise(1, 1000))
+	r.Eventually("the reserve", func() bool {
+		info, err := os.Stat(r.nas.database() + ".reserve")
+		return err == nil && info.Size() >= 2<<20
+	})
+	r.nas.Stop()
+	for _, dir := range disks {
+		fill(t, dir, 0)
+	}
+	r.nas.Start()
+	r.Eventually("the daemon is back", func() bool { return r.nas.status().Connection == "registered" })
+	r.connectedAgain()
+	copied := r.hurry(r.run("films", nil).ID, "completed")
+	r.hurry(r.startJob(r.preview(r.evict(copied.ID, "films", map[string]any{"policies": retainedFor(0)}))).ID, "completed")
+	if _, err := os.Stat(r.nas.Path("content", "films/a")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the content is still there: %v", err)
+	}
+}

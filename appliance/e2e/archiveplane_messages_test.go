@@ -220,6 +220,7 @@ func TestArchiveStateDiskFull(t *testing.T) {
 	for _, m := range []*machine{r.nas, r.vault} {
 		r.must(os.MkdirAll(m.Path("state", ""), 0o700))
 		beneathtest.MountTmpfs(t, m.Path("state", ""), "size=16m,mode=0700")
+		r.must(os.Mkdir(m.database()+".reserve", 0o700)) // no reserve comes to its aid
 	}
 	r.start()
 	r.nas.Put("content", "films/a", noise(1, 1000))

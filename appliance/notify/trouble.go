@@ -16,6 +16,7 @@ import (
 const (
 	TroubleDisk     = "disk"     // space runs out
 	TroubleDatabase = "database" // writes fail
+	TroubleIngest   = "ingest"   // task events are held back
 	TroubleDamage   = "damage"   // the database is damaged or its disk fails
 	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
 	TroubleTLS      = "tls"      // a certificate is missing, or its renewal is overdue
@@ -113,6 +114,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 }
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
+	TroubleIngest: "task events are held back for lack of disk space",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
 	TroubleOffsite: "off-site backups are failing", TroubleReplaced: "another server has taken over",
 	TroubleHistoryLimit: "history is near its size limit", TroubleHistoryPruned: "old history was deleted to save space",

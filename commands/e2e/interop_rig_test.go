@@ -39,6 +39,7 @@ type rig struct {
 	engine     string   // celery or rq
 	workerEnv  []string // added to the worker's environment
 	serverArgs []string // added to the server's flags
+	diskBytes  int64    // of a file system for the server alone; 0: none
 	server     *process
 	tools      tools
 	agent      minting
@@ -70,6 +71,9 @@ func newRigOf(t *testing.T, r *rig, plain bool) *rig {
 	t.Helper()
 	r.t, r.dir = t, appliancetest.ShortDir(t)
 	r.server = newProcess(t, r.tools.binary)
+	if r.diskBytes > 0 {
+		r.server.useSmallDisk(r.diskBytes)
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			r.printLog("server", r.server.log.Name())

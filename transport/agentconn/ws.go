@@ -119,6 +119,7 @@ var closeCodes = map[session.Reason]session.CloseCode{
 	session.Incompatible:     {Code: 4426, Text: "protocol version not supported"},
 	session.RateLimited:      {Code: 4429, Text: "agent connect rate limit exceeded"},
 	session.Capacity:         {Code: 4429, Text: "too many workers of this agent (agent.ws_per_agent_cap)"},
+	session.Evicted:          {Code: 1013, Text: "reconnect and send the unacknowledged events again"},
 	session.Internal:         {Code: 1011, Text: "internal error"},
 	session.Panic:            {Code: 1011, Text: "internal error"},
 }

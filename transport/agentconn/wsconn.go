@@ -221,6 +221,9 @@ func (c *wsConn) dispatch(group []agentwire.Frame) {
 	outcomes := c.ws.router.Dispatch(context.Background(), c.peer, domainFrames(group))
 	for i, o := range outcomes {
 		c.answer(&group[i], o)
+		if o.Reconnect {
+			c.session.Close(session.Evicted)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )
@@ -194,6 +195,19 @@ func TestKnownDamageIsShown(t *testing.T) {
 	admin := signedIn(t, s, "admin")
 	admin.get("/").shows("The database is damaged", "signalbox db check")
 	admin.get("/system").shows("degraded", "1 problem", "page 7", "signalbox db check")
+}
+
+func TestHeldBackEventsAreShown(t *testing.T) {
+	t.Parallel()
+	dir := appliancetest.ShortDir(t)
+	beneathtest.MountTmpfs(t, dir, "size=64m,mode=0700")
+	if err := os.WriteFile(filepath.Join(dir, "ballast"), make([]byte, 56<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	admin := signedIn(t, appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.DataDir = dir })), "admin")
+	for _, page := range []string{"/", "/system"} {
+		admin.get(page).shows("Task events are held back for lack of disk space", "Agents buffer them")
+	}
 }
 
 func TestSystemPageOnAFullDisk(t *testing.T) {

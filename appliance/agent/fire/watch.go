@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -14,6 +15,8 @@ import (
 type WatchOptions struct {
 	// Grace is how long a run may be late before its schedule is overdue.
 	Grace time.Duration
+	// Backlog keeps the grace from beginning while runs may be held back. It may be nil.
+	Backlog *task.Backlog
 	// Refresh asks an agent to report its schedules again. It must not block.
 	Refresh func(agentID uuid.UUID)
 	// Overdue is called in the transaction that makes a schedule overdue. It returns the store's errors only.
@@ -142,7 +145,7 @@ func (w *Watch) judge(now time.Time, s *schedule.Schedule, late map[int64]*laten
 		return false
 	}
 	l := w.late[s.No]
-	if l == nil || !l.dueAt.Equal(*s.DueAt) {
+	if l == nil || !l.dueAt.Equal(*s.DueAt) || w.opts.Backlog.Pending() {
 		l = &lateness{dueAt: *s.DueAt, since: w.elapsed}
 	}
 	late[s.No] = l

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -23,6 +24,7 @@ type watchRig struct {
 	schedules *schedule.Schedules
 	id        uuid.UUID
 	alerts    int
+	holding   bool
 }
 
 func newWatchRig(t *testing.T, scheduler string) *watchRig {
@@ -43,7 +45,8 @@ func (r *watchRig) create(name, scheduler, args string) uuid.UUID {
 }
 
 func (r *watchRig) restart() {
-	r.watch = r.fires.NewWatch(fire.WatchOptions{Grace: grace, Overdue: func(*store.Tx, schedule.Schedule) error { r.alerts++; return nil }})
+	r.watch = r.fires.NewWatch(fire.WatchOptions{Grace: grace, Backlog: task.NewBacklog(r.clock, func() bool { return r.holding }),
+		Overdue: func(*store.Tx, schedule.Schedule) error { r.alerts++; return nil }})
 }
 
 // pass lets time go by, with a check after each minute.
@@ -109,6 +112,13 @@ func TestNoFalseAlert(t *testing.T) {
 		"the server was down, and the agent delivers late": func(r *watchRig) {
 			r.clock.Advance(24 * time.Hour)
 			r.restart()
+			r.pass(grace - time.Minute)
+			r.task("tasks.report", `[1]`)
+		},
+		"events were held back": func(r *watchRig) {
+			r.holding = true
+			r.pass(time.Hour)
+			r.holding = false
 			r.pass(grace - time.Minute)
 			r.task("tasks.report", `[1]`)
 		},

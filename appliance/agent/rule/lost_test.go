@@ -55,3 +55,24 @@ func TestTasksThatAreLostTogetherMakeOneNotification(t *testing.T) {
 	r.pass(time.Second)
 	r.expectTold("task mail.send (a) was lost on worker celery@a, and 2 more")
 }
+
+func TestRetriesWaitForEventsThatAreHeldBack(t *testing.T) {
+	r := newRig(t)
+	holding := true
+	r.o.Backlog = task.NewBacklog(r.clock, func() bool { return holding })
+	r.rule("trigger", TaskLost, "times", 1)
+	r.lose("a")
+	r.pass(time.Minute)
+	r.expect("waiting: waiting for events that were held back for lack of disk space")
+	holding = false
+	r.pass(time.Minute)
+	r.answer(r.claim(1)[0], "a2")
+
+	holding = true
+	r.clock.Advance(2 * followFor)
+	r.pass(time.Minute)
+	holding = false
+	r.report(r.event("task.succeeded", "a2", object{}))
+	r.pass(time.Minute)
+	r.expect("helped: retry 1 of 1, task a2, succeeded")
+}

@@ -24,6 +24,9 @@ const (
 // retry counts, waits and issues. All is decided anew each time, in the transaction that issues.
 func (t turn) retry() error {
 	run, now := t.run, t.tx.Now()
+	if t.o.Backlog.Pending() { // the task may have run again
+		return t.wait(now.Add(lookAgain), "waiting for events that were held back for lack of disk space")
+	}
 	// A task can fail before the answer has come that names it as a retry. Counting before that would begin a new chain.
 	if open, err := retryUnanswered(t.tx, run); err != nil {
 		return err

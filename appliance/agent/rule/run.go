@@ -400,7 +400,7 @@ func (t turn) follow() error {
 		return t.end(Done, "its command is no longer kept")
 	case err != nil:
 		return err
-	case !cmd.Status.Terminal():
+	case !cmd.Status.Terminal(), t.o.Backlog.Pending(): // what came of it may be held back
 		return t.wait(t.tx.Now().Add(lookAgain), t.run.Outcome)
 	case cmd.Status == command.Cancelled:
 		return t.end(Skipped, "somebody cancelled its command")

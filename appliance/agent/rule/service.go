@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -45,6 +46,7 @@ type Options struct {
 	Store    store.Lane
 	Commands *command.Commands
 	Trends   *trend.Service
+	Backlog  *task.Backlog // may be nil
 	Teller   Teller
 	Audit    *audit.Log
 	Hub      *wake.Hub

@@ -56,17 +56,18 @@ type UnservedQueue struct {
 
 // UnservedQueues finds the queues without a consumer that hold tasks or, where no depth is reported, have lost their last worker.
 // It covers the queues that were seen in the last day, and its cost is linear in workers and queues.
-func UnservedQueues(tx store.Reader, projectNo int64) ([]UnservedQueue, error) {
-	found, _, err := surveyQueues(tx, projectNo)
+func UnservedQueues(tx store.Reader, projectNo int64, b *Backlog) ([]UnservedQueue, error) {
+	found, _, err := surveyQueues(tx, projectNo, b)
 	return found, err
 }
 
 // surveyQueues also returns the queues whose consumers neither an agent nor the broker can see.
-func surveyQueues(tx store.Reader, projectNo int64) (found []UnservedQueue, unknown []uuid.UUID, err error) {
+func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []UnservedQueue, unknown []uuid.UUID, err error) {
 	observed, err := workersAreObserved(tx, projectNo)
 	if err != nil {
 		return nil, nil, err
 	}
+	observed = observed && !b.Pending() // some workers show only in their events
 	queues, err := queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
 	if err != nil {
 		return nil, nil, err

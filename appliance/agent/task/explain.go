@@ -94,6 +94,11 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		return Explanation{}, err
 	}
 	e.history()
+	if !Terminal(e.Task.State) && e.Task.LostAt.IsZero() && r.backlog.Pending() {
+		e.conclude(WaitsForUnknown, "Its state may be out of date: events were held back for lack of disk space, and have not all arrived.")
+		e.Advice = "Do not retry it yet. Check the server: `signalbox status`."
+		return e.Explanation, nil
+	}
 	switch e.Task.State {
 	case Success:
 		e.conclude(WaitsForNothing, "It succeeded%s.", atTime(e.Task.FinishedAt))

@@ -63,7 +63,7 @@ func TestExplainTaskAndUnservedQueues(t *testing.T) {
 			}
 			var queues []task.UnservedQueue
 			err := g.db.View(t.Context(), func(tx store.Reader) (err error) {
-				queues, err = task.UnservedQueues(tx, g.peer.ProjectNo)
+				queues, err = task.UnservedQueues(tx, g.peer.ProjectNo, nil)
 				return err
 			})
 			if err != nil || (len(queues) > 0) != c.unserved {

@@ -28,7 +28,7 @@ func newFleetRig(t *testing.T) *fleetRig {
 	t.Parallel()
 	g := &fleetRig{ingestRig: newIngestRig(t)}
 	g.dir = agent.NewDirectory(g.db, access.SecretSet{}, nil, g.hub, agent.DirectoryOptions{OfflineTimeout: 30 * time.Second})
-	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g)
+	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g, g.backlog)
 	return g
 }
 
@@ -118,7 +118,7 @@ func (g *fleetRig) pass(d time.Duration, alive ...*process) {
 
 func (g *fleetRig) restartServer() {
 	must[int](g.t.(*testing.T))(g.dir.ResetWorkers(g.t.Context()))
-	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g)
+	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g, g.backlog)
 }
 
 func (g *fleetRig) wantStates(when, want string) {
@@ -352,7 +352,7 @@ func BenchmarkUnservedQueues(b *testing.B) {
 	for b.Loop() {
 		for i, g := range fleets {
 			start := time.Now()
-			if err := g.db.View(b.Context(), func(tx store.Reader) error { _, err := task.UnservedQueues(tx, 1); return err }); err != nil {
+			if err := g.db.View(b.Context(), func(tx store.Reader) error { _, err := task.UnservedQueues(tx, 1, nil); return err }); err != nil {
 				b.Fatal(err)
 			}
 			spent[i] += time.Since(start)

@@ -144,7 +144,7 @@ func (w *ingest) findLost(h *Heartbeat) error {
 			snapshots[d.Name] = d.snapshot
 		}
 	}
-	if len(snapshots) == 0 {
+	if len(snapshots) == 0 || w.r.backlog.Pending() {
 		return nil
 	}
 	if err := w.flushTasks(); err != nil { // ends that came just before the heartbeat

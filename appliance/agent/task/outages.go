@@ -33,6 +33,7 @@ type OutageWatch struct {
 	clock    clock.Clock
 	grace    time.Duration
 	notifier OutageNotifier
+	backlog  *Backlog
 	start    time.Duration
 	// unserved has, by project and queue, the elapsed time at which the queue was first found unserved. No stored time says that,
 	// because a queue also becomes unserved when it gets its first task.
@@ -40,8 +41,9 @@ type OutageWatch struct {
 }
 
 // NewOutageWatch makes an OutageWatch, at the server's start.
-func NewOutageWatch(st store.Lane, c clock.Clock, grace time.Duration, n OutageNotifier) *OutageWatch {
-	return &OutageWatch{st: st, clock: c, grace: grace, notifier: n, start: c.Elapsed(), unserved: map[int64]map[uuid.UUID]time.Duration{}}
+func NewOutageWatch(st store.Lane, c clock.Clock, grace time.Duration, n OutageNotifier, b *Backlog) *OutageWatch {
+	return &OutageWatch{st: st, clock: c, grace: grace, notifier: n, backlog: b, start: c.Elapsed(),
+		unserved: map[int64]map[uuid.UUID]time.Duration{}}
 }
 
 // Check examines all projects once and returns how many changes it stored. One caller at a time.
@@ -113,7 +115,7 @@ func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bo
 }
 
 func (o *OutageWatch) queueChanges(tx store.Reader, projectNo int64) (changes []outageChange, err error) {
-	queues, unknown, err := surveyQueues(tx, projectNo)
+	queues, unknown, err := surveyQueues(tx, projectNo, o.backlog)
 	if err != nil {
 		return nil, err
 	}

@@ -141,14 +141,16 @@ type RecordsOptions struct {
 	RetentionDays int
 	Clock         clock.Clock // nil: the system's
 	Audit         *audit.Log  // needed by BulkDeleteTasks
+	Backlog       *Backlog    // nil: none
 }
 
 // Records reads and retires what the Router stored. Safe for concurrent use.
 type Records struct {
-	st    store.Lane
-	log   *audit.Log
-	days  int
-	clock clock.Clock
+	st      store.Lane
+	log     *audit.Log
+	backlog *Backlog
+	days    int
+	clock   clock.Clock
 
 	mu    sync.Mutex
 	tasks pruneCursor // where the walk over old tasks stands
@@ -159,7 +161,7 @@ func NewRecords(st store.Lane, opts RecordsOptions) (*Records, error) {
 	if opts.RetentionDays < 1 {
 		return nil, fault.Field("event_retention_days", "must be at least 1, got %d", opts.RetentionDays)
 	}
-	r := &Records{st: st, log: opts.Audit, days: opts.RetentionDays, clock: opts.Clock}
+	r := &Records{st: st, log: opts.Audit, backlog: opts.Backlog, days: opts.RetentionDays, clock: opts.Clock}
 	if r.clock == nil {
 		r.clock = clock.System()
 	}

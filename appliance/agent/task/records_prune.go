@@ -244,6 +244,9 @@ const workerSilence = 5 * time.Minute
 // SweepWorkers marks workers unknown of whom nothing was heard for a while, and returns how many: an event or a heartbeat
 // makes them online again. It writes nothing when there are none.
 func (r *Records) SweepWorkers(ctx context.Context) (n int, err error) {
+	if r.backlog.Pending() {
+		return 0, nil
+	}
 	before := r.clock.Now().Add(-workerSilence)
 	var any bool
 	if err := r.st.View(ctx, func(tx store.Reader) (err error) { any, err = anyWorkerSilent(tx, before); return err }); err != nil || !any {

@@ -128,6 +128,7 @@ type RouterOptions struct {
 	OnDepths      DepthHook    // nil: none
 	OnBrokers     BrokerHook   // nil: none
 	OnSnapshot    SnapshotHook // nil: none
+	Backlog       *Backlog     // nil: none
 	Trends        bool         // writes the journal of package trend, which somebody must fold
 }
 
@@ -145,6 +146,7 @@ type Router struct {
 	lost      LostHook
 	snapshot  SnapshotHook
 	brokers   BrokerHook
+	backlog   *Backlog
 	trends    bool
 	redact    *Redactor
 	status    statusLimiter
@@ -162,7 +164,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
 		namedLate: opts.OnNamedLate, depths: opts.OnDepths, lost: opts.OnLost, trends: opts.Trends,
-		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers,
+		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {
@@ -183,13 +185,17 @@ func (r *Router) Redactor() *Redactor { return r.redact }
 // The frames share a transaction, so that a group costs one commit. A frame that cannot be stored for good does not take
 // the others along: they then get a transaction each. Storage trouble makes the whole group Transient.
 func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Frame) []agent.Outcome {
-	out := make([]agent.Outcome, len(frames))
+	out, reconnect := r.backlog.screen(p, frames)
 	dec := newEventDecoder(p, r.clock.Now(), r.redact)
 	for from := 0; from < len(frames); {
 		g := group{peer: p}
 		next := from
 		dec.newest = r.streams.get(dec.process)
 		for events := 0; next < len(frames); next++ {
+			if out[next].Verdict != 0 {
+				g.frames = append(g.frames, preparedFrame{frame: &frames[next], out: out[next]})
+				continue
+			}
 			n := countEvents(&frames[next])
 			if next > from && events+n > maxGroupEvents {
 				break
@@ -207,8 +213,10 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 		if !g.isRefusedForNow() {
 			r.streams.set(dec.process, dec.newest)
 		}
+		r.backlog.stored(&g)
 		for i := range g.frames {
 			out[from+i] = g.frames[i].out
+			out[from+i].Reconnect = reconnect
 		}
 		from = next
 	}

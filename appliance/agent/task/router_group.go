@@ -68,13 +68,11 @@ type preparedFrame struct {
 
 // fail settles the outcome of a frame that was not stored.
 func (pf *preparedFrame) fail(err error) {
+	if pf.do == doNothing {
+		return // nothing of it was to be stored: the trouble of the others is not its own
+	}
 	pf.out.Accepted = 0
 	pf.out.Message = pf.frame.Type + ": " + fault.Message(err)
-	if pf.do == doNothing {
-		// Nothing of it was to be stored: the trouble of the others is not its own.
-		pf.out.Verdict, pf.out.Message = agent.Durable, ""
-		return
-	}
 	pf.out.Verdict = agent.Drop
 	if isTransient(err) {
 		pf.out.Verdict = agent.Transient

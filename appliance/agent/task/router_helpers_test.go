@@ -94,6 +94,8 @@ type ingestRig struct {
 	router  *task.Router
 	records *task.Records
 	peer    agent.Peer
+	backlog *task.Backlog
+	holding bool
 }
 
 func newIngestRig(t testing.TB, opts ...storetest.Option) *ingestRig {
@@ -112,14 +114,15 @@ func newIngestRig(t testing.TB, opts ...storetest.Option) *ingestRig {
 		strings.Repeat("0", 64), at, at)
 	g.exec(`INSERT INTO agent_workers (id, agent_no, worker_id, framework, state, last_seen_at, last_connect_at, created_at,
 		updated_at) VALUES (?, 1, 'w-1', 'bare', 'offline', 0, 0, ?, ?)`, uuid.New(), at, at)
+	g.backlog = task.NewBacklog(g.clock, func() bool { return g.holding })
 	var err error
 	g.router, err = task.NewRouter(g.db, g.cmds, g.hub,
-		task.RouterOptions{Clock: g.clock, Observer: g.seen, ExtraPatterns: []string{"^iban$"}})
+		task.RouterOptions{Clock: g.clock, Observer: g.seen, Backlog: g.backlog, ExtraPatterns: []string{"^iban$"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	g.records, err = task.NewRecords(g.db,
-		task.RecordsOptions{Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte("master")))), RetentionDays: 30, Clock: g.clock})
+		task.RecordsOptions{Audit: audit.New(audit.NewKeys(secret.NewBytes([]byte("master")))), RetentionDays: 30, Clock: g.clock, Backlog: g.backlog})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,6 +33,7 @@ var ownReaders = map[string][]string{
 	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
+		"appliance/daemonhost:readMeasurements",
 		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",

@@ -42,6 +42,9 @@ func (r *Root) Probe(ctx context.Context) (*Measured, error) {
 		return known, nil
 	}
 	m, err := r.probe(ctx)
+	if CodeOf(err) == NoSpace && r.earlier != nil {
+		return r.earlier, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("probe %s: %w", r.dir, err)
 	}
@@ -49,6 +52,13 @@ func (r *Root) Probe(ctx context.Context) (*Measured, error) {
 	r.known = m
 	r.mu.Unlock()
 	return m, nil
+}
+
+// Recall gives Probe an earlier result to answer with while there is no room to measure.
+func (r *Root) Recall(earlier *Measured) {
+	r.probing.Lock()
+	defer r.probing.Unlock()
+	r.earlier = earlier
 }
 
 // ProbeDir returns a new name for a scratch directory. If a killed process leaves it behind, a later Probe removes it.

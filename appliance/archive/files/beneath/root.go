@@ -30,6 +30,7 @@ type Root struct {
 	inside *Root // the same directory without state
 
 	probing sync.Mutex // held while Probe works
+	earlier *Measured  // under probing; see Recall
 
 	mu    sync.Mutex
 	owner Owner     // that Claim found or wrote
