@@ -79,10 +79,10 @@ race:
 kill:
 	SIGNALBOX_KILLS=$(KILLS) $(REPORT) $(GOTEST) -json -count=1 -timeout 3h -run '^TestKillLoop' ./commands/e2e
 
-## soak: the real binary under a steady load of all planes for SOAK, and restarted under CLIENTS connected clients
+## soak: the real binary under a steady load of all planes for SOAK, also on a small disk (as root), and restarted under CLIENTS connected clients
 soak:
 	SIGNALBOX_SOAK=$(SOAK) SIGNALBOX_CLIENTS=$(CLIENTS) $(GO) test -count=1 -timeout 0 \
-	  -run '^(TestSoak|TestRestartUnderManyClients)$$' -v ./commands/e2e
+	  -run '^(TestSoak|TestSoakOnASmallDisk|TestAFullDiskIsLeftAgain|TestRestartUnderManyClients)$$' -v ./commands/e2e
 
 ## fuzz: every fuzz target; fuzz/DIR for one package, -j for several at once
 fuzz: $(patsubst %/,fuzz/%,$(sort $(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' appliance commands store transport))))

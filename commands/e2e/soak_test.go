@@ -35,14 +35,7 @@ const (
 func TestSoak(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	length := 2 * time.Second
-	if text := os.Getenv("SIGNALBOX_SOAK"); text != "" {
-		d, err := time.ParseDuration(text)
-		if err != nil || d < time.Second {
-			t.Fatalf("SIGNALBOX_SOAK: must be a duration of at least 1s, got %q", text)
-		}
-		length = d
-	}
+	length := soakLength(t, 2*time.Second)
 	p := newProcess(t, buildBinary(t))
 	metrics := fmt.Sprintf("127.0.0.1:%d", freePort(t))
 	p.args = []string{"--agent-rate-limits=false", "--metrics-listen", metrics}
@@ -95,6 +88,18 @@ func TestSoak(t *testing.T) {
 		t.Errorf("audit verify: %v: %s", err, out)
 	}
 	p.stop()
+}
+
+func soakLength(t *testing.T, unset time.Duration) time.Duration {
+	text := os.Getenv("SIGNALBOX_SOAK")
+	if text == "" {
+		return unset
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < time.Second {
+		t.Fatalf("SIGNALBOX_SOAK: must be a duration of at least 1s, got %q", text)
+	}
+	return d
 }
 
 func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }
