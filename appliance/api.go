@@ -67,6 +67,7 @@ func apiServices(b *base, s *services) api.Services {
 		Audit:         checkedAudit{b.auditLog.Bind(b.db), b},
 		Capacity:      s.capacity,
 		MasterSecret:  b.masterSecret(),
+		Recovery:      b.recoveryKits(),
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
 		Held:          s.held,

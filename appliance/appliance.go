@@ -61,7 +61,6 @@ type Appliance struct {
 	logLevel       *LogLevel
 
 	reload sync.Mutex
-	effect *config.Config // what is in effect, under reload
 	once   sync.Once
 	closed error
 }
@@ -84,7 +83,6 @@ func newWith(ctx context.Context, o Options, builders []builder) (*Appliance, er
 		group:    newGroup(),
 		manager:  transport.NewServiceManager(o.Getenv, os.Getpid()),
 		logLevel: o.LogLevel,
-		effect:   o.Config,
 	}
 	if err := a.build(ctx, o, builders); err != nil {
 		return nil, errors.Join(err, a.Close())

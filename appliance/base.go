@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -51,6 +52,8 @@ type base struct {
 	cheapHashes  bool          // see Options
 	writeTimeout time.Duration // see Options
 
+	effect atomic.Pointer[config.Config] // cfg with what Reload has changed
+
 	listenerURL  string // set by bind; see URL
 	listenerAddr string // host:port, set with it
 }
@@ -73,6 +76,7 @@ func newBase(o Options) *base {
 		cheapHashes:  o.CheapHashes,
 		writeTimeout: o.WriteTimeout,
 	}
+	b.effect.Store(o.Config)
 	b.readiness = transport.NewReadiness(b.checkDatabase)
 	b.notices = b.newNotices()
 	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), b.swallowed)
@@ -103,6 +107,9 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 		if err := prepareDataDir(b.cfg.DataDir); err != nil {
 			return err
 		}
+	}
+	if err := refuseUnfinishedRecovery(b.cfg.DataDir); err != nil {
+		return err
 	}
 	if err := b.loadSecrets(); err != nil {
 		return err

@@ -29,6 +29,7 @@ func Inspect(c *config.Config) (problems []config.Problem, warnings []config.War
 	if err := inspectDataDir(c.DataDir); err != nil {
 		note("data_dir", err)
 	} else {
+		note("data_dir", refuseUnfinishedRecovery(c.DataDir))
 		note("server.admin_socket", inspectSocket(c))
 		if c.Secret.Secret.IsZero() {
 			note("secret.secret", checkMasterFile(c.DataDir))

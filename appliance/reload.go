@@ -23,7 +23,7 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 			a.log.Debug().Err(err).Msg("could not notify the service manager of readiness")
 		}
 	}()
-	merged := config.Reload(a.effect, next)
+	merged := config.Reload(a.effect.Load(), next)
 	if err := merged.Validate(); err != nil {
 		return nil, fmt.Errorf("reload: %w", err)
 	}
@@ -37,8 +37,8 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 	if a.logLevel != nil {
 		a.logLevel.Set(merged.Log.Level)
 	}
-	changes := config.Diff(a.effect, next)
-	a.effect = merged
+	changes := config.Diff(a.effect.Load(), next)
+	a.effect.Store(merged)
 	a.recordReload(changes.Reloadable)
 	return changes.Restart, nil
 }

@@ -23,7 +23,7 @@ System page. "signalbox backup FILE" copies the database alone, to a file of you
   signalbox backups verify`,
 	}
 	cmd.AddCommand(newBackupsListCommand(opts), newBackupsCreateCommand(opts), newBackupVerifyCommand(opts, "backups"),
-		newBackupsTakeOverCommand(opts))
+		newBackupsTakeOverCommand(opts), newBackupsReplicateCommand(opts))
 	return cmd
 }
 
@@ -126,7 +126,7 @@ The backup stays until you delete it. The master secret is not in it. With off-s
 			if b.Offsite {
 				opts.out.say("it is being sent off-site; `signalbox backups list` shows when it has arrived")
 			}
-			opts.out.say("the master secret is not in it: keep that too, but apart from the backup")
+			opts.out.say("the master secret is not in it: `signalbox recovery-kit save FILE` keeps that")
 			return nil
 		},
 	}

@@ -86,9 +86,9 @@ func (o *options) newSocketClient() (*client, error) {
 }
 
 // localConfig is the configuration of the local appliance as far as clients need it: where its data directory and its
-// socket are. A configuration file counts only when it was named; the rest of the environment is serve's to judge.
+// socket are. A configuration file counts only when it was named or recovered; the rest of the environment is serve's to judge.
 func (o *options) localConfig() (*config.Config, error) {
-	if o.configFile != "" || o.stdio.env("SIGNALBOX_CONFIG") != "" {
+	if o.configFile != "" || o.stdio.env("SIGNALBOX_CONFIG") != "" || o.recoveredConfig() != "" {
 		cfg, _, _, err := o.loadConfig(nil)
 		if err != nil {
 			return nil, &usageError{err: err}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -90,7 +91,7 @@ func (o *options) configSources(s *settingFlags) config.LoadOptions {
 	if o.dataDir != "" {
 		flags["data_dir"] = o.dataDir
 	}
-	return config.LoadOptions{File: o.configFile, Env: o.stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
+	return config.LoadOptions{File: cmp.Or(o.configFile, o.recoveredConfig()), Env: o.stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
 }
 
 func newConfigCommand(opts *options) *cobra.Command {

@@ -145,16 +145,20 @@ other users of the machine could see. The admin role can manage everybody's room
 // maxPasswordInput bounds what is read as a password; the server has the rule.
 const maxPasswordInput = 4096
 
-// readPassword asks twice on a terminal, without showing it, and otherwise takes the first line of stdin.
 func (o *options) readPassword(whose string) (string, error) {
+	return o.readHidden("password", "Password for "+oneLine(whose)+": ", true)
+}
+
+// readHidden asks on a terminal, without showing the answer, and otherwise takes the first line of stdin.
+func (o *options) readHidden(what, prompt string, twice bool) (string, error) {
 	in, ok := o.stdio.In.(*os.File)
 	if !ok || !o.stdio.InIsTerminal {
 		line, err := input.NewLines(o.stdio.In, maxPasswordInput).Next()
 		if err != nil && err != io.EOF {
-			return "", usagef("password: stdin: %w", err)
+			return "", usagef("%s: stdin: %w", what, err)
 		}
 		if line == "" {
-			return "", usagef("password: stdin is empty")
+			return "", usagef("%s: stdin is empty", what)
 		}
 		return line, nil
 	}
@@ -163,23 +167,26 @@ func (o *options) readPassword(whose string) (string, error) {
 		text, err := term.ReadPassword(int(in.Fd()))
 		fmt.Fprintln(o.stdio.Err)
 		if errors.Is(err, io.EOF) {
-			return "", exitf(ExitFailed, "no password given, nothing changed")
+			return "", exitf(ExitFailed, "no %s given, nothing changed", what)
 		}
-		return string(text), cmp.Or(err, checkText("password", string(text)))
+		return string(text), cmp.Or(err, checkText(what, string(text)))
 	}
-	first, err := ask("Password for " + oneLine(whose) + ": ")
+	first, err := ask(prompt)
 	if err != nil {
 		return "", err
 	}
 	if first == "" {
-		return "", exitf(ExitFailed, "no password given, nothing changed")
+		return "", exitf(ExitFailed, "no %s given, nothing changed", what)
+	}
+	if !twice {
+		return first, nil
 	}
 	second, err := ask("Again: ")
 	if err != nil {
 		return "", err
 	}
 	if first != second {
-		return "", exitf(ExitFailed, "the passwords do not match, nothing changed")
+		return "", exitf(ExitFailed, "the %ss do not match, nothing changed", what)
 	}
 	return first, nil
 }

@@ -63,6 +63,7 @@ func (o *options) showStatus(s shape.Status) error {
 		space, forecast, history,
 		[2]string{"certificate", o.certificateFacts(s.Certificates)},
 		[2]string{"backups", o.backupLine(s.Backup)}, [2]string{"off-site", o.offsiteLine(s.Offsite)},
+		[2]string{"backup disk", sameDiskLine(s.Recovery)}, [2]string{"recovery kit", o.kitLine(s.Recovery)},
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},

@@ -73,6 +73,8 @@ var topCommands = map[string]struct {
 	"backup":        {adminGroup, newBackupCommand},
 	"backups":       {adminGroup, newBackupsCommand},
 	"restore":       {adminGroup, newRestoreCommand},
+	"recovery-kit":  {adminGroup, newRecoveryKitCommand},
+	"recover":       {adminGroup, newRecoverCommand},
 	"held":          {adminGroup, newHeldCommand},
 	"upgrade":       {adminGroup, newUpgradeCommand},
 	"db":            {adminGroup, newDBCommand},

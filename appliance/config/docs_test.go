@@ -170,7 +170,7 @@ func otherValue(b binding) string {
 		return "20GiB"
 	case "archive.scrub_hours":
 		return "22:00-06:00"
-	case "server.public_url", "server.acme_directory":
+	case "server.public_url", "server.acme_directory", "backup.litestream_replica":
 		return "https://example.com/signalbox"
 	case "offsite.endpoint":
 		return "https://s3.example.com"

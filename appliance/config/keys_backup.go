@@ -2,7 +2,10 @@ package config
 
 import (
 	"cmp"
+	"errors"
+	"net/url"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -16,6 +19,8 @@ type Backup struct {
 	KeepDaily   int `toml:"keep_daily"`
 	KeepWeekly  int `toml:"keep_weekly"`
 	KeepMonthly int `toml:"keep_monthly"`
+	// LitestreamReplica is the URL that `backups replicate` writes to and `recover` reads; the server itself only puts it into the kit.
+	LitestreamReplica string `toml:"litestream_replica"`
 }
 
 func defaultBackup() Backup {
@@ -42,5 +47,19 @@ func bindBackup(b *Backup) []binding {
 		key("backup.keep_monthly", intValue{&b.KeepMonthly, 0, 1000},
 			"Months for which the last scheduled backup is kept.",
 			"Lower it when deleted data must also leave the backups soon."),
+		key("backup.litestream_replica", textValue{p: &b.LitestreamReplica, text: replicaRule + ", or empty", ok: optional(checkReplica)},
+			"Litestream replica that signalbox backups replicate writes and signalbox recover reads; s3:// means the off-site store.",
+			"Set it to lose seconds instead of a day with the machine. The replica is not encrypted."),
 	}
+}
+
+const replicaRule = "a URL with a path and no password, such as s3://bucket/replica"
+
+func checkReplica(s string) error {
+	if u, err := url.Parse(s); err == nil && u.Scheme != "" && strings.Trim(u.Path, "/") != "" {
+		if _, has := u.User.Password(); !has {
+			return nil
+		}
+	}
+	return errors.New("must be " + replicaRule)
 }

@@ -45,6 +45,12 @@ func TestInteropPackage(t *testing.T) {
 		r.sh("cd /mnt/new/release && sha256sum --check SHA256SUMS", ".deb: OK")
 	})
 
+	t.Run("recovery", func(t *testing.T) {
+		t.Parallel()
+		onHost(t, "cp", buildLitestream(t), given+"/litestream")
+		packageRecovery(newThrowaway(t, given))
+	})
+
 	t.Run("whole life", func(t *testing.T) {
 		t.Parallel()
 		onHost(t, "cp", "-R", firstReleasePacked(t, given+"/new/manual"), given+"/old")

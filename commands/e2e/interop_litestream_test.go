@@ -23,7 +23,7 @@ import (
 
 const litestreamVersion = "v0.5.18"
 
-// TestInteropLitestream runs the commands of docs/backups.md: Litestream beside a server under load, both killed, and the
+// TestInteropLitestream runs Litestream by hand beside a server under load, both killed, and the
 // replica restored. It holds an unbroken beginning of what was acknowledged, and at least what it was seen to have.
 func TestInteropLitestream(t *testing.T) {
 	t.Parallel()
@@ -78,9 +78,13 @@ func TestInteropLitestream(t *testing.T) {
 	p.stop()
 }
 
+var buildingLitestream sync.Mutex
+
 // buildLitestream returns the program, which is built once into the user's cache.
 func buildLitestream(t *testing.T) string {
 	t.Helper()
+	buildingLitestream.Lock()
+	defer buildingLitestream.Unlock()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = os.TempDir()

@@ -44,7 +44,7 @@ install: all
 	@case "$$(id -u):$(DESTDIR):$(PREFIX:/=)" in 0::/usr | 0::/usr/local) sh '$(PREFIX)/share/signalbox/setup.sh' ;; esac
 
 INSTALLED := bin/signalbox lib/systemd/system/signalbox.service lib/systemd/system/signalbox-daemon.service \
-  lib/systemd/system/signalbox-runner@.service \
+  lib/systemd/system/signalbox-runner@.service lib/systemd/system/signalbox-litestream.service \
   $(addprefix share/signalbox/,setup.sh user.sh serve.sh first-task.sh signalbox.toml) \
   share/doc/signalbox share/man/man1/signalbox.1.gz share/man/man1/signalbox-*.1.gz share/bash-completion/completions/signalbox \
   share/zsh/site-functions/_signalbox share/fish/vendor_completions.d/signalbox.fish

@@ -4,7 +4,7 @@ set -eu
 case ${1-} in remove | 0) ;; *) exit 0 ;; esac
 [ -d /run/systemd/system ] || exit 0
 
-for unit in signalbox-daemon signalbox; do
+for unit in signalbox-daemon signalbox-litestream signalbox; do
   # A unit of the same name that runs another binary is not the package's.
   if systemctl show -p ExecStart $unit | grep -q 'path=/usr/bin/signalbox '; then
     systemctl --quiet disable --now $unit || true

@@ -18,7 +18,7 @@ mkdir -p "$dir/bin" "$dir/lib/systemd/system"
 install -m 0755 "$binary" "$dir/bin/.signalbox.new"
 mv -f "$dir/bin/.signalbox.new" "$dir/bin/signalbox"
 
-for unit in signalbox.service signalbox-daemon.service signalbox-runner@.service; do
+for unit in signalbox.service signalbox-daemon.service signalbox-litestream.service signalbox-runner@.service; do
   sed "s|/usr/local/|${prefix%/}/|" deploy/$unit >"$dir/lib/systemd/system/$unit"
 done
 put 0755 share/signalbox deploy/package/setup.sh deploy/package/user.sh deploy/package/serve.sh deploy/first-task.sh

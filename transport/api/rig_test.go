@@ -35,6 +35,7 @@ import (
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/recovery"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"
@@ -130,7 +131,9 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 		t.Fatal(err)
 	}
 	g.api = New(Services{Rules: rules, Access: g.access, Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
-		Trends:   trend.New(g.db),
+		Trends: trend.New(g.db),
+		Recovery: &recovery.Service{Store: g.db, Log: log, SameDisk: func() bool { return false },
+			Collect: func() (*recovery.Kit, error) { return &recovery.Kit{}, nil }},
 		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),
 		Notifications: g.buildNotify(log), Accounts: accounts}, o)

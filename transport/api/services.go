@@ -28,6 +28,7 @@ import (
 	"signalbox/appliance/mastersecret"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/proposal"
+	"signalbox/appliance/recovery"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/api/shape"
 )
@@ -190,6 +191,7 @@ type Services struct {
 	Attention     Attention
 	Held          *held.Service
 	Proposals     *proposal.Service
+	Recovery      *recovery.Service
 	MasterSecret  *mastersecret.Service
 	Upkeep        Upkeep
 	Backups       backup.Directory

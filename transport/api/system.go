@@ -48,6 +48,10 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 	if err != nil {
 		return out, err
 	}
+	recovery, err := a.RecoveryStatus(c.Context())
+	if err != nil {
+		return out, err
+	}
 	concerns, err := a.listAttention(c, shape.AttentionQuery{})
 	if err != nil {
 		return out, err
@@ -66,7 +70,7 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 		Disk:         diskOf(s.Capacity),
 		Certificates: s.Certificates,
 		Attention:    concerns.Items, MoreAttention: concerns.Truncated, MoreOutages: concerns.MoreOutages, Failures: concerns.Failures,
-		Projects: summary.Projects}, nil
+		Projects: summary.Projects, Recovery: recovery}, nil
 }
 
 func (a *API) roomsOf(s Status) *shape.RoomCounts {

@@ -34,6 +34,7 @@ func nowPage(v *visit) (*page, error) {
 		goingOn
 		Outages  outageList
 		Failures failureList
+		Recovery *shape.RecoveryStatus
 	}
 	outages, failures := shape.SplitConcerns(a.Items)
 	data.Outages = v.outageList(outages, a.MoreOutages)
@@ -41,6 +42,10 @@ func nowPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	if err := data.Failures.read(v, failures, a.Failures, data.Projects); err != nil {
+		return nil, err
+	}
+	var err error
+	if data.Recovery, err = v.recoveryAdvice(); err != nil {
 		return nil, err
 	}
 	things := len(outages) + a.Failures.Failing

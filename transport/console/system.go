@@ -14,6 +14,7 @@ func systemRoutes() []route {
 	return []route{
 		show("/system", systemPage),
 		dialog("/system/limit", historyLimitForm),
+		dialog("/system/recovery-kit", askingAgain(recoveryKitForm)),
 		dialog("/system/backup", backupForm),
 		dialog("/system/download", askingAgain(downloadBackupForm)),
 	}

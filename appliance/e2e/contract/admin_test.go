@@ -40,6 +40,8 @@ var adminRoutes = []route{
 	{request: "POST /backups/verify", body: `{}`, fields: "path", refused: 404},
 	{request: "POST /db/check?quick=true", query: "quick"},
 	{request: "PUT /disk/limit", body: `{"limit":"20GiB"}`, fields: "dry_run"},
+	{request: "POST /recovery-kit", body: `{"passphrase":"a long passphrase"}`},
+	{request: "POST /recovery-kit/saved", body: `{"digest":"00"}`},
 	{request: "GET /held", query: "limit"},
 	{request: "POST /projects/{slug}/held/run", body: `{"all":true}`, fields: "ids", also: []string{`{"ids":["x","y"]}`,
 		`{"ids":["{unknown}"]}`}},

@@ -66,6 +66,8 @@ type Status struct {
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Offsite      *OffsiteStatus `json:"offsite,omitempty" doc:"Absent without off-site backups"`
 
+	Recovery RecoveryStatus `json:"recovery"`
+
 	Attention     []Concern    `json:"attention"`
 	MoreAttention bool         `json:"attention_truncated"`
 	MoreOutages   bool         `json:"outages_truncated"`

@@ -1,0 +1,94 @@
+package recovery
+
+import (
+	"context"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// MinPassphrase is in characters. Whoever has the file can guess without limit.
+const MinPassphrase = 12
+
+// CheckPassphrase is the rule for a new kit.
+func CheckPassphrase(passphrase string) error {
+	if n := utf8.RuneCountInString(passphrase); n < MinPassphrase || n > 1024 {
+		return fault.New(fault.Invalid, "passphrase: must be %d to 1024 characters long", MinPassphrase).At("passphrase")
+	}
+	return nil
+}
+
+// Saved is what a database remembers of the last kit; zero without one.
+type Saved struct {
+	Digest string    `json:"digest"`
+	At     time.Time `json:"at"`
+}
+
+// Status says how well a server is prepared for the loss of its machine.
+type Status struct {
+	SavedAt  time.Time
+	Current  bool // the saved kit holds what a new one would
+	SameDisk bool
+}
+
+// Service exports the kits of a running server.
+type Service struct {
+	Store   store.Lane
+	Log     *audit.Log
+	Collect func() (*Kit, error)
+	// SameDisk reports whether every backup would be lost with the database's disk.
+	SameDisk func() bool
+
+	encrypting sync.Mutex // bounds scrypt's memory
+}
+
+// Export returns an encrypted kit once that is in the audit log. The caller passes the digest to NoteSaved when the file has arrived.
+func (s *Service) Export(ctx context.Context, who access.Principal, passphrase string) (file []byte, digest string, err error) {
+	if err := CheckPassphrase(passphrase); err != nil {
+		return nil, "", err
+	}
+	k, err := s.Collect()
+	if err != nil {
+		return nil, "", fault.New(fault.Unavailable, "the recovery kit would be incomplete: %v", err)
+	}
+	s.encrypting.Lock()
+	defer s.encrypting.Unlock()
+	if file, err = k.Encrypt(passphrase); err != nil {
+		return nil, "", err
+	}
+	if err := s.Store.Update(ctx, "export recovery kit", func(tx *store.Tx) error {
+		return access.Record(tx, s.Log, who, "recovery_kit.exported", 0, "database", "signalbox", nil)
+	}); err != nil {
+		return nil, "", err
+	}
+	return file, k.Digest, nil
+}
+
+// NoteSaved ends the request for a kit, for as long as the digest is the current one.
+func (s *Service) NoteSaved(ctx context.Context, who access.Principal, digest string) error {
+	return s.Store.Update(ctx, "note saved recovery kit", func(tx *store.Tx) error {
+		if err := putSaved(tx, Saved{digest, tx.Now()}); err != nil {
+			return err
+		}
+		return access.Record(tx, s.Log, who, "recovery_kit.saved", 0, "database", "signalbox", nil)
+	})
+}
+
+// Status counts a file that cannot be read as changed; the export then names it.
+func (s *Service) Status(ctx context.Context) (Status, error) {
+	var saved Saved
+	if err := s.Store.View(ctx, func(tx store.Reader) (err error) { saved, err = LastSaved(tx); return err }); err != nil {
+		return Status{}, err
+	}
+	status := Status{SavedAt: saved.At, SameDisk: s.SameDisk()}
+	if !saved.At.IsZero() {
+		k, err := s.Collect()
+		status.Current = err == nil && k.Digest == saved.Digest
+	}
+	return status, nil
+}

@@ -1,0 +1,156 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance"
+	"signalbox/appliance/config"
+	"signalbox/appliance/recovery/rebuild"
+	"signalbox/transport/api/shape"
+)
+
+func newRecoverCommand(opts *options) *cobra.Command {
+	var (
+		plan         rebuild.Options
+		confirm      confirmation
+		noLitestream bool
+	)
+	cmd := &cobra.Command{
+		Use:   "recover KIT",
+		Short: "Rebuild a lost server from its recovery kit and its backups",
+		Long: `Fetch the newest good backup, or the Litestream replica if that is newer, and put it in place with the kit's secrets and
+configuration. Agents, daemons and room clients then reconnect unchanged. The passphrase is asked for on a terminal, and
+otherwise is the first line of stdin.
+
+Where the package is installed, run it as root: it recovers the service. Otherwise name the directory with --data-dir; the
+configuration goes to recovered.toml there, which serve reads by itself, or to the file that --config names.
+
+The copy is checked before you are asked to confirm. Whatever is replaced stays under another name. If the command is
+interrupted, run it again; the server does not start until it has finished. It records the new owner in the off-site store,
+so an old server that still runs stops its uploads, schedules and policies.`,
+		Example: `  signalbox recover kit.age
+  signalbox recover kit.age --from /mnt/backups
+  signalbox recover kit.age --data-dir /srv/signalbox --yes < passphrase.txt`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if opts.namesRemoteServer() {
+				return usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")
+			}
+			plan.Layout, err = rebuild.FindLayout(cmp.Or(opts.dataDir, opts.stdio.env("SIGNALBOX_DATA_DIR")),
+				cmp.Or(opts.configFile, opts.stdio.env("SIGNALBOX_CONFIG")))
+			if err != nil {
+				return err
+			}
+			if plan.Kit, err = opts.openKit(args[0]); err != nil {
+				return err
+			}
+			if noLitestream {
+				plan.Litestream = ""
+			}
+			plan.Env, plan.Now = opts.stdio.Env, opts.now()
+			plan.Say = func(format string, args ...any) { opts.out.say("%s", oneLine(fmt.Sprintf(format, args...))) }
+			plan.Confirm = func(s rebuild.Source) error {
+				return confirm.ask(opts, fmt.Sprintf("The copy is good. Replace the server on %s with one in %s, and lose %s?",
+					plan.Kit.Host, plan.DataDir, opts.lostSince(s)))
+			}
+			done, err := rebuild.Run(cmd.Context(), plan)
+			if err != nil {
+				return inUse(err, "stop the server first; nothing was changed")
+			}
+			return opts.showRecovered(cmd.Context(), plan, done)
+		},
+	}
+	confirm.add(cmd)
+	cmd.Flags().StringVar(&plan.From, "from", "", "backup, or directory of backups, to take instead of those that the kit names")
+	cmd.Flags().BoolVar(&plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
+	cmd.Flags().BoolVar(&noLitestream, "no-litestream", false, "take a backup although the kit names a Litestream replica")
+	addLitestreamFlag(cmd, &plan.Litestream)
+	return cmd
+}
+
+// recoveredConfig is the file that recover wrote into the data directory, if no other is named.
+func (o *options) recoveredConfig() string {
+	path := filepath.Join(cmp.Or(o.dataDir, o.stdio.env("SIGNALBOX_DATA_DIR"), config.Default().DataDir), rebuild.ConfigFile)
+	if o.stdio.env("SIGNALBOX_CONFIG") != "" || !exists(path) {
+		return ""
+	}
+	return path
+}
+
+func (o *options) lostSince(s rebuild.Source) string {
+	if s.At.IsZero() {
+		return "everything acknowledged after the copy was made"
+	}
+	return fmt.Sprintf("everything acknowledged after %s (%s ago)", s.At.UTC().Format(time.RFC3339), max(o.now().Sub(s.At), 0).Round(time.Second))
+}
+
+func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r rebuild.Result) (err error) {
+	due := o.forecast(ctx, r.Database, o.now())
+	if o.json {
+		var at *shape.Time
+		if !r.Source.At.IsZero() {
+			at = new(shape.Time(r.Source.At))
+		}
+		err = o.out.document(field{"data_dir", plan.DataDir}, field{"config", plan.Config}, field{"source", r.Source.Kind},
+			field{"name", r.Source.Name}, field{"lost_after", at}, field{"missing_attachments", r.MissingAttachments},
+			field{"skipped", nonNil(r.Skipped)}, field{"kept", nonNil(r.Kept)}, field{"owner_recorded", r.Claimed}, due.field())
+	} else {
+		facts := [][2]string{{"recovered", plan.DataDir}, {"from", r.Source.Name}, {"configuration", plan.Config}, {"lost", o.lostSince(r.Source)}}
+		if r.MissingAttachments > 0 {
+			facts = append(facts, [2]string{"attachments", fmt.Sprint(r.MissingAttachments, " missing or damaged")})
+		}
+		if due.err == nil && len(due.Due) == 0 {
+			facts = append(facts, [2]string{"held", "nothing so far"})
+		}
+		for _, path := range r.Kept {
+			facts = append(facts, [2]string{"kept", path})
+		}
+		err = o.out.facts(facts...)
+	}
+	err = cmp.Or(err, o.sayHeld(due))
+	o.out.say("keys, agents and users that were revoked or disabled since then work again: revoke or disable them once more")
+	if !r.Claimed {
+		o.out.say("keep the old server off: nothing tells it of this one, and both would run the schedules")
+	}
+	o.sayHowToStart(plan)
+	return err
+}
+
+// sayHowToStart also reports the settings of the old machine that do not fit this one.
+func (o *options) sayHowToStart(plan rebuild.Options) {
+	sources := o.configSources(nil)
+	sources.File, sources.Flags["data_dir"], sources.Inspect = plan.Config, plan.DataDir, appliance.Inspect
+	start, settings := "signalbox serve --data-dir "+shellQuote(plan.DataDir), plan.Kit.Settings
+	replicated := settings["backup.litestream_replica"] != ""
+	if plan.Credential != "" {
+		sources.Env, start = []string{"SIGNALBOX_SECRET_FILE=" + plan.Credential}, "systemctl enable --now signalbox"
+		if replicated {
+			start += " signalbox-litestream"
+		}
+		if settings["backup.dir"] != "" || settings["server.tls_trust_dir"] != "" || strings.HasSuffix(settings["server.listen"], ":443") {
+			o.out.say("port 443 and directories outside %s need their lines in `systemctl edit signalbox` again", plan.DataDir)
+		}
+	} else if plan.Config != filepath.Join(plan.DataDir, rebuild.ConfigFile) {
+		start += " --config " + shellQuote(plan.Config)
+	}
+	cfg, _, warnings, err := config.Load(sources)
+	for _, w := range warnings {
+		o.out.say("warning: %s", w)
+	}
+	if err != nil {
+		o.out.say("warning: correct %s before you start: %v", plan.Config, err)
+	} else if s := cfg.Secret.Secret; !s.IsZero() && s.Reveal() != settings["secret.secret"] {
+		o.out.say("warning: a variable sets another master secret than the kit's; remove it before you start")
+	}
+	o.out.say("next: point the name that clients use at this machine, and run: %s", start)
+	if replicated && plan.Credential == "" {
+		o.out.say("then start `signalbox backups replicate` again")
+	}
+}

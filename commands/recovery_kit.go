@@ -1,0 +1,158 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/recovery"
+	"signalbox/transport/api/shape"
+)
+
+func newRecoveryKitCommand(opts *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "recovery-kit",
+		Short: "Save the secrets and settings that a new machine needs",
+		Long: `The recovery kit holds what no backup does: the master secrets, the CA's key, the daemons' token, the configuration in
+effect, and the credentials and key of the off-site backups. "signalbox recover" rebuilds the server from it.`,
+		Example: "  signalbox recovery-kit save kit.age",
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "save FILE",
+		Short: "Save the running server's kit, encrypted with a passphrase",
+		Long: `Write the kit to a new file, or to stdout for "-". The passphrase is asked for on a terminal, and otherwise is the first line
+of stdin. Run it on the server's machine; from elsewhere, use the console's System page. The export is audited.`,
+		Example: `  signalbox recovery-kit save kit.age --data-dir /var/lib/signalbox
+  signalbox recovery-kit save - < passphrase.txt > kit.age`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			u, err := opts.newUpkeep(cmd)
+			if err != nil {
+				return err
+			}
+			return opts.saveKit(cmd.Context(), u.client, args[0])
+		},
+	}, &cobra.Command{
+		Use:     "show FILE",
+		Short:   "Check a kit's passphrase and list what it holds, without values",
+		Example: "  signalbox recovery-kit show kit.age",
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(_ *cobra.Command, args []string) error { return opts.showKit(args[0]) },
+	})
+	return cmd
+}
+
+func (o *options) saveKit(ctx context.Context, c *client, path string) error {
+	if path == "-" && (o.json || o.stdio.IsTerminal) {
+		return usagef("FILE: the kit is binary, so - needs a redirected stdout and no --json")
+	}
+	if path != "-" && exists(path) {
+		return exitf(ExitConflict, "%s exists already; name a new file", path)
+	}
+	passphrase, err := o.readHidden("passphrase", "Passphrase for the kit: ", true)
+	if err != nil {
+		return err
+	}
+	var kit shape.RecoveryKit
+	if err := c.do(ctx, "POST", "/recovery-kit", nil, shape.ExportRecoveryKit{Passphrase: passphrase}, &kit); err != nil {
+		return err
+	}
+	file, err := base64.StdEncoding.DecodeString(kit.File)
+	if err != nil {
+		return err
+	}
+	if err := o.writeKit(path, file); err != nil {
+		return fmt.Errorf("the kit was not saved: %w", err)
+	}
+	var status shape.RecoveryStatus
+	if err := c.do(ctx, "POST", "/recovery-kit/saved", nil, shape.SavedRecoveryKit{Digest: kit.Digest}, &status); err != nil {
+		return err
+	}
+	o.out.say("saved; move the kit off this machine, and keep its passphrase: nobody can open it without")
+	if status.SameDisk {
+		o.out.say("the kit holds no data, and %s", sameDiskAdvice)
+	}
+	if o.json {
+		return o.out.document(field{"path", absolute(path)}, field{"recovery", status})
+	}
+	return nil
+}
+
+func (o *options) writeKit(path string, file []byte) error {
+	if path == "-" {
+		_, err := o.stdio.Out.Write(file)
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(file)
+	if err = cmp.Or(err, f.Sync(), f.Close(), fsync.Path(filepath.Dir(path))); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}
+
+func (o *options) openKit(path string) (*recovery.Kit, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, usagef("the kit cannot be read: %w", err)
+	}
+	defer f.Close()
+	passphrase, err := o.readHidden("passphrase", "Passphrase of the kit: ", false)
+	if err != nil {
+		return nil, err
+	}
+	k, err := recovery.Open(f, passphrase)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return k, nil
+}
+
+func (o *options) showKit(path string) error {
+	k, err := o.openKit(path)
+	if err != nil {
+		return err
+	}
+	settings, files := slices.Sorted(maps.Keys(k.Settings)), slices.Concat(slices.Sorted(maps.Keys(k.Data)), slices.Sorted(maps.Keys(k.Files)))
+	if o.json {
+		return o.out.document(field{"kit", k}, field{"settings", settings}, field{"files", nonNil(files)})
+	}
+	return o.out.facts([2]string{"created", o.out.when(new(shape.Time(k.CreatedAt)))}, [2]string{"host", k.Host}, [2]string{"version", k.Version},
+		[2]string{"settings", strings.Join(settings, ", ")}, [2]string{"files", strings.Join(files, ", ")})
+}
+
+const sameDiskAdvice = "the backups share the database's disk; set [offsite] or backup.dir, unless you copy them yourself"
+
+// kitLine is "" for a server that does not report it.
+func (o *options) kitLine(s shape.RecoveryStatus) string {
+	const save = "; run `signalbox recovery-kit save FILE`"
+	switch s.Kit {
+	case shape.KitMissing:
+		return "not saved yet" + save
+	case shape.KitOutdated:
+		return "out of date" + save
+	case shape.KitCurrent:
+		return "saved " + o.out.relative(s.KitSavedAt)
+	}
+	return ""
+}
+
+func sameDiskLine(s shape.RecoveryStatus) string {
+	if !s.SameDisk {
+		return ""
+	}
+	return sameDiskAdvice
+}

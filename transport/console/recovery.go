@@ -1,0 +1,44 @@
+package console
+
+import (
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/recovery"
+	"signalbox/transport/api"
+	"signalbox/transport/api/shape"
+)
+
+// recoveryAdvice is nil when there is none, or the visitor could not follow it.
+func (v *visit) recoveryAdvice() (*shape.RecoveryStatus, error) {
+	if api.MayExportKit(v.who) != nil {
+		return nil, nil
+	}
+	s, err := v.c.API.RecoveryStatus(v.Context())
+	if err != nil || s.Kit == shape.KitCurrent && !s.SameDisk {
+		return nil, err
+	}
+	return &s, nil
+}
+
+// recoveryKitForm is a page of its own, like downloadBackupForm.
+func recoveryKitForm(v *visit) (*form, error) {
+	passphrase := v.secret("passphrase").Reveal()
+	send := func(v *visit) error { return v.c.API.SendKit(v.w, v.Request, v.prove, passphrase) }
+	return &form{Title: "Save the recovery kit", Verb: "Download", Cancel: v.url("system"), CLI: cli("recovery-kit", "save", "kit.age"),
+		Text: []string{"The kit holds what no backup does: the master secret, the keys, the configuration, and access to the off-site backups. " +
+			"With it, one command brings this server back on a new machine.",
+			"Keep the file and its passphrase away from the server, for example in a password manager. The download is recorded in the audit log."},
+		Fields: []field{
+			{Name: "passphrase", Label: "Passphrase for the kit", Kind: "password", Autocomplete: "off", Required: true,
+				Help: "At least " + count(recovery.MinPassphrase, "character") + ". Nobody can open the kit without it."},
+			{Name: "repeated", Label: "Repeat the passphrase", Kind: "password", Autocomplete: "off", Required: true}},
+		Do: func() (*page, error) {
+			if err := recovery.CheckPassphrase(passphrase); err != nil {
+				return nil, err
+			}
+			if passphrase != v.secret("repeated").Reveal() {
+				return nil, fault.New(fault.Invalid, "the passphrases do not match").At("repeated")
+			}
+			return &page{download: send}, v.confirmed(func() error { return nil })
+		},
+	}, api.MayExportKit(v.who)
+}

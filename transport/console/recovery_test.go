@@ -1,0 +1,45 @@
+package console_test
+
+import (
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/config"
+	"signalbox/appliance/recovery"
+)
+
+func TestAdminSavesTheRecoveryKit(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	const page, phrase = "/system/recovery-kit", "a long passphrase"
+	s := appliancetest.Start(t)
+	s.Do("POST", "/memberships", map[string]any{"person": newAccount(s, "ben@example.org"), "role": "admin"}, 200, nil)
+	for _, v := range []*visitor{signedIn(t, s, "auditor"), signedInAs(t, s, "ben@example.org", goodPassword)} {
+		v.get("/").lacks("recovery kit")
+		v.post(page, "passphrase", phrase, "repeated", phrase).is(403)
+	}
+	ada := adminAccount(t, s, "ada@example.org")
+	ada.borrowed().post(page, "passphrase", phrase, "repeated", phrase).is(422)
+	ada.post(page, "passphrase", "short", "repeated", "short").is(422, "12 to 1024")
+	ada.post(page, "passphrase", phrase, "repeated", "another").is(422, "do not match")
+	ada.get("/").shows("has not been saved", "Nothing needs attention")
+
+	got := ada.post(page, "passphrase", phrase, "repeated", phrase, "current_password", goodPassword)
+	if k, err := recovery.Open(strings.NewReader(got.html), phrase); err != nil || k.Settings["secret.secret"] == "" {
+		t.Fatalf("status %d: %v", got.status, err)
+	}
+	if n := s.Count("SELECT count(*) FROM audit_log WHERE action = 'recovery_kit.exported'"); n != 1 {
+		t.Errorf("%d exports were audited", n)
+	}
+	ada.get("/").lacks("recovery kit")
+
+	next := *s.Config
+	next.Metrics.AuthToken = config.NewSecret("a-new-token-for-metrics")
+	if _, err := s.Appliance().Reload(&next); err != nil {
+		t.Fatal(err)
+	}
+	ada.get("/").shows("out of date")
+	ada.get("/system").shows("out of date", "running normally")
+}
