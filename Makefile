@@ -2,10 +2,10 @@
 MAKEFLAGS += --no-builtin-rules
 
 GO      ?= go
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION ?= $(shell sh deploy/package/version.sh)
 GOBUILD := $(GO) build -ldflags '-s -w -X main.version=$(VERSION)'
 SOURCES := $(shell find main.go appliance commands store transport -name testdata -prune -o -type f -print) \
-  go.mod go.sum schema.sql config.example.toml
+  go.mod go.sum schema.sql config.example.toml VERSION
 
 # Tests and tools use the flags of the release build, so that each dependency is compiled once.
 export CGO_ENABLED := 0
@@ -13,6 +13,7 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
+ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
 
@@ -45,7 +46,7 @@ RACEFLAGS := -race -gcflags=all=-d=checkptr=0 -gcflags=signalbox/...= $(patsubst
 include deploy/package/package.mk
 
 .PHONY: build run check release-check test race kill soak fuzz interop bench screenshots
-.PHONY: static fmt vet lint lint-scripts tidy vuln proto proto-lint proto-release clean
+.PHONY: static fmt vet lint lint-scripts lint-workflows tidy vuln proto proto-lint proto-release clean
 
 ## build: the binary for this machine in bin/, and static ones for linux/amd64, arm64 and armv7 in dist/
 build: bin/signalbox cross
@@ -111,7 +112,7 @@ screenshots:
 	@SIGNALBOX_SCREENSHOTS=$(CURDIR)/dist/screenshots $(IN_MEMORY) $(GOTEST) -count=1 -timeout 0 -v -run '^TestScreenshots$$' ./transport/console
 
 ## static: all that is found without running the program
-static: fmt vet lint lint-scripts proto-lint tidy
+static: fmt vet lint lint-scripts lint-workflows proto-lint tidy
 
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
@@ -126,6 +127,9 @@ lint:
 ## lint-scripts: JavaScript, Python and shell; needs Node.js 20 and Python 3 with venv
 lint-scripts:
 	.ci/lint/run
+
+lint-workflows:
+	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
 
 tidy:
 	$(GO) mod tidy -diff

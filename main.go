@@ -2,9 +2,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"os"
+	"strings"
 
 	"signalbox/commands"
 )
@@ -15,12 +17,15 @@ var schema string
 //go:embed config.example.toml
 var exampleConfig string
 
-// version is stamped by the build; a plain `go build` leaves it empty and the build info speaks instead.
+//go:embed VERSION
+var sourceVersion string
+
+// version is stamped by make, which adds the commit to sourceVersion.
 var version string
 
 func init() { commands.FallBackToPublicRoots() }
 
 func main() {
-	assets := commands.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: version}
+	assets := commands.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: cmp.Or(version, strings.TrimSpace(sourceVersion))}
 	os.Exit(commands.Execute(context.Background(), os.Args[1:], commands.SystemStdio(), assets))
 }

@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/appliancetest"
 )
 
-// releasedDataDir makes a data directory as 544f8da left it.
+// releasedDataDir makes a data directory as 0.1.0 left it.
 func releasedDataDir(t *testing.T, dir string) {
 	t.Helper()
 	unpackReleased(t, "schema-7/server.db.gz", filepath.Join(dir, "signalbox.db"))

@@ -1,21 +1,23 @@
-# Signalbox in an image that holds nothing but the binary. Build it from the top of the source tree:
-#   docker build -f deploy/Dockerfile --build-arg VERSION="$(git describe --tags --always)" -t signalbox .
+# Signalbox in an image that holds only the binary and its licence notices. Build it from the top of the source tree:
+#   docker build -f deploy/Dockerfile -t signalbox .
 # `make image` writes the same image without an engine.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=dev
+ARG VERSION
 ARG TARGETOS
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=${TARGETOS:-linux} GOARCH=${TARGETARCH:-amd64} \
     go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/signalbox . \
+ && go run ./commands/release/notices /out/THIRD_PARTY_NOTICES.txt \
  && install -d -m 0700 -o 65532 -g 65532 /out/data \
  && install -d -m 0755 -o 65532 -g 65532 /out/agent /out/trust
 
 FROM scratch
 COPY --from=build /out/signalbox /signalbox
+COPY --from=build /out/THIRD_PARTY_NOTICES.txt /THIRD_PARTY_NOTICES.txt
 # A new volume takes its owner from the directory that it is mounted on. /agent is for the environment of an agent in another
 # container, /trust for the certificates that it needs.
 COPY --from=build --chown=65532:65532 /out/agent /agent

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -178,7 +177,7 @@ func TestOldSnapshotGoesAfterAScheduledBackup(t *testing.T) {
 }
 
 // TestReleasesKeepTheirSchemas holds releases.txt to the promises: released migrations stay as they were, the releases of
-// one minor share a schema, and a commit that is tagged as a release is listed with the schema it has.
+// one minor share a schema, and a tree whose VERSION is a release is listed with the schema it has.
 func TestReleasesKeepTheirSchemas(t *testing.T) {
 	t.Parallel()
 	list, err := os.ReadFile(releasedDir + "/releases.txt")
@@ -197,7 +196,7 @@ func TestReleasesKeepTheirSchemas(t *testing.T) {
 		today = fmt.Sprint("schema-", i+2)
 		sums[today] = fmt.Sprintf("%x", all.Sum(nil))
 	}
-	tag := regexp.MustCompile(`^(v\d+\.\d+)\.\d+$`)
+	numbers := regexp.MustCompile(`^(\d+\.\d+)\.\d+$`)
 	schemaOf := map[string]string{} // by release and by minor
 	for _, line := range regexp.MustCompile(`(?m)^([^#\s]+) (\S+) (\S+)$`).FindAllStringSubmatch(string(list), -1) {
 		release, schema, sum := line[1], line[2], line[3]
@@ -207,19 +206,22 @@ func TestReleasesKeepTheirSchemas(t *testing.T) {
 		if sums[schema] != sum {
 			t.Errorf("a migration that %s released was changed", release)
 		}
-		minor := tag.ReplaceAllString(release, "$1")
+		minor := numbers.ReplaceAllString(release, "$1")
 		if other, ok := schemaOf[minor]; ok && other != schema {
 			t.Errorf("%s is a patch release and changes %s to %s", release, other, schema)
 		}
 		schemaOf[release], schemaOf[minor] = schema, schema
 	}
-	if schemaOf["544f8da"] == "" {
+	if schemaOf["0.1.0"] == "" {
 		t.Error("the first release is not listed")
 	}
-	tags, _ := exec.Command("git", "tag", "--points-at", "HEAD").Output() // a tree without git has none
-	for release := range strings.FieldsSeq(string(tags)) {
-		if tag.MatchString(release) && schemaOf[release] != today {
-			t.Errorf("releases.txt must list %s with %s", release, today)
-		}
+	version, err := os.ReadFile("../../VERSION")
+	switch release, unreleased := strings.CutSuffix(strings.TrimSpace(string(version)), "-dev"); {
+	case !numbers.MatchString(release):
+		t.Errorf("VERSION must be like 1.2.3 or 1.2.3-dev, got %q: %v", version, err)
+	case unreleased && schemaOf[release] != "":
+		t.Errorf("%s is released: VERSION must name the next one", release)
+	case !unreleased && schemaOf[release] != today:
+		t.Errorf("releases.txt must list %s with %s", release, today)
 	}
 }

@@ -142,6 +142,8 @@ func (s *composeStack) runInBuild(i *containerImage, words []string) {
 	case command == "go mod download":
 	case strings.Contains(command, "go build "):
 		s.run("install", "-D", s.tools.binary, after("-o"))
+	case strings.HasPrefix(command, "go run "):
+		s.run("go", "run", "-C", "../..", words[2], i.path(words[3]))
 	case strings.HasPrefix(command, "install -d "):
 		for n, word := range words {
 			if filepath.IsAbs(word) {

@@ -5,9 +5,11 @@ DIST              ?= dist
 ARCHES            ?= amd64 arm64 armv7
 FORMATS           ?= deb rpm apk tar.gz sbom
 MAINTAINER        ?= unstated <nobody@invalid>
-PACKAGE_VERSION   ?= $(shell sh deploy/package/version.sh '$(VERSION)')
-SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
+PACKAGE_VERSION   ?= $(shell sh deploy/package/version.sh '$(VERSION)' $(SOURCE_DATE_EPOCH))
+# The files of a source tarball carry the time of its commit.
+SOURCE_DATE_EPOCH ?= $(shell test -e .git && git log -1 --format=%ct 2>/dev/null || date -r VERSION +%s)
 MANUAL            := $(DIST)/manual
+NOTICES           := THIRD_PARTY_NOTICES.txt
 RELEASE           := $(DIST)/release
 $(if $(filter-out amd64 arm64 armv7,$(ARCHES)),$(error ARCHES may name amd64, arm64 and armv7, got '$(ARCHES)'))
 $(if $(filter-out deb rpm apk tar.gz sbom,$(FORMATS)),$(error FORMATS may name deb, rpm, apk, tar.gz and sbom, got '$(FORMATS)'))
@@ -29,12 +31,13 @@ $(DIST)/signalbox-linux-arm64: $(SOURCES) $(DIST)/version
 $(DIST)/signalbox-linux-armv7: $(SOURCES) $(DIST)/version
 	GOOS=linux GOARCH=arm GOARM=7 $(GOBUILD) -o $@ .
 
-# A new tag changes no source, yet the binaries must tell it.
+# A new commit may change no source, yet the binaries must tell it.
 $(DIST)/version: FORCE
 	@mkdir -p $(DIST) && echo '$(VERSION)' | cmp -s - $@ || echo '$(VERSION)' >$@
 
 $(MANUAL): $(SOURCES)
-	rm -rf $@ $@.new && $(GO) run ./commands/release/manual $@.new && mv $@.new $@
+	rm -rf $@ $@.new && $(GO) run ./commands/release/manual $@.new
+	$(GO) run ./commands/release/notices $@.new/$(NOTICES) && mv $@.new $@
 
 ## install: binary, units, man pages, completions and manual into DESTDIR and PREFIX; it touches no running service.
 ## As root, in a PREFIX where systemd finds the units, also what is missing of user, configuration and master secret.
@@ -65,8 +68,9 @@ packages: cross $(MANUAL) release-folder
 	@$(CHECKSUMS)
 
 ## image: the container image for each of ARCHES in dist/release, made without an engine
-image: cross release-folder
-	@$(GO) run ./commands/release/image -version $(PACKAGE_VERSION) -time $(SOURCE_DATE_EPOCH) -binaries $(DIST) -out $(RELEASE) $(ARCHES)
+image: cross $(MANUAL) release-folder
+	@$(GO) run ./commands/release/image -version $(PACKAGE_VERSION) -time $(SOURCE_DATE_EPOCH) -binaries $(DIST) \
+	  -notices $(MANUAL)/$(NOTICES) -out $(RELEASE) $(ARCHES)
 	@$(CHECKSUMS)
 
 # The folder holds one version, so that signalbox_*_amd64.deb names one file.

@@ -1,6 +1,7 @@
 #!/bin/sh
 # stage.sh BINARY MANUAL PREFIX DIR copies into DIR the files of an installation that will lie in PREFIX. `make install` and all
-# packages get their files from here. MANUAL is what commands/release/manual wrote. Run it at the top of the source tree.
+# packages get their files from here. MANUAL is what commands/release/manual and notices wrote.
+# Run it at the top of the source tree.
 set -eu
 umask 022
 binary=$1 manual=$2 prefix=$3 dir=$4
@@ -31,8 +32,13 @@ put 0644 share/zsh/site-functions "$manual/_signalbox"
 put 0644 share/fish/vendor_completions.d "$manual/signalbox.fish"
 
 doc=share/doc/signalbox
-put 0644 $doc README.md config.example.toml
-put 0644 $doc/docs docs/*.md
-put 0644 $doc/docs/protocol docs/protocol/*.md
-put 0644 $doc/docs/pictures docs/pictures/*
-put 0644 $doc/deploy deploy/Caddyfile deploy/nginx.conf deploy/daemon.example.toml
+put 0644 $doc README.md SECURITY.md config.example.toml "$manual/THIRD_PARTY_NOTICES.txt"
+# Of deploy/, only what the manual links to or names: a user's own files there may hold secrets.
+linked=$(grep -rhoE '\]\((\.\./)*deploy/[^)#]+' README.md docs | sed 's|^[]()./]*||' | sort -u)
+for file in $(find docs -type f ! -name '.*') $linked deploy/daemon.example.toml deploy/compose/worker/Dockerfile \
+  deploy/compose/worker/requirements.txt; do
+  [ ! -f "$file" ] || put 0644 "$doc/${file%/*}" "$file"
+done
+# An installation has no source tree to build the image from.
+awk '/build: [&*]signalbox/ {print "    image: signalbox\n    pull_policy: never"; skip = 1; next} skip && /^      / {next} {skip = 0; print}' \
+  deploy/compose/compose.yaml >"$dir/$doc/deploy/compose/compose.yaml"

@@ -68,7 +68,7 @@ const (
 // image is the image of one platform.
 type image struct{ layer, config, manifest blob }
 
-func newImage(arch, binary, version string, at time.Time) (image, error) {
+func newImage(arch, binary, notices, version string, at time.Time) (image, error) {
 	target, ok := platforms[arch]
 	if !ok {
 		return image{}, fmt.Errorf("the architecture must be amd64, arm64 or armv7, got %q", arch)
@@ -77,7 +77,12 @@ func newImage(arch, binary, version string, at time.Time) (image, error) {
 	if err != nil {
 		return image{}, err
 	}
-	files, err := pack(append([]entry{{name: "signalbox", mode: 0o755, content: program}}, directories...), at)
+	licences, err := os.ReadFile(notices)
+	if err != nil {
+		return image{}, err
+	}
+	files, err := pack(append([]entry{{name: "signalbox", mode: 0o755, content: program},
+		{name: "THIRD_PARTY_NOTICES.txt", mode: 0o644, content: licences}}, directories...), at)
 	if err != nil {
 		return image{}, err
 	}

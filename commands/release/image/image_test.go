@@ -30,7 +30,7 @@ func written(t *testing.T) (dir string) {
 			t.Fatal(err)
 		}
 	}
-	if err := write(dir, dir, "1.2.3", time.Unix(1e9, 0).UTC(), arches); err != nil {
+	if err := write(dir, dir, os.DevNull, "1.2.3", time.Unix(1e9, 0).UTC(), arches); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -82,7 +82,8 @@ func TestEveryDescriptorLeadsToItsContent(t *testing.T) {
 			t.Errorf("the configuration does not fit its layer and platform: %s", config)
 		}
 		content, listing := unpack(layer)
-		want := []string{"-rwxr-xr-x 0:0 signalbox", "drwxr-xr-x 65532:65532 agent/", "drwx------ 65532:65532 data/", "drwxr-xr-x 65532:65532 trust/"}
+		want := []string{"-rwxr-xr-x 0:0 signalbox", "-rw-r--r-- 0:0 THIRD_PARTY_NOTICES.txt",
+			"drwxr-xr-x 65532:65532 agent/", "drwx------ 65532:65532 data/", "drwxr-xr-x 65532:65532 trust/"}
 		if !slices.Equal(listing, want) {
 			t.Errorf("the layer holds %q", listing)
 		}
@@ -113,7 +114,7 @@ func TestTheSameBinariesGiveTheSameBytes(t *testing.T) {
 
 func TestAnUnknownArchitectureIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	if err := write(dir, dir, "1", time.Time{}, []string{"mips"}); err == nil || !strings.Contains(err.Error(), `"mips"`) {
+	if err := write(dir, dir, os.DevNull, "1", time.Time{}, []string{"mips"}); err == nil || !strings.Contains(err.Error(), `"mips"`) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -129,7 +130,7 @@ func TestTheDockerfileMakesTheSameImage(t *testing.T) {
 	}
 
 	c := newContainer("")
-	lines := []string{"COPY --from=build /out/signalbox /signalbox"}
+	lines := []string{"COPY --from=build /out/signalbox /signalbox", "COPY --from=build /out/THIRD_PARTY_NOTICES.txt /THIRD_PARTY_NOTICES.txt"}
 	for _, d := range directories {
 		lines = append(lines, fmt.Sprintf("COPY --from=build --chown=%d:%[1]d /out/%s /%[2]s", d.owner, strings.TrimSuffix(d.name, "/")))
 	}

@@ -15,23 +15,24 @@ func main() {
 	version := flag.String("version", "", "tag of the image")
 	epoch := flag.Int64("time", 0, "time of the image and its files, in seconds since 1970")
 	binaries := flag.String("binaries", "", "directory with signalbox-linux-ARCH")
+	notices := flag.String("notices", "", "file with the third-party licences")
 	out := flag.String("out", "", "directory for the archives")
 	flag.Parse()
-	if err := write(*out, *binaries, *version, time.Unix(*epoch, 0).UTC(), flag.Args()); err != nil {
+	if err := write(*out, *binaries, *notices, *version, time.Unix(*epoch, 0).UTC(), flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
 // write makes an archive of each architecture for `docker load`, and one of them all for a registry.
-func write(out, binaries, version string, at time.Time, arches []string) error {
+func write(out, binaries, notices, version string, at time.Time, arches []string) error {
 	if version == "" || len(arches) == 0 {
-		return errors.New("usage: image -version VERSION -time SECONDS -binaries DIRECTORY -out DIRECTORY ARCH [ARCH ...]")
+		return errors.New("usage: image -version VERSION -time SECONDS -binaries DIRECTORY -notices FILE -out DIRECTORY ARCH [ARCH ...]")
 	}
 	prefix := filepath.Join(out, "signalbox_"+version+"_")
 	var images []image
 	for _, arch := range arches {
-		img, err := newImage(arch, filepath.Join(binaries, "signalbox-linux-"+arch), version, at)
+		img, err := newImage(arch, filepath.Join(binaries, "signalbox-linux-"+arch), notices, version, at)
 		if err != nil {
 			return err
 		}
