@@ -95,6 +95,9 @@ func (p *backups) checkCopy(ctx context.Context, f *store.File) error {
 		return err
 	}
 	return f.Read(ctx, func(copied store.Lane) error {
+		if err := p.judgeBlocks(ctx, copied); err != nil {
+			return err
+		}
 		report, err := p.auditLog.Verify(ctx, copied)
 		if err != nil {
 			return err

@@ -2,10 +2,13 @@ package appliance
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/doctor"
 	"signalbox/store"
@@ -35,7 +38,41 @@ type checkedDatabase struct {
 
 // IntegrityCheck implements api.Upkeep.
 func (d checkedDatabase) IntegrityCheck(ctx context.Context, quick bool) ([]string, error) {
-	return d.b.findings.CheckIntegrity(ctx, d.DB.IntegrityCheck, quick, d.b.unrecorded)
+	return d.b.findings.CheckIntegrity(ctx, func(ctx context.Context, quick bool) ([]string, error) {
+		if problems, err := d.DB.IntegrityCheck(ctx, quick); quick || err != nil || len(problems) > 0 {
+			return problems, err
+		}
+		return task.CheckBlocks(ctx, d.DB)
+	}, quick, d.b.unrecorded)
+}
+
+// CheckDatabase checks a stopped server's database and records the outcome. A failure to record goes to unrecorded.
+func CheckDatabase(ctx context.Context, f *store.File, quick bool, unrecorded func(error)) ([]string, error) {
+	return store.NewFindings(f.Path()).CheckIntegrity(ctx, func(ctx context.Context, quick bool) ([]string, error) {
+		problems, err := f.IntegrityCheck(ctx, quick)
+		if quick || err != nil || len(problems) > 0 {
+			return problems, err
+		}
+		err = f.Read(ctx, func(db store.Lane) (err error) {
+			problems, err = task.CheckBlocks(ctx, db)
+			return err
+		})
+		return problems, err
+	}, quick, unrecorded)
+}
+
+// judgeBlocks refuses a copy with damaged blocks of events, unless the database has the same damage: a few lost events must not
+// leave everything else without backups.
+func (b *base) judgeBlocks(ctx context.Context, copied store.Lane) error {
+	problems, err := task.CheckBlocks(ctx, copied)
+	if err != nil || len(problems) == 0 {
+		return err
+	}
+	own, err := checkedDatabase{b.db, b}.IntegrityCheck(ctx, false)
+	if err == nil && !slices.Equal(own, problems) {
+		return errors.New(problems[0])
+	}
+	return err
 }
 
 // checkOriginal follows a bad copy, which may as well be the fault of the disk that it was written to.

@@ -80,6 +80,35 @@ func TestDamageStaysKnown(t *testing.T) {
 	}
 }
 
+func TestDamagedBlockStaysKnownAndStopsNoBackup(t *testing.T) {
+	t.Parallel()
+	const remedy, metric = "compressed task events that cannot be read: 40;", "signalbox_database_damaged"
+	w := watch(t)
+	for _, find := range []func(){
+		func() { w.Do("POST", "/db/check", nil, http.StatusOK, nil) },
+		func() { w.Do("POST", "/backups", nil, http.StatusCreated, nil) },
+		func() {
+			w.Stop()
+			f := testkit.Must(store.OpenFile(t.Context(), w.DatabasePath()))
+			testkit.Must(appliance.CheckDatabase(t.Context(), f, false, func(err error) { t.Error(err) }))
+			f.Close()
+			w.Restart()
+		},
+	} {
+		w.Stop()
+		w.Server.Write(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 40)
+INSERT INTO event_blocks SELECT i, 1, i, 1, 1, 1, x'00', x'00' FROM n`)
+		w.Restart()
+		find()
+		w.Stop()
+		w.Server.Write(`DELETE FROM event_blocks`)
+		w.Restart()
+		w.knows(true, remedy, metric)
+		w.Do("POST", "/db/check", nil, http.StatusOK, nil)
+		w.knows(false, remedy, metric)
+	}
+}
+
 func TestBrokenAuditChainStaysKnown(t *testing.T) {
 	t.Parallel()
 	const remedy, metric = "find out who can write", "signalbox_audit_chain_broken"

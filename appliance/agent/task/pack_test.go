@@ -136,7 +136,9 @@ func TestADamagedBlockIsAnErrorAndStopsNoWork(t *testing.T) {
 		first := event("task.started", "a", -time.Hour, `{}`)
 		g.one(batch(t, first, event("task.succeeded", "a", 0, `{}`)))
 		g.packAll()
+		g.want("sound", fmt.Sprint(testkit.Must(task.CheckBlocks(ctx, g.db))), "[]")
 		g.exec(fmt.Sprintf(`UPDATE event_blocks SET %[1]s = substr(%[1]s, 1, length(%[1]s) - 1)`, column))
+		g.want("problems", fmt.Sprint(len(testkit.Must(task.CheckBlocks(ctx, g.db)))), "1")
 		readsFail := func() {
 			t.Helper()
 			_, list := g.records.ListEvents(ctx, 1, task.EventFilter{}, agent.Page{Limit: 5})
