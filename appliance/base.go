@@ -104,7 +104,7 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrati
 // openData prepares the data directory, the master secret and the database.
 func (b *base) openData(ctx context.Context, o Options, onFatal func(error), migrating func(store.Progress)) error {
 	if !o.drilled { // a restore test holds no more than the backup beside it, and a share may refuse chmod
-		if err := prepareDataDir(b.cfg.DataDir); err != nil {
+		if err := prepareDataDir(b.cfg.DataDir, b.log); err != nil {
 			return err
 		}
 	}

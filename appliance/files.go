@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/rs/zerolog"
+
 	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/kit/filemode"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
@@ -70,7 +73,7 @@ func readSecret(path string) (secret.Text, error) {
 	if err != nil {
 		return secret.Text{}, err
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	if filemode.Exposed(path, info) {
 		return secret.Text{}, fmt.Errorf("%s: must not be readable by others: chmod 600 %s", path, path)
 	}
 	content, err := os.ReadFile(path)
@@ -123,8 +126,9 @@ func ensureSecret(path string, mint func() secret.Text) (text secret.Text, minte
 	return text, true, err
 }
 
-// prepareDataDir makes the data directory, which holds every secret, the owner's alone.
-func prepareDataDir(dir string) error {
+// prepareDataDir makes the data directory, which holds every secret, the owner's alone. A volume that belongs to another user
+// stays as the platform made it; what we create in it is private all the same.
+func prepareDataDir(dir string, log zerolog.Logger) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
@@ -135,8 +139,13 @@ func prepareDataDir(dir string) error {
 	if info.Mode().Perm()&0o077 == 0 {
 		return nil
 	}
-	if err := os.Chmod(dir, 0o700); err != nil {
+	switch err := os.Chmod(dir, 0o700|info.Mode()&fs.ModeSetgid); { // filemode.Handed goes by that bit
+	case err == nil:
+	case filemode.Owned(info), info.Mode()&(fs.ModeSticky|fs.ModeSetgid) == fs.ModeSticky, inspectDataDir(dir) != nil: // /tmp is no volume
 		return fmt.Errorf("data directory %s: must be the owner's alone: %w", dir, err)
+	case info.Mode()&0o002 != 0:
+		log.Warn().Str("data_dir", dir).Msg("every user who can reach the data directory can replace its files; " +
+			"unless it is this container's own volume, give it to the server's user")
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"signalbox/appliance"
 	"signalbox/appliance/config"
@@ -110,7 +111,8 @@ func ownDataDir(dir string) error {
 	if err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	if owner := info.Sys().(*syscall.Stat_t).Uid; int(owner) != os.Geteuid() {
+	owner := info.Sys().(*syscall.Stat_t).Uid
+	if volume := owner == 0 && unix.Access(dir, unix.W_OK) == nil; !volume && int(owner) != os.Geteuid() {
 		return &exitError{code: ExitUsage, msg: fmt.Sprintf("%s belongs to user %d, who could not read a key of yours", dir, owner),
 			hint: fmt.Sprintf("run it as the server's user: sudo -u '#%d' signalbox tls init …", owner)}
 	}

@@ -82,7 +82,7 @@ func newLoader(env []string, retired ...binding) *loader {
 		l.byPath[l.keys[i].Path] = &l.keys[i]
 	}
 	for _, line := range env {
-		if name, value, ok := strings.Cut(line, "="); ok && value != "" {
+		if name, value, ok := strings.Cut(line, "="); ok && value != "" && !injected(line) {
 			l.env[name] = value
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/kit/filemode"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/torrent/qbittorrent"
@@ -42,7 +43,7 @@ func ReadClientSecret(b *daemonconfig.Backend) (secret.Text, error) {
 		return secret.Text{}, fmt.Errorf("%s: %w", key, err)
 	case !st.Mode().IsRegular():
 		return secret.Text{}, fmt.Errorf("%s: %s is not a regular file", key, file)
-	case st.Mode().Perm()&0o077 != 0:
+	case filemode.Exposed(file, st):
 		return secret.Text{}, fmt.Errorf("%s: %s has mode %04o: others can read it, make it 0600", key, file, st.Mode().Perm())
 	}
 	text, err := input.ReadFile(file, maxSecretFile)

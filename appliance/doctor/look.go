@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/backup"
+	"signalbox/appliance/kit/filemode"
 	"signalbox/appliance/kit/input"
 	"signalbox/store"
 )
@@ -145,11 +146,21 @@ func LookAtOwnership(s Subject) Ownership {
 	for _, name := range slices.Concat([]string{"", s.Database, s.Database + "-wal", s.Database + "-shm", s.Database + ".lock"}, s.Files, s.Secrets) {
 		path := filepath.Join(s.Dir, name)
 		if info, err := os.Stat(path); err == nil {
-			o.Owned = append(o.Owned, File{Path: path, UID: int(info.Sys().(*syscall.Stat_t).Uid), Mode: info.Mode(), Secret: slices.Contains(s.Secrets, name)})
+			o.Owned = append(o.Owned, File{Path: path, UID: int(info.Sys().(*syscall.Stat_t).Uid), Mode: info.Mode(),
+				Secret: slices.Contains(s.Secrets, name) && !filemode.Handed(path, info), Granted: granted(path, info, slices.Contains(s.Secrets, name))})
 		}
 	}
 	o.WriteErr = tryWrite(nearest(s.Dir))
 	return o
+}
+
+// granted reports whether a file of another user serves this one all the same. Secrets are only read.
+func granted(path string, info os.FileInfo, secret bool) bool {
+	need := uint32(unix.R_OK | unix.W_OK)
+	if secret {
+		need = unix.R_OK
+	}
+	return os.Geteuid() != 0 && !filemode.Owned(info) && unix.Access(path, need) == nil
 }
 
 func tryWrite(dir string) error {

@@ -63,10 +63,11 @@ type Ownership struct {
 
 // File is an entry of the data directory, or the directory.
 type File struct {
-	Path   string
-	UID    int
-	Mode   fs.FileMode
-	Secret bool
+	Path    string
+	UID     int
+	Mode    fs.FileMode
+	Secret  bool // and so must be closed to all but its owner
+	Granted bool // to this user, who does not own it
 }
 
 // Contents is what the database tells.
@@ -133,14 +134,14 @@ func (o Ownership) Judge(running bool) Result {
 		}
 		asRoot := o.UID == 0 && (running || dir.UID == 0)
 		switch {
-		case o.UID != 0 && f.UID != o.UID:
+		case o.UID != 0 && f.UID != o.UID && !f.Granted:
 			return Owner.Is(Problem, "%s belongs to %d, and we run as %d.", f.Path, f.UID, o.UID).
 				Do("If the server runs as %d too: `chown -R %d:%d %s`, or use a named volume. Otherwise run this as the server's user.",
 					o.UID, o.UID, o.GID, dir.Path)
 		case o.UID == 0 && !running && f.UID != dir.UID:
 			return Owner.Is(Warning, "%s belongs to %d, but its directory to %d.", f.Path, f.UID, dir.UID).
 				Do("Unless the server runs as root: `chown -R %d %s`.", dir.UID, dir.Path)
-		case f.Mode&need != need && !asRoot, f.Secret && f.Mode&0o077 != 0:
+		case f.Mode&need != need && !asRoot && !f.Granted, f.Secret && f.Mode&0o077 != 0:
 			return Owner.Is(Problem, "%s has mode %04o.", f.Path, f.Mode.Perm()).Do("Run `chmod %o %s`.", need, f.Path)
 		}
 	}

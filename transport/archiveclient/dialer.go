@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/filemode"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
@@ -140,7 +141,7 @@ func readToken(file string) (secret.Text, error) {
 	if !st.Mode().IsRegular() {
 		return secret.Text{}, fault.Field("token_file", "%s is not a regular file", file)
 	}
-	if mode := st.Mode().Perm(); mode&0o077 != 0 {
+	if mode := st.Mode().Perm(); filemode.Exposed(file, st) {
 		return secret.Text{}, fault.Field("token_file", "%s has mode %04o: others can read the token, make it 0600", file, mode)
 	}
 	text, err := input.Read(f, tokenRead)

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
+
+	"signalbox/appliance/kit/filemode"
 )
 
 // Names in the data directory: Dir, and the files in it. CAFile and BundleFile are in the trust directory too.
@@ -106,7 +108,7 @@ func (p Place) Read() (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	if filemode.Exposed(path, info) {
 		return nil, fmt.Errorf("%s: must not be readable by others: chmod 600 %s", path, path)
 	}
 	pair, err := readPair(path)

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"signalbox/appliance/kit/filemode"
 	"signalbox/appliance/term"
 )
 
@@ -25,7 +26,7 @@ func (k Key) AuthorizedLine(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("%w; make a key with: ssh-keygen -t ed25519 -N '' -f FILE", err)
 	case !st.Mode().IsRegular():
 		return "", fmt.Errorf("%s is not a file", k.File)
-	case st.Mode().Perm()&0o077 != 0:
+	case filemode.Exposed(k.File, st), k.restoreMode() != nil:
 		return "", fmt.Errorf("%s has mode %04o and ssh would refuse it; chmod 600 it", k.File, st.Mode().Perm())
 	}
 	public, err := keygen(ctx, "-y", "-P", "", "-f", k.File)
@@ -36,6 +37,14 @@ func (k Key) AuthorizedLine(ctx context.Context) (string, error) {
 		return "restrict " + public, nil
 	}
 	return `restrict,command="rrsync -ro OUTBOX" ` + public, nil
+}
+
+// restoreMode takes back what a platform has given to the group of a volume: ssh refuses a key of its own user that is so open.
+func (k Key) restoreMode() error {
+	if st, err := os.Stat(k.File); err == nil && st.Mode()&0o077 != 0 && filemode.Owned(st) && filemode.Handed(k.File, st) {
+		return os.Chmod(k.File, 0o600)
+	}
+	return nil
 }
 
 // Instruction tells a person what to do with the key's line.

@@ -170,6 +170,7 @@ func writeLogin(dir string, login *pb.RsyncEndpoint, key Key) error {
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, "config"), fmt.Appendf(nil, sshConfig, login.GetHost(), port(login), login.GetUser()), 0o600),
 		os.WriteFile(filepath.Join(dir, "known_hosts"), []byte(alias+" "+login.GetHostKey()+"\n"), 0o600),
+		key.restoreMode(),
 		os.Symlink(key.File, filepath.Join(dir, "key")))
 }
 
