@@ -111,7 +111,7 @@ are not in it either: copy the directory media of the data directory afterwards.
 
 The server also makes scheduled backups, which include those files: see "signalbox backups".`,
 		Example: `  signalbox backup /var/backups/signalbox.db
-  signalbox backup "/backup/signalbox-$(date +%F).db" --data-dir /var/lib/signalbox --json`,
+  signalbox backup "/backup/signalbox-$(date +%F).db" --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if word := args[0]; isNearVerify(cmd, word) {

@@ -86,7 +86,9 @@ func (o *options) fetchBackups(ctx context.Context) (all shape.Backups, err erro
 	if err != nil {
 		return all, &usageError{err: err}
 	}
-	o.out.say("no server is running; if its configuration sets backup.dir, name that file with --config")
+	if o.service() == nil {
+		o.out.say("no server is running; if its configuration sets backup.dir, name that file with --config")
+	}
 	sent, err := offsite.SavedStatus(cfg.DataDir)
 	if err != nil {
 		o.out.say("off-site backups are not listed: %v", err)

@@ -18,7 +18,7 @@ makes the running server the owner and resumes them. The other server stops at i
 
 No data moves between the two. Work that came due meanwhile runs as after downtime, even if the other server has done it.`,
 		Example: `  signalbox backups take-over
-  signalbox backups take-over --data-dir /var/lib/signalbox --yes`,
+  signalbox backups take-over --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			u, err := opts.newUpkeep(cmd)

@@ -33,13 +33,14 @@ const (
 
 // client speaks the operator REST surface of one appliance.
 type client struct {
-	http    *http.Client
-	base    string // scheme and authority, with an optional path prefix, no trailing slash
-	target  string // what to call it in messages
-	hint    string // what to do when it cannot be reached
-	token   string // API key; empty over the unix socket
-	timeout time.Duration
-	ignored func(fields string) // receives the value of shape.IgnoredFieldsHeader
+	http        *http.Client
+	base        string // scheme and authority, with an optional path prefix, no trailing slash
+	target      string // what to call it in messages
+	hint        string // what to do when it cannot be reached
+	token       string // API key; empty over the unix socket
+	timeout     time.Duration
+	ignored     func(fields string) // receives the value of shape.IgnoredFieldsHeader
+	beforeWrite func()              // may be nil
 }
 
 // newClient picks the transport. A flag wins over the environment as a whole: --data-dir means the socket even when
@@ -75,19 +76,26 @@ func (o *options) newSocketClient() (*client, error) {
 		},
 		DisableCompression: true,
 	}
-	return &client{
+	c := &client{
 		http:    &http.Client{Transport: transport, CheckRedirect: refuseRedirect},
 		base:    "http://signalbox",
 		target:  path,
 		hint:    "is `signalbox serve` running? Name another data directory with --data-dir, a remote server with --server",
 		timeout: o.requestTimeout,
 		ignored: o.warnOfIgnoredFields,
-	}, nil
+	}
+	if o.service() != nil {
+		c.hint, c.beforeWrite = "is the installed service running? See `systemctl status signalbox`", o.announceService
+	}
+	return c, nil
 }
 
 // localConfig is the configuration of the local appliance as far as clients need it: where its data directory and its
 // socket are. A configuration file counts only when it was named or recovered; the rest of the environment is serve's to judge.
 func (o *options) localConfig() (*config.Config, error) {
+	if s := o.service(); s != nil {
+		return o.serviceConfig(s)
+	}
 	if o.configFile != "" || o.stdio.env("SIGNALBOX_CONFIG") != "" || o.recoveredConfig() != "" {
 		cfg, _, _, err := o.loadConfig(nil)
 		if err != nil {
@@ -295,6 +303,9 @@ func (c *client) send(ctx context.Context, method, path string, query url.Values
 	req.Header.Set("User-Agent", "signalbox-cli")
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	if c.beforeWrite != nil && method != http.MethodGet {
+		c.beforeWrite()
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {

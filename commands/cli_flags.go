@@ -162,6 +162,7 @@ func (c *confirmation) askIfAttended(o *options, stdinUsed bool, question string
 }
 
 func (o *options) askOn(terminal io.Reader, question string) error {
+	o.announceService()
 	fmt.Fprintf(o.stdio.Err, "%s [y/N] ", question)
 	line, err := input.NewLines(terminal, 1024).Next()
 	if err != nil && err != io.EOF {

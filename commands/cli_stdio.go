@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"signalbox/appliance/installed"
 )
 
 // Assets are the files that only main can embed, and the version stamped at link time.
@@ -28,6 +30,8 @@ type Stdio struct {
 	OpenTerminal func() (io.ReadCloser, error)
 
 	Env []string // "NAME=value", like os.Environ; the last of equal names counts
+
+	Installed *installed.Service // nil unless this is the installed command
 }
 
 // SystemStdio is the Stdio of the process.
@@ -39,6 +43,7 @@ func SystemStdio() Stdio {
 		IsTerminal:   term.IsTerminal(int(os.Stdout.Fd())),
 		InIsTerminal: term.IsTerminal(int(os.Stdin.Fd())),
 		Env:          os.Environ(),
+		Installed:    installed.Find(),
 	}
 	if term.IsTerminal(int(os.Stderr.Fd())) {
 		s.OpenTerminal = func() (io.ReadCloser, error) { return os.Open("/dev/tty") }

@@ -78,7 +78,11 @@ func (f *settingFlag) Set(text string) error {
 // loadConfig loads the configuration with the global flags and the given setting flags on top. A configuration that breaks
 // rules comes back as *config.InvalidError.
 func (o *options) loadConfig(s *settingFlags) (*config.Config, *config.Origins, []config.Warning, error) {
-	return config.Load(o.configSources(s))
+	cfg, origins, warnings, err := config.Load(o.configSources(s))
+	if service := o.service(); service != nil && err == nil {
+		service.Resolve(&cfg.Server.AdminSocket, &cfg.Backup.Dir, &cfg.Server.TLSCertFile, &cfg.Server.TLSKeyFile, &cfg.Server.TLSTrustDir)
+	}
+	return cfg, origins, warnings, err
 }
 
 func (o *options) configSources(s *settingFlags) config.LoadOptions {
@@ -91,7 +95,11 @@ func (o *options) configSources(s *settingFlags) config.LoadOptions {
 	if o.dataDir != "" {
 		flags["data_dir"] = o.dataDir
 	}
-	return config.LoadOptions{File: cmp.Or(o.configFile, o.recoveredConfig()), Env: o.stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
+	sources := config.LoadOptions{File: cmp.Or(o.configFile, o.recoveredConfig()), Env: o.stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
+	if service := o.service(); service != nil {
+		o.asUnit(service, &sources)
+	}
+	return sources
 }
 
 func newConfigCommand(opts *options) *cobra.Command {

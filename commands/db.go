@@ -94,7 +94,7 @@ func newDBVacuumCommand(opts *options) *cobra.Command {
 or under the lock when it is stopped. Without it the space is used again for new rows, which is fine unless the disk is
 wanted for something else.`,
 		Example: `  signalbox db vacuum
-  signalbox db vacuum --data-dir /var/lib/signalbox --json`,
+  signalbox db vacuum --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			u, err := opts.newUpkeep(cmd)
 			if err != nil {

@@ -42,7 +42,7 @@ TLS, the clocks and the proxy. That takes an agent's token or any API key, and u
 
 Exit code 0 when nothing is wrong, 8 for warnings, 1 for problems, 4 when the credential is refused, 6 when the server is
 unreachable.`,
-		Example: `  signalbox doctor --config /etc/signalbox/signalbox.toml --data-dir /var/lib/signalbox
+		Example: `  signalbox doctor
   signalbox doctor --env-file web-1.env --slow
   signalbox doctor --server https://signalbox.example.com --api-key-file ci.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -43,8 +43,11 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 			if opts.namesRemoteServer() {
 				return usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")
 			}
-			plan.Layout, err = rebuild.FindLayout(cmp.Or(opts.dataDir, opts.stdio.env("SIGNALBOX_DATA_DIR")),
-				cmp.Or(opts.configFile, opts.stdio.env("SIGNALBOX_CONFIG")))
+			dir := cmp.Or(opts.dataDir, opts.stdio.env("SIGNALBOX_DATA_DIR"))
+			if s := opts.service(); s != nil {
+				dir = s.DataDir
+			}
+			plan.Layout, err = rebuild.FindLayout(dir, cmp.Or(opts.configFile, opts.stdio.env("SIGNALBOX_CONFIG")))
 			if err != nil {
 				return err
 			}

@@ -32,7 +32,7 @@ effect, and the credentials and key of the off-site backups. "signalbox recover"
 		Short: "Save the running server's kit, encrypted with a passphrase",
 		Long: `Write the kit to a new file, or to stdout for "-". The passphrase is asked for on a terminal, and otherwise is the first line
 of stdin. Run it on the server's machine; from elsewhere, use the console's System page. The export is audited.`,
-		Example: `  signalbox recovery-kit save kit.age --data-dir /var/lib/signalbox
+		Example: `  signalbox recovery-kit save kit.age
   signalbox recovery-kit save - < passphrase.txt > kit.age`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

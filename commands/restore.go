@@ -67,6 +67,7 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 			if err != nil {
 				return err
 			}
+			opts.sayNotService(u.cfg)
 			database, err := u.database()
 			if err != nil {
 				return err

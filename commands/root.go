@@ -23,7 +23,9 @@ type options struct {
 	now    func() time.Time
 	out    *printer
 
-	ignoredFields *sync.Map // lists of ignored fields that a warning has named
+	ignoredFields *sync.Map  // lists of ignored fields that a warning has named
+	announced     *sync.Once // see announceService
+	running       *cobra.Command
 
 	json           bool
 	configFile     string
@@ -47,7 +49,8 @@ func Execute(ctx context.Context, args []string, stdio Stdio, assets Assets) int
 func Tree() *cobra.Command { return newRootCommand(newOptions(Stdio{}, Assets{})) }
 
 func newOptions(stdio Stdio, assets Assets) *options {
-	opts := &options{stdio: stdio, assets: assets, now: time.Now, retryDelay: 500 * time.Millisecond, ignoredFields: &sync.Map{}}
+	opts := &options{stdio: stdio, assets: assets, now: time.Now, retryDelay: 500 * time.Millisecond, ignoredFields: &sync.Map{},
+		announced: &sync.Once{}}
 	opts.out = &printer{stdio: stdio, opts: opts}
 	return opts
 }
@@ -90,7 +93,10 @@ directory, or from another machine with --server and an API key.`,
 		SilenceUsage:  true,
 		Args:          knownSubcommand,
 
-		PersistentPreRunE: checkTyped,
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			opts.running = cmd
+			return checkTyped(cmd, args)
+		},
 	}
 	version := root.Flags().Bool("version", false, "show the version of this binary")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -23,7 +23,7 @@ func newSecretCheckCommand(opts *options) *cobra.Command {
 		Long: `Compare the running server's master secret with the fingerprint in the database, and list the credentials and settings
 that depend on a secret which the server does not have. For a stopped server, use signalbox doctor.`,
 		Example: `  signalbox secret check
-  signalbox secret check --data-dir /var/lib/signalbox --json`,
+  signalbox secret check --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := opts.askSecret(cmd, "/secret/check")
 			if err != nil {
@@ -48,7 +48,7 @@ func newSecretAcceptLossCommand(opts *options) *cobra.Command {
 warning. Nothing is deleted: if the old secret turns up, add it to secret.previous_secrets. Audit rows written under it
 cannot be verified without it.`,
 		Example: `  signalbox secret accept-loss
-  signalbox secret accept-loss --data-dir /var/lib/signalbox --yes --json`,
+  signalbox secret accept-loss --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := opts.askSecret(cmd, "/secret/check")
 			if err != nil {

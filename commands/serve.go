@@ -150,11 +150,7 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 	first := a.FirstRun()
 	url := a.Addresses()[appliance.AddressURL]
 	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
-	program, dir := programName(), ""
-	abs, err := filepath.Abs(cfg.DataDir)
-	if err == nil && cfg.DataDir != config.Default().DataDir {
-		dir = " --data-dir " + shellQuote(abs)
-	}
+	program, dir := programName(), o.dataDirFlag(cfg.DataDir)
 	key, due := g.take(first.AdminKey)
 	if first.Project == "" && !due {
 		if o.stdio.IsTerminal {
@@ -178,7 +174,7 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 		say("First admin API key: in %s", keyFile)
 	}
 	if dir != "" {
-		keyFile = filepath.Join(abs, appliance.AdminKeyFile) // the other terminal may stand elsewhere
+		keyFile = absolute(keyFile) // the other terminal may stand elsewhere
 	}
 	say("")
 	o.offerConsole(ctx, a, program+" console link"+dir)

@@ -58,6 +58,7 @@ func (o *options) initTLS(names []string, replace bool) error {
 	if err != nil {
 		return &usageError{err: err}
 	}
+	o.sayNotService(cfg)
 	if err := ownDataDir(cfg.DataDir); err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ removes it. The database is only read, and the old version can keep serving; its
 is made.
 
 Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade will not fit on the disk.`,
-		Example: `  signalbox upgrade rehearse --data-dir /var/lib/signalbox
+		Example: `  signalbox upgrade rehearse
   signalbox upgrade rehearse --copy-dir /mnt/scratch --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			u, err := opts.newUpkeep(cmd)

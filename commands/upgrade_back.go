@@ -71,6 +71,7 @@ func (o *options) rollBack(cmd *cobra.Command, confirm confirmation) error {
 	if err != nil {
 		return err
 	}
+	o.sayNotService(u.cfg)
 	database, err := u.database()
 	if err != nil {
 		return err

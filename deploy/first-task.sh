@@ -12,7 +12,6 @@ begun=$(date +%s) package=$(realpath "$1") work=$(mktemp -d) agent=example-$$ wo
 log=$work/log
 cd "$work"
 
-signalbox() { command signalbox "$@" --data-dir /var/lib/signalbox; }
 quietly() { "$@" >>"$log" 2>&1; }
 
 # await COMMAND... tries it for two minutes.
@@ -98,4 +97,4 @@ listed() {
 }
 await listed
 cat tasks
-echo "Done in $(($(date +%s) - begun)) s. To sign in: sudo signalbox console link --data-dir /var/lib/signalbox"
+echo "Done in $(($(date +%s) - begun)) s. To sign in: sudo signalbox console link"

@@ -116,7 +116,7 @@ func (m Master) judge() Result {
 	switch {
 	case errors.Is(m.Err, fs.ErrNotExist):
 		return Secret.Is(Skipped, "The master secret is neither in the data directory nor configured for this command.").
-			Do("Name its file; with the packaged unit, `SIGNALBOX_SECRET_FILE=/etc/signalbox/secret.key`.")
+			Do("Name its file in `SIGNALBOX_SECRET_FILE`; for the installed service, run `sudo signalbox doctor`.")
 	case m.Err != nil:
 		return Secret.Is(Skipped, "The master secret cannot be checked against the database: %v.", m.Err)
 	case m.Wrong:

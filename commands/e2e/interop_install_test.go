@@ -35,6 +35,7 @@ func TestInteropPackage(t *testing.T) {
 		}
 		r.same("systemctl is-enabled signalbox; ls /tmp | grep -v systemd-private; ! pgrep -u nobody", "enabled\nfirst-task.sh")
 		r.sh(asService+"console link", "http://127.0.0.1:7700/")
+		r.findsTheService()
 
 		r.sh("man signalbox | tr -s ' '", "\n 3 not found\n", "signalbox-serve(1)", "--data-dir string")
 		r.sh("man signalbox-agents-mint", "--brain-url", "signalbox agents mint web-1 --json")
@@ -62,11 +63,13 @@ const (
 	oldDeb = "/mnt/old/signalbox_0.0.0_" + runtime.GOARCH + ".deb"
 	newDeb = "/mnt/new/release/signalbox_9.0.0_" + runtime.GOARCH + ".deb"
 
-	asService  = "runuser -u signalbox -- env PATH=/usr/local/bin:/usr/bin SIGNALBOX_DATA_DIR=/var/lib/signalbox signalbox "
-	editConfig = `printf '[server]\nlisten = "127.0.0.1:7811"\n' >>/etc/signalbox/signalbox.toml`
-	ownFiles   = "sha256sum /etc/signalbox/signalbox.toml /etc/signalbox/secret.key"
-	serverPID  = "systemctl show --value -p MainPID signalbox"
-	daemonPID  = "systemctl show --value -p MainPID signalbox-daemon"
+	asService = "runuser -u signalbox -- env PATH=/usr/local/bin:/usr/bin signalbox "
+	// The first release does not find the service by itself.
+	asOldService = asService + "--data-dir /var/lib/signalbox "
+	editConfig   = `printf '[server]\nlisten = "127.0.0.1:7811"\n' >>/etc/signalbox/signalbox.toml`
+	ownFiles     = "sha256sum /etc/signalbox/signalbox.toml /etc/signalbox/secret.key"
+	serverPID    = "systemctl show --value -p MainPID signalbox"
+	daemonPID    = "systemctl show --value -p MainPID signalbox-daemon"
 )
 
 func packageLife(t *testing.T, r *throwaway) {
@@ -74,7 +77,7 @@ func packageLife(t *testing.T, r *throwaway) {
 	r.isFreshlySetUp()
 	r.sh(editConfig + "; systemctl enable --now signalbox")
 	r.runs(firstReleaseCommit)
-	task, files := r.work("before"), r.sh(ownFiles)
+	task, files := r.work(asOldService, "before"), r.sh(ownFiles)
 	r.sh("cd /tmp; cp /var/lib/signalbox/daemon.token .\n" + strings.NewReplacer("sudo -u signalbox-daemon ", "runuser -u signalbox-daemon -- ",
 		"sudo ", "", "wss://signalbox.example.com", "ws://127.0.0.1:7811").Replace(fencedBlock(t, "../../docs/install.md", "useradd")))
 
@@ -90,7 +93,7 @@ func packageLife(t *testing.T, r *throwaway) {
 	r.same("/proc/$("+daemonPID+")/exe version | cut -d' ' -f2; systemctl is-enabled signalbox signalbox-daemon", "v9.0.0\nenabled\nenabled")
 	r.same(ownFiles, files)
 	r.sh("ls /var/lib/signalbox; "+asService+"tasks show --project before "+task, "signalbox.db.pre-v", task)
-	r.work("after")
+	r.work(asService, "after")
 
 	// What was stopped stays so. Without systemd's help the server finds the same secret and data.
 	r.sh("systemctl stop signalbox-daemon signalbox; dpkg-reconfigure signalbox; ! systemctl is-active signalbox signalbox-daemon")
@@ -126,17 +129,59 @@ func TestInteropMakeInstall(t *testing.T) {
 	r.sh(inClone+"install", "start it with: systemctl enable --now signalbox")
 	r.isFreshlySetUp()
 	r.sh("install /mnt/first-release /usr/local/bin/signalbox; " + editConfig + "; systemctl enable --now signalbox")
-	task, files := r.work("before"), r.sh(ownFiles)
+	task, files := r.work(asOldService, "before"), r.sh(ownFiles)
 
 	r.sh(inClone + "install")
 	r.runs(firstReleaseCommit)
 	r.sh("systemctl restart signalbox; "+asService+"tasks show --project before "+task, task)
 	r.runs("v9.0.0")
-	r.work("after")
+	r.work(asService, "after")
 
 	r.sh("systemctl disable --now signalbox; " + inClone + "uninstall; test -s /var/lib/signalbox/signalbox.db")
 	r.same("cd /usr/local; find bin lib/systemd share -name '*signalbox*'", "")
 	r.same(ownFiles, files)
+}
+
+// findsTheService checks which commands reach the running service without being told to. It leaves the service stopped.
+func (r *throwaway) findsTheService() {
+	const (
+		config = " --config /etc/signalbox/signalbox.toml"
+		using  = "using the installed service in /var/lib/signalbox"
+	)
+	r.sh("signalbox projects create found", using)
+	r.same("signalbox projects list 2>&1 >/dev/null", "")
+	r.sh("cd $(mktemp -d); "+asService+"projects list", "found") // a working directory that is closed to that user
+	r.sh("signalbox __complete tasks list --project f", "found")
+	for _, flags := range []string{"", config} {
+		r.sh("signalbox status"+flags+" || test $? = 8", "v9.0.0")
+		r.sh("signalbox doctor"+flags+" || true", "Signalbox v9.0.0 runs at")
+	}
+	for _, command := range []string{"status", "doctor", "projects create no" + config} {
+		r.same("runuser -u nobody -- signalbox "+command+" || test $? = 6",
+			"signalbox: you may not read /var/lib/signalbox, the directory of the installed service, so run this with sudo")
+	}
+
+	// The copy stands for every binary that `make` or a test builds.
+	for _, elsewhere := range []string{"cp /usr/bin/signalbox .; ./signalbox", "mkdir signalbox-data; signalbox", "ln -s unmounted signalbox-data; signalbox",
+		"signalbox --data-dir ''", "SIGNALBOX_DATA_DIR= signalbox", "SIGNALBOX_SERVER= signalbox", "SIGNALBOX_API_KEY=key signalbox",
+		"signalbox --config ''", "touch own.toml; signalbox --config own.toml"} {
+		r.sh("cd $(mktemp -d); "+elsewhere+" projects create astray || test $? = 6", "cannot reach signalbox-data/signalbox.sock")
+	}
+	r.sh("cd $(mktemp -d); signalbox serve --listen 127.0.0.1:0 >log 2>&1 & " +
+		`until grep -s "status --data-dir $PWD/signalbox-data" log; do kill -0 $!; sleep 0.1; done; kill $!; wait $!`)
+	r.sh("signalbox backup /var/lib/signalbox/copy.db", using)
+	for _, command := range []string{"restore /var/lib/signalbox/copy.db --yes", "upgrade rollback --yes", "tls init"} {
+		r.sh("cd $(mktemp -d); signalbox "+command+" || true", "using ./signalbox-data; for the installed service, add --data-dir /var/lib/signalbox")
+	}
+
+	// The file counts, as the service reads it, and a mistake in it locks nobody out.
+	r.sh(`cd /etc/signalbox; printf '[server]\nadmin_socket = "moved.sock"\n' >>signalbox.toml; systemctl restart signalbox
+echo 'lisen = 1' >>signalbox.toml; signalbox projects list; sed -i /lisen/d signalbox.toml; signalbox backups create`, "found")
+
+	r.sh("systemctl stop signalbox; signalbox status || test $? = 6", "systemctl status signalbox")
+	r.sh("signalbox doctor || true", "No server answers for /var/lib/signalbox.", "The master secret matches")
+	r.sh("signalbox db check; signalbox db vacuum; signalbox backups verify; signalbox upgrade rehearse", using, "restores and starts")
+	r.same("find /var/lib/signalbox ! -user signalbox; test ! -e signalbox-data", "")
 }
 
 // isFreshlySetUp checks what a first installation leaves: private files, and no service enabled or started.
@@ -155,14 +200,14 @@ func (r *throwaway) runs(version string) {
 }
 
 // work has an agent report tasks and answer commands in a new project, as the service's user. It returns one of the tasks.
-func (r *throwaway) work(project string) string {
+func (r *throwaway) work(signalbox, project string) string {
 	r.t.Helper()
 	in := " --project " + project
-	r.sh(asService + "projects create " + project)
+	r.sh(signalbox + "projects create " + project)
 	// On a busy machine the time may be over before the first event has left.
-	task := r.sh("until " + asService + "tasks list --limit 1" + in + ` 2>/dev/null | grep -oP '^\w+:\K\S+'; do ` +
-		asService + "bench agents --agents 1 --window 1 --duration 200ms --commands 2" + in + " >/tmp/bench 2>&1 || { cat /tmp/bench; exit 1; }; done")
-	r.sh(asService+"commands list"+in, "completed")
+	task := r.sh("until " + signalbox + "tasks list --limit 1" + in + ` 2>/dev/null | grep -oP '^\w+:\K\S+'; do ` +
+		signalbox + "bench agents --agents 1 --window 1 --duration 200ms --commands 2" + in + " >/tmp/bench 2>&1 || { cat /tmp/bench; exit 1; }; done")
+	r.sh(signalbox+"commands list"+in, "completed")
 	return task
 }
 

@@ -212,8 +212,8 @@ printf '[agent]\ndisk_free_warning = 0\n[backup]\ndir = "/srv/disk/backups"\nlit
 install -d -o signalbox /srv/disk/backups; cd /etc/systemd/system
 for unit in ` + units + `; do mkdir $unit.service.d; printf '[Service]\nReadWritePaths=/srv/disk\n' >$unit.service.d/disk.conf; done
 systemctl daemon-reload; systemctl enable --now signalbox; ` + asService + "backups create")
-	r.sh(typing + "signalbox recovery-kit save kit.age --data-dir /var/lib/signalbox")
-	task, master := r.work("before"), r.sh("cat /etc/signalbox/secret.key")
+	r.sh(typing + "signalbox recovery-kit save kit.age")
+	task, master := r.work(asService, "before"), r.sh("cat /etc/signalbox/secret.key")
 	replicates := func(to string) {
 		r.sh("systemctl enable --now " + units + "; until find /srv/disk/" + to + " -name '*.ltx' 2>/dev/null | grep .; do " +
 			"systemctl -q is-active signalbox-litestream || { journalctl -u signalbox-litestream; exit 1; }; sleep 0.2; done")

@@ -20,7 +20,7 @@ if [ ! -e $key ]; then
     sync $key.new
     mv $key.new $key
     sync /etc/signalbox
-    echo "signalbox: made the master secret $key; once the server runs, keep it with: signalbox recovery-kit save FILE --data-dir $data"
+    echo "signalbox: made the master secret $key; once the server runs, keep it with: signalbox recovery-kit save FILE"
   fi
 fi
 

@@ -9,19 +9,12 @@ import (
 	"syscall"
 
 	"signalbox/appliance/config"
+	"signalbox/appliance/installed"
 	"signalbox/appliance/kit/fault"
 )
 
 // ConfigFile, in the data directory, is the recovered configuration of a server that is started without naming one.
 const ConfigFile = "recovered.toml"
-
-// The places of the installed service; see deploy/.
-const (
-	serviceData   = "/var/lib/signalbox"
-	serviceConfig = "/etc/signalbox/signalbox.toml"
-	serviceSecret = "/etc/signalbox/secret.key"
-	serviceUser   = "signalbox"
-)
 
 // Layout says where this machine keeps a server's files. Its paths are absolute.
 type Layout struct {
@@ -41,8 +34,8 @@ func FindLayout(dataDir, configFile string) (l Layout, err error) {
 	if err != nil {
 		return l, err
 	}
-	if (dataDir == "" || dataDir == serviceData) && (configFile == "" || configFile == serviceConfig) && exists(filepath.Dir(serviceConfig)) {
-		if u, err := user.Lookup(serviceUser); err == nil {
+	if dataDir == installed.DataDir && (configFile == "" || configFile == installed.ConfigFile) && exists(filepath.Dir(installed.ConfigFile)) {
+		if u, err := user.Lookup(installed.User); err == nil {
 			return serviceLayout(u)
 		}
 	}
@@ -64,9 +57,9 @@ func FindLayout(dataDir, configFile string) (l Layout, err error) {
 }
 
 func serviceLayout(u *user.User) (Layout, error) {
-	l := Layout{DataDir: serviceData, Config: serviceConfig, Credential: serviceSecret}
+	l := Layout{DataDir: installed.DataDir, Config: installed.ConfigFile, Credential: installed.SecretFile}
 	if os.Geteuid() != 0 {
-		return l, fmt.Errorf("only root can write %s: run this with sudo, or name another directory with --data-dir", serviceSecret)
+		return l, fmt.Errorf("only root can write %s: run this with sudo, or name another directory with --data-dir", installed.SecretFile)
 	}
 	l.UID, _ = strconv.Atoi(u.Uid) // numbers on every Unix
 	l.GID, _ = strconv.Atoi(u.Gid)
