@@ -64,7 +64,9 @@ func buildTLS(ctx context.Context, b *base, s *services) (plane, error) {
 	s.certificates = c
 	expiry := prometheus.NewDesc("signalbox_tls_certificate_expiry_timestamp_seconds",
 		"When a certificate of the main listener, or the built-in CA, expires; 0 while a name has none.", []string{"source", "name"}, nil)
-	p := plane{metrics: []prometheus.Collector{expiries{expiry, &c.Keeper}}}
+	lifetime := prometheus.NewDesc("signalbox_tls_certificate_lifetime_seconds",
+		"The whole validity period of a certificate; 0 while a name has none.", []string{"source", "name"}, nil)
+	p := plane{metrics: []prometheus.Collector{expiries{expiry, lifetime, &c.Keeper}}}
 	if c.Own != nil || c.ACME != nil {
 		p.runners = []runner{{"certificates", func(ctx context.Context) error { c.Run(ctx); return nil }}}
 	}
@@ -175,18 +177,25 @@ func ShowCertificates(states []certs.State) []shape.Certificate {
 
 // expiries collects one value for each certificate.
 type expiries struct {
-	desc   *prometheus.Desc
-	keeper *certs.Keeper
+	expiry, lifetime *prometheus.Desc
+	keeper           *certs.Keeper
 }
 
 // Describe implements prometheus.Collector.
-func (e expiries) Describe(out chan<- *prometheus.Desc) { out <- e.desc }
+func (e expiries) Describe(out chan<- *prometheus.Desc) {
+	out <- e.expiry
+	out <- e.lifetime
+}
 
 // Collect implements prometheus.Collector.
 func (e expiries) Collect(out chan<- prometheus.Metric) {
 	for _, s := range e.keeper.States() {
-		if m, err := prometheus.NewConstMetric(e.desc, prometheus.GaugeValue, float64(max(s.Expires.Unix(), 0)), s.Source, s.Names[0]); err == nil {
-			out <- m
+		gauge := func(desc *prometheus.Desc, value float64) {
+			if m, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, value, s.Source, s.Names[0]); err == nil {
+				out <- m
+			}
 		}
+		gauge(e.expiry, float64(max(s.Expires.Unix(), 0)))
+		gauge(e.lifetime, s.Lifetime.Seconds())
 	}
 }

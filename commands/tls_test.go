@@ -112,4 +112,7 @@ func TestAnOverdueCertificateNeedsAPerson(t *testing.T) {
 	if want := status.Certificates[0].ExpiresAt.Std().Unix(); int64(got) != want {
 		t.Errorf("the metric is %v, want %d", got, want)
 	}
+	if days := s.Metric(`signalbox_tls_certificate_lifetime_seconds{name="nas.lan",source="files"}`) / 86400; days < 90 || days > 92 {
+		t.Errorf("the lifetime is %v days, want 90 and the backdating", days)
+	}
 }

@@ -90,11 +90,11 @@ groups:
           description: "`signalbox status` names the row. See docs/doctor.md#what-the-server-notices-by-itself."
 
       - alert: SignalboxCertificateExpires
-        expr: ((signalbox_tls_certificate_expiry_timestamp_seconds{source!="authority"} > 0) - time()) / 86400 < 14
+        expr: ((signalbox_tls_certificate_expiry_timestamp_seconds{source!="authority"} > 0) - time()) / 86400 < clamp_max(signalbox_tls_certificate_lifetime_seconds / 86400 / 6, 14)
         for: 1h
         labels: {severity: critical}
         annotations:
-          summary: 'The certificate of {{ $labels.name }} on {{ $labels.instance }} has {{ printf "%.0f" $value }} days left.'
+          summary: 'The certificate of {{ $labels.name }} on {{ $labels.instance }} has {{ printf "%.1f" $value }} days left.'
           description: "It was not renewed. `signalbox tls` says why. See docs/tls.md#renewal."
 
       - alert: SignalboxCertificateMissing

@@ -73,7 +73,7 @@ func (a *Authority) Fingerprint() string { return digest(a.pair.Leaf.Raw) }
 
 // State asks for a new authority long before its end.
 func (a *Authority) State(now time.Time) State {
-	s := State{Source: SourceAuthority, Names: []string{a.pair.Leaf.Subject.CommonName}, Expires: a.pair.Leaf.NotAfter}
+	s := State{Source: SourceAuthority, Names: []string{a.pair.Leaf.Subject.CommonName}, Expires: a.pair.Leaf.NotAfter, Lifetime: lifetime(a.pair.Leaf)}
 	if s.Expires.Sub(now) < authorityNotice {
 		s.Trouble = "The server's built-in CA " + ends(s.Expires, now) +
 			". Make a new one with `signalbox tls init --replace`, give it to every client, and restart."

@@ -17,10 +17,11 @@ const (
 
 // State is how one certificate is doing.
 type State struct {
-	Source  string
-	Names   []string  // at least one
-	Expires time.Time // zero while an order has brought none
-	Trouble string    // sentences for the operator; "" when all is well
+	Source   string
+	Names    []string      // at least one
+	Expires  time.Time     // zero while an order has brought none
+	Lifetime time.Duration // from the start of its validity to Expires
+	Trouble  string        // sentences for the operator; "" when all is well
 }
 
 // lookEvery is the longest sleep between two looks at the time. Timers do not follow a clock that is set.
@@ -28,8 +29,10 @@ const lookEvery = time.Hour
 
 // margin is how long before its end a certificate is renewed. It is the rule of autocert and certbot, so it fits files too.
 func margin(leaf *x509.Certificate) time.Duration {
-	return min(leaf.NotAfter.Sub(leaf.NotBefore)/3, 30*day)
+	return min(lifetime(leaf)/3, 30*day)
 }
+
+func lifetime(leaf *x509.Certificate) time.Duration { return leaf.NotAfter.Sub(leaf.NotBefore) }
 
 func renewAt(leaf *x509.Certificate) time.Time { return leaf.NotAfter.Add(-margin(leaf)) }
 
@@ -39,7 +42,7 @@ func isDue(leaf *x509.Certificate, now time.Time) bool {
 
 // stateOf calls a renewal overdue when a third of the margin has passed: a few failed attempts need no person.
 func stateOf(source string, leaf *x509.Certificate, now time.Time, remedy string) State {
-	s := State{Source: source, Names: namesOf(leaf), Expires: leaf.NotAfter}
+	s := State{Source: source, Names: namesOf(leaf), Expires: leaf.NotAfter, Lifetime: lifetime(leaf)}
 	if len(s.Names) == 0 {
 		s.Names = []string{leaf.Subject.String()}
 	}
