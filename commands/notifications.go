@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/notifysend"
 )
 
 func newNotificationsCommand(opts *options) *cobra.Command {
@@ -151,7 +152,9 @@ It exits with 1 when the message was not accepted.`,
 				return err
 			}
 			var n record[shape.NotificationDetail]
-			if err := s.post(cmd.Context(), s.path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
+			patient := *s.client
+			patient.timeout += notifysend.MaxExtraTime // the server ends the attempt, and says why
+			if err := patient.post(cmd.Context(), s.path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
 				return err
 			}
 			if opts.json {

@@ -246,7 +246,11 @@ func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
 	if !ok {
 		return &SendError{Msg: unreadable, Permanent: true}
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.opts.SendTimeout)
+	timeout := s.opts.SendTimeout
+	if kind.ExtraTime != nil {
+		timeout += kind.ExtraTime(settings)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer func() {
 		if v := recover(); v != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -27,6 +28,9 @@ type ChannelKind struct {
 	// Send blocks until the receiver has confirmed or refused the message, or ctx ends, and sends nothing after that. Of
 	// its errors only a *SendError is shown.
 	Send func(ctx context.Context, s Settings, m Message) error
+	// ExtraTime, if set, is added to the timeout of an attempt, for a receiver that is slow by design. Timing out earlier
+	// would send again what it goes on to deliver.
+	ExtraTime func(Settings) time.Duration
 	// Guard is set for a destination inside this server, which has permissions of its own.
 	Guard Guard
 }

@@ -1,6 +1,7 @@
 package notify_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -80,5 +81,24 @@ func TestDirectHeedsTheReceiver(t *testing.T) {
 	g.awaitTried(notify.OutcomeDead)
 	if got := g.out.await(2)[1].Reached; len(got) != 1 {
 		t.Errorf("the second attempt leaves out %v", got)
+	}
+}
+
+func TestSlowKindGetsExtraTime(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	kind, err := g.s.Kind("pigeon")
+	g.must(err)
+	var deadline time.Time
+	kind.ExtraTime = func(notify.Settings) time.Duration { return 24 * time.Hour }
+	kind.Send = func(ctx context.Context, _ notify.Settings, _ notify.Message) error {
+		deadline, _ = ctx.Deadline()
+		return nil
+	}
+	began := time.Now()
+	_, err = g.s.SendTest(ctx, root, g.project, g.channel("ops").ID)
+	g.must(err)
+	if got := deadline.Sub(began); got < 24*time.Hour {
+		t.Errorf("the attempt had %s", got)
 	}
 }

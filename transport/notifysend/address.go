@@ -3,10 +3,12 @@ package notifysend
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // address is the URL of a service while it is read. Options go by their names without regard to case, and an empty one is
@@ -20,7 +22,8 @@ type address struct {
 	malformed  bool     // nothing can be sent
 	mistakes   []string // in options, which have their defaults then
 	warnings   []string
-	unverified bool // any certificate is taken
+	unverified bool          // any certificate is taken
+	extraTime  time.Duration // see notify.ChannelKind.ExtraTime
 }
 
 func newAddress(u *url.URL) *address {
@@ -100,6 +103,14 @@ func (a *address) number(name string, usual int64) int64 {
 		return usual
 	}
 	return n
+}
+
+// optionalNumber is nil when the option is absent, for services to which 0 means something else than their default.
+func (a *address) optionalNumber(name string) any {
+	if n := a.number(name, math.MinInt64); n != math.MinInt64 {
+		return n
+	}
+	return nil
 }
 
 // choice is one of the words, the first unless another is given.

@@ -174,6 +174,7 @@ type answer struct {
 	body       string
 	json       any
 	retryAfter time.Duration
+	temporary  bool // worth another attempt, whatever the status usually means
 }
 
 // get is a member of the JSON body, by the names that lead to it; nil when there is none.
@@ -217,7 +218,7 @@ func (a *answer) confirmed(proof bool) error {
 	case 3:
 		msg += "; redirects are not followed"
 	}
-	return refusal{&notify.SendError{Msg: msg, Permanent: permanent(a.status), RetryAfter: a.retryAfter}, a.status}
+	return refusal{&notify.SendError{Msg: msg, Permanent: permanent(a.status) && !a.temporary, RetryAfter: a.retryAfter}, a.status}
 }
 
 // permanent are the statuses after which the same request would fail again. Others may pass: a proxy that has no backend,

@@ -12,7 +12,7 @@ func TestEveryServiceCarriesTheLink(t *testing.T) {
 	t.Parallel()
 	native := map[string]string{"ntfy": "[Click: " + page, "gotify": `"client::notification":{"click":{"url":"` + page, "bark": `"url":"` + page,
 		"pushover": "&url=" + url.QueryEscape(page), "pushbullet": `"type":"link","url":"` + page, "pagerduty": `"links":[{"href":"` + page,
-		"opsgenie": `"details":{"url":"` + page, "teams": `"Action.OpenUrl","url":"` + page}
+		"jsm": `"details":{"url":"` + page, "opsgenie": `"details":{"url":"` + page, "teams": `"Action.OpenUrl","url":"` + page}
 	w := newWorld(t, nil)
 	for name, m := range mocks {
 		w.become(m.serve)
@@ -23,7 +23,7 @@ func TestEveryServiceCarriesTheLink(t *testing.T) {
 		}
 		last := w.calls[len(w.seen())-1]
 		text := m.message(last)
-		if name == "opsgenie" { // its message is a headline
+		if name == "opsgenie" || name == "jsm" { // its message is a headline
 			_, text, _ = strings.Cut(last.body, `"description"`)
 			text, _, _ = strings.Cut(text, `"details"`)
 		}

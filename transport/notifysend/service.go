@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
@@ -36,7 +37,7 @@ type delivery struct {
 
 // services go by the scheme of their URLs. Channels store these URLs: a form or an option that was taken once stays.
 var services = map[string]service{"bark": bark, "discord": discord, "googlechat": googleChat, "gotify": gotify, "hangouts": googleChat,
-	"ifttt": ifttt, "join": join, "lark": lark, "matrix": matrix, "mattermost": mattermost, "notifiarr": notifiarr, "ntfy": ntfy,
+	"ifttt": ifttt, "join": join, "jsm": jsm, "lark": lark, "matrix": matrix, "mattermost": mattermost, "notifiarr": notifiarr, "ntfy": ntfy,
 	"opsgenie": opsgenie, "pagerduty": pagerDuty, "pushbullet": pushbullet, "pushover": pushover, "rocketchat": rocketChat,
 	"signal": signal, "slack": slack, "teams": teams, "telegram": telegram, "wecom": weCom, "zulip": zulip}
 
@@ -51,7 +52,18 @@ func ServiceForms() (forms []string) {
 
 func (s *Sender) serviceKind() notify.ChannelKind {
 	return notify.ChannelKind{Name: "service", Fields: []notify.Field{urlField, caField}, Check: checkService, Target: serviceName,
-		Send: s.sendService}
+		Send: s.sendService, ExtraTime: serviceExtraTime}
+}
+
+// MaxExtraTime caps what a slow service adds to an attempt, which holds one of the dispatcher's slots.
+const MaxExtraTime = 10 * time.Minute
+
+func serviceExtraTime(set notify.Settings) time.Duration {
+	a, _, err := openService(set)
+	if err != nil {
+		return 0
+	}
+	return min(a.extraTime, MaxExtraTime)
 }
 
 func serviceName(set notify.Settings) string {

@@ -12,7 +12,7 @@ func openBark(a *address) sendFunc {
 	a.need(a.password != "")
 	to := a.at(a.choice("scheme", "https", "http") == "http", strings.TrimSuffix(a.Path, "/")+"/push")
 	body := a.members("title", "sound", "icon", "group", "url", "category", "copy")
-	body["device_key"], body["badge"] = a.password, a.number("badge", 0)
+	body["device_key"], body["badge"] = a.password, a.optionalNumber("badge")
 	return func(ctx context.Context, d *delivery) error {
 		if body["url"] == "" {
 			body["url"] = d.message.URL

@@ -17,7 +17,7 @@ var gotify = service{form: "gotify://HOST[/PATH]/TOKEN", open: openGotify}
 func openGotify(a *address) sendFunc {
 	dir, token := path.Split(strings.TrimSuffix(a.Path, "/"))
 	a.need(token != "")
-	body := object{"priority": a.number("priority", 0), "extras": a.document("extras"), "date": gotifyDate(a.text("date"))}
+	body := object{"priority": a.optionalNumber("priority"), "extras": a.document("extras"), "date": gotifyDate(a.text("date"))}
 	r := request{url: a.at(a.flag("disabletls", false), dir+"message"), body: body}
 	if a.flag("useheader", false) {
 		r.header = map[string]string{"X-Gotify-Key": token}

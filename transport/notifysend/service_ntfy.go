@@ -19,6 +19,10 @@ func openNtfy(a *address) sendFunc {
 		header[name] = a.text(name)
 		a.must(!strings.ContainsAny(header[name], "\r\n"), name, "one line")
 	}
+	header["title"] = cutBytes(header["title"], 1024) // ntfy refuses the whole message for a longer one
+	if len(header["tags"]) > 512 {
+		a.warnings = append(a.warnings, "ntfy 2.28 and later refuse messages with more than 512 bytes of tags")
+	}
 	for _, name := range []string{"cache", "firebase"} {
 		if !a.flag(name, true) {
 			header[name] = "no"

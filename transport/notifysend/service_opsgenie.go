@@ -8,12 +8,28 @@ import (
 	"github.com/google/uuid"
 )
 
-var opsgenie = service{form: "opsgenie://[HOST]/API-KEY", open: openOpsgenie}
+// Jira Service Management succeeds Opsgenie, and has the same alert API under another path.
+var (
+	opsgenie = service{form: "opsgenie://[HOST]/API-KEY", open: openOpsgenie}
+	jsm      = service{form: "jsm://[HOST]/API-KEY", open: openJSM}
+)
+
+const jsmHost = "api.atlassian.com"
+
+func openJSM(a *address) sendFunc { return openAlertAPI(a, jsmHost, "/jsm/ops/integration/v2/alerts") }
 
 func openOpsgenie(a *address) sendFunc {
+	if strings.EqualFold(a.Hostname(), jsmHost) {
+		return openJSM(a)
+	}
+	a.warnings = append(a.warnings, "Opsgenie's end of support is 5 April 2027: for its successor, Jira Service Management, use jsm:///API-KEY")
+	return openAlertAPI(a, "api.opsgenie.com", "/v2/alerts")
+}
+
+func openAlertAPI(a *address, defaultHost, path string) sendFunc {
 	a.need(a.segment(0) != "")
-	a.Host = cmp.Or(a.Host, "api.opsgenie.com")
-	to := a.at(false, "/v2/alerts")
+	a.Host = cmp.Or(a.Host, defaultHost)
+	to := a.at(false, path)
 	title, alias, description := a.text("title"), a.text("alias"), a.text("description")
 	body := a.members("entity", "source", "priority", "note", "user")
 	body["actions"], body["tags"] = some(a.list("actions")), some(a.list("tags"))

@@ -8,11 +8,17 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"signalbox/appliance/notify"
 )
 
 var signal = service{form: "signal://[USER:PASSWORD@]HOST[:PORT]/+SENDER/+RECIPIENT", open: openSignal}
 
 var phoneNumber = regexp.MustCompile(`^[-+()\d\s]+$`)
+
+// signalTimeout is how long the bridge lets one request run by default (SIGNAL_CLI_CMD_TIMEOUT). It sends even if we hang up.
+const signalTimeout = 2 * time.Minute
 
 // openSignal sends through a signal-cli-rest-api server.
 func openSignal(a *address) sendFunc {
@@ -42,12 +48,25 @@ func openSignal(a *address) sendFunc {
 	if len(numbers) > 0 {
 		batches = slices.Insert(batches, 0, strings.Join(numbers, ","))
 	}
+	a.extraTime = time.Duration(len(batches)) * signalTimeout
 	return func(ctx context.Context, d *delivery) error {
 		return d.each(batches, func(batch string) error {
 			got := d.do(ctx, request{url: to, header: header, body: object{"message": d.text, "number": sender, "recipients": split(batch, ',')}})
+			if got.status == http.StatusBadRequest && signalRecipientFailed(got.text("error")) {
+				return refusal{&notify.SendError{Permanent: true,
+					Msg: d.who + " reports an unregistered or untrusted recipient; any others may have the message"}, got.status}
+			}
+			got.temporary = got.status == http.StatusBadRequest // the bridge's status for every failure, outages included
 			return got.confirmed(got.status == http.StatusCreated || got.get("timestamp") != nil)
 		})
 	}
+}
+
+// signalRecipientFailed reads the bridge's error, which has no code. One member who has left Signal fails a request that the rest
+// of the group received, and each retry would reach them again.
+func signalRecipientFailed(text string) bool {
+	text = strings.ToLower(text)
+	return (strings.Contains(text, "unregistered") || strings.Contains(text, "untrusted")) && !strings.Contains(text, "network failure")
 }
 
 // signalRecipients splits a path. The id of a group is base64, so a slash within it separates nothing.

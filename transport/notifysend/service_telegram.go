@@ -20,7 +20,7 @@ func openTelegram(a *address) sendFunc {
 	token, chats := a.user+":"+a.password, a.list("chats", "channels")
 	a.need(telegramToken.MatchString(token) && len(chats) > 0)
 	title, mode := cutChars(a.text("title"), 256), a.choice("parsemode", "none", "html", "markdown", "markdownv2")
-	body := object{"disable_web_page_preview": !a.flag("preview", true), "disable_notification": !a.flag("notification", true)}
+	body := object{"link_preview_options": object{"is_disabled": !a.flag("preview", true)}, "disable_notification": !a.flag("notification", true)}
 	return func(ctx context.Context, d *delivery) error {
 		body["parse_mode"], body["text"] = telegramText(mode, title, d.text)
 		return d.each(chats, func(to string) error {

@@ -72,7 +72,7 @@ func believesOnlyProof(t *testing.T, w *world, m mock) {
 	}{
 		{says(200, "<html>Sign in. Status: 404</html>"), "200 OK without confirming the message", false, 0},
 		{says(200, m.refused), "200 OK without confirming the message", false, 0},
-		{says(400, m.refused), "400 Bad Request", true, 0},
+		{says(400, m.refused), "400 Bad Request", m.url != mocks["signal"].url, 0},
 		{says(502, ""), "502 Bad Gateway", false, 0},
 		{says(500, m.taken), "500 Internal Server Error", false, 0},
 		{says(429, token, "Retry-After", "120"), "429 Too Many Requests", false, 2 * time.Minute},
@@ -219,4 +219,53 @@ func TestMatrixStaysSignedIn(t *testing.T) {
 	if e := w.send("matrix://:TOKEN@matrix.test", message); e.Msg != "the service matrix has no room to send to" {
 		t.Errorf("an account without rooms: %+v", e)
 	}
+}
+
+func TestSignalRetriesOutagesOnly(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, nil)
+	for text, permanent := range map[string]bool{
+		"process killed as timeout reached":                                           false,
+		"Failed to send (some) messages:\n+1: Network failure":                        false,
+		"Failed to send (some) messages:\n+1: Unregistered user\n+2: Network failure": false,
+		"Failed to send (some) messages:\n+1: Unregistered user":                      true,
+		"Failed to send (some) messages:\n+1: Untrusted Identity":                     true,
+	} {
+		w.become(says(400, fmt.Sprintf(`{"error":%q}`, text)))
+		if e := w.send(mocks["signal"].url, message); e.Msg == "" || e.Permanent != permanent || strings.Contains(e.Msg, "+1") {
+			t.Errorf("%q: %+v", text, e)
+		}
+	}
+}
+
+func TestSignalGetsTimeForEachRequest(t *testing.T) {
+	t.Parallel()
+	for url, want := range map[string]time.Duration{"signal://x.test/+1/+2/+3": 2 * time.Minute, "signal://x.test/+1/+2/group.A": 4 * time.Minute,
+		"ntfy://x.test/t": 0, "signal://": 0} {
+		if got := newSender(t).serviceKind().ExtraTime(notify.Settings{"url": url}); got != want {
+			t.Errorf("%s: %s, want %s", url, got, want)
+		}
+	}
+}
+
+func TestServiceWarnings(t *testing.T) {
+	t.Parallel()
+	for url, want := range map[string]string{"opsgenie:///KEY": "jsm:///API-KEY", "jsm:///KEY": "[]", "zulip://a:b@x.test": "?stream=",
+		"ntfy://x.test/t?tags=" + strings.Repeat("a", 513): "512 bytes"} {
+		if c, err := checkService(notify.Settings{"url": url}); err != nil || !strings.Contains(fmt.Sprint(c.Warnings), want) {
+			t.Errorf("%s: %v, %v; want %s", url, c.Warnings, err, want)
+		}
+	}
+}
+
+// FuzzServiceURL only checks URLs; it sends nothing.
+func FuzzServiceURL(f *testing.F) {
+	for _, m := range mocks {
+		f.Add(m.url)
+	}
+	f.Fuzz(func(t *testing.T, url string) {
+		if _, err := checkService(notify.Settings{"url": url}); err != nil && !fault.Is(err, fault.Invalid) {
+			t.Errorf("%q: %v", url, err)
+		}
+	})
 }
