@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 	t.Parallel()
 	good := archivejoin.Link{Server: "https://nas.example:7700/box", Name: "größe", CA: strings.Repeat("ab", 32),
 		Fallbacks: []netip.AddrPort{netip.MustParseAddrPort("[2001:db8::1]:7700")}, Code: secret.NewText(strings.Repeat("c", 26))}.Reveal()
-	for _, text := range []string{good, good + ".", "(" + good + ")", "<" + good + ">,", "“" + good + "”", good[:70] + "\r\n  " + good[70:]} {
+	for _, text := range []string{good, good + ".", good + "\u200b", "(" + good + ")", "<" + good + ">,", "“" + good + "”", good[:70] + "\r\n  " + good[70:]} {
 		if l, err := archivejoin.Parse(text); err != nil || l.Reveal() != good || l.Servers()[1] != "https://[2001:db8::1]:7700/box" {
 			t.Errorf("%q: %v", text, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/control/invite"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 )
@@ -78,7 +79,7 @@ func CheckServer(base string) (local bool, err error) {
 // Parse reads a link as it is pasted: wrapped over lines, in quotes or brackets, or with a sentence's punctuation. Its errors
 // repeat nothing of it.
 func Parse(text string) (l Link, err error) {
-	text = strings.Trim(strings.Join(strings.Fields(text), ""), "\"'`<>()[].,;:!?‘’“”")
+	text = strings.Trim(strings.Join(strings.Fields(input.Visible(text)), ""), "\"'`<>()[].,;:!?‘’“”")
 	server, fields, ok := strings.Cut(text, Path+"#")
 	if !ok {
 		return l, errors.New("must be the whole link that `signalbox daemons invite` or the console printed")

@@ -33,12 +33,13 @@ func TestInvitations(t *testing.T) {
 	admin.get("/invitations").shows("No open invitations")
 	signedIn(t, s, "operator").get("/invitations/new").is(403)
 	invite(admin, "nobody", "admin", project.ID).is(422, "address like")
+	invite(admin, "<ben@example.org>", "admin", project.ID).is(422, "plain address")
 	replaced := invite(admin, "ben@example.org", "viewer", project.ID).handedOut()
 	link := invite(admin, "ben@example.org", "admin", project.ID).shows("server.public_url").handedOut()
 
 	ben := stranger(t, s)
 	ben.openLink(replaced).is(410, linkGone)
-	form := ben.openLink(link).shows("admin role in default")
+	form := ben.openLink("(" + link + ").").shows("admin role in default")
 	ben.answer(form, "name", "Ben", "password", "short").is(422)
 	stranger(t, s).answer(form, "name", "Ben", "password", goodPassword).shows() // a double click loses the first answer
 	ben.answer(form, "name", "Ben", "password", goodPassword).shows()

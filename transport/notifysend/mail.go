@@ -18,6 +18,7 @@ import (
 	"github.com/wneessen/go-mail/smtp"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
@@ -134,6 +135,9 @@ func checkMail(field, s string) error {
 	a, err := netmail.ParseAddress(s)
 	if err != nil || a.Address != s || len(s) > maxAddress {
 		return fault.Field(field, "must be a plain address such as ops@example.com")
+	}
+	if err := input.BareEmail(s); err != nil {
+		return fault.Field(field, "%v", err)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -83,7 +84,7 @@ func (s *Service) EnableTwoFactor(ctx context.Context, v Visitor, password, seed
 		if _, on, err := factorOf(tx, v.Person.No); err != nil || on {
 			return cmp.Or[error](err, fault.New(fault.Conflict, "two-factor authentication is already on"))
 		}
-		f := factor{personNo: v.Person.No, lastStep: stepOf(raw, plainCode(code), tx.Now())}
+		f := factor{personNo: v.Person.No, lastStep: stepOf(raw, input.Code(code.Reveal()), tx.Now())}
 		if f.lastStep == 0 {
 			return fault.Field("code", "is not correct; check that the clocks of your phone and the server are right")
 		}
@@ -177,7 +178,7 @@ func (s *Service) spendCode(ctx context.Context, tx *store.Tx, p room.Person, fi
 	if err != nil || !on {
 		return nil, err
 	}
-	code := plainCode(typed)
+	code := input.Code(typed.Reveal())
 	if code == "" {
 		return fault.Field(field, "is required: this account uses two-factor authentication"), nil
 	}

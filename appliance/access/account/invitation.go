@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/directory"
@@ -39,6 +40,9 @@ func (s *Service) Invite(ctx context.Context, who access.Principal, n NewInvitat
 	err = s.p.Store.Update(ctx, "invite", func(tx *store.Tx) (err error) {
 		if err := l.check(tx); err != nil {
 			return err
+		}
+		if err := input.BareEmail(l.Email); err != nil && l.Person.No == 0 {
+			return fault.Field("email", "%v", err)
 		}
 		if l.Role == "" && l.RoomID == uuid.Nil && l.Person.Role == room.RoleGuest && l.Person.HasPassword {
 			return fault.Field("email", "is a guest's, and an invitation does not change that; promote them to user instead")

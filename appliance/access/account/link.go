@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -77,16 +78,9 @@ func makeLink(tx *store.Tx, l Link, age time.Duration) (Link, error) {
 	return l, insertLink(tx, l, digest(l.Code.Reveal()))
 }
 
-// plainCode undoes what happens to a code that is pasted or typed: the rest of its link, spaces, hyphens, capitals.
-func plainCode(code secret.Text) string {
-	text := code.Reveal()
-	text = strings.ReplaceAll(text[strings.LastIndexByte(text, '#')+1:], "-", "")
-	return strings.ToLower(strings.Join(strings.Fields(text), ""))
-}
-
 // openLink finds a link that still works.
 func openLink(tx store.Reader, code secret.Text, purposes ...Purpose) (Link, error) {
-	l, err := linkByCode(tx, digest(plainCode(code)))
+	l, err := linkByCode(tx, digest(input.Code(code.Reveal())))
 	if err == nil {
 		err = l.check(tx)
 	}

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 )
 
 // Limits of what people and agents say of themselves. The protocol states none of them.
@@ -53,6 +54,18 @@ func CleanEmail(email string) (string, error) {
 	if !ok || local == "" || host == "" || len(email) > maxEmail || !utf8.ValidString(email) ||
 		strings.ContainsFunc(local, bad) || strings.ContainsFunc(host, bad) {
 		return "", fault.Field("email", "must be an address like name@example.org of at most %d bytes", maxEmail)
+	}
+	return email, nil
+}
+
+// newEmail is CleanEmail for a new account. Lookups are less strict, because earlier versions stored addresses as they were pasted.
+func newEmail(email string) (string, error) {
+	email, err := CleanEmail(email)
+	if err != nil {
+		return "", err
+	}
+	if err := input.BareEmail(email); err != nil {
+		return "", fault.Field("email", "%v", err)
 	}
 	return email, nil
 }

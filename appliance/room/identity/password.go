@@ -6,12 +6,14 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	"golang.org/x/crypto/argon2"
+	"golang.org/x/text/unicode/norm"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
@@ -88,7 +90,7 @@ func (h *hasher) hash(ctx context.Context, password secret.Text) (string, error)
 	defer leave()
 	salt := make([]byte, h.params.salt)
 	rand.Read(salt) // never fails
-	return format(h.params, salt, h.params.derive(password, salt)), nil
+	return format(h.params, salt, h.params.derive(unicodeForms(password)[0], salt)), nil
 }
 
 // verify reports whether the password is the one that was hashed, and whether its hash is not what hash would make today.
@@ -100,14 +102,31 @@ func (h *hasher) verify(ctx context.Context, stored string, password secret.Text
 	}
 	defer leave()
 	if stored == "" {
-		h.params.derive(password, make([]byte, h.params.salt))
+		for _, form := range unicodeForms(password) {
+			h.params.derive(form, make([]byte, h.params.salt))
+		}
 		return false, false, nil
 	}
 	p, salt, want, err := parse(stored)
 	if err != nil {
 		return false, false, err
 	}
-	return subtle.ConstantTimeCompare(p.derive(password, salt), want) == 1, p != h.params, nil
+	for i, form := range unicodeForms(password) {
+		if subtle.ConstantTimeCompare(p.derive(form, salt), want) == 1 {
+			return true, i > 0 || p != h.params, nil
+		}
+	}
+	return false, false, nil
+}
+
+// unicodeForms lists the encodings of a password that look the same: "ü" is one code point or two, depending on where it was typed.
+// New hashes are of the first, NFC, as in RFC 8265. Earlier versions hashed whatever arrived.
+func unicodeForms(password secret.Text) (forms []secret.Text) {
+	typed := password.Reveal()
+	for _, form := range slices.Compact([]string{norm.NFC.String(typed), typed, norm.NFD.String(typed)}) {
+		forms = append(forms, secret.NewText(form))
+	}
+	return forms
 }
 
 func (p params) derive(password secret.Text, salt []byte) []byte {

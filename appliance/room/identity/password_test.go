@@ -174,3 +174,27 @@ func TestAttemptsCountWhileUndecided(t *testing.T) {
 		t.Errorf("after a success: %v", err)
 	}
 }
+
+func TestPasswordInAnyUnicodeForm(t *testing.T) {
+	t.Parallel()
+	const composed, decomposed, mixed = "gr\u00fcn in k\u00f6ln", "gru\u0308n in ko\u0308ln", "gr\u00fcn in ko\u0308ln"
+	h, salt := newHasher(0), make([]byte, cheap.salt)
+	h.params = cheap
+	expect := func(stored, typed string, wantOK, wantStale bool) {
+		t.Helper()
+		if ok, stale, err := h.verify(t.Context(), stored, secret.NewText(typed)); ok != wantOK || stale != wantStale || err != nil {
+			t.Errorf("%+q: ok %v, stale %v, %v", typed, ok, stale, err)
+		}
+	}
+	for _, set := range []string{composed, decomposed, mixed} {
+		current, _ := h.hash(t.Context(), secret.NewText(set))
+		earlier := format(cheap, salt, cheap.derive(secret.NewText(set), salt))
+		expect(current, "grun in koln", false, false)
+		for _, typed := range []string{composed, decomposed, mixed} {
+			expect(current, typed, true, false)
+			if set != mixed || typed == mixed {
+				expect(earlier, typed, true, set != composed)
+			}
+		}
+	}
+}

@@ -62,7 +62,7 @@ func (n NewPerson) person() (room.Person, error) {
 	}
 	err := checkLine("name", p.Name, 1, maxName)
 	if err == nil {
-		p.Email, err = CleanEmail(n.Email)
+		p.Email, err = newEmail(n.Email)
 	}
 	if err == nil {
 		err = checkRole(p.Role)
