@@ -56,13 +56,13 @@ func TestSizes(t *testing.T) {
 			t.Errorf("%d: %q, want %q", n, got, want)
 		}
 	}
-	for text, want := range map[string]int64{"1": 1, "500MiB": 500 << 20, "10 GiB": 10 << 30, "1TiB": 1 << 40} {
-		if got, err := parseSize(text); err != nil || got != want {
+	for text, want := range map[string]int64{"1": 1, "500MiB": 500 << 20, "10 GiB": 10 << 30, "1TiB": 1 << 40, "10gb": 1e10} {
+		if got, err := parseKeepFree(text); err != nil || got != want {
 			t.Errorf("%q: %d %v, want %d", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "0", "-1", "lots", "1.5GiB", "10GB", "9223372036854775807TiB"} {
-		if n, err := parseSize(text); err == nil {
+	for _, text := range []string{"", "0", "-1", "lots", "1,5GiB", "9223372036854775807TiB"} {
+		if n, err := parseKeepFree(text); err == nil {
 			t.Errorf("%q is taken for %d", text, n)
 		}
 	}

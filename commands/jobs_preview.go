@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -269,11 +270,14 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 	return nil
 }
 
-// parseSize reads a number of bytes, with a unit of 1024 (KiB, MiB, GiB, TiB) or none.
-func parseSize(text string) (int64, error) {
-	n, err := human.ParseSize(text, map[string]int64{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40})
-	if err != nil || n < 1 || n > 1<<62 {
-		return 0, fmt.Errorf("%q is not a size such as 500MiB or 10GiB", text)
+// parseKeepFree reads --keep-free. A request says 1 for nothing, since 0 stands for the default.
+func parseKeepFree(text string) (int64, error) {
+	n, err := input.Size(text)
+	switch {
+	case err != nil:
+		return 0, usagef("--keep-free: %v, got %q", err, text)
+	case n < 1 || n > 1<<62:
+		return 0, usagef("--keep-free: must be from 1B (nothing) to 4EiB, got %q", text)
 	}
 	return n, nil
 }

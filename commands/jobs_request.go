@@ -29,9 +29,9 @@ func (p *jobPlan) fill(body *shape.NewPreview) error {
 		policies.Activation = "leave_stopped"
 	}
 	if p.keepFree != "" {
-		n, err := parseSize(p.keepFree)
+		n, err := parseKeepFree(p.keepFree)
 		if err != nil {
-			return usagef("--keep-free: %w", err)
+			return err
 		}
 		policies.KeepFreeBytes = &n
 	}

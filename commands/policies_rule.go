@@ -89,9 +89,9 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 		}
 	}
 	if r.given("keep-free") {
-		n, err := parseSize(r.keepFree)
+		n, err := parseKeepFree(r.keepFree)
 		if err != nil {
-			return usagef("--keep-free: %w", err)
+			return err
 		}
 		rule.KeepFreeBytes = n
 	}

@@ -110,6 +110,7 @@ daemon has only one, it need not be named. The route is created either way; the 
 			if err := c.post(ctx, "/routes", body, &r); err != nil {
 				return err
 			}
+			opts.warn(r.V.Warnings)
 			if wait > 0 {
 				if r, err = opts.awaitRoute(ctx, c, http.MethodGet, apiPath("routes", r.V.ID), wait); err != nil {
 					return err

@@ -2,14 +2,13 @@ package commands
 
 import (
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/config"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -24,15 +23,15 @@ func (l *routeLimits) add(cmd *cobra.Command) {
 }
 
 // body has the flags that were given.
-func (l *routeLimits) body(cmd *cobra.Command) (body shape.RouteLimits, _ error) {
+func (l *routeLimits) body(cmd *cobra.Command) (body shape.RouteLimits, err error) {
 	if cmd.Flags().Changed("bandwidth") {
-		var size config.Size
+		var rate int64
 		if l.bandwidth != "none" {
-			if err := size.UnmarshalText([]byte(strings.TrimSuffix(l.bandwidth, "/s"))); err != nil {
+			if rate, err = input.Rate(l.bandwidth); err != nil {
 				return body, usagef("--bandwidth: %v", err)
 			}
 		}
-		body.Bandwidth = bind.Set(new(size.Bytes()))
+		body.Bandwidth = bind.Set(&rate)
 	}
 	if cmd.Flags().Changed("hours") {
 		if _, err := hours.Parse(l.hours); err != nil {
@@ -70,6 +69,7 @@ func newRoutesSetCommand(opts *options) *cobra.Command {
 			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("routes", id.ID), nil, body, &r); err != nil {
 				return err
 			}
+			opts.warn(r.V.Warnings)
 			if wait > 0 {
 				if r, err = opts.awaitRoute(cmd.Context(), c, http.MethodGet, apiPath("routes", id.ID), wait); err != nil {
 					return err

@@ -6,6 +6,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "signalbox/appliance/archive/archivepb"
+
+	"signalbox/appliance/kit/input"
 )
 
 // Defaults and bounds of policies (archive 2.7).
@@ -73,3 +75,11 @@ func WaitFor(code pb.ErrorCode) pb.WaitReason {
 // KeptRouteUpdates is how many of the newest updates of one side of a route both sides keep; a daemon keeps all besides that
 // control has not acknowledged. Older ones tell nothing: the state is in the latest.
 const KeptRouteUpdates = 256
+
+// KeepFreeWarnings has a sentence if the space to keep free seems to lack its unit.
+func KeepFreeWarnings(bytes uint64) []string {
+	if text := input.MissingUnit(bytes); text != "" {
+		return []string{"the space to keep free " + text}
+	}
+	return nil
+}

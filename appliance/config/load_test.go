@@ -223,7 +223,7 @@ func TestEveryProblemAtOnceWithItsPlace(t *testing.T) {
 		`server.agent_ip_allowlist: entry 3: must be a string, got an integer (s.toml:6)`,
 		`server.api_ip_allowlist: entry 1: "nonsense" is neither an IP address nor a CIDR range; entry 2: "fe80::1%eth0" has a ` +
 			`zone id, which an address range cannot have (s.toml:7)`,
-		`server.max_payload_size: must be a size in bytes, such as 8192, "8KiB" or "32MiB", got "1 furlong" (s.toml:5)`,
+		`server.max_payload_size: must be a size such as 500MB or 1.5GiB, got "1 furlong" (s.toml:5)`,
 		`log.level: must be one of trace, debug, info, warn, error, got "loud" (s.toml:15)`,
 		`log.format: must be a string, got an integer; accepted: auto, text, json (s.toml:16)`,
 		`secret.secret: must be a string, got an integer (s.toml:20)`,

@@ -1,6 +1,11 @@
 package config
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+
+	"signalbox/appliance/kit/input"
+)
 
 // SizeLimit is the size at which history is deleted: one of the constants, or a Size in its own spelling.
 type SizeLimit string
@@ -20,22 +25,22 @@ const sizeLimitRule = "auto, off, or a size of at least 8MiB, such as 20GiB"
 // ParseSizeLimit reads any limit but LimitUnset.
 func ParseSizeLimit(text string) (SizeLimit, error) {
 	l := SizeLimit(text)
+	n, err := input.Size(text)
 	switch {
 	case l == LimitAuto, l == LimitOff:
 		return l, nil
-	case l.Bytes() < minSizeLimit.Bytes():
+	case errors.Is(err, input.ErrSizeComma):
+		return "", err
+	case n < minSizeLimit.Bytes():
 		return "", fmt.Errorf("must be %s", sizeLimitRule)
 	}
-	return SizeLimit(Size(l.Bytes()).String()), nil
+	return SizeLimit(Size(n).String()), nil
 }
 
 // Bytes is 0 for a limit that is not a size.
 func (l SizeLimit) Bytes() int64 {
-	var s Size
-	if s.UnmarshalText([]byte(l)) != nil {
-		return 0
-	}
-	return s.Bytes()
+	n, _ := input.Size(string(l))
+	return n
 }
 
 func sizeLimitValue(p *string) textValue {

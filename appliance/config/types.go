@@ -55,18 +55,20 @@ const (
 	GiB Size = 1 << 30
 )
 
-var sizeUnits = map[string]int64{"GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "GB": 1e9, "MB": 1e6, "kB": 1e3, "KB": 1e3, "B": 1}
+// sizeUnits are those that String writes.
+var sizeUnits = []struct {
+	suffix string
+	size   Size
+}{{"GiB", GiB}, {"GB", 1e9}, {"MiB", MiB}, {"MB", 1e6}, {"KiB", KiB}}
 
 // Bytes returns the size as a plain number of bytes.
 func (s Size) Bytes() int64 { return int64(s) }
 
-// String writes the size with the largest binary unit that divides it.
+// String writes the size with the largest unit that divides it.
 func (s Size) String() string {
-	if s != 0 {
-		for _, suffix := range []string{"GiB", "MiB", "KiB"} {
-			if unit := sizeUnits[suffix]; s.Bytes()%unit == 0 {
-				return strconv.FormatInt(s.Bytes()/unit, 10) + suffix
-			}
+	for _, unit := range sizeUnits {
+		if s != 0 && s%unit.size == 0 {
+			return strconv.FormatInt(int64(s/unit.size), 10) + unit.suffix
 		}
 	}
 	return strconv.FormatInt(int64(s), 10)
@@ -75,14 +77,11 @@ func (s Size) String() string {
 // MarshalText writes what UnmarshalText reads.
 func (s Size) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads a whole number of bytes with an optional unit.
+// UnmarshalText reads what input.Size does.
 func (s *Size) UnmarshalText(text []byte) error {
-	n, err := human.ParseSize(string(text), sizeUnits)
-	if errors.Is(err, human.ErrSize) {
-		return fmt.Errorf("must be a size in bytes, such as 8192, \"8KiB\" or \"32MiB\", got %q", text)
-	}
+	n, err := input.Size(string(text))
 	if err != nil {
-		return fmt.Errorf("size %q is too large", text)
+		return fmt.Errorf("%w, got %q", err, text)
 	}
 	*s = Size(n)
 	return nil

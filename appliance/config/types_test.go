@@ -33,7 +33,7 @@ func TestDuration(t *testing.T) {
 
 func TestSize(t *testing.T) {
 	for text, want := range map[string]int64{"0": 0, "8192": 8192, "8KiB": 8192, "8 KiB": 8192, "1MiB": 1 << 20, "2GiB": 2 << 30,
-		"1kB": 1000, "1KB": 1000, "3MB": 3e6, "1GB": 1e9, "17B": 17} {
+		"1kB": 1000, "1KB": 1000, "3MB": 3e6, "1GB": 1e9, "17B": 17, "1.5 gib": 3 << 29, "1T": 1 << 40} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err != nil || s.Bytes() != want {
 			t.Errorf("%s: got %d, %v", text, s.Bytes(), err)
@@ -44,13 +44,14 @@ func TestSize(t *testing.T) {
 			t.Errorf("%s: does not survive %q", text, out)
 		}
 	}
-	for _, text := range []string{"", "KiB", "-1", "1.5MiB", "1TiB", "9223372036854775807KiB", "99999999999999999999", "1KiBKiB"} {
+	for _, text := range []string{"", "KiB", "-1", "1,5MiB", "9223372036854775807KiB", "99999999999999999999", "1KiBKiB"} {
 		s := Size(7)
 		if err := s.UnmarshalText([]byte(text)); err == nil || s != 7 {
 			t.Errorf("%q: accepted or changed the value", text)
 		}
 	}
-	for size, want := range map[Size]string{0: "0", 1: "1", 1023: "1023", 1024: "1KiB", 1536: "1536", 1 << 20: "1MiB", 3 << 30: "3GiB"} {
+	for size, want := range map[Size]string{0: "0", 1: "1", 1023: "1023", 1024: "1KiB", 1536: "1536", 1 << 20: "1MiB", 3 << 30: "3GiB",
+		1e10: "10GB"} {
 		if size.String() != want {
 			t.Errorf("%d: got %s", int64(size), size)
 		}
@@ -195,5 +196,22 @@ func TestListForms(t *testing.T) {
 	}
 	if err := prefixesValue(&p).set("[]"); err != nil || len(p) != 0 {
 		t.Errorf("an empty array does not empty the list: %v, %v", p, err)
+	}
+}
+
+func TestSizeLimitSpellings(t *testing.T) {
+	for text, want := range map[string]string{"20 gb": "20GB", "1.5G": "1536MiB", "1TiB": "1024GiB", "1,5GiB": "comma", "20": "at least 8MiB"} {
+		if got := fmt.Sprint(ParseSizeLimit(text)); !strings.Contains(got, want) {
+			t.Errorf("%q: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestDoubtfulSizesAndHoursWarn(t *testing.T) {
+	for env, want := range map[string]string{"AGENT_DISK_FREE_WARNING=10": "unit is missing", "ROOM_MEDIA_TOTAL=50": "as in 50GiB",
+		"ARCHIVE_SCRUB_HOURS=22:00-06:00, mon-fri": "all of mon-fri", "AGENT_DISK_FREE_WARNING=0": "[]", "AGENT_DISK_FREE_WARNING=10g": "[]"} {
+		if _, _, got := mustLoad(t, LoadOptions{Env: []string{"SIGNALBOX_" + env}}); !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("%s: %v, want %s", env, got, want)
+		}
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"sort"
 	"strings"
+
+	"signalbox/appliance/kit/hours"
+	"signalbox/appliance/kit/input"
 )
 
 // Problem is one thing wrong with the configuration.
@@ -204,6 +207,21 @@ func review(c *Config, o *Origins) []Warning {
 	}
 	if c.Metrics.Enabled && c.Metrics.Public && c.Metrics.Listen != "" && c.Metrics.Listen == s.Listen {
 		out = append(out, Warning{"metrics.listen", "is the main listener already; leave it empty"})
+	}
+	return append(out, reviewAmounts(c)...)
+}
+
+// reviewAmounts checks hours, and the sizes that have no minimum to catch a forgotten unit.
+func reviewAmounts(c *Config) (out []Warning) {
+	for _, b := range bind(c) {
+		if size, ok := b.value.(sizeValue); ok && size.min == 0 {
+			if text := input.MissingUnit(uint64(*size.p)); text != "" {
+				out = append(out, Warning{b.Path, text})
+			}
+		}
+	}
+	for _, text := range hours.Warnings(c.Archive.ScrubHours) {
+		out = append(out, Warning{"archive.scrub_hours", text})
 	}
 	return out
 }

@@ -93,7 +93,9 @@ func (a *API) createRoute(c *call, body deferred[shape.NewRoute]) (out shape.Rou
 	if err != nil {
 		return out, err
 	}
-	return a.routeDetail(c, id.String(), 0)
+	out, err = a.routeDetail(c, id.String(), 0)
+	out.Warnings = hours.Warnings(optional.Value(in.Hours.Value))
+	return out, err
 }
 
 // learnRoots asks for the storage of a daemon that has never told it, where the route leaves the choice of a root to control.
@@ -148,7 +150,9 @@ func (a *API) setRoute(c *call, q shape.WaitQuery, body deferred[shape.RouteLimi
 	if err := a.Archive.Routes.Set(a.audited(c, "route.update", "route", facts), id, change); err != nil {
 		return out, err
 	}
-	return a.routeDetail(c, id.String(), q.Wait.Duration())
+	out, err = a.routeDetail(c, id.String(), q.Wait.Duration())
+	out.Warnings = hours.Warnings(optional.Value(in.Hours.Value))
+	return out, err
 }
 
 func (a *API) testRoute(c *call, q shape.WaitQuery) (out shape.RouteDetail, err error) {

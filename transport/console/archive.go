@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -136,10 +137,13 @@ func (a *amounts) whole(name string) (n int) {
 	return n
 }
 
-func (a *amounts) bytes(name string) int64 {
-	var n config.Size
-	a.read(name, "a size such as 20MB or 10GiB", func(text string) error { return n.UnmarshalText([]byte(strings.TrimSuffix(text, "/s"))) })
-	return n.Bytes()
+// bytes reads a field with input.Size or input.Rate.
+func (a *amounts) bytes(name string, parse func(string) (int64, error)) int64 {
+	n, err := parse(cmp.Or(a.v.value(name), "0"))
+	if err != nil && a.err == nil {
+		a.err = fault.Field(name, "%v", err)
+	}
+	return n
 }
 
 // seconds rounds up, so that a short time never turns into none.

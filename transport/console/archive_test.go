@@ -147,6 +147,7 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	policy := r.post("/policies/new", append(rule, "name", "keep", "rule.copies", "2")...).shows("disabled", "holiday")
 	r.post(policy.path+"/edit", "rule.source", nas, "rule.copies", "2", "rule.select.trackers", "https://t.example.org/passkey", "rule.select.exclude", "*sample*",
 		"rule.leave_stopped", "true").shows("tracker t.example.org, except *sample*", "leave the copies stopped").lacks("passkey")
+	r.post(policy.path+"/edit", append(rule, "rule.copies", "2", "rule.keep_free_bytes", "10")...).shows("unit is missing")
 	read := r.get(policy.path + "/enable").offered("revision")
 	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.ratio", "NaN")...).is(http.StatusUnprocessableEntity, "Must be a number")
 	r.post(policy.path+"/edit", append(rule, "rule.copies", "1", "rule.give_up", "true", "rule.give_up.seeded_seconds", "30d")...).shows("disabled")
@@ -158,6 +159,8 @@ func TestBatchesPoliciesAndRoutesAreChanged(t *testing.T) {
 	r.post(policy.path + "/disable").shows("disabled")
 
 	at := "/routes/" + r.route
+	r.post(at+"/limits", "bandwidth", "1,5GiB").is(http.StatusUnprocessableEntity, "without a comma")
+	r.post(at+"/limits", "bandwidth", "1.5 gib/s", "hours", "22:00-06:00, mon-fri").shows("1.5 GiB/s", "all of mon-fri")
 	r.post(at+"/limits", "bandwidth", "", "hours", "22:00-06:00").shows("No limit", "22:00-06:00")
 	r.s.Eventually("a test to be taken", func() bool { return r.post(at+"/test").status == http.StatusOK })
 	r.post(at + "/remove").shows("No routes yet")

@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -22,7 +23,7 @@ func routeLimitFields(r shape.Route) []field {
 func (v *visit) routeLimits(send func(name string) bool) (limits shape.RouteLimits, _ error) {
 	a := amounts{v: v}
 	if send("bandwidth") {
-		limits.Bandwidth = bind.Set(optional.Of(a.bytes("bandwidth")))
+		limits.Bandwidth = bind.Set(optional.Of(a.bytes("bandwidth", input.Rate)))
 	}
 	if send("hours") {
 		limits.Hours = bind.Set(optional.Of(v.value("hours")))
@@ -62,9 +63,9 @@ func newRouteForm(v *visit) (*form, error) {
 		for _, side := range []string{"source", "target"} {
 			_ = v.askDaemon(v.value(side), "storage") // its root may be new; if it does not answer, the last report must do
 		}
-		var r shape.Route
+		var r shape.RouteDetail
 		err = v.call(http.MethodPost, "/routes", body, &r)
-		return done(v.url("routes", r.ID), "The route was created and is being tested."), err
+		return done(v.url("routes", r.ID), withWarnings("The route was created and is being tested.", r.Warnings)), err
 	}
 	return f, nil
 }
@@ -82,7 +83,9 @@ func routeLimitsForm(v *visit) (*form, error) {
 		if err != nil || body == (shape.RouteLimits{}) {
 			return goTo(f.Cancel), err
 		}
-		return done(f.Cancel, "The limits are saved."), v.call(http.MethodPatch, path("routes", r.ID), body, nil)
+		var saved shape.RouteDetail
+		err = v.call(http.MethodPatch, path("routes", r.ID), body, &saved)
+		return done(f.Cancel, withWarnings("The limits are saved.", saved.Warnings)), err
 	}
 	return f, nil
 }

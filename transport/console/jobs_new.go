@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 
@@ -173,7 +174,7 @@ func (v *visit) jobOptions(givesUp bool) (*shape.NewPreview, *shape.JobDestinati
 		policies.StageMethods = []shape.MaterializeMethod{"copy_sparse"}
 	}
 	if name := "policies.keep_free_bytes"; v.value(name) != "" {
-		policies.KeepFreeBytes = new(a.bytes(name))
+		policies.KeepFreeBytes = new(a.bytes(name, input.Size))
 	}
 	if name := "policies.trash_retention_seconds"; givesUp && v.value(name) != "" {
 		policies.TrashRetentionSeconds = new(shape.TrashRetention(a.seconds(name)))

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 
@@ -109,7 +110,7 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 	a := amounts{v: v}
 	r = shape.PolicyRule{Source: shape.UUID(v.value("rule.source")), Copies: a.whole("rule.copies"),
 		On: places("rule.on", was.On), To: places("rule.to", was.To),
-		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: a.bytes("rule.keep_free_bytes"), Hours: v.value("rule.hours"),
+		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: a.bytes("rule.keep_free_bytes", input.Size), Hours: v.value("rule.hours"),
 		EverySeconds: a.seconds("rule.every_seconds"), LeaveStopped: v.value("rule.leave_stopped") != ""}
 	selected, err := v.selection("rule.select.")
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
@@ -64,6 +65,9 @@ func (s *Service) Runs(ctx context.Context, projectNo int64, f RunFilter, page a
 func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 	if out.Warnings, err = warnings(tx, &r); err != nil {
 		return out, err
+	}
+	for _, text := range hours.Warnings(r.Hours) {
+		out.Warnings = append(out.Warnings, strings.ToUpper(text[:1])+text[1:]+".")
 	}
 	if _, err := maker(tx, &r); refused(err) && r.IsEnabled && r.StoppedAt.IsZero() {
 		out.Warnings = append(out.Warnings, "It will stop when it fires: "+fault.Message(err)+". Save it again so that it acts with your permissions.")

@@ -406,3 +406,11 @@ func TestPlansOfTheListOfRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestDoubtfulHoursWarn(t *testing.T) {
+	t.Parallel()
+	made := newRig(t).rule("trigger", TaskLost, "times", 1, "hours", "22:00-06:00, mon-fri")
+	if got := strings.Join(made.Warnings, " "); !strings.Contains(got, "The hours include all of mon-fri") {
+		t.Errorf("warnings: %s", got)
+	}
+}

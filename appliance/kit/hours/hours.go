@@ -23,6 +23,7 @@ type Hours struct {
 	spans    []span
 	zone     *time.Location // of the text; nil: none
 	fallback *time.Location // see In
+	warnings []string       // about the text
 }
 
 // span begins on each of its days and may end on the next.

@@ -91,13 +91,34 @@ func TestDuring(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	f.Add("mon-fri 22:00-06:00, sat,sun Europe/Berlin")
+	f.Add("sat,sun; mon-fri 22:00-06:00, tue-fri")
 	f.Fuzz(func(t *testing.T, text string) {
 		h, err := Parse(text)
 		if err != nil {
 			return
 		}
-		if again := parse(t, h.String()); again.String() != h.String() || !h.Open(h.NextOpen(time.Unix(1e9, 0))) {
+		if again := parse(t, h.String()); again.String() != h.String() || again.warnings != nil || !h.Open(h.NextOpen(time.Unix(1e9, 0))) {
 			t.Errorf("%q is %q, then %q", text, h, again)
 		}
 	})
+}
+
+func TestAmbiguousDays(t *testing.T) {
+	for _, c := range []struct{ text, means, suggests string }{
+		{"22:00-06:00, mon-fri", "22:00-06:00, mon-fri 00:00-24:00", "mon-fri 22:00-06:00"},
+		{"sat,sun, mon-fri 22:00-06:00", "22:00-06:00", "sat-sun; mon-fri 22:00-06:00"},
+		{"sat, sun, mon-fri 22:00-06:00", "22:00-06:00", "sat-sun; mon-fri 22:00-06:00"},
+		{"sat;sun 22:00-06:00", "sat-sun 22:00-06:00", "sat 00:00-24:00, sun 22:00-06:00"},
+		{"sat-sun; mon-fri 22:00-06:00", "sat-sun 00:00-24:00, mon-fri 22:00-06:00", ""},
+		{"mon;tue;wed;thu;fri;sat;sun 22:00-06:00", "22:00-06:00", ""},
+		{"22:00-06:00, sat,sun", "22:00-06:00, sat-sun 00:00-24:00", ""},
+		{"sat 22:00-06:00, mon-fri", "sat 22:00-06:00, mon-fri 00:00-24:00", ""},
+		{"mon, wed-fri 22:00-06:00", "mon,wed-fri 22:00-06:00", ""},
+	} {
+		warning := strings.Join(Warnings(c.text), "")
+		_, suggested, _ := strings.Cut(strings.TrimSuffix(warning, `"`), `write "`)
+		if got := parse(t, c.text).String(); got != c.means || suggested != c.suggests || parse(t, suggested).warnings != nil {
+			t.Errorf("%q is %q, with the warning %q", c.text, got, warning)
+		}
+	}
 }

@@ -38,15 +38,16 @@ func Parse(text string) (Hours, error) {
 	if text == "" || text == "always" {
 		return Hours{}, nil
 	}
-	words := strings.FieldsFunc(dash.ReplaceAllString(text, "-"), func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
+	rest := dash.ReplaceAllString(text, "-")
+	words := strings.FieldsFunc(rest, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
 	var h Hours
-	days, waiting := uint8(everyDay), false // waiting: no span has followed the days yet
+	var waiting dayList // no span has followed these days yet
+	days := uint8(everyDay)
 	for i, word := range words {
+		var gap string
+		gap, rest, _ = strings.Cut(rest, word)
 		if more, ok := parseDays(word); ok {
-			if !waiting {
-				days = 0
-			}
-			days, waiting = days|more, true
+			waiting.add(gap, more)
 			continue
 		}
 		if m := times.FindStringSubmatch(word); m != nil {
@@ -54,7 +55,10 @@ func Parse(text string) (Hours, error) {
 			if err != nil {
 				return Hours{}, err
 			}
-			s.days, waiting = days, false
+			if waiting.all() != 0 {
+				days = h.takeDays(waiting, s)
+			}
+			s.days, waiting = days, dayList{}
 			h.spans = append(h.spans, s)
 			continue
 		}
@@ -66,10 +70,11 @@ func Parse(text string) (Hours, error) {
 			return Hours{}, errors.New("must end with hours, a weekday, or a time zone of the IANA database such as UTC or Europe/Berlin")
 		}
 	}
-	if waiting {
+	if days = waiting.all(); days != 0 {
 		if unparted.MatchString(text) { // who writes "22:00-06:00 mon-fri" does not mean five whole days
 			return Hours{}, errors.New(`must have weekdays before their hours, as in "mon-fri 22:00-06:00", or after a comma if they are open all day`)
 		}
+		h.reviewTrailing(days)
 		h.spans = append(h.spans, span{days: days, length: day})
 	}
 	switch {
@@ -123,11 +128,7 @@ func (h Hours) String() string {
 	var parts []string
 	days := uint8(everyDay)
 	for _, s := range h.spans {
-		to := s.from + s.length
-		if to > day {
-			to -= day
-		}
-		part := fmt.Sprintf("%02d:%02d-%02d:%02d", s.from/60, s.from%60, to/60, to%60)
+		part := s.times()
 		if s.days != days {
 			days, part = s.days, spellDays(s.days)+" "+part
 		}
@@ -138,6 +139,14 @@ func (h Hours) String() string {
 		text += " " + h.zone.String()
 	}
 	return text
+}
+
+func (s span) times() string {
+	to := s.from + s.length
+	if to > day {
+		to -= day
+	}
+	return fmt.Sprintf("%02d:%02d-%02d:%02d", s.from/60, s.from%60, to/60, to%60)
 }
 
 func spellDays(days uint8) string {

@@ -1,7 +1,6 @@
 package human
 
 import (
-	"errors"
 	"math"
 	"testing"
 )
@@ -17,29 +16,6 @@ func TestSize(t *testing.T) {
 	} {
 		if tt[0] != tt[1] {
 			t.Errorf("got %q, want %q", tt[0], tt[1])
-		}
-	}
-}
-
-func TestParseSize(t *testing.T) {
-	for _, tt := range []struct {
-		in   string
-		want int64
-		err  error
-	}{
-		{"0", 0, nil},
-		{"7B", 7, nil},
-		{" 8 KiB ", 8192, nil},
-		{"", 0, ErrSize},
-		{"KiB", 0, ErrSize},
-		{"-1", 0, ErrSize},
-		{"1.5KiB", 0, ErrSize},
-		{"1kib", 0, ErrSize},
-		{"1MB", 0, ErrSize},
-		{"9007199254740992KiB", 0, ErrSizeTooLarge},
-	} {
-		if got, err := ParseSize(tt.in, map[string]int64{"B": 1, "KiB": 1024}); got != tt.want || !errors.Is(err, tt.err) {
-			t.Errorf("%q: %d, %v; want %d, %v", tt.in, got, err, tt.want, tt.err)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package input reads what people type and save: text, JSON, times, time zones and durations. Every file, flag, variable
+// Package input reads what people type and save: text, JSON, times, time zones, durations and sizes. Every file, flag, variable
 // and request body passes through it, so that the same spelling means the same thing everywhere.
 //
 // An error is the second half of a sentence ("must be ..."): the caller puts the name of the file, flag or field in front.

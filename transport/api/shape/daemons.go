@@ -301,5 +301,6 @@ type ResourceTree struct {
 // RouteDetail is a route with what its sides reported.
 type RouteDetail struct {
 	Route
-	Updates []RouteUpdate `json:"updates" doc:"The source's, then the target's; newest first"`
+	Updates  []RouteUpdate `json:"updates" doc:"The source's, then the target's; newest first"`
+	Warnings []string      `json:"warnings,omitempty" doc:"About the hours in this request"`
 }

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/hours"
 	"signalbox/store"
 )
 
@@ -319,6 +320,9 @@ func (p *previewer) sums(tx store.Reader, listed []*pb.ResourceSummary) (Sums, e
 		return Sums{}, err
 	}
 	s.Warnings = append(s.Warnings, gaps...)
+	for _, text := range append(hours.Warnings(p.wish.Hours), archive.KeepFreeWarnings(p.wish.Job.Policies.GetKeepFreeBytes())...) {
+		s.Warnings = append(s.Warnings, Remark{Text: text})
+	}
 	items = slices.DeleteFunc(items, func(it Item) bool { return it.State != Queued })
 	retention := p.wish.Job.Policies.GetTrashRetention()
 	if room := max(p.source.roomForTrash()-p.source.Open, 0); (p.wish.Operation == Evict || p.wish.Operation == Move) && p.source.Most > 0 &&

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
@@ -118,6 +119,7 @@ func (w *world) plan(p *Policy) Plan {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
 	})
 	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
+	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
 	return plan
 }
 

@@ -319,6 +319,11 @@ func warnings(f *Facts) (out term.Sentences) {
 			}
 		}
 	}
+	if !f.OfBatch && !f.OfPolicy { // those warn once, not for each job
+		for _, text := range archive.KeepFreeWarnings(f.Policies.GetKeepFreeBytes()) {
+			out.AddAs("keep_free_unit", text)
+		}
+	}
 	if text := f.doomed(); text != "" {
 		out.AddAs("deleted_at_limit", text)
 	}
