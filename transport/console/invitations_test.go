@@ -61,11 +61,12 @@ func TestInvitations(t *testing.T) {
 	v.answer(form, "password", goodPassword).shows()
 	v.get("/account").shows("ada@example.org", "operator in")
 
-	link = invite(admin, hostile+"@example.org", "auditor", "all").handedOut()
-	revoke := admin.get("/invitations").shows(hostile, "auditor in all projects", "Ben").capture(`/console(/invitations/[\w-]+/revoke)`)
-	ben.get("/invitations").shows("cy@example.org").lacks(hostile)
+	const markup = `"<script>alert(1)</script>"` // valid in an address, between quotes
+	link = invite(admin, markup+"@example.org", "auditor", "all").handedOut()
+	revoke := admin.get("/invitations").shows(markup, "auditor in all projects", "Ben").capture(`/console(/invitations/[\w-]+/revoke)`)
+	ben.get("/invitations").shows("cy@example.org").lacks(markup)
 	ben.post(revoke).is(404)
-	admin.post(revoke).shows("Invitation revoked").lacks(hostile)
+	admin.post(revoke).shows("Invitation revoked").lacks(markup)
 	v.openLink(link).is(410)
 
 	link = invite(ben, "eve@example.org", "admin", project.ID).handedOut()
