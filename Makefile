@@ -31,11 +31,15 @@ BENCHTIME  ?= 1s
 # Tests keep their files in /dev/shm if it allows programs and has 4 GiB free: commits are ten times faster there.
 RAMDISK   ?= $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -Pk /dev/shm 2>/dev/null | awk '$$4+0 > 4194304 {print "/dev/shm"}')
 IN_MEMORY := $(if $(RAMDISK),SIGNALBOX_DISK="$${TMPDIR:-/tmp}" TMPDIR=$(RAMDISK) GOGC=300)
+# macOS's own TMPDIR lies behind a symbolic link, and is too long for the paths of sockets.
+ifeq ($(shell uname -s),Darwin)
+IN_MEMORY := TMPDIR=$(or $(RAMDISK),/private/tmp)
+endif
 
 # REPORT prints the failures and a summary. vet has its own target. Many tests wait, so two run per core.
 REPORT := $(GO) run ./appliance/appliancetest/report
 GOTEST := $(GO) test -vet=off
-SUITE  := -json -timeout 60m -parallel $$((2 * $$(nproc || echo 2))) -run '$(RUN)' -skip ^TestKillLoop $(PKG)
+SUITE  := -json -timeout 60m -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop $(PKG)
 
 # SQLite is translated C with its own memory: the race detector finds nothing there and makes tests three to five times slower.
 # The pointer checks that come with -race apply to our own code only. The last matching -gcflags wins.
@@ -48,8 +52,8 @@ include deploy/package/package.mk
 .PHONY: build run check release-check test race kill soak fuzz interop bench screenshots
 .PHONY: static fmt vet lint lint-scripts lint-workflows tidy vuln proto proto-lint proto-release clean
 
-## build: the binary for this machine in bin/, and static ones for linux/amd64, arm64 and armv7 in dist/
-build: bin/signalbox cross
+## build: the binary for this machine in bin/, and in dist/ those for Linux (amd64, arm64, armv7) and macOS (amd64, arm64)
+build: bin/signalbox cross cross-mac
 
 bin/signalbox: $(SOURCES)
 	$(GOBUILD) -o $@ .
@@ -63,7 +67,7 @@ check: static test race kill fuzz
 
 ## release-check: the same and more, with every loop long
 release-check:
-	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 SIGNALBOX_LONG=1 $(MAKE) static test packages image
+	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 SIGNALBOX_LONG=1 $(MAKE) static test packages packages-mac image
 	$(MAKE) race SAMPLE= PLAIN=None
 	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m SIGNALBOX_LONG=1
 
@@ -117,9 +121,13 @@ static: fmt vet lint lint-scripts lint-workflows proto-lint tidy
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 
+# Compiling for another platform takes minutes even without optimisation, so armv7 is only type-checked until a release.
+UNOPTIMISED := -gcflags='all=-N -l -dwarf=false'
 vet:
 	$(GO) vet -tags interop ./...
-	GOOS=linux GOARCH=arm GOARM=7 $(GO) vet ./...
+	GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMISED) ./...
+	GOOS=darwin GOARCH=arm64 $(GO) build $(UNOPTIMISED) -ldflags '-s -w' -o /dev/null .
+	$(if $(SIGNALBOX_LONG),GOOS=linux GOARCH=arm GOARM=7 $(GO) vet ./...,GOGC=100 $(GO) run ./appliance/appliancetest/typecheck linux arm)
 
 lint:
 	$(GO) run $(STATICCHECK) -tags interop ./...

@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // Every TLS client without an authority of its own verifies against the default pool. A process loads that pool once, so
 // the test runs itself again in one that finds no certificates on the machine.
 func TestPublicAuthoritiesAreTrustedWithoutSystemCertificates(t *testing.T) {
+	needs.Linux(t)
 	if os.Getenv("SSL_CERT_FILE") != os.DevNull {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+os.DevNull, "SSL_CERT_DIR="+t.TempDir())

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/backup"
 )
 
@@ -26,6 +27,7 @@ type monitoringQuery struct {
 
 // TestMonitoringFitsTheMetrics holds every expression in deploy/grafana and deploy/prometheus to what is registered.
 func TestMonitoringFitsTheMetrics(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	metrics := labelsAfterScrape(appliancetest.Start(t).Appliance().Collector())
 	mistakes := map[string]string{

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -107,7 +108,9 @@ func TestPathsAndVariablesWrittenForAShellAreRefused(t *testing.T) {
 		{"SIGNALBOX_PROJECT=shop\r", "tasks list --data-dir DIR", "SIGNALBOX_PROJECT: has a carriage return"},
 		{"SIGNALBOX_DAEMON_CONFIG=d.toml ", "daemon init", "SIGNALBOX_DAEMON_CONFIG: has white space"},
 	} {
-		typist{t, dir, []string{c.env}}.run(c.line, "", ExitUsage, c.want)
+		if runtime.GOOS == "linux" || !strings.HasPrefix(c.line, "daemon ") {
+			typist{t, dir, []string{c.env}}.run(c.line, "", ExitUsage, c.want)
+		}
 	}
 }
 

@@ -38,6 +38,12 @@ server ("signalbox serve"). A daemon keeps its own database and needs one config
 	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
 		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load),
 		newDaemonRollbackCommand(opts, load))
+	if opts.goos != "linux" {
+		for _, sub := range cmd.Commands() {
+			sub.Args = cobra.ArbitraryArgs
+			sub.RunE = func(*cobra.Command, []string) error { return errors.New("the archive daemon runs only on Linux") }
+		}
+	}
 	return cmd
 }
 

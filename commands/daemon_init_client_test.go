@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -24,6 +25,7 @@ type clientHome struct {
 }
 
 func newClientHome(t *testing.T, version string, o clienttest.Options) *clientHome {
+	needs.Linux(t)
 	h := &clientHome{t: t, dir: appliancetest.ShortDir(t)}
 	h.config, h.content = filepath.Join(h.dir, "box.toml"), filepath.Join(h.dir, "My Torrents")
 	if err := os.Mkdir(h.content, 0o755); err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing/iotest"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
@@ -39,6 +40,7 @@ func forwardPort(t *testing.T, to string) string {
 }
 
 func TestJoinIsRepeatedUntilItWorks(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSMode = config.TLSInternal }))
 	h := newClientHome(t, "transmission 4.0.6", clienttest.Options{})

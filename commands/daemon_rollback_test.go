@@ -10,12 +10,14 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/store"
 )
 
 // Each released source has one open job, an evict in its retention.
 func TestDaemonRollsBackWithoutStaleState(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	const (
 		jobKept = "(SELECT count(*) FROM jobs) = 1 AND EXISTS (SELECT 1 FROM journal WHERE state = 'trashed')"

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
@@ -20,6 +21,7 @@ import (
 // jobDirectory writes a job directory with one file and returns its path.
 func jobDirectory(t *testing.T) string {
 	t.Helper()
+	needs.Linux(t)
 	const job = "0190c5f0-0000-7000-8000-000000000001"
 	content := []byte("what was archived")
 	sum := sha256.Sum256(content)

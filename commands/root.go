@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,7 @@ type options struct {
 	assets Assets
 	now    func() time.Time
 	out    *printer
+	goos   string
 
 	ignoredFields *sync.Map  // lists of ignored fields that a warning has named
 	announced     *sync.Once // see announceService
@@ -50,7 +52,7 @@ func Tree() *cobra.Command { return newRootCommand(newOptions(Stdio{}, Assets{})
 
 func newOptions(stdio Stdio, assets Assets) *options {
 	opts := &options{stdio: stdio, assets: assets, now: time.Now, retryDelay: 500 * time.Millisecond, ignoredFields: &sync.Map{},
-		announced: &sync.Once{}}
+		announced: &sync.Once{}, goos: runtime.GOOS}
 	opts.out = &printer{stdio: stdio, opts: opts}
 	return opts
 }

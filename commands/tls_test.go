@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/store/storetest"
 	"signalbox/transport/api/shape"
@@ -73,6 +74,7 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 	remote := "tls ca --server " + s.URL() + " --api-key-file " + filepath.Join(dir, appliance.AdminKeyFile)
 	tlsSays(t, dir, ExitUnreachable, remote, "signalbox tls ca")
 	tlsSays(t, dir, ExitOK, remote+" --ca-file "+ca, s.Appliance().Authority().PEM)
+	needs.Linux(t)
 	file := filepath.Join(t.TempDir(), "nas.toml")
 	tlsSays(t, dir, ExitOK, "daemon init --config "+file+" --control wss://nas/daemon/v2 --name nas --role target --content "+t.TempDir()+
 		" --receive "+t.TempDir()+" --ca-file "+ca)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"signalbox/appliance/appliancetest/kernel"
 )
 
 const benchInsert = "INSERT INTO items(name, at, data) VALUES('bench', ?, ?)"
@@ -98,7 +98,7 @@ func appendSyncs(b *testing.B, n int) float64 {
 		if _, err := f.Write(block); err != nil {
 			b.Fatal(err)
 		}
-		if err := unix.Fdatasync(int(f.Fd())); err != nil {
+		if err := kernel.Fdatasync(f); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -75,6 +75,10 @@ func (r role) pragmas() []pragma {
 		// Functions with side effects cannot be called from a schema that somebody else wrote.
 		{"trusted_schema", "OFF", "0"},
 	}
+	if r != roleReader {
+		// On macOS fsync leaves the data in the drive's cache. This makes commits and checkpoints use F_FULLFSYNC; Linux ignores it.
+		p = append(p, pragma{"fullfsync", "ON", "1"})
+	}
 	switch r {
 	case roleWriter:
 		p = append(p,

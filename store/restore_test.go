@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/fault"
 )
@@ -217,10 +217,10 @@ func TestRestoreRefusesAndChangesNothing(t *testing.T) {
 var obstacles = map[string]func(t *testing.T, path string) (remove func()){
 	"mounted by itself": func(t *testing.T, path string) func() {
 		needs.Root(t)
-		if err := syscall.Mount(path, path, "", syscall.MS_BIND, ""); err != nil {
+		if err := kernel.Bind(path, path); err != nil {
 			t.Skipf("needs the right to mount: %v", err)
 		}
-		remove := func() { _ = syscall.Unmount(path, syscall.MNT_DETACH) }
+		remove := func() { _ = kernel.Detach(path) }
 		t.Cleanup(remove)
 		return remove
 	},

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 )
 
@@ -24,10 +25,10 @@ func newSmallDisk(t *testing.T) *smallDisk {
 	needs.Root(t)
 	d := &smallDisk{t: t, o: tempOptions(t)}
 	dir := filepath.Dir(filepath.Dir(d.o.Path))
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=32m"); err != nil {
+	if err := kernel.MountTmpfs(dir, "size=32m"); err != nil {
 		t.Skipf("needs the right to mount a tmpfs: %v", err)
 	}
-	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	t.Cleanup(func() { _ = kernel.Detach(dir) })
 	d.open()
 	return d
 }

@@ -24,7 +24,7 @@ func listenTCP(name, address string) (net.Listener, error) {
 }
 
 // maxSocketPath is what the kernel takes for a unix socket's name.
-const maxSocketPath = 107
+const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
 
 // listenUnix binds a socket that only its owner may use. A socket left behind by a process that is gone is replaced; one
 // that answers is an error. The directory must keep others out for the moment between bind and chmod.

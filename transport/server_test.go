@@ -115,7 +115,7 @@ func TestServerBindErrors(t *testing.T) {
 	}{
 		"port in use":     {ServerConfig{Listen: s.Addresses()[ListenerMain]}, "bind http listener"},
 		"no socket there": {ServerConfig{Listen: "127.0.0.1:0", AdminSocket: plain}, "exists and is no socket"},
-		"long path":       {ServerConfig{AdminSocket: "/" + strings.Repeat("x", 120)}, "longer than the 107"},
+		"long path":       {ServerConfig{AdminSocket: "/" + strings.Repeat("x", 120)}, fmt.Sprint("longer than the ", maxSocketPath)},
 	} {
 		if _, err := NewServer(tc.cfg); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v", name, err)

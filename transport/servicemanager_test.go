@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // notifySocket is systemd's end.
@@ -35,6 +37,7 @@ func env(pairs map[string]string) func(string) string {
 }
 
 func TestNotify(t *testing.T) {
+	needs.Linux(t)
 	for kind, name := range map[string]string{
 		"path":     filepath.Join(t.TempDir(), "n.sock"),
 		"abstract": fmt.Sprintf("@signalbox-test-%d", os.Getpid()),

@@ -34,7 +34,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
-      - run: make vuln packages image
+      - run: make vuln packages packages-mac image
       - name: Draft the release
         run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes dist/release/*
         env:

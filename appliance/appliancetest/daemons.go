@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
@@ -76,6 +77,7 @@ func (s *Server) NewMachine(name string, opts ...MachineOption) *Machine {
 // NewMachine is Server.NewMachine for any server on this computer, such as the real binary.
 func NewMachine(t testing.TB, url, dataDir, name string, opts ...MachineOption) *Machine {
 	t.Helper()
+	needs.Linux(t)
 	dir, err := os.MkdirTemp("", "sbd") // short: a socket lies in it
 	if err != nil {
 		t.Fatal(err)

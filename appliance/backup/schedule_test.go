@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -294,6 +295,7 @@ func TestOnlyTheLastElementOfTheDirectoryIsMade(t *testing.T) {
 }
 
 func TestNoBackupGoesIntoTheMountPointOfADiskThatIsGone(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	if !isMounted("/proc") || isMounted(t.TempDir()) {
 		t.Fatal("mounts are not told from directories")

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 )
 
-// maxSocketPath is the longest path that fits into a Linux socket address beside its closing zero.
-const maxSocketPath = 107
+// maxSocketPath is the longest path that fits into a socket address beside its closing zero.
+const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
 
 // Key describes one setting.
 type Key struct {
@@ -124,7 +125,7 @@ func bindServer(s *Server) []binding {
 			"TCP address of the main listener: agents, REST API and health.",
 			"Change it to accept connections from other machines; off loopback it needs TLS or behind_proxy.",
 			short("SIGNALBOX_LISTEN"), z4j("Z4J_BIND_HOST", "Z4J_BIND_PORT")),
-		key("server.admin_socket", textValue{p: &s.AdminSocket, text: "a path of at most 107 bytes, or empty", ok: checkSocket},
+		key("server.admin_socket", textValue{p: &s.AdminSocket, text: "a path of at most 107 bytes (103 on macOS), or empty", ok: checkSocket},
 			"Path of the local admin socket (mode 0600); empty means signalbox.sock in the data directory.",
 			"Set it when the data directory's path is too long for a socket address."),
 		key("server.tls_cert_file", textValue{p: &s.TLSCertFile, text: "a PEM file, or empty", ok: checkPath},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -19,11 +20,12 @@ func TestRules(t *testing.T) {
 		{"zero byte", func(c *Config) { c.Server.TLSCertFile, c.Server.TLSKeyFile = "a\x00", "b" },
 			[]string{"server.tls_cert_file: must not contain a zero byte"}},
 		{"long data directory", func(c *Config) { c.DataDir = "/" + strings.Repeat("d", 95) },
-			[]string{"data_dir: signalbox.sock in it has a path of 111 bytes, and a socket path holds at most 107; set server.admin_socket to a shorter one"}},
-		{"longest data directory", func(c *Config) { c.DataDir = "/" + strings.Repeat("d", 91) }, nil},
+			[]string{fmt.Sprintf("data_dir: signalbox.sock in it has a path of 111 bytes, and a socket path holds at most %d; "+
+				"set server.admin_socket to a shorter one", maxSocketPath)}},
+		{"longest data directory", func(c *Config) { c.DataDir = "/" + strings.Repeat("d", maxSocketPath-16) }, nil},
 		{"long directory, short socket", func(c *Config) { c.DataDir, c.Server.AdminSocket = strings.Repeat("d", 200), "/run/s" }, nil},
 		{"long socket", func(c *Config) { c.Server.AdminSocket = strings.Repeat("s", 108) },
-			[]string{"server.admin_socket: a socket path holds at most 107 bytes, got 108"}},
+			[]string{fmt.Sprintf("server.admin_socket: a socket path holds at most %d bytes, got 108", maxSocketPath)}},
 		{"listen without port", func(c *Config) { c.Server.Listen = "127.0.0.1" },
 			[]string{`server.listen: must be host:port, got "127.0.0.1"`}},
 		{"listen with wild port", func(c *Config) { c.Server.Listen = "127.0.0.1:70000" },

@@ -24,13 +24,7 @@ func ProposeStateDir(root string) string {
 	if _, err := os.Lstat(filepath.Join(root, beneath.ControlDir)); !errors.Is(err, fs.ErrNotExist) || parent == "/" {
 		return ""
 	}
-	var at [2]unix.Statx_t
-	for i, dir := range []string{root, parent} {
-		if unix.Access(dir, unix.W_OK|unix.X_OK) != nil || unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_MNT_ID, &at[i]) != nil {
-			return ""
-		}
-	}
-	if at[0].Mask&unix.STATX_MNT_ID == 0 || at[0].Mnt_id != at[1].Mnt_id || at[0].Dev_major != at[1].Dev_major || at[0].Dev_minor != at[1].Dev_minor {
+	if unix.Access(root, unix.W_OK|unix.X_OK) != nil || unix.Access(parent, unix.W_OK|unix.X_OK) != nil || !sameMount(root, parent) {
 		return ""
 	}
 	return filepath.Join(parent, beneath.ControlDir+"-"+filepath.Base(root))

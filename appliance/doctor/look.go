@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/backup"
@@ -77,7 +76,7 @@ func Look(ctx context.Context, s Subject) Machine {
 	}
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) // fails only for an unknown resource
-	m.Descriptors = limit.Max
+	m.Descriptors = usableDescriptors(limit)
 	for _, l := range s.Listeners {
 		m.Ports = append(m.Ports, bind(l, database+".lock"))
 	}
@@ -105,7 +104,7 @@ func LookAtStorage(dir string) (s Storage) {
 	}
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) == nil {
-		s.Magic = uint32(st.Type)
+		s.Type = fileSystemType(&st)
 	}
 	for ; ; dir = filepath.Dir(dir) {
 		if s.SyncedBy = syncedBy(dir); s.SyncedBy != "" {
@@ -174,7 +173,7 @@ func tryWrite(dir string) error {
 
 // scratch opens a file without a name, so that not even a kill leaves it behind.
 func scratch(dir string) (*os.File, error) {
-	f, err := os.OpenFile(dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
+	f, err := openUnnamed(dir)
 	if !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EISDIR) {
 		return f, err
 	}
@@ -205,7 +204,7 @@ func timeCommits(ctx context.Context, dir string) (time.Duration, error) {
 		if _, err := f.Write(page); err != nil {
 			return err
 		}
-		return os.NewSyscallError("fdatasync", unix.Fdatasync(int(f.Fd())))
+		return syncAsCommit(f)
 	})
 }
 
@@ -259,40 +258,4 @@ func bind(l Listener, lockFile string) BoundPort {
 		p.Ours = strings.TrimSpace(locked) == strconv.Itoa(p.PID) && slices.Contains(open, lockFile)
 	}
 	return p
-}
-
-// holder finds the process that listens at an address, as far as /proc shows it to this user, and what it has open.
-func holder(wanted *net.TCPAddr) (pid int, program string, open []string) {
-	const listening = 10 // TCP_LISTEN
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return 0, "", nil
-	}
-	//lint:ignore SA1019 netlink is faster, but would be another module for one look
-	v4, _ := proc.NetTCP() // a kernel may lack either
-	//lint:ignore SA1019 the same
-	v6, _ := proc.NetTCP6()
-	sockets := map[string]bool{}
-	for _, s := range append(v4, v6...) {
-		overlaps := wanted.IP == nil || wanted.IP.IsUnspecified() || s.LocalAddr.IsUnspecified() || s.LocalAddr.Equal(wanted.IP)
-		if s.St == listening && s.LocalPort == uint64(wanted.Port) && overlaps {
-			sockets["socket:["+strconv.FormatUint(s.Inode, 10)+"]"] = true
-		}
-	}
-	all, _ := proc.AllProcs()
-	for _, p := range all {
-		open, _ = p.FileDescriptorTargets()
-		if slices.ContainsFunc(open, func(target string) bool { return sockets[target] }) {
-			program, _ = p.Comm()
-			return p.PID, program, open
-		}
-	}
-	return 0, "", nil
-}
-
-// ClockError asks the kernel how wrong its clock may be. The sandbox of a service forbids the question.
-func ClockError() (time.Duration, error) {
-	var state unix.Timex
-	_, err := unix.Adjtimex(&state)
-	return time.Duration(state.Maxerror) * time.Microsecond, err
 }

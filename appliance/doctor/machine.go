@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
-	"golang.org/x/sys/unix"
 )
 
 // Machine is the facts about a server's machine. Look gathers them, and Judge says what they mean.
@@ -29,7 +28,7 @@ type Machine struct {
 	Contents
 	ContentsErr error
 
-	Descriptors uint64 // the hard limit
+	Descriptors uint64 // how many files the server may open
 	Ports       []BoundPort
 
 	Chain    []*x509.Certificate
@@ -50,7 +49,7 @@ type Master struct {
 
 // Storage is where a directory lies.
 type Storage struct {
-	Magic            uint32 // of the file system, as statfs has it
+	Type             string // of the file system, such as "nfs"; "": not known
 	SyncedBy, Synced string // the program that copies the directory, and the folder that it watches
 }
 
@@ -158,24 +157,21 @@ func (o Ownership) Judge(running bool) Result {
 // Judge is the results about where the directory lies.
 func (s Storage) Judge() Report { return Report{s.fileSystem(), s.synced()} }
 
-var networkFileSystems = map[uint32]string{
-	unix.NFS_SUPER_MAGIC: "NFS", unix.SMB_SUPER_MAGIC: "SMB", unix.SMB2_SUPER_MAGIC: "SMB", unix.CIFS_SUPER_MAGIC: "SMB",
-	unix.CEPH_SUPER_MAGIC: "CephFS", unix.AFS_SUPER_MAGIC: "AFS", unix.AFS_FS_MAGIC: "AFS",
-}
+var networkFileSystems = map[string]string{"nfs": "NFS", "smbfs": "SMB", "ceph": "CephFS", "afs": "AFS", "afpfs": "AFP", "webdav": "WebDAV"}
 
 func (s Storage) fileSystem() Result {
-	if name := networkFileSystems[s.Magic]; name != "" {
+	if name := networkFileSystems[s.Type]; name != "" {
 		return FileSystem.Is(Problem, "The data directory is on %s; SQLite's locks fail there.", name).Do("Use a local path.")
 	}
-	switch s.Magic {
-	case unix.FUSE_SUPER_MAGIC, unix.V9FS_MAGIC:
+	switch s.Type {
+	case "fuse", "9p", "macfuse", "osxfuse", "AppleVirtIOFS":
 		return FileSystem.Is(Warning, "The data directory is on FUSE or a folder shared with a virtual machine; locks and fsync may not hold there.").
 			Do("Use a local path or a named volume.")
-	case unix.OVERLAYFS_SUPER_MAGIC:
+	case "overlay":
 		return FileSystem.Is(Warning, "The data directory is on an overlay, and is lost with the container.").Do("Mount a volume there.")
-	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
+	case "tmpfs":
 		return FileSystem.Is(Warning, "The data directory is in memory, and is lost with the next boot.").Do("Use a path on a disk.")
-	case 0:
+	case "":
 		return FileSystem.Is(Skipped, "The file system does not report its type.")
 	}
 	return FileSystem.Is(OK, "The data directory is on a local file system.")
@@ -231,7 +227,7 @@ func (m Machine) descriptors() Result {
 			where = " under the limit of this shell"
 		}
 		return Descriptors.Is(Warning, "At most %d connections fit%s, and the agents need %d.", fit, where, need).
-			Do("Set `LimitNOFILE=%d` in the unit, or `--ulimit nofile` of the container.", max(65536, 2*need))
+			Do(raiseDescriptors, max(65536, 2*need))
 	}
 	return Descriptors.Is(OK, "%d connections fit.", fit)
 }
@@ -269,7 +265,7 @@ func (p BoundPort) judge() Result {
 	case errors.Is(p.Err, syscall.EADDRINUSE) && p.PID != 0:
 		return Port.Is(Problem, "Port %s is held by process %d (%s).", port, p.PID, cmp.Or(p.Program, "unknown")).Do(elsewhere, p.Key)
 	case errors.Is(p.Err, syscall.EADDRINUSE):
-		return Port.Is(Problem, "Port %s is held by a process that this user cannot see; `sudo ss -ltnp` names it.", port).Do(elsewhere, p.Key)
+		return Port.Is(Problem, "Port %s is held by %s.", port, unknownHolder).Do(elsewhere, p.Key)
 	case errors.Is(p.Err, fs.ErrPermission):
 		return Port.Is(Warning, "This user may not bind port %s.", port).
 			Do("Give the unit `AmbientCapabilities=CAP_NET_BIND_SERVICE`, or choose a port above 1023 in `%s`.", p.Key)

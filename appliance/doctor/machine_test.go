@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 func healthyMachine() Machine {
 	return Machine{
 		Subject: Subject{Dir: "/data", LeastFree: 1 << 30},
-		Storage: Storage{Magic: unix.EXT4_SUPER_MAGIC},
+		Storage: Storage{Type: "apfs"},
 		Ownership: Ownership{UID: 65532, GID: 65532, Owned: []File{{Path: "/data", UID: 65532, Mode: fs.ModeDir | 0o700},
 			{Path: "/data/signalbox.db", UID: 65532, Mode: 0o600}, {Path: "/data/secret.key", UID: 65532, Mode: 0o600, Secret: true}}},
 		Commit: 8 * time.Millisecond, Free: 10 << 30, DatabaseBytes: 3 << 30, Contents: Contents{Peers: 600}, Descriptors: 65536,
@@ -53,7 +53,7 @@ func TestEachSinOfAMachineHasItsSentence(t *testing.T) {
 	if got := findings(healthyMachine().Judge()); got != "" {
 		t.Errorf("a healthy machine: %s", got)
 	}
-	on := func(magic uint32) func(*Machine) { return func(m *Machine) { m.Magic = magic } }
+	on := func(name string) func(*Machine) { return func(m *Machine) { m.Type = name } }
 	bound := func(err error, pid int) func(*Machine) {
 		return func(m *Machine) { m.Ports[0].Err, m.Ports[0].PID, m.Ports[0].Program = err, pid, "python3" }
 	}
@@ -61,16 +61,18 @@ func TestEachSinOfAMachineHasItsSentence(t *testing.T) {
 		sin           func(*Machine)
 		found, remedy string
 	}{
-		{func(m *Machine) { m.Descriptors = 1024 }, "warning descriptors: At most 960 connections fit under the limit of this shell", "LimitNOFILE=65536"},
-		{func(m *Machine) { m.Running, m.Sessions = true, 40000 }, "warning descriptors: At most 65472 connections fit,", "LimitNOFILE=160000"},
+		{func(m *Machine) { m.Descriptors = 1024 }, "warning descriptors: At most 960 connections fit under the limit of this shell", fmt.Sprintf(raiseDescriptors, 65536)},
+		{func(m *Machine) { m.Running, m.Sessions = true, 40000 }, "warning descriptors: At most 65472 connections fit,", fmt.Sprintf(raiseDescriptors, 160000)},
 		{func(m *Machine) { m.Free = 1 << 30 }, "warning disk: The next upgrade needs 3.1 GiB for its snapshot and log, and 1.0 GiB is free.", "Free some"},
 		{func(m *Machine) { m.Free, m.DatabaseBytes = 500<<20, 1 }, "warning disk: 500 MiB is free", "agent.disk_free_warning"},
 		{func(m *Machine) { m.Commit = 80 * time.Millisecond }, "warning fsync: One commit takes 80 ms here", "Use another disk."},
-		{on(unix.NFS_SUPER_MAGIC), "problem file_system: The data directory is on NFS; SQLite's locks fail there.", "Use a local path."},
-		{on(unix.CIFS_SUPER_MAGIC), "problem file_system: The data directory is on SMB", "Use a local path."},
-		{on(unix.FUSE_SUPER_MAGIC), "warning file_system: The data directory is on FUSE", "Use a local path"},
-		{on(unix.OVERLAYFS_SUPER_MAGIC), "warning file_system: The data directory is on an overlay, and is lost with the container.", "Mount a volume"},
-		{on(unix.TMPFS_MAGIC), "warning file_system: The data directory is in memory", "on a disk"},
+		{on("nfs"), "problem file_system: The data directory is on NFS; SQLite's locks fail there.", "Use a local path."},
+		{on("afpfs"), "problem file_system: The data directory is on AFP", "Use a local path."},
+		{on("smbfs"), "problem file_system: The data directory is on SMB", "Use a local path."},
+		{on("macfuse"), "warning file_system: The data directory is on FUSE", "Use a local path"},
+		{on("fuse"), "warning file_system: The data directory is on FUSE", "Use a local path"},
+		{on("overlay"), "warning file_system: The data directory is on an overlay, and is lost with the container.", "Mount a volume"},
+		{on("tmpfs"), "warning file_system: The data directory is in memory", "on a disk"},
 		{func(m *Machine) { m.SyncedBy, m.Synced = "Syncthing", "/" }, "problem synced_folder: Syncthing copies", "sync backups instead"},
 		{func(m *Machine) { m.Owned[0].UID = 0 }, "problem owner: /data belongs to 0, and we run as 65532.", "`chown -R 65532:65532 /data`, or use a named volume"},
 		{func(m *Machine) { m.Owned[1].UID = 0 }, "problem owner: /data/signalbox.db belongs to 0", "chown -R 65532:65532 /data`"},
@@ -79,7 +81,7 @@ func TestEachSinOfAMachineHasItsSentence(t *testing.T) {
 		{func(m *Machine) { m.Owned[2].Mode = 0o644 }, "problem owner: /data/secret.key has mode 0644.", "chmod 600 /data/secret.key"},
 		{func(m *Machine) { m.WriteErr = syscall.EROFS }, "problem owner: As 65532, nothing can be written: read-only file system.", "writable"},
 		{bound(syscall.EADDRINUSE, 812), "problem port: Port 7700 is held by process 812 (python3).", "server.listen"},
-		{bound(syscall.EADDRINUSE, 0), "problem port: Port 7700 is held by a process that this user cannot see", "server.listen"},
+		{bound(syscall.EADDRINUSE, 0), "problem port: Port 7700 is held by " + unknownHolder, "server.listen"},
 		{bound(syscall.EACCES, 0), "warning port: This user may not bind", "CAP_NET_BIND_SERVICE"},
 		{bound(syscall.EADDRNOTAVAIL, 0), "problem port: 127.0.0.1:7700 cannot be bound", "address of this machine"},
 		{func(m *Machine) { m.Litestream = true }, "note other_writer: Litestream replicates", "signalbox restore"},
@@ -141,13 +143,14 @@ func TestSyncedFoldersAreKnownByTheirMarks(t *testing.T) {
 		} else {
 			err = errors.Join(err, os.WriteFile(filepath.Join(top, c.mark), nil, 0o600))
 		}
-		if got := LookAtStorage(filepath.Join(link, "not", "yet")); err != nil || got.SyncedBy != c.want || got.Magic == 0 {
+		if got := LookAtStorage(filepath.Join(link, "not", "yet")); err != nil || got.SyncedBy != c.want || got.Type == "" {
 			t.Errorf("%s in %s: %+v, %v", c.mark, c.folder, got, err)
 		}
 	}
 }
 
 func TestTheHolderOfAPortIsNamed(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	held, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -188,11 +189,11 @@ func TestArchiveReceiveRootUnmounted(t *testing.T) {
 	disk := t.TempDir()
 	root := r.vault.Path("receive", "")
 	mount := func() {
-		if err := unix.Mount(disk, root, "", unix.MS_BIND, ""); err != nil {
+		if err := kernel.Bind(disk, root); err != nil {
 			t.Skipf("needs the right to mount: %v", err)
 		}
 	}
-	unmount := func() { _ = unix.Unmount(root, unix.MNT_DETACH) }
+	unmount := func() { _ = kernel.Detach(root) }
 	mount()
 	t.Cleanup(unmount)
 	r.nas.Put("content", "films/a", noise(1, 1000))

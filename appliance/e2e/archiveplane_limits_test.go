@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 )
 
@@ -85,16 +86,16 @@ func immutable(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flags, err := unix.IoctlGetInt(int(f.Fd()), unix.FS_IOC_GETFLAGS)
+	flags, err := unix.IoctlGetInt(int(f.Fd()), kernel.GetFlags)
 	if err == nil {
-		err = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags|immutableFlag)
+		err = unix.IoctlSetPointerInt(int(f.Fd()), kernel.SetFlags, flags|immutableFlag)
 	}
 	if err != nil {
 		_ = f.Close()
 		t.Skip("needs a file system with immutable directories, and the right to make them: ", err)
 	}
 	t.Cleanup(func() {
-		if err := unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags); err != nil {
+		if err := unix.IoctlSetPointerInt(int(f.Fd()), kernel.SetFlags, flags); err != nil {
 			t.Error(err)
 		}
 		_ = f.Close()

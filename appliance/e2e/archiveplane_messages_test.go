@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -253,7 +254,7 @@ func TestArchiveLibraryThatTakesNothing(t *testing.T) {
 	r := newArchiveRig(t)
 	library := t.TempDir()
 	beneathtest.MountTmpfs(t, library, "size=1m")
-	r.must(unix.Mount("", library, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""))
+	r.must(kernel.MakeReadOnly(library))
 	r.episodes("show")
 	r.nas.Config.Backend.MetainfoDir, r.vault.Config.Backend.LibraryDir = r.nas.Path("metainfo", ""), library
 	r.start()

@@ -7,8 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -121,7 +120,7 @@ func TestPolicyRefreshKeepsTheFilesOfAnUnmountedDisk(t *testing.T) {
 			r.enable(r.keepTwo(func(rule *shape.PolicyRule) { rule.Refresh = true }))
 			r.plans("papers met")
 			r.rest()
-			must(t, unix.Unmount(disk, unix.MNT_DETACH))
+			must(t, kernel.Detach(disk))
 			kept := func() bool { return strings.Contains(fmt.Sprint(trash(t, r.to.machine)), "papers/scans/deed:precious") }
 			r.Eventually("the refresh", func() bool {
 				r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)

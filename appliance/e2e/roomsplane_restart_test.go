@@ -158,6 +158,7 @@ func TestARecreatedAgentGivesOldCursorsAGap(t *testing.T) {
 }
 
 func TestStreamsOfBothTransportsBoundWhatLiesUnsent(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	s := appliancetest.Start(t, frozen())
 	roleHolders(t, s)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -28,7 +29,7 @@ func (p *process) useSmallDisk(size int64) {
 				p.t.Skipf("needs ext4 on a loop device: %v: %s", err, out)
 			}
 		}
-		p.t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+		p.t.Cleanup(func() { _ = kernel.Detach(dir) })
 	}
 	testkit.NoError(p.t, os.Symlink(filepath.Join(p.dir, "notify"), filepath.Join(dir, "notify")))
 	p.dir = dir

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/commands/bench"
 	"signalbox/transport/sim/agentclient"
 )
@@ -34,6 +35,7 @@ const clockTick = 10 * time.Millisecond
 
 func usageOf(b testing.TB, pid int) (u usage) {
 	b.Helper()
+	needs.Linux(b)
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		b.Fatal(err)

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // killCount is how many kills a loop does.
@@ -64,6 +66,7 @@ func newDaemonProcess(t testing.TB, control *process, name string, other *daemon
 // bareMachine has a content root and control's token.
 func bareMachine(t testing.TB, control *process, name string) *daemonProcess {
 	t.Helper()
+	needs.Linux(t)
 	dir, err := os.MkdirTemp("", "sbm")
 	if err != nil {
 		t.Fatal(err)

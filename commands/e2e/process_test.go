@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -97,6 +98,11 @@ var portsGiven sync.Map // int -> net.Listener, which would be closed if nobody 
 func freePort(t testing.TB) int {
 	t.Helper()
 	text, err := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
+	reserve := func(port int) (any, error) { return net.Listen("unix", fmt.Sprint("@signalbox-test-port-", port)) }
+	if runtime.GOOS == "darwin" { // it has neither /proc nor abstract sockets
+		text, err = []byte("49152"), nil
+		reserve = func(port int) (any, error) { return net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port)) }
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +122,7 @@ func freePort(t testing.TB) int {
 		}
 		port = l.Addr().(*net.TCPAddr).Port
 		l.Close()
-		if claim, err := net.Listen("unix", fmt.Sprint("@signalbox-test-port-", port)); err == nil {
+		if claim, err := reserve(port); err == nil {
 			portsGiven.Store(port, claim)
 			return port
 		}

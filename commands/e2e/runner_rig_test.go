@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/commands/bench"
 	"signalbox/transport/api/shape"
@@ -133,6 +134,7 @@ func (r *runnerRig) hanging() (message string) {
 
 func (r *runnerRig) childEnds(message string) {
 	r.t.Helper()
+	needs.Linux(r.t)
 	testkit.Eventually(r.t, "the command's child ends", func() bool {
 		stat, err := os.ReadFile("/proc/" + strings.TrimSpace(r.file(message)) + "/stat")
 		return err != nil || bytes.Contains(stat, []byte(") Z "))

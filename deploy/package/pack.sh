@@ -17,6 +17,7 @@ tar.gz) sh deploy/package/stage.sh "$binary" "$manual" /usr/local "$work/$name" 
   ;;
 esac
 cd "$work"
+case $arch in darwin-*) rm -r "${name:?}/lib" "$name/share/signalbox" ;; esac # the units and their scripts
 [ "$format" != deb ] || mv usr/share/zsh/site-functions usr/share/zsh/vendor-completions
 find . -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 

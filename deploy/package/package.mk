@@ -3,6 +3,7 @@
 PREFIX            ?= /usr/local
 DIST              ?= dist
 ARCHES            ?= amd64 arm64 armv7
+MAC_ARCHES        := $(filter-out armv7,$(ARCHES))
 FORMATS           ?= deb rpm apk tar.gz sbom
 MAINTAINER        ?= unstated <nobody@invalid>
 PACKAGE_VERSION   ?= $(shell sh deploy/package/version.sh '$(VERSION)' $(SOURCE_DATE_EPOCH))
@@ -17,7 +18,7 @@ $(if $(filter-out deb rpm apk tar.gz sbom,$(FORMATS)),$(error FORMATS may name d
 NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 CYCLONEDX   := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
-.PHONY: all cross install uninstall packages image release-folder FORCE
+.PHONY: all cross cross-mac install uninstall packages packages-mac image release-folder FORCE
 
 ## all: what `install` needs, so that root need not have Go
 all: bin/signalbox $(MANUAL)
@@ -30,6 +31,11 @@ $(DIST)/signalbox-linux-arm64: $(SOURCES) $(DIST)/version
 	GOOS=linux GOARCH=arm64 $(GOBUILD) -o $@ .
 $(DIST)/signalbox-linux-armv7: $(SOURCES) $(DIST)/version
 	GOOS=linux GOARCH=arm GOARM=7 $(GOBUILD) -o $@ .
+
+cross-mac: $(MAC_ARCHES:%=$(DIST)/signalbox-darwin-%)
+
+$(DIST)/signalbox-darwin-%: $(SOURCES) $(DIST)/version
+	GOOS=darwin GOARCH=$* $(GOBUILD) -o $@ .
 
 # A new commit may change no source, yet the binaries must tell it.
 $(DIST)/version: FORCE
@@ -44,7 +50,7 @@ $(MANUAL): $(SOURCES)
 install: all
 	@case '$(PREFIX)' in /*) ;; *) echo "PREFIX must be an absolute path, got '$(PREFIX)'" >&2; exit 2 ;; esac
 	sh deploy/package/stage.sh bin/signalbox $(MANUAL) '$(PREFIX)' '$(DESTDIR)$(PREFIX)'
-	@case "$$(id -u):$(DESTDIR):$(PREFIX:/=)" in 0::/usr | 0::/usr/local) sh '$(PREFIX)/share/signalbox/setup.sh' ;; esac
+	@case "$$(uname -s):$$(id -u):$(DESTDIR):$(PREFIX:/=)" in Linux:0::/usr | Linux:0::/usr/local) sh '$(PREFIX)/share/signalbox/setup.sh' ;; esac
 
 INSTALLED := bin/signalbox lib/systemd/system/signalbox.service lib/systemd/system/signalbox-daemon.service \
   lib/systemd/system/signalbox-runner@.service lib/systemd/system/signalbox-litestream.service \
@@ -65,6 +71,12 @@ packages: cross $(MANUAL) release-folder
 	    $(GO) run $(CYCLONEDX) bin -json -std -noserial -notimestamp -version '$(VERSION)' -output $$sbom $$binary; echo $$sbom; \
 	  else sh deploy/package/pack.sh $$format $$arch $$binary $(MANUAL) $(RELEASE); fi; \
 	done; done
+	@$(CHECKSUMS)
+
+## packages-mac: a tar.gz for macOS for each of ARCHES that it has, in dist/release
+packages-mac: cross-mac $(MANUAL) release-folder
+	@set -e; export PACKAGE_VERSION=$(PACKAGE_VERSION) SOURCE_DATE_EPOCH=$(SOURCE_DATE_EPOCH); \
+	for arch in $(MAC_ARCHES); do sh deploy/package/pack.sh tar.gz darwin-$$arch $(DIST)/signalbox-darwin-$$arch $(MANUAL) $(RELEASE); done
 	@$(CHECKSUMS)
 
 ## image: the container image for each of ARCHES in dist/release, made without an engine

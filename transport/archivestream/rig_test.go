@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -40,6 +41,7 @@ type rig struct {
 }
 
 func newRoot(t testing.TB) *beneath.Root {
+	needs.Linux(t)
 	root, err := beneath.Open(t.TempDir(), beneath.Options{})
 	must(t, err)
 	t.Cleanup(func() { _ = root.Close() })

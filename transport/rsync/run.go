@@ -21,7 +21,7 @@ func run(ctx context.Context, dir string, lock *os.File, args []string, input st
 	cmd.Dir, cmd.Env, cmd.ExtraFiles = dir, environment(), []*os.File{lock}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &progressReader{tell: progress}, &complaints
 	// If the daemon is killed, rsync gets a signal that it can catch: it then ends ssh and its own second process.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = childAttributes()
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 10 * time.Second
 	runtime.LockOSThread() // that signal comes when the thread ends that started the process

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon/work"
@@ -23,6 +24,7 @@ exit 11
 `
 
 func TestASizeIsNotTrustedAfterAFailedWrite(t *testing.T) {
+	needs.Linux(t)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -3,15 +3,28 @@ package needs
 
 import (
 	"os"
+	"runtime"
 	"testing"
 )
+
+// LinuxReason is what Linux logs. The report counts these tests without listing them.
+const LinuxReason = "needs Linux"
+
+// Linux skips the test on other systems: it runs an archive daemon, reads /proc or the like.
+func Linux(t testing.TB) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip(LinuxReason)
+	}
+}
 
 // RootReason is what Root logs. The report of `make test` recognises it and sums these tests up in one line.
 const RootReason = "needs root"
 
-// Root skips the test unless it runs as root.
+// Root skips the test unless it runs as root on Linux.
 func Root(t testing.TB) {
 	t.Helper()
+	Linux(t)
 	if os.Geteuid() != 0 {
 		t.Skip(RootReason)
 	}

@@ -105,7 +105,7 @@ func (r *report) endTest(e event) {
 		}
 		return
 	}
-	if e.Action == "skip" && !strings.HasSuffix(r.lastWords(e), needs.TimeReason) {
+	if e.Action == "skip" && !strings.HasSuffix(r.lastWords(e), needs.TimeReason) && !strings.HasSuffix(r.lastWords(e), needs.LinuxReason) {
 		// A script prints its own log after the reason.
 		wantsRoot := func(h event) bool { return h.Test == e.Test && strings.HasSuffix(h.Output, ": "+needs.RootReason+"\n") }
 		if !slices.ContainsFunc(r.held[e.Package], wantsRoot) {

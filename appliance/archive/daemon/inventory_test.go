@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
@@ -313,6 +314,7 @@ func TestStatusShowsWhatIsReadToBeListed(t *testing.T) {
 }
 
 func TestStorageAndJobs(t *testing.T) {
+	needs.Linux(t)
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		root := func(id string, kind pb.RootKind) daemon.Root {

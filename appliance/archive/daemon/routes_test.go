@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -26,6 +27,7 @@ const (
 // twoRoots gives the daemon an outbox and a receive root, and lets it see the outbox as that of the other daemon, too.
 func twoRoots(t *testing.T, r *rig) (outbox string) {
 	t.Helper()
+	needs.Linux(t)
 	open := func(owner beneath.Owner, dir string) func() (*beneath.Root, error) {
 		root, err := beneath.Open(dir, beneath.Options{})
 		if err != nil {

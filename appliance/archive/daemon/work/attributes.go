@@ -23,10 +23,7 @@ type account struct {
 
 func ownAccount() account {
 	groups, _ := os.Getgroups() // without them it keeps fewer groups
-	const needed = 1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER | 1<<unix.CAP_DAC_OVERRIDE
-	var caps [2]unix.CapUserData
-	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0])
-	return account{uid: uint32(os.Geteuid()), groups: append(groups, os.Getegid()), privileged: err == nil && caps[0].Effective&needed == needed}
+	return account{uid: uint32(os.Geteuid()), groups: append(groups, os.Getegid()), privileged: privileged()}
 }
 
 // owns reports whether the daemon has the rights of a name's owner.

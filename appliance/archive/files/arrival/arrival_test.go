@@ -6,11 +6,13 @@ import (
 	"syscall"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 )
 
 // Over NFS a full disk may be the answer to a later call than the one whose bytes it lost.
 func TestBytesBeforeAFailureStayInDoubt(t *testing.T) {
+	needs.Linux(t)
 	for _, failing := range []beneath.Op{beneath.OpWrite, beneath.OpTruncate, beneath.OpClose} {
 		t.Run(string(failing), func(t *testing.T) {
 			check := func(err error) {

@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 )
 
 func TestDoubtGoesBackBehindTheLastFlushes(t *testing.T) {
+	needs.Linux(t)
 	root, err := beneath.Open(t.TempDir(), beneath.Options{})
 	if err != nil {
 		t.Fatal(err)

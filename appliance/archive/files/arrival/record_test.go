@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/kit/clock"
 )
@@ -35,6 +36,7 @@ func TestARecordNeverClaimsTooMuch(t *testing.T) {
 }
 
 func TestOnlyFlushedBytesGoOnRecord(t *testing.T) {
+	needs.Linux(t)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

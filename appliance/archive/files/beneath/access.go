@@ -6,7 +6,7 @@ import "golang.org/x/sys/unix"
 func (r *Root) MayWrite(dir string) error {
 	return r.named(OpStat, dir, func(fd int, base string) error {
 		const mode = unix.W_OK | unix.X_OK
-		err := unix.Faccessat2(fd, base, mode, unix.AT_EACCESS|unix.AT_SYMLINK_NOFOLLOW)
+		err := faccessat2(fd, base, mode, unix.AT_EACCESS|unix.AT_SYMLINK_NOFOLLOW)
 		if err != unix.ENOSYS && err != unix.EPERM { // a kernel before 5.8, or a sandbox of that time
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -163,11 +162,7 @@ func (f *File) SetMtime(t time.Time) error {
 	if err != nil {
 		return f.wrap(OpSetTime, err)
 	}
-	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(f.fd), 0, uintptr(unsafe.Pointer(&times[0])), 0, 0, 0)
-	if errno != 0 {
-		return f.wrap(OpSetTime, errno)
-	}
-	return nil
+	return f.wrap(OpSetTime, futimens(f.fd, times))
 }
 
 // Allocate reserves blocks for the first size bytes and sets the length to at least that; UNSUPPORTED where the file
@@ -179,7 +174,7 @@ func (f *File) Allocate(size int64) error {
 	if size == 0 {
 		return nil
 	}
-	return f.wrap(OpAllocate, retryErr(func() error { return unix.Fallocate(f.fd, 0, 0, size) }))
+	return f.wrap(OpAllocate, retryErr(func() error { return fallocate(f.fd, size) }))
 }
 
 // Extents calls each for the runs of data in the file, in order and without overlap, as the file system reports them
@@ -239,8 +234,7 @@ func (f *File) CopyRange(dst *File, off, n int64) (int64, error) {
 		return 0, dst.wrap(OpCopyRange, err)
 	}
 	const most = 1 << 30
-	from, to := off, off
-	done, err := retry(func() (int, error) { return unix.CopyFileRange(f.fd, &from, dst.fd, &to, int(min(n, most)), 0) })
+	done, err := retry(func() (int, error) { return copyFileRange(f.fd, dst.fd, off, int(min(n, most))) })
 	return int64(max(done, 0)), dst.wrap(OpCopyRange, err)
 }
 
@@ -250,5 +244,5 @@ func (f *File) Reflink(dst *File) error {
 	if err := dst.root.before(OpReflink, dst.name); err != nil {
 		return dst.wrap(OpReflink, err)
 	}
-	return dst.wrap(OpReflink, retryErr(func() error { return unix.IoctlFileClone(dst.fd, f.fd) }))
+	return dst.wrap(OpReflink, retryErr(func() error { return cloneFile(dst.fd, f.fd) }))
 }

@@ -2,6 +2,7 @@ package beneath
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -36,11 +37,8 @@ func (r *Root) Flusher(dir string) *Flusher {
 		return nil
 	}
 	var st unix.Statfs_t
-	if unix.Fstatfs(fd, &st) == nil {
-		switch uint32(st.Type) {
-		case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
-			return &Flusher{root: r, fd: fd}
-		}
+	if unix.Fstatfs(fd, &st) == nil && slices.Contains(flushedWhole, uint32(st.Type)) {
+		return &Flusher{root: r, fd: fd}
 	}
 	unix.Close(fd)
 	return nil
@@ -51,7 +49,7 @@ func (f *Flusher) Flush() error {
 	if err := f.root.before(OpSync, ""); err != nil {
 		return f.root.fail(OpSync, "", err)
 	}
-	return f.root.fail(OpSync, "", retryErr(func() error { return unix.Syncfs(f.fd) }))
+	return f.root.fail(OpSync, "", retryErr(func() error { return syncfs(f.fd) }))
 }
 
 // Close releases the handle.

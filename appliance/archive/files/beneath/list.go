@@ -39,7 +39,7 @@ func (r *Root) ReadDir(name string, each func(Entry) error) error {
 	defer unix.Close(fd)
 	buf := make([]byte, dirBuffer)
 	for {
-		n, err := retry(func() (int, error) { return unix.Getdents(fd, buf) })
+		n, err := retry(func() (int, error) { return getdents(fd, buf) })
 		if err != nil {
 			return r.fail(OpReadDir, name, err)
 		}

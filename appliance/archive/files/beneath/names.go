@@ -125,7 +125,7 @@ func (r *Root) renameNoReplace(fd int, base string, dfd int, dbase string) error
 			return unix.EINVAL // that would renumber every file in it
 		}
 	}
-	return unix.Renameat2(fd, base, dfd, dbase, unix.RENAME_NOREPLACE)
+	return renameExclusive(fd, base, dfd, dbase)
 }
 
 // Link gives a file one more name in dst, which may be the same root; the last component is not followed. An existing
@@ -222,7 +222,7 @@ func (r *Root) Chmod(name string, mode fs.FileMode) error {
 		if isLink(fd, base) {
 			return unix.ELOOP
 		}
-		h, err := unix.Openat(fd, base, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		h, err := unix.Openat(fd, base, oPath|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return err
 		}
@@ -254,10 +254,10 @@ func (r *Root) mtimeOnly(t time.Time) ([]unix.Timespec, error) {
 	if err != nil {
 		return nil, unix.EOVERFLOW // seconds of 32 bits
 	}
-	if r.fsType == unix.FUSE_SUPER_MAGIC { // libfuse 2 silently ignores a call that sets only one of the two times
-		return []unix.Timespec{{Nsec: unix.UTIME_NOW}, m}, nil
+	if r.fsType == fuseMagic { // libfuse 2 silently ignores a call that sets only one of the two times
+		return []unix.Timespec{{Nsec: utimeNow}, m}, nil
 	}
-	return []unix.Timespec{{Nsec: unix.UTIME_OMIT}, m}, nil
+	return []unix.Timespec{{Nsec: utimeOmit}, m}, nil
 }
 
 // SyncDir flushes a directory, so that names made or removed in it survive a power loss. supported is false, without an
@@ -297,7 +297,7 @@ func (r *Root) Space() (total, free uint64, err error) {
 	if err := retryErr(func() error { return unix.Fstatfs(r.fd, &st) }); err != nil {
 		return 0, 0, r.fail(OpStatfs, "", err)
 	}
-	size := uint64(st.Frsize)
+	size := fragmentSize(&st)
 	if size == 0 {
 		size = uint64(st.Bsize)
 	}

@@ -10,10 +10,6 @@ import (
 	"signalbox/appliance/archive/files/pathrule"
 )
 
-// remote are the file systems whose disks belong to another machine or program.
-var remote = []uint32{unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
-	unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC, unix.AFS_FS_MAGIC}
-
 func mayBeRemote(dir string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(dir, &fs) != nil || slices.Contains(remote, uint32(fs.Type))
@@ -36,7 +32,7 @@ func (r *Root) SplitsRenames() bool {
 
 // poolOption reads a setting of the mergerfs pool that the root lies on; "" if there is none.
 func (r *Root) poolOption(name string) string {
-	if r.fsType != unix.FUSE_SUPER_MAGIC {
+	if r.fsType != fuseMagic {
 		return ""
 	}
 	buf := make([]byte, 64<<10) // the longest value that an attribute can have

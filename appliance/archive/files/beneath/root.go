@@ -51,9 +51,7 @@ func Open(dir string, o Options) (*Root, error) {
 	if err := r.before(OpOpen, ""); err != nil {
 		return nil, fmt.Errorf("open root %s: %w", dir, r.fail(OpOpen, "", err))
 	}
-	fd, err := retry(func() (int, error) {
-		return unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	})
+	fd, err := retry(func() (int, error) { return openRoot(dir) })
 	if err != nil {
 		return nil, fmt.Errorf("open root %s: %w", dir, &Error{Code: codeOf(OpOpen, err), Op: OpOpen, Err: err, UID: os.Geteuid()})
 	}
@@ -170,15 +168,13 @@ func check(op Op, name string) (string, error) {
 	return raw, nil
 }
 
-const resolve = unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS
-
 // hasOpenat2 reports whether the kernel has the call and the process may use it: sandboxes answer ENOSYS or EPERM.
 func (r *Root) hasOpenat2() bool {
 	if r.before(OpResolve, "") != nil {
 		return false
 	}
 	fd, err := retry(func() (int, error) {
-		return unix.Openat2(r.fd, ".", &unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: resolve})
+		return openBeneath(r.fd, ".", oPath|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	})
 	if err != nil {
 		return false
@@ -197,15 +193,15 @@ func (r *Root) openat(name string, flags int, mode uint32) (int, error) {
 	if flags&unix.O_DIRECTORY == 0 || r.walk {
 		flags |= unix.O_NOFOLLOW // with O_DIRECTORY it would turn openat2's ELOOP into ENOTDIR
 	}
-	if flags&unix.O_PATH == 0 {
-		flags |= unix.O_LARGEFILE // unix.Openat adds it, unix.Openat2 does not
+	if flags&oPath == 0 {
+		flags |= oLargeFile // unix.Openat adds it, unix.Openat2 does not
 	}
 	if r.walk {
 		return r.openWalk(name, flags, mode)
 	}
 	for range 32 { // EAGAIN: the tree was renamed while the kernel walked it
 		fd, err := retry(func() (int, error) {
-			return unix.Openat2(r.fd, name, &unix.OpenHow{Flags: uint64(flags), Mode: uint64(mode), Resolve: resolve})
+			return openBeneath(r.fd, name, flags, mode)
 		})
 		if err != unix.EAGAIN {
 			return fd, err
@@ -227,7 +223,7 @@ func (r *Root) openWalk(name string, flags int, mode uint32) (int, error) {
 		part, more, found := strings.Cut(rest, "/")
 		f, m := flags, mode
 		if found {
-			f, m = unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0
+			f, m = oPath|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0
 		}
 		fd, err := retry(func() (int, error) { return unix.Openat(at, part, f, m) })
 		if err == unix.ENOTDIR && isLink(at, part) {
@@ -263,7 +259,7 @@ func (r *Root) parent(name string) (fd int, base string, done func(), err error)
 	if dir == "" {
 		return r.fd, base, func() {}, nil
 	}
-	fd, err = r.openat(strings.TrimSuffix(dir, "/"), unix.O_PATH|unix.O_DIRECTORY, 0)
+	fd, err = r.openat(strings.TrimSuffix(dir, "/"), oPath|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return -1, "", nil, err
 	}

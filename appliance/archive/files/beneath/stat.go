@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -70,63 +71,18 @@ func (s Stat) Executable() bool { return s.Mode.IsRegular() && s.Mode&0o100 != 0
 
 // statAt describes base in the directory fd, or fd itself if base is empty. name is the same below the root.
 func (r *Root) statAt(fd int, base, name string) (Stat, error) {
-	const flags = unix.AT_SYMLINK_NOFOLLOW | unix.AT_EMPTY_PATH | unix.AT_NO_AUTOMOUNT
-	// FUSE and network file systems cache attributes by name, so without FORCE_SYNC a link, an unlink or a write through
-	// another name stays hidden for a second or longer.
-	var x unix.Statx_t
-	err := unix.Statx(fd, base, flags|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, &x)
-	if err == unix.ENOSYS || err == unix.EPERM { // a kernel before 4.11, or a sandbox of that time
-		x, err = oldStat(fd, base, flags)
-	}
+	s, err := freshStat(fd, base)
 	if err != nil {
 		return Stat{}, err
 	}
-	s := statOf(&x)
 	if s.Dev != r.dev {
 		return s, nil
 	}
-	if s.FUSE = r.fsType == unix.FUSE_SUPER_MAGIC; r.numbersNames {
+	if s.FUSE = r.fsType == fuseMagic; r.numbersNames {
 		sum := sha256.Sum256([]byte(r.Path(name)))
 		s.node, s.Ino = s.Ino, binary.BigEndian.Uint64(sum[:])
 	}
 	return s, nil
-}
-
-func oldStat(fd int, base string, flags int) (unix.Statx_t, error) {
-	var st unix.Stat_t
-	err := unix.Fstatat(fd, base, &st, flags)
-	stamp := func(t unix.Timespec) unix.StatxTimestamp {
-		return unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
-	}
-	return unix.Statx_t{Dev_major: unix.Major(uint64(st.Dev)), Dev_minor: unix.Minor(uint64(st.Dev)), Ino: st.Ino, Size: uint64(st.Size),
-		Blocks: uint64(st.Blocks), Mtime: stamp(st.Mtim), Ctime: stamp(st.Ctim), Nlink: uint32(st.Nlink), Uid: st.Uid, Gid: st.Gid,
-		Mode: uint16(st.Mode)}, err
-}
-
-func statOf(x *unix.Statx_t) Stat {
-	nanos := func(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
-	s := Stat{Dev: unix.Mkdev(x.Dev_major, x.Dev_minor), Ino: x.Ino, Size: int64(x.Size), Allocated: int64(x.Blocks) * 512,
-		MtimeNS: nanos(x.Mtime), mtimeSec: x.Mtime.Sec, CtimeNS: nanos(x.Ctime), Nlink: x.Nlink, UID: x.Uid, GID: x.Gid,
-		UnixMode: uint32(x.Mode), Mode: fs.FileMode(x.Mode & 0o777)}
-	if x.Mode&unix.S_ISUID != 0 {
-		s.Special |= fs.ModeSetuid
-	}
-	if x.Mode&unix.S_ISGID != 0 {
-		s.Special |= fs.ModeSetgid
-	}
-	if x.Mode&unix.S_ISVTX != 0 {
-		s.Special |= fs.ModeSticky
-	}
-	switch x.Mode & unix.S_IFMT {
-	case unix.S_IFDIR:
-		s.Mode |= fs.ModeDir
-	case unix.S_IFLNK:
-		s.Mode |= fs.ModeSymlink
-	case unix.S_IFREG:
-	default:
-		s.Mode |= fs.ModeIrregular
-	}
-	return s
 }
 
 // NumbersNames reports a FUSE mount without use_ino. It numbers names as they are looked up, and anew whenever the kernel has
@@ -136,7 +92,7 @@ func (r *Root) NumbersNames() bool { return r.numbersNames }
 
 // countsLookups recognizes such a mount without writing: stat gives a counter, and the listing gives another number.
 func (r *Root) countsLookups() bool {
-	if r.fsType != unix.FUSE_SUPER_MAGIC || r.ino > math.MaxUint32 {
+	if r.fsType != fuseMagic || r.ino > math.MaxUint32 {
 		return false
 	}
 	fd, err := r.openat(".", unix.O_RDONLY|unix.O_DIRECTORY, 0)
@@ -145,7 +101,7 @@ func (r *Root) countsLookups() bool {
 	}
 	defer unix.Close(fd)
 	for buf := make([]byte, dirBuffer); ; {
-		n, err := retry(func() (int, error) { return unix.Getdents(fd, buf) })
+		n, err := retry(func() (int, error) { return getdents(fd, buf) })
 		if err != nil || n == 0 {
 			return false
 		}
@@ -165,9 +121,8 @@ func (r *Root) countsLookups() bool {
 // Fingerprint tells the directory from the mount point below it, also after a reboot. It stands in for the owner file in a root
 // that cannot be written to.
 func (r *Root) Fingerprint() string {
-	switch r.fsType {
-	case unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC:
-		return fmt.Sprintf("type %x", r.fsType) // their inode numbers may change with each mount
+	if slices.Contains(renumbered, r.fsType) {
+		return fmt.Sprintf("type %x", r.fsType)
 	}
 	return fmt.Sprintf("type %x inode %d", r.fsType, r.ino)
 }

@@ -24,7 +24,7 @@ func (r *Root) OpenUncached(name string) (*Uncached, error) {
 		return nil, err
 	}
 	u := &Uncached{File: f}
-	if _, err := unix.FcntlInt(uintptr(f.fd), unix.F_SETFL, unix.O_DIRECT); err == nil {
+	if _, err := unix.FcntlInt(uintptr(f.fd), unix.F_SETFL, oDirect); err == nil {
 		u.direct = true
 	} else {
 		u.buffered()
@@ -35,8 +35,7 @@ func (r *Root) OpenUncached(name string) (*Uncached, error) {
 func (u *Uncached) buffered() {
 	u.direct = false
 	_, _ = unix.FcntlInt(uintptr(u.fd), unix.F_SETFL, 0)
-	_ = unix.Fdatasync(u.fd) // pages that are not written yet cannot be dropped
-	_ = unix.Fadvise(u.fd, 0, 0, unix.FADV_RANDOM)
+	prepareToDropPages(u.fd)
 }
 
 // UncachedBuffer makes room for reads of up to n bytes.
@@ -54,7 +53,7 @@ func (u *Uncached) Read(buf []byte, off int64, n int) ([]byte, error) {
 	from, buf := off-int64(skip), buf[:(skip+n+block-1)/block*block]
 	for have := 0; have < skip+n; {
 		if !u.direct {
-			_ = unix.Fadvise(u.fd, from, int64(len(buf)), unix.FADV_DONTNEED)
+			dropPages(u.fd, from, int64(len(buf)))
 		}
 		got, err := retry(func() (int, error) { return unix.Pread(u.fd, buf[have:], from+int64(have)) })
 		switch {
@@ -69,7 +68,7 @@ func (u *Uncached) Read(buf []byte, off int64, n int) ([]byte, error) {
 		}
 	}
 	if !u.direct {
-		_ = unix.Fadvise(u.fd, from, int64(len(buf)), unix.FADV_DONTNEED) // nobody else is waiting for these pages
+		dropPages(u.fd, from, int64(len(buf))) // nobody else is waiting for these pages
 	}
 	return buf[skip : skip+n], nil
 }

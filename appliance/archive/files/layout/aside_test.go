@@ -6,11 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 )
 
 func TestPutAsideKeepsEverything(t *testing.T) {
+	needs.Linux(t)
 	t.Parallel()
 	dir := t.TempDir()
 	root, err := beneath.Open(dir, beneath.Options{})

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/layout"
@@ -97,6 +98,7 @@ func TestWriteAtomicFaults(t *testing.T) {
 // A process that dies before any one of its calls leaves no manifest or a whole one, and a marker only beside a whole
 // manifest; and the same work done again in the same directory comes to its end.
 func TestDeathAtEveryCall(t *testing.T) {
+	needs.Linux(t)
 	m := manifest()
 	for n := 1; ; n++ {
 		dir := t.TempDir()

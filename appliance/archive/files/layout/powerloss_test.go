@@ -7,8 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -26,7 +25,7 @@ func mountImage(t *testing.T, image string) (dir string, unmount func()) {
 	unmount = func() {
 		if !done {
 			done = true
-			unix.Unmount(dir, unix.MNT_DETACH)
+			kernel.Detach(dir)
 		}
 	}
 	t.Cleanup(unmount)

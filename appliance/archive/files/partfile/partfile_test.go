@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 )
 
 func TestOnlyAFittingHeaderGivesPieces(t *testing.T) {
+	needs.Linux(t)
 	m := &torrent.Metainfo{HasV1: true, Pieces: 3, PieceBytes: 4}
 	file := func(numbers ...int32) (b []byte) {
 		for _, n := range numbers {

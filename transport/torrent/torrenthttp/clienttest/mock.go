@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/torrent"
 )
@@ -79,6 +80,7 @@ type held struct {
 // Mock starts a mock of one of Versions.
 func Mock(t testing.TB, name string, o Options) *Program {
 	t.Helper()
+	needs.Linux(t)
 	if o.Downloads == "" {
 		o.Downloads = t.TempDir()
 	}

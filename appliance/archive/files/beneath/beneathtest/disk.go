@@ -8,8 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 )
 
@@ -86,7 +85,7 @@ func mount(t testing.TB, dir, tool string, args ...string) {
 	if out, err := exec.Command(tool, args...).CombinedOutput(); err != nil {
 		t.Skipf("needs the right to mount with %s: %v: %s", tool, err, out)
 	}
-	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
+	t.Cleanup(func() { kernel.Detach(dir) })
 }
 
 // FUSE mounts, for MountFUSE.

@@ -6,8 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 )
@@ -15,6 +14,7 @@ import (
 // Open opens a root and closes it at the end of the test.
 func Open(t testing.TB, dir string, hooks ...beneath.Hook) *beneath.Root {
 	t.Helper()
+	needs.Linux(t)
 	o := beneath.Options{}
 	if len(hooks) > 0 {
 		o.Hook = All(hooks...)
@@ -55,10 +55,10 @@ func Tmpfs(t testing.TB, bytes int) string {
 func MountTmpfs(t testing.TB, dir, options string) {
 	t.Helper()
 	needs.Root(t)
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, options); err != nil {
+	if err := kernel.MountTmpfs(dir, options); err != nil {
 		t.Skipf("needs the right to mount a tmpfs: %v", err)
 	}
-	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
+	t.Cleanup(func() { kernel.Detach(dir) })
 }
 
 // Nobody is the user that Unprivileged becomes.
@@ -75,14 +75,8 @@ func Unprivileged(t testing.TB, do func() error) error {
 	go func() {
 		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
 		done <- func() error {
-			if _, _, errno := unix.RawSyscall(unix.SYS_SETGROUPS, 0, 0, 0); errno != 0 {
-				return errno
-			}
-			if _, _, errno := unix.RawSyscall(unix.SYS_SETRESGID, Nobody, Nobody, Nobody); errno != 0 {
-				return errno
-			}
-			if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, Nobody, Nobody, Nobody); errno != 0 {
-				return errno
+			if err := kernel.SetThreadUser(Nobody); err != nil {
+				return err
 			}
 			return do()
 		}()

@@ -1,0 +1,115 @@
+package beneath
+
+import (
+	"io/fs"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	oPath, oLargeFile, oDirect = unix.O_PATH, unix.O_LARGEFILE, unix.O_DIRECT
+	utimeNow, utimeOmit        = unix.UTIME_NOW, unix.UTIME_OMIT
+	fuseMagic                  = unix.FUSE_SUPER_MAGIC
+)
+
+// remote are the file systems whose disks belong to another machine or program.
+var remote = []uint32{unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
+	unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC, unix.AFS_FS_MAGIC}
+
+// renumbered are those whose inode numbers may change with each mount.
+var renumbered = []uint32{unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC}
+
+// flushedWhole are those where syncfs proves as much as a flush of each file.
+var flushedWhole = []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC}
+
+func openRoot(dir string) (int, error) {
+	return unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+}
+
+func openBeneath(fd int, name string, flags int, mode uint32) (int, error) {
+	const resolve = unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS
+	return unix.Openat2(fd, name, &unix.OpenHow{Flags: uint64(flags), Mode: uint64(mode), Resolve: resolve})
+}
+
+func faccessat2(fd int, name string, mode uint32, flags int) error {
+	return unix.Faccessat2(fd, name, mode, flags)
+}
+
+func renameExclusive(fd int, name string, toFD int, toName string) error {
+	return unix.Renameat2(fd, name, toFD, toName, unix.RENAME_NOREPLACE)
+}
+
+func getdents(fd int, buf []byte) (int, error) { return unix.Getdents(fd, buf) }
+func syncfs(fd int) error                      { return unix.Syncfs(fd) }
+func fallocate(fd int, size int64) error       { return unix.Fallocate(fd, 0, 0, size) }
+func cloneFile(dst, src int) error             { return unix.IoctlFileClone(dst, src) }
+func fragmentSize(st *unix.Statfs_t) uint64    { return uint64(st.Frsize) }
+
+func copyFileRange(src, dst int, off int64, n int) (int, error) {
+	from, to := off, off
+	return unix.CopyFileRange(src, &from, dst, &to, n, 0)
+}
+
+func futimens(fd int, times []unix.Timespec) error {
+	if _, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(fd), 0, uintptr(unsafe.Pointer(&times[0])), 0, 0, 0); errno != 0 {
+		return errno
+	}
+	return nil
+}
+
+func prepareToDropPages(fd int) {
+	_ = unix.Fdatasync(fd) // pages that are not written yet cannot be dropped
+	_ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM)
+}
+
+func dropPages(fd int, off, n int64) { _ = unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) }
+
+func freshStat(fd int, base string) (Stat, error) {
+	const flags = unix.AT_SYMLINK_NOFOLLOW | unix.AT_EMPTY_PATH | unix.AT_NO_AUTOMOUNT
+	// FUSE and network file systems cache attributes by name, so without FORCE_SYNC a link, an unlink or a write through
+	// another name stays hidden for a second or longer.
+	var x unix.Statx_t
+	err := unix.Statx(fd, base, flags|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, &x)
+	if err == unix.ENOSYS || err == unix.EPERM { // a kernel before 4.11, or a sandbox of that time
+		x, err = oldStat(fd, base, flags)
+	}
+	return statOf(&x), err
+}
+
+func oldStat(fd int, base string, flags int) (unix.Statx_t, error) {
+	var st unix.Stat_t
+	err := unix.Fstatat(fd, base, &st, flags)
+	stamp := func(t unix.Timespec) unix.StatxTimestamp {
+		return unix.StatxTimestamp{Sec: int64(t.Sec), Nsec: uint32(t.Nsec)}
+	}
+	return unix.Statx_t{Dev_major: unix.Major(uint64(st.Dev)), Dev_minor: unix.Minor(uint64(st.Dev)), Ino: st.Ino, Size: uint64(st.Size),
+		Blocks: uint64(st.Blocks), Mtime: stamp(st.Mtim), Ctime: stamp(st.Ctim), Nlink: uint32(st.Nlink), Uid: st.Uid, Gid: st.Gid,
+		Mode: uint16(st.Mode)}, err
+}
+
+func statOf(x *unix.Statx_t) Stat {
+	nanos := func(t unix.StatxTimestamp) int64 { return t.Sec*1e9 + int64(t.Nsec) }
+	s := Stat{Dev: unix.Mkdev(x.Dev_major, x.Dev_minor), Ino: x.Ino, Size: int64(x.Size), Allocated: int64(x.Blocks) * 512,
+		MtimeNS: nanos(x.Mtime), mtimeSec: x.Mtime.Sec, CtimeNS: nanos(x.Ctime), Nlink: x.Nlink, UID: x.Uid, GID: x.Gid,
+		UnixMode: uint32(x.Mode), Mode: fs.FileMode(x.Mode & 0o777)}
+	if x.Mode&unix.S_ISUID != 0 {
+		s.Special |= fs.ModeSetuid
+	}
+	if x.Mode&unix.S_ISGID != 0 {
+		s.Special |= fs.ModeSetgid
+	}
+	if x.Mode&unix.S_ISVTX != 0 {
+		s.Special |= fs.ModeSticky
+	}
+	switch x.Mode & unix.S_IFMT {
+	case unix.S_IFDIR:
+		s.Mode |= fs.ModeDir
+	case unix.S_IFLNK:
+		s.Mode |= fs.ModeSymlink
+	case unix.S_IFREG:
+	default:
+		s.Mode |= fs.ModeIrregular
+	}
+	return s
+}

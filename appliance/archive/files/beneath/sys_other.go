@@ -1,0 +1,27 @@
+//go:build !linux
+
+package beneath
+
+import "golang.org/x/sys/unix"
+
+// The guarantees of this package rest on Linux, so no root opens elsewhere. The rest of this file is never reached: it lets the
+// one binary, which is also the server and the command line, compile.
+func openRoot(string) (int, error) { return -1, unix.ENOSYS }
+
+const oPath, oLargeFile, oDirect, utimeNow, utimeOmit, fuseMagic = 0, 0, 0, 0, 0, 0
+
+var remote, renumbered, flushedWhole []uint32
+
+func openBeneath(int, string, int, uint32) (int, error) { return -1, unix.ENOSYS }
+func faccessat2(int, string, uint32, int) error         { return unix.ENOSYS }
+func renameExclusive(int, string, int, string) error    { return unix.ENOSYS }
+func getdents(int, []byte) (int, error)                 { return 0, unix.ENOSYS }
+func syncfs(int) error                                  { return unix.ENOSYS }
+func fallocate(int, int64) error                        { return unix.ENOSYS }
+func cloneFile(int, int) error                          { return unix.ENOSYS }
+func fragmentSize(*unix.Statfs_t) uint64                { return 0 }
+func copyFileRange(int, int, int64, int) (int, error)   { return 0, unix.ENOSYS }
+func futimens(int, []unix.Timespec) error               { return unix.ENOSYS }
+func prepareToDropPages(int)                            {}
+func dropPages(int, int64, int64)                       {}
+func freshStat(int, string) (Stat, error)               { return Stat{}, unix.ENOSYS }
