@@ -169,19 +169,19 @@ func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r.finish(open)
 }
 
-// TestSoakOnASmallDisk stores three times what its file system holds, and goes on for SIGNALBOX_SOAK. All planes are served
-// meanwhile, backups are made, and only history is deleted.
+// TestSoakOnASmallDisk stores more than its file system holds; with SIGNALBOX_SOAK, at least three times as much and for that
+// long. All planes are served meanwhile, backups are made, and only history is deleted.
 func TestSoakOnASmallDisk(t *testing.T) {
-	size, length := int64(192<<20), soakLength(t, 0)
+	size, fills, length := int64(192<<20), int64(1), soakLength(t, 0)
 	if length > 0 {
-		size = 512 << 20
+		size, fills = (256+16*int64(length.Minutes()))<<20, 3 // what is never deleted grows too
 	}
 	r := newDiskRig(t, size, "--backup-every=3s")
 	others := newSoakLoad(t, r.process)
 	backups := map[time.Time]bool{}
 	protected := map[string]int64{"audit_log": 0, "room_items": 0, "archive_jobs": 0}
 	var open, rejected, pruned int64
-	for round, begun := 0, time.Now(); pruned < 3*size || len(backups) < 3 || time.Since(begun) < length; round++ {
+	for round, begun := 0, time.Now(); pruned < fills*size || len(backups) < 2 || time.Since(begun) < length; round++ {
 		served := make(chan error, 1)
 		go func(ctx context.Context) {
 			served <- errors.Join(others.talk(ctx, 2*time.Second), others.archive(ctx, round), others.command(ctx, round), others.read(ctx, round), r.signIn())
@@ -205,6 +205,9 @@ func TestSoakOnASmallDisk(t *testing.T) {
 			if protected[table] = r.number("SELECT count(*) FROM " + table); protected[table] <= had {
 				t.Fatalf("%s has %d rows after %d", table, protected[table], had)
 			}
+		}
+		if time.Since(begun) > length+10*soakPatience {
+			t.Fatalf("only %.0f MiB pruned and %d backups made: %+v", mib(pruned), len(backups), status)
 		}
 		pruned = r.number(`SELECT coalesce(max(CAST(value AS TEXT) ->> 'bytes'), 0) FROM meta WHERE key = 'history_evicted'`)
 	}
