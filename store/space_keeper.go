@@ -122,7 +122,11 @@ func (k *spaceKeeper) fitReserve() error {
 	base := max(min(k.size+reserveStep-1, disk.Total/16, maxReserve), minReserve) / reserveStep * reserveStep
 	size := base + max(k.size-fileSize(k.db.path)-base/4+reserveStep-1, 0)/reserveStep*reserveStep
 	if room := disk.Free + held; disk.Total > 0 {
-		size = min(size, max((room-base)/reserveStep*reserveStep, min(base/2, max(held, room-slackBytes))))
+		least := min(base/2, max(held, room-slackBytes))
+		if disk.Free > slackBytes && !isFull(k.db.Trouble()) {
+			least = max(least, held) // released any earlier, it would go to the program that is filling the disk
+		}
+		size = min(size, max((room-base)/reserveStep*reserveStep, least))
 	}
 	return k.reserve.resize(size)
 }

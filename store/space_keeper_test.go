@@ -137,3 +137,11 @@ func TestKeepingSpaceOnADiskWithRoom(t *testing.T) {
 		t.Errorf("an empty database has %d bytes", size)
 	}
 }
+
+func TestTheReserveOutlastsAProgramThatFillsTheDiskSlowly(t *testing.T) {
+	d := newSmallDisk(t)
+	d.must(d.db.Checkpoint(t.Context()), d.turns(1))
+	d.must(os.WriteFile(d.o.Path+"-ballast", make([]byte, d.db.measureDisk(0).Free-256<<10), 0o600), d.turns(1))
+	d.fill()
+	d.must(d.turns(1), d.add(2))
+}

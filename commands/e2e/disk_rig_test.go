@@ -41,10 +41,9 @@ func (p *process) fillDisk(leave int64) string {
 	testkit.NoError(p.t, err)
 	defer f.Close()
 	var st syscall.Statfs_t
-	for block := make([]byte, 4096); err == nil; {
-		if err = syscall.Statfs(p.dir, &st); leave > 0 && int64(st.Bavail)*int64(st.Bsize) <= leave {
-			break
-		}
+	testkit.NoError(p.t, syscall.Statfs(p.dir, &st))
+	// No more than is free now, or it might take what a running server releases.
+	for left, block := int64(st.Bavail)*int64(st.Bsize)-leave, make([]byte, 4096); left > 0 && err == nil; left -= 4096 {
 		_, err = f.Write(block)
 	}
 	if !errors.Is(err, syscall.ENOSPC) {

@@ -58,8 +58,8 @@ func (r *diskRig) must(errs ...error) {
 
 func (r *diskRig) await(what string, condition func() bool) {
 	r.t.Helper()
-	if !testkit.Within(soakPatience, condition) {
-		r.t.Fatalf("waited in vain until %s", what)
+	if !testkit.Within(testkit.Timeout, condition) {
+		r.t.Fatalf("waited in vain until %s; database %d, log %d, reserve %d bytes", what, r.bytes(""), r.bytes("-wal"), r.bytes(".reserve"))
 	}
 }
 
@@ -128,13 +128,14 @@ func (r *diskRig) finish(open int64) {
 func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r := newDiskRig(t, 256<<20, "--backup-every=0")
 	limit := func(size string) bool { _, err := r.cli("disk", "limit", size, "--yes"); return err == nil }
+	reserved := func() bool { n := r.bytes(".reserve") >> 20; return n >= 12 && n <= 16 } // a sixteenth of the disk
 	var open int64
 	send := func() {
 		r.await("events are taken", func() bool { return r.offer(fmt.Sprint("open-", open)) })
 		open++
 	}
 	r.await("history has no limit", func() bool { return limit("off") })
-	for r.bytes("") < 80<<20 {
+	for r.bytes("") < 90<<20 {
 		send()
 	}
 
@@ -154,10 +155,11 @@ func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r.start()
 	r.await("users can sign in", func() bool { return r.signIn() == nil })
 
-	r.await("the reserve is back", func() bool { return r.bytes(".reserve") >= 12<<20 && r.bytes("-wal") == 0 })
+	r.await("the reserve is back", func() bool { return r.bytes("-wal") == 0 && reserved() })
+	size := r.bytes("")
 	r.fillDisk(0)
-	r.await("a running server takes a limit", func() bool { return limit("90MiB") })
-	r.await("the space is given back", func() bool { return r.bytes("") <= 90<<20 && r.bytes(".reserve") >= 12<<20 })
+	r.await("a running server takes a limit", func() bool { return limit(fmt.Sprint(size>>20-16, "MiB")) })
+	r.await("the space is given back", func() bool { return r.bytes("") <= size-16<<20 && reserved() })
 
 	r.stop()
 	r.fillDisk(0)
@@ -165,7 +167,8 @@ func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r.start()
 	r.connect()
 	send()
-	r.await("the reserve is back", func() bool { return r.bytes(".reserve") >= 12<<20 })
+	r.await("the reserve is back", reserved)
+	t.Logf("the database went from %.0f to %.0f MiB", mib(size), mib(r.bytes("")))
 	r.finish(open)
 }
 
