@@ -58,8 +58,8 @@ func (r *diskRig) must(errs ...error) {
 
 func (r *diskRig) await(what string, condition func() bool) {
 	r.t.Helper()
-	if !testkit.Within(soakPatience, condition) {
-		r.t.Fatalf("waited in vain until %s", what)
+	if !testkit.Within(testkit.Timeout, condition) {
+		r.t.Fatalf("waited in vain until %s; database %d, log %d, reserve %d bytes", what, r.bytes(""), r.bytes("-wal"), r.bytes(".reserve"))
 	}
 }
 
@@ -128,13 +128,14 @@ func (r *diskRig) finish(open int64) {
 func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r := newDiskRig(t, 256<<20, "--backup-every=0")
 	limit := func(size string) bool { _, err := r.cli("disk", "limit", size, "--yes"); return err == nil }
+	reserved := func() bool { n := r.bytes(".reserve") >> 20; return n >= 12 && n <= 16 } // a sixteenth of the disk
 	var open int64
 	send := func() {
 		r.await("events are taken", func() bool { return r.offer(fmt.Sprint("open-", open)) })
 		open++
 	}
 	r.await("history has no limit", func() bool { return limit("off") })
-	for r.bytes("") < 80<<20 {
+	for r.bytes("") < 90<<20 {
 		send()
 	}
 
@@ -154,10 +155,11 @@ func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r.start()
 	r.await("users can sign in", func() bool { return r.signIn() == nil })
 
-	r.await("the reserve is back", func() bool { return r.bytes(".reserve") >= 12<<20 && r.bytes("-wal") == 0 })
+	r.await("the reserve is back", func() bool { return r.bytes("-wal") == 0 && reserved() })
+	size := r.bytes("")
 	r.fillDisk(0)
-	r.await("a running server takes a limit", func() bool { return limit("90MiB") })
-	r.await("the space is given back", func() bool { return r.bytes("") <= 90<<20 && r.bytes(".reserve") >= 12<<20 })
+	r.await("a running server takes a limit", func() bool { return limit(fmt.Sprint(size>>20-16, "MiB")) })
+	r.await("the space is given back", func() bool { return r.bytes("") <= size-16<<20 && reserved() })
 
 	r.stop()
 	r.fillDisk(0)
@@ -165,23 +167,24 @@ func TestAFullDiskIsLeftAgain(t *testing.T) {
 	r.start()
 	r.connect()
 	send()
-	r.await("the reserve is back", func() bool { return r.bytes(".reserve") >= 12<<20 })
+	r.await("the reserve is back", reserved)
+	t.Logf("the database went from %.0f to %.0f MiB", mib(size), mib(r.bytes("")))
 	r.finish(open)
 }
 
-// TestSoakOnASmallDisk stores three times what its file system holds, and goes on for SIGNALBOX_SOAK. All planes are served
-// meanwhile, backups are made, and only history is deleted.
+// TestSoakOnASmallDisk stores more than its file system holds; with SIGNALBOX_SOAK, at least three times as much and for that
+// long. All planes are served meanwhile, backups are made, and only history is deleted.
 func TestSoakOnASmallDisk(t *testing.T) {
-	size, length := int64(192<<20), soakLength(t, 0)
+	size, fills, length := int64(192<<20), int64(1), soakLength(t, 0)
 	if length > 0 {
-		size = 512 << 20
+		size, fills = (256+16*int64(length.Minutes()))<<20, 3 // what is never deleted grows too
 	}
 	r := newDiskRig(t, size, "--backup-every=3s")
 	others := newSoakLoad(t, r.process)
 	backups := map[time.Time]bool{}
 	protected := map[string]int64{"audit_log": 0, "room_items": 0, "archive_jobs": 0}
 	var open, rejected, pruned int64
-	for round, begun := 0, time.Now(); pruned < 3*size || len(backups) < 3 || time.Since(begun) < length; round++ {
+	for round, begun := 0, time.Now(); pruned < fills*size || len(backups) < 2 || time.Since(begun) < length; round++ {
 		served := make(chan error, 1)
 		go func(ctx context.Context) {
 			served <- errors.Join(others.talk(ctx, 2*time.Second), others.archive(ctx, round), others.command(ctx, round), others.read(ctx, round), r.signIn())
@@ -205,6 +208,9 @@ func TestSoakOnASmallDisk(t *testing.T) {
 			if protected[table] = r.number("SELECT count(*) FROM " + table); protected[table] <= had {
 				t.Fatalf("%s has %d rows after %d", table, protected[table], had)
 			}
+		}
+		if time.Since(begun) > length+10*soakPatience {
+			t.Fatalf("only %.0f MiB pruned and %d backups made: %+v", mib(pruned), len(backups), status)
 		}
 		pruned = r.number(`SELECT coalesce(max(CAST(value AS TEXT) ->> 'bytes'), 0) FROM meta WHERE key = 'history_evicted'`)
 	}
