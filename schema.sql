@@ -474,7 +474,8 @@ CREATE TABLE memberships (
   project_no    INTEGER REFERENCES projects (project_no), -- NULL: every project
   role          TEXT    NOT NULL CHECK (role IN ('viewer', 'operator', 'admin', 'auditor')),
   created_at    INTEGER NOT NULL,
-  updated_at    INTEGER NOT NULL
+  updated_at    INTEGER NOT NULL,
+  source        TEXT    NOT NULL DEFAULT '' -- the kind of single sign-on whose groups give it; '': given by hand
 ) STRICT;
 
 CREATE UNIQUE INDEX memberships_person ON memberships (person_no, project_no);
@@ -1934,6 +1935,8 @@ CREATE TABLE sign_in_sessions (
   created_at   INTEGER NOT NULL,
   last_seen_at INTEGER NOT NULL,
   expires_at   INTEGER NOT NULL,
+  identity_no  INTEGER REFERENCES sso_identities (identity_no) ON DELETE CASCADE, -- that began it
+  confirmed_at INTEGER,                     -- when its user last signed in again at the provider
   CHECK ((kind = 'person') = (person_no IS NOT NULL)),
   CHECK ((kind = 'api_key') = (api_key_no IS NOT NULL))
 ) STRICT;
@@ -1952,7 +1955,8 @@ CREATE TABLE sign_in_links (
   created_at   INTEGER NOT NULL,
   expires_at   INTEGER NOT NULL,
   room_id      BLOB    CHECK (length(room_id) = 16), -- that an invitation leads into
-  guest        INTEGER NOT NULL DEFAULT 0 CHECK (guest IN (0, 1)) -- an account that the invitation creates is a guest's
+  guest        INTEGER NOT NULL DEFAULT 0 CHECK (guest IN (0, 1)), -- an account that the invitation creates is a guest's
+  identity_no  INTEGER REFERENCES sso_identities (identity_no) ON DELETE CASCADE -- that passed the first step
 ) STRICT;
 
 CREATE TABLE second_factors (
@@ -1968,3 +1972,14 @@ CREATE TABLE recovery_codes (
   code_hash BLOB    NOT NULL CHECK (length(code_hash) = 32),
   PRIMARY KEY (person_no, code_hash)
 ) STRICT, WITHOUT ROWID;
+
+-- Who a user is at an OpenID Connect provider, or at an authenticating proxy.
+CREATE TABLE sso_identities (
+  identity_no  INTEGER PRIMARY KEY AUTOINCREMENT,
+  person_no    INTEGER NOT NULL REFERENCES people (person_no),
+  issuer       TEXT    NOT NULL,            -- the provider's URL, or 'proxy'
+  subject      TEXT,                        -- NULL: reserved for whoever first signs in with the user's verified address
+  by_allowlist INTEGER NOT NULL CHECK (by_allowlist IN (0, 1)), -- admitted for a domain or group, not linked by somebody
+  UNIQUE (issuer, subject),
+  UNIQUE (person_no, issuer)
+) STRICT;

@@ -26,6 +26,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		Audit:           b.auditLog,
 		Hub:             b.hub,
 		Clock:           b.clock,
+		SSO:             ssoPolicies(b.cfg),
 		Mailer:          s.notifications.service,
 		Epoch:           b.db.Epoch(),
 		Secret:          b.master.Current,
@@ -49,6 +50,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		Hub:         b.hub,
 	}, gateway.Options{
 		Version:     b.version,
+		Proxy:       authProxy(b.cfg.ProxyAuth),
 		BehindProxy: b.cfg.Server.BehindProxy,
 		Origin:      b.cfg.Server.PublicOrigin(),
 		Epoch:       b.db.Epoch(),
@@ -73,7 +75,7 @@ func endLinksOf(tx *store.Tx, p room.Person) error {
 	return invite.EndLinksOf(tx, p.ID, p.No)
 }
 
-// FirstLink makes a link that signs in to the console once. It is "" when the console has an admin, who has a password.
+// FirstLink makes a link that signs in to the console once. It is "" when the console has an admin, who can sign in.
 func (a *Appliance) FirstLink(ctx context.Context) (string, error) {
 	stage, err := a.services.accounts.Stage(ctx)
 	if err != nil || stage.HasAdmin {

@@ -11,9 +11,15 @@ import (
 
 // buildConsole makes the web console, a client of the REST API.
 func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
+	provider, err := oidcClient(b)
+	if err != nil {
+		return plane{}, err
+	}
 	c, err := console.New(console.Options{
 		API:        s.api,
 		Accounts:   s.accounts,
+		OIDC:       provider,
+		Proxy:      authProxy(b.cfg.ProxyAuth),
 		KeysFrom:   b.doors.api.list,
 		Proxied:    b.cfg.Server.BehindProxy,
 		Hub:        b.hub,

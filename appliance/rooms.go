@@ -108,6 +108,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	keys := identity.Keys{Current: p.master.Current, Previous: p.master.Previous}
 	p.identity = identity.New(p.db, p.auditLog, keys, identity.Options{
 		Clock:          p.clock,
+		NoPasswords:    !p.cfg.SignIn.Passwords,
 		CheapHashes:    p.cheapHashes,
 		OnDelete:       p.forgetRoomAgent,
 		OnDisable:      endLinksOf,

@@ -30,6 +30,7 @@ email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 	}
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
 		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
+		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts),
 		newSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com", func(cmd *cobra.Command, arg string) (*client, string, error) {
 			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, arg)
 			return c, apiPath("people", id), err
@@ -106,7 +107,8 @@ func newPeopleCreateCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create EMAIL",
 		Short: "Create a user",
-		Long: `Create a user. A user without a password cannot sign in, but can own agents and be named in rooms say --as.
+		Long: `Create a user. A user without a password or single sign-on cannot sign in, but can own agents and be named
+in rooms say --as.
 
 With --password, you are prompted for one, or it is read from the first line of stdin. It is never an argument, which
 other users of the machine could see. The admin role can manage everybody's rooms and agents.`,
@@ -323,7 +325,7 @@ func personState(p shape.Person) string {
 	switch {
 	case p.DisabledAt != nil:
 		return "disabled"
-	case !p.HasPassword:
+	case !p.HasSignIn():
 		return "no password"
 	}
 	return "active"

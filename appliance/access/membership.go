@@ -15,6 +15,7 @@ import (
 // whatever any of them allows.
 type Membership struct {
 	no, projectNo int64
+	source        string // of SyncMemberships; "": given by hand
 
 	PersonID             uuid.UUID
 	Name, Email          string     // of the person
@@ -119,13 +120,13 @@ func (d *Directory) GiveMembership(tx *store.Tx, who Principal, person uuid.UUID
 	m, err := membershipIn(tx, person, project)
 	switch {
 	case fault.Is(err, fault.NotFound):
-		err = addMembership(tx, person, role, project)
-	case err != nil || m.Role == role:
+		err = addMembership(tx, person, role, project, "")
+	case err != nil || m.Role == role && m.source == "":
 		return m, err
 	default:
 		action, meta["from"] = "membership.updated", m.Role
 		if err = mayTake(tx, giver, m); err == nil {
-			err = setMembershipRole(tx, m.no, role)
+			err = setMembershipRole(tx, m.no, role, "")
 		}
 	}
 	if err != nil {
@@ -137,7 +138,7 @@ func (d *Directory) GiveMembership(tx *store.Tx, who Principal, person uuid.UUID
 	return m, d.membershipChanged(tx, who, action, m, meta)
 }
 
-func addMembership(tx *store.Tx, person uuid.UUID, role Role, project *uuid.UUID) error {
+func addMembership(tx *store.Tx, person uuid.UUID, role Role, project *uuid.UUID, source string) error {
 	p, err := personByID(tx, person)
 	if err != nil {
 		return fault.Named(err, "person")
@@ -151,7 +152,7 @@ func addMembership(tx *store.Tx, person uuid.UUID, role Role, project *uuid.UUID
 			return fault.Named(err, "project")
 		}
 	}
-	return insertMembership(tx, p.no, in.No, role)
+	return insertMembership(tx, p.no, in.No, role, source)
 }
 
 // RemoveMembership takes away a person's membership in a project, or with nil the one for all. NotFound when there is none.

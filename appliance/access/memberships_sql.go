@@ -28,13 +28,13 @@ func principalName(tx store.Reader, id string) (name *string, err error) {
 }
 
 const selectMemberships = `SELECT m.membership_no, coalesce(m.project_no, 0), u.id, u.name, u.email, u.disabled_at IS NOT NULL,
-	p.id, p.slug, m.role, m.created_at, m.updated_at
+	p.id, p.slug, m.role, m.created_at, m.updated_at, m.source
 	FROM memberships m JOIN people u ON u.person_no = m.person_no LEFT JOIN projects p ON p.project_no = m.project_no`
 
 func scanMembership(row *store.Row) (m Membership, err error) {
 	var project uuid.NullUUID
 	err = row.Scan(&m.no, &m.projectNo, &m.PersonID, &m.Name, &m.Email, &m.Disabled, &project, &m.ProjectSlug, &m.Role,
-		&m.CreatedAt, &m.UpdatedAt)
+		&m.CreatedAt, &m.UpdatedAt, &m.source)
 	if project.Valid {
 		m.ProjectID = &project.UUID
 	}
@@ -65,14 +65,14 @@ func anotherAdmin(tx store.Reader, except int64) (found bool, err error) {
 	return found, err
 }
 
-func insertMembership(tx *store.Tx, personNo, projectNo int64, role Role) error {
-	_, err := tx.Exec(`INSERT INTO memberships (person_no, project_no, role, created_at, updated_at) VALUES (?,?,?,?,?)`,
-		personNo, store.OrNull(projectNo), string(role), tx.Now(), tx.Now())
+func insertMembership(tx *store.Tx, personNo, projectNo int64, role Role, source string) error {
+	_, err := tx.Exec(`INSERT INTO memberships (person_no, project_no, role, created_at, updated_at, source) VALUES (?,?,?,?,?,?)`,
+		personNo, store.OrNull(projectNo), string(role), tx.Now(), tx.Now(), source)
 	return err
 }
 
-func setMembershipRole(tx *store.Tx, no int64, role Role) error {
-	_, err := tx.Exec(`UPDATE memberships SET role = ?, updated_at = ? WHERE membership_no = ?`, string(role), tx.Now(), no)
+func setMembershipRole(tx *store.Tx, no int64, role Role, source string) error {
+	_, err := tx.Exec(`UPDATE memberships SET role = ?, source = ?, updated_at = ? WHERE membership_no = ?`, string(role), source, tx.Now(), no)
 	return err
 }
 

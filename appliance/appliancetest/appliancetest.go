@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -45,6 +46,13 @@ func WithClock(c clock.Clock) Option { return func(s *Server) { s.clock = c } }
 // WithConfig changes the configuration, which begins with the defaults, free ports and a new data directory.
 func WithConfig(change func(*config.Config)) Option {
 	return func(s *Server) { change(s.Config) }
+}
+
+// WithAuthProxy turns single sign-on on, for a proxy that never connects.
+func WithAuthProxy() Option {
+	return func(s *Server) {
+		s.Config.ProxyAuth = config.ProxyAuth{UserHeader: "Remote-User", Addresses: config.Prefixes{netip.MustParsePrefix("192.0.2.1/32")}}
+	}
 }
 
 // WithLog writes the appliance's log to w.

@@ -38,7 +38,7 @@ var makerEffects = map[string]makerEffect{
 	"room_agent.registered": rekeys, "room_agent.rotated": rekeys, "room_agent.deleted": ends,
 	"invitation.created": creates, "invitation.accepted": accepts, "invitation.revoked": ends,
 	"person.created": creates, "person.enabled": changes, "person.role.changed": changes,
-	"person.password.set": changes, "person.password_link.created": changes,
+	"person.password.set": changes, "person.password_link.created": changes, "person.sso.linked": changes,
 	"membership.granted": changes, "membership.updated": changes,
 }
 

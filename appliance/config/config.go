@@ -22,6 +22,10 @@ type Config struct {
 	Log Log `toml:"log"`
 	// Secret holds the master secrets.
 	Secret Secrets `toml:"secret"`
+	// SignIn, OIDC and ProxyAuth say how users sign in.
+	SignIn    SignIn    `toml:"sign_in"`
+	OIDC      OIDC      `toml:"oidc"`
+	ProxyAuth ProxyAuth `toml:"proxy_auth"`
 	// Store tunes SQLite.
 	Store Store `toml:"store"`
 	// Backup is the schedule of backups.
@@ -218,6 +222,7 @@ type Agent struct {
 func Default() *Config {
 	return &Config{
 		DataDir: "signalbox-data",
+		SignIn:  SignIn{Passwords: true},
 		Server: Server{
 			Listen:          "127.0.0.1:7700",
 			ACMEDirectory:   letsEncrypt,

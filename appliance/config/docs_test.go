@@ -172,7 +172,9 @@ func otherValue(b binding) string {
 		return "22:00-06:00"
 	case "server.public_url", "server.acme_directory", "backup.litestream_replica":
 		return "https://example.com/signalbox"
-	case "offsite.endpoint":
+	case "oidc.roles", "proxy_auth.roles":
+		return "staff=viewer"
+	case "offsite.endpoint", "oidc.issuer":
 		return "https://s3.example.com"
 	case "offsite.encryption_key":
 		key, _ := age.GenerateX25519Identity()

@@ -19,6 +19,12 @@ func sectionDoc(section string) string {
 		return "What is logged, and how."
 	case "secret":
 		return "Master secrets. Each can be read from a file: secret_file and previous_secrets_file, or a variable with _FILE."
+	case "sign_in":
+		return "How users sign in."
+	case "oidc":
+		return "Single sign-on through an OpenID Connect provider."
+	case "proxy_auth":
+		return "Single sign-on by the headers of an authenticating proxy."
 	case "store":
 		return "SQLite. The defaults suit a small machine with an SSD."
 	case "backup":

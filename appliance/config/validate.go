@@ -69,6 +69,7 @@ func validate(c *Config, o *Origins, unread map[string]bool) []Problem {
 	v.listeners()
 	v.certificates()
 	v.offsite()
+	v.singleSignOn()
 	v.timing()
 	v.liveness()
 	v.bounds()

@@ -110,7 +110,7 @@ func (r *accessRig) audited(caller, line, outcome string) {
 func auditedAgents(t *testing.T) *accessRig {
 	receiver := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(receiver.Close)
-	r := newAccessRig(t, appliancetest.Start(t, frozen(), configure(unlimited)))
+	r := newAccessRig(t, appliancetest.Start(t, frozen(), configure(unlimited), appliancetest.WithAuthProxy()))
 	r.Stop()
 	r.Write("INSERT INTO archive_alerts (alert_no, kind, detail, raised_at, last_at) VALUES (99, 'test', '', 1, 1)")
 	gone := uuid.New()

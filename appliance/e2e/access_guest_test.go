@@ -269,7 +269,8 @@ func TestUpgradeMakesNobodyAGuestAndMarksWhoCameByARoom(t *testing.T) {
 	must(t, err)
 	r.Stop()
 	r.Write(`ALTER TABLE people DROP COLUMN guest; ALTER TABLE people DROP COLUMN by_room_invitation;
-		ALTER TABLE sign_in_links DROP COLUMN guest;` + string(script))
+		ALTER TABLE sign_in_links DROP COLUMN guest; ALTER TABLE sign_in_links DROP COLUMN identity_no;` + string(script) +
+		`ALTER TABLE sign_in_links ADD COLUMN identity_no INTEGER REFERENCES sso_identities (identity_no) ON DELETE CASCADE`)
 	r.Restart()
 	r.accept("early", open)
 	list := r.want(200, "local", "GET /api/v1/people?by_room_invitation=true")

@@ -67,6 +67,7 @@ type Person struct {
 	Name, Email string
 	Role        Role
 	HasPassword bool
+	HasSSO      bool // linked to single sign-on, or reserved for it
 	DisabledAt  *time.Time
 	CreatedAt   time.Time
 	UpdatedAt   time.Time

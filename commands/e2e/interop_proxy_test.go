@@ -190,7 +190,7 @@ func (p *proxied) run(program string, args ...string) {
 			p.t.Fatalf("%s is not installed: %v", program, err)
 		}
 	}
-	log, err := os.Create(filepath.Join(p.dir, program+".log"))
+	log, err := os.Create(filepath.Join(p.dir, filepath.Base(program)+".log"))
 	if err != nil {
 		p.t.Fatal(err)
 	}

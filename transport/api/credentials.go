@@ -12,6 +12,7 @@ var credentialRoutes = []string{
 	"POST /people",
 	"PUT /people/{id}/password",
 	"POST /people/{id}/password-link",
+	"PUT /people/{id}/sso",
 	"POST /projects/{slug}/agents",
 	"POST /projects/{slug}/agents/{id}/hmac-secret",
 	"POST /registration-keys",

@@ -14,7 +14,7 @@ import (
 
 func showPerson(p *room.Person) shape.Person {
 	return shape.Person{ID: p.ID.String(), Name: p.Name, Email: p.Email, Kind: string(p.Kind), Role: string(p.Role),
-		HasPassword: p.HasPassword, DisabledAt: maybe(p.DisabledAt), CreatedAt: shape.Time(p.CreatedAt),
+		HasPassword: p.HasPassword, HasSSO: p.HasSSO, DisabledAt: maybe(p.DisabledAt), CreatedAt: shape.Time(p.CreatedAt),
 		UpdatedAt: shape.Time(p.UpdatedAt), ByRoomInvitation: p.ByRoomInvitation}
 }
 

@@ -18,6 +18,11 @@ func signInRoutes() []route {
 		route{at: "POST /people/{id:uuid}/password-link", id: "createPasswordLink", resource: "users", status: 201,
 			op: withBody[shape.NewPasswordLink, shape.OneTimeLink]((*API).createPasswordLink), lenient: true, bodyOptional: true,
 			about: "Create a password reset link. It works once within 24 hours. 403 if the user has permissions that the caller lacks."},
+		route{at: "PUT /people/{id:uuid}/sso", id: "linkSSO", resource: "users", op: withBody[shape.LinkSSO, shape.Person]((*API).linkSSO),
+			about: "Link a user to single sign-on. Needs an admin of all projects and of rooms. 409 if the method is off, " +
+				"or the user or subject has another link."},
+		route{at: "DELETE /people/{id:uuid}/sso", id: "unlinkSSO", resource: "users", op: noInput[shape.Person]((*API).unlinkSSO),
+			about: "Unlink a user from single sign-on. This ends the sessions that it began and removes the roles that groups gave."},
 		route{at: "GET /sessions", id: "listSessions", op: withQuery[shape.SessionsQuery, []shape.SignIn]((*API).listSignIns),
 			about: "List the 1000 most recently used sessions."},
 		route{at: "DELETE /sessions/{id:uuid}", id: "endSession", op: noInput[none]((*API).endSignIn),
@@ -58,6 +63,17 @@ func (a *API) createPasswordLink(c *call, in shape.NewPasswordLink) (shape.OneTi
 		return shape.OneTimeLink{}, err
 	}
 	return a.showOneTimeLink(l), nil
+}
+
+func (a *API) linkSSO(c *call, in shape.LinkSSO) (shape.Person, error) {
+	p, err := a.Accounts.LinkSSO(c.Context(), c.who, c.id("id"),
+		account.NewSSOLink{Method: account.Method(in.Method), Subject: in.Subject, DropFactor: in.ResetTwoFactor})
+	return showPerson(&p), err
+}
+
+func (a *API) unlinkSSO(c *call) (shape.Person, error) {
+	p, err := a.Accounts.UnlinkSSO(c.Context(), c.who, c.id("id"))
+	return showPerson(&p), err
 }
 
 // ShowSignIn is the shape of a session. The console uses it for the visitor's own, which need no right.

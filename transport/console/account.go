@@ -47,17 +47,24 @@ func accountPage(v *visit) (*page, error) {
 		TwoFactor bool
 		CodesLeft int
 		Access    []string
-	}{Visitor: me, Access: v.ownAccess()}
+		Password  bool
+		SSO       []ssoRow
+	}{Visitor: me, Access: v.ownAccess(), Password: v.c.Accounts.UsesPassword(me.Person)}
 	p := &page{View: "account", Data: data, Title: "Account", Tabs: v.accountTabs()}
 	switch me.Session.Kind {
 	case account.OfPerson:
 		p.Lead, p.CLI = "You are signed in as "+me.Person.Name+" ("+me.Person.Email+").", cli("people", "show", me.Person.Email)
+		if data.SSO, err = v.ownSSO(me); err != nil {
+			return nil, err
+		}
 		data.TwoFactor, data.CodesLeft, err = v.c.Accounts.TwoFactor(v.Context(), me.Person)
 	case account.OfKey:
 		p.Lead, p.CLI = "You are signed in with the API key “"+me.Session.Name+"”.", cli("apikeys", "list")
 	case account.OfLocal:
 		p.Lead, p.CLI = "You are signed in with a one-time link, in this browser only.", cli("console", "link")
-		p.Actions = []action{{Label: "Create an admin account", URL: v.url("account", "new"), Link: true, Tone: "primary"}}
+		if v.c.Accounts.Passwords() {
+			p.Actions = []action{{Label: "Create an admin account", URL: v.url("account", "new"), Link: true, Tone: "primary"}}
+		}
 	}
 	return p, err
 }
@@ -94,6 +101,9 @@ func accountDialog(path string, build func(*visit, account.Visitor) (*form, erro
 			return nil, err
 		}
 		f.Cancel = v.url("account")
+		if me.Person.HasSSO {
+			return v.askAgain(f, "")
+		}
 		f.Fields = append([]field{usernameField(me.Person.Email), {Name: "current_password", Label: "Current password", Kind: "password",
 			Autocomplete: "current-password", Required: true}}, f.Fields...)
 		return f, nil

@@ -27,6 +27,9 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 		Help: "This confirms that it is you."}
 	switch me.Session.Kind {
 	case account.OfPerson:
+		if err := v.offerSignInAgain(f, me, onlyFor); err != nil || !v.c.Accounts.UsesPassword(me.Person) {
+			return f, err
+		}
 		proof.Label = "Your password"
 		f.Fields = append(f.Fields, usernameField(me.Person.Email))
 	case account.OfKey:
@@ -41,6 +44,25 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 	}
 	f.Fields = append(f.Fields, proof)
 	return f, nil
+}
+
+// offerSignInAgain tells a user of single sign-on how to confirm. A proxy's header cannot: it comes from an unattended browser too.
+func (v *visit) offerSignInAgain(f *form, me account.Visitor, onlyFor string) error {
+	subject, err := v.c.Accounts.LinkedSubject(v.Context(), me.Person, account.ByOIDC)
+	text := "Before you fill this in, sign in again to confirm that it is you."
+	if subject != "" {
+		f.Links = append(f.Links, link{Label: "Sign in again with " + v.c.OIDC.Name,
+			URL: query(v.url("in", "sso", "again"), "next", withQuery(v.here(), v.URL.Query()))})
+	} else {
+		text = "This needs a password, because the proxy cannot confirm that it is still you. Ask an admin for one, or to do this for you."
+	}
+	if onlyFor != "" {
+		text += " Needed only " + onlyFor + "."
+	}
+	if !v.c.Accounts.UsesPassword(me.Person) {
+		f.Text = append(f.Text, text)
+	}
+	return err
 }
 
 // askingAgain is a form that always needs that field.

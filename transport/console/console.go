@@ -17,6 +17,7 @@ import (
 	"signalbox/transport"
 	"signalbox/transport/api"
 	"signalbox/transport/console/live"
+	"signalbox/transport/sso"
 )
 
 // Prefix is where the console begins on the listener.
@@ -28,6 +29,9 @@ type Options struct {
 	Accounts *account.Service
 	KeysFrom *transport.Allowlist // of the REST API: a key works nowhere else in the console either
 	Hub      *wake.Hub
+
+	OIDC  *sso.OIDC  // nil: off
+	Proxy *sso.Proxy // nil: off
 
 	SavedViews *savedview.Service
 
@@ -44,11 +48,12 @@ type Options struct {
 // Console serves the pages. Safe for concurrent use.
 type Console struct {
 	Options
-	base    string // Prefix as browsers see it
-	origins *http.CrossOriginProtection
-	recent  *recent
-	resets  *transport.RateBucket // of requests for reset mails
-	streams *live.Hub
+	base     string // Prefix as browsers see it
+	origins  *http.CrossOriginProtection
+	recent   *recent
+	resets   *transport.RateBucket // of requests for reset mails
+	ssoSteps *transport.RateBucket
+	streams  *live.Hub
 
 	openingChat sync.Mutex // held from looking for a direct chat to creating it
 
@@ -66,6 +71,7 @@ func New(o Options) (*Console, error) {
 	c.client, c.views, c.assets = sync.OnceValue(o.API.Client), sync.OnceValue(c.parseViews), loadAssets
 	c.streams, c.followable = live.NewHub(), sync.OnceValue(followable)
 	c.resets = transport.NewRateBucket("reset-mails", 10, 15*time.Minute, o.Clock)
+	c.ssoSteps = transport.NewRateBucket("single-sign-on", 120, time.Minute, o.Clock)
 	if o.Origin == "" {
 		return c, nil
 	}
@@ -75,7 +81,7 @@ func New(o Options) (*Console, error) {
 // Routes adds every route to the mux.
 func (c *Console) Routes(mux transport.Router) {
 	mux.HandleFunc("GET "+Prefix+"/asset/{name}", c.serveAsset)
-	for _, rt := range routes() {
+	for _, rt := range append(routes(), c.ssoRoutes()...) {
 		if rt.get != nil {
 			mux.Handle("GET "+Prefix+rt.path, c.handler(rt, rt.get))
 		}

@@ -15,6 +15,7 @@ import (
 type form struct {
 	Title   string
 	Text    []string // names the thing, the count and the effect
+	Links   []link   // buttons above the fields, which may lead to another site
 	Fields  []field
 	Confirm string // a name that must be typed, for what cannot be called back
 	Verb    string // on the button: "Retry 37 tasks". Without one the form only informs

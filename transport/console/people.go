@@ -33,7 +33,7 @@ func personState(p shape.Person) string {
 		return "disabled"
 	case isBuiltIn(p):
 		return "built in"
-	case !p.HasPassword:
+	case !p.HasSignIn():
 		return "no password"
 	}
 	return "active"
@@ -75,7 +75,7 @@ func peoplePage(v *visit) (*page, error) {
 	var rows []personRow
 	active := 0
 	for _, p := range people {
-		if p.HasPassword && p.DisabledAt == nil {
+		if p.HasSignIn() && p.DisabledAt == nil {
 			active++
 		}
 		if (!isBuiltIn(p) || p.HasPassword) && strings.Contains(strings.ToLower(p.Name+" "+p.Email), strings.ToLower(v.value("search"))) {
@@ -163,7 +163,11 @@ func (v *visit) personActions(p shape.Person) (actions []action) {
 	disabled, roomAdmin := p.DisabledAt != nil, v.managesRoomAdmins(p.ID) == nil
 	manages := v.may(http.MethodPost, path("people", p.ID, "disable")) && (p.Role != "admin" && !isBuiltIn(p) || roomAdmin) &&
 		(p.Role == "guest" || !v.who.RoomGuest)
-	offer(manages && !disabled && v.may(http.MethodPost, path("people", p.ID, "password-link")), "Reset password…", "reset", false)
+	linkable := manages && !isBuiltIn(p) && len(v.c.ssoMethods()) > 0
+	offer(linkable && roomAdmin, "Link SSO…", "link", false)
+	offer(linkable && p.HasSSO, "Unlink SSO…", "unlink", false)
+	offer(manages && !disabled && v.c.Accounts.Passwords() && v.may(http.MethodPost, path("people", p.ID, "password-link")),
+		"Reset password…", "reset", false)
 	offer(manages && !disabled && p.Kind != "operator", "Disable", "disable", true)
 	offer(roomAdmin && disabled, "Hand over agents…", "hand-over", false)
 	offer(manages && disabled, "Enable", "enable", true)

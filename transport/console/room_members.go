@@ -50,7 +50,7 @@ func addPeopleForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	for _, p := range people {
-		if p.HasPassword && p.DisabledAt == nil && len(who.Options) < 200 &&
+		if p.HasSignIn() && p.DisabledAt == nil && len(who.Options) < 200 &&
 			!slices.ContainsFunc(r.People, func(m shape.PersonMember) bool { return m.PersonID == p.ID }) {
 			who.Options = append(who.Options, option{Value: p.Email})
 		}
@@ -66,7 +66,7 @@ func addPeopleForm(v *visit) (*form, error) {
 			return strings.HasPrefix(m.ID, strings.ToLower(v.value("email")))
 		})
 		cannotSignIn := len(found.Matches) == 1 && slices.ContainsFunc(people, func(p shape.Person) bool {
-			return p.ID == found.Matches[0].ID && !p.HasPassword && strings.EqualFold(p.Email, v.value("email"))
+			return p.ID == found.Matches[0].ID && !p.HasSignIn() && strings.EqualFold(p.Email, v.value("email"))
 		})
 		switch {
 		case mayInvite && (len(found.Matches) == 0 || cannotSignIn):

@@ -28,7 +28,7 @@ func (c *Console) identify(ctx context.Context, r *http.Request) (who access.Pri
 }
 
 func (c *Console) authenticate(ctx context.Context, r *http.Request) (account.Visitor, error) {
-	me, err := c.Accounts.Authenticate(withOrigin(ctx, r), c.cookies(r)...)
+	me, err := c.Accounts.Authenticate(c.withOrigin(ctx, r), c.cookies(r)...)
 	if err == nil && me.Session.Kind == account.OfKey {
 		err = c.keysWorkFor(r)
 	}
@@ -50,16 +50,16 @@ func (c *Console) cookies(r *http.Request) []string {
 	return transport.Cookies(r, c.Accounts.CookieName(), account.GatewayCookie)
 }
 
-func withOrigin(ctx context.Context, r *http.Request) context.Context {
+func (c *Console) withOrigin(ctx context.Context, r *http.Request) context.Context {
 	from := room.Origin{UserAgent: r.UserAgent()}
 	if addr := transport.ClientAddr(r.Context()); addr.IsValid() {
 		from.SourceIP = addr.String()
 	}
-	return room.WithOrigin(ctx, from)
+	return room.WithOrigin(c.Proxy.WithUser(ctx, r), from)
 }
 
 // origin is the context for calls of the account service.
-func (v *visit) origin() context.Context { return withOrigin(v.Context(), v.Request) }
+func (v *visit) origin() context.Context { return v.c.withOrigin(v.Context(), v.Request) }
 
 func (v *visit) me() (account.Visitor, error) { return v.c.authenticate(v.Context(), v.Request) }
 
@@ -79,7 +79,11 @@ func (v *visit) withSession(p *page, e account.Entry) *page {
 // signInFirst answers a stranger who asked for a page or sent a form.
 func (v *visit) signInFirst(why error) *page {
 	if v.Method != http.MethodPost {
-		return goTo(query(v.url("in"), "next", withQuery(v.here(), v.URL.Query())))
+		start := v.url("in")
+		if _, err := v.c.Proxy.User(v.Request); err == nil {
+			start = v.url("in", "proxy")
+		}
+		return goTo(query(start, "next", withQuery(v.here(), v.URL.Query())))
 	}
 	v.Form.Set("next", v.back(v.url()))
 	f, err := signInForm(v)

@@ -126,7 +126,7 @@ func signInForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	if stage.Untouched || v.PostForm.Has("code") && v.here() == v.url("in") {
+	if stage.Untouched && len(v.c.ssoMethods()) == 0 || v.PostForm.Has("code") && v.here() == v.url("in") {
 		f, err := pasteLinkForm(v)
 		f.Title = "Welcome to Signalbox"
 		return f.card(cli("console", "link")), err
@@ -138,11 +138,15 @@ func signInForm(v *visit) (*form, error) {
 		}}
 	ways := []link{{Label: "Forgot password?", URL: v.signInURL("forgot")}, {Label: "Use an API key", URL: v.signInURL("key")},
 		{Label: "Paste a link", URL: v.signInURL("link")}}
+	if !v.c.Accounts.Passwords() {
+		f.Fields, f.Verb, ways = nil, "", ways[1:]
+	}
 	if v.session != "" { // no redirect: the address may hold a link's code, which only the browser sees
 		ways = append(ways, link{Label: "Continue as " + actor(v.who.Name), URL: v.signInURL("done")})
 	} else if _, err := v.Cookie(v.c.Accounts.CookieName()); err == nil && v.Method == http.MethodGet {
 		f.Text = []string{"Your session has ended. Sign in again to continue."}
 	}
+	v.offerSSO(f)
 	f.card("").Data = signInCard{Ways: ways, TakesLinks: true}
 	return f, nil
 }
@@ -171,7 +175,7 @@ func secondStepForm(v *visit, challenge secret.Text) *form {
 		Do: func() (*page, error) {
 			e, err := v.c.Accounts.SecondStep(v.origin(), challenge, v.secret("code"))
 			if fault.Is(err, fault.Gone) {
-				err = fault.New(fault.Gone, "this sign-in has expired. Go back and enter your password again")
+				err = fault.New(fault.Gone, "this sign-in has expired. Go back and sign in again")
 			}
 			return v.enter(e, err)
 		}}
@@ -179,6 +183,10 @@ func secondStepForm(v *visit, challenge secret.Text) *form {
 }
 
 func forgotForm(v *visit) (*form, error) {
+	if !v.c.Accounts.Passwords() {
+		f := &form{Title: "Recover your account", Text: []string{"Passwords are turned off. If you lost your second factor, ask an admin to run:"}}
+		return f.card(cli("users", "link", "you@example.com", "--reset-two-factor"), v.backToSignIn()), nil
+	}
 	const askAdmin = "Ask an admin for a reset link. If you run this server, make one there:"
 	command := cli("console", "link", "--person", "you@example.com")
 	if v.value("lost") != "" {

@@ -33,7 +33,7 @@ func followLink(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !stage.HasAdmin {
+	if !stage.HasAdmin && v.c.Accounts.Passwords() {
 		v.Form.Set("next", v.url("account", "new"))
 	}
 	return v.enter(v.c.Accounts.SignInLocally(v.origin(), v.secret("code")))
@@ -101,6 +101,8 @@ func formOfLink(v *visit, l account.Link) *form {
 		f.Text = append(f.Text, note)
 	}
 	switch {
+	case !v.c.Accounts.Passwords() || l.Person.HasSSO && !l.Person.HasPassword:
+		return v.acceptSignedIn(f, l)
 	case l.Person.HasPassword:
 		f.Fields = append(f.Fields, field{Name: "password", Label: "Your password", Kind: "password", Autocomplete: "current-password",
 			Required: true, Help: "You already have an account."})
@@ -113,6 +115,19 @@ func formOfLink(v *visit, l account.Link) *form {
 		return v.enter(v.c.Accounts.Accept(v.origin(), code, v.value("name"), v.secret("password"), v.secret(account.FactorField)))
 	}
 	return f.askFactor(l.NeedsFactor).card("")
+}
+
+// acceptSignedIn completes the form of an invitation for a user of single sign-on.
+func (v *visit) acceptSignedIn(f *form, l account.Link) *form {
+	me, err := v.me()
+	if err != nil || me.Person.Email != l.Email {
+		f.Verb, f.Text = "", append(f.Text, "Sign in as "+l.Email+" first, then open this link again.")
+		return f.card("", link{Label: "Sign in", URL: v.url("in")})
+	}
+	f.Do = func() (*page, error) {
+		return done(cmp.Or(v.wanted(), v.url()), "Invitation accepted."), v.c.Accounts.AcceptSignedIn(v.origin(), me, v.secret("code"))
+	}
+	return f.card("")
 }
 
 func firstAdminForm(v *visit) (*form, error) {

@@ -144,7 +144,7 @@ func (s *Server) me(w http.ResponseWriter, r *http.Request, p room.Person) error
 
 // config says how people sign in; it is for everybody.
 func (s *Server) config(w http.ResponseWriter, r *http.Request) error {
-	return answer(w, r, map[string]any{"password_login": true, "self_registration": false, "server": s.info()})
+	return answer(w, r, map[string]any{"password_login": s.svc.Accounts.Passwords(), "self_registration": false, "server": s.info()})
 }
 
 // users lists everybody, to admins.

@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/room/timeline"
 	"signalbox/transport"
 	"signalbox/transport/roomhttp"
+	"signalbox/transport/sso"
 )
 
 // Identity knows people, keys and agents; *identity.Identity is one.
@@ -99,6 +100,8 @@ type Services struct {
 
 // Options of a Server.
 type Options struct {
+	// Proxy signs users in to the console; may be nil.
+	Proxy *sso.Proxy
 	// Epoch names the numbering of messages; a restored database has another.
 	Epoch   string
 	Version string // of the server; "": not told
@@ -194,7 +197,7 @@ type handler func(w http.ResponseWriter, r *http.Request, p room.Person) error
 // public passes everybody on.
 func (s *Server) public(h func(w http.ResponseWriter, r *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		r = withOrigin(r)
+		r = withOrigin(r.WithContext(s.opts.Proxy.WithUser(r.Context(), r)))
 		err := s.sameOrigin(r)
 		if err == nil {
 			err = h(w, r)

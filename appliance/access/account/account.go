@@ -1,5 +1,6 @@
 // Package account signs people, API keys and the machine's administrator in to the console and the gateway. It keeps
-// sessions, one-time links and second factors. Passwords belong to room/identity, and rights to agent.
+// sessions, one-time links, second factors and single sign-on identities.
+// Passwords belong to room/identity, and rights to agent.
 //
 // A session is checked against its person or key whenever it is used, and a link against the rights that its maker has then.
 package account
@@ -36,7 +37,8 @@ type Parts struct {
 	Hub           *wake.Hub
 	Clock         clock.Clock
 	Mailer        Mailer
-	Epoch         string // of the database
+	SSO           map[Method]Policy // the methods that are on
+	Epoch         string            // of the database
 	// The master secrets.
 	Secret          secret.Bytes
 	PreviousSecrets []secret.Bytes

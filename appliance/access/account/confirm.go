@@ -13,11 +13,12 @@ import (
 // ConfirmField is the field of a form or request in which a signed-in visitor proves again who they are.
 const ConfirmField = "current_password"
 
-// MustConfirm reports whether Confirmed needs a proof from the visitor. Only the first run is exempt: until there is an admin
-// account, a session from a sign-in link needs no second link for as long as an unused link would have worked.
+// MustConfirm reports whether Confirmed needs a proof from the visitor. Exempt are a user who has just signed in again at their
+// provider, and the first run: until there is an admin account, a session from a sign-in link needs no second link for as long
+// as an unused link would have worked.
 func (s *Service) MustConfirm(ctx context.Context, v Visitor) (bool, error) {
 	if age := s.p.Clock.Now().Sub(v.Session.CreatedAt); v.Session.Kind != OfLocal || age < 0 || age >= localLinkAge {
-		return true, nil
+		return !s.recentlyConfirmed(v.Session), nil
 	}
 	stage, err := s.Stage(ctx)
 	return stage.HasAdmin, err
@@ -32,6 +33,8 @@ func (s *Service) Confirmed(ctx context.Context, v Visitor, proof secret.Text, d
 	case err != nil:
 		return err
 	case !must:
+	case v.Session.Kind == OfPerson && !s.UsesPassword(v.Person):
+		err = errUnconfirmed
 	case proof.IsZero():
 		err = fault.Field(ConfirmField, "is required to confirm that it is you")
 	case v.Session.Kind == OfLocal:
@@ -47,10 +50,20 @@ func (s *Service) Confirmed(ctx context.Context, v Visitor, proof secret.Text, d
 	return do()
 }
 
+var errUnconfirmed = fault.New(fault.Forbidden, "you must first confirm in the console that it is you")
+
+// UsesPassword reports whether a user has a password that works.
+func (s *Service) UsesPassword(p room.Person) bool { return p.HasPassword && s.Passwords() }
+
 // confirm asks a signed-in person for the password again, so that an open browser is not enough to take the account.
 func (s *Service) confirm(ctx context.Context, v Visitor, password secret.Text) error {
-	if v.Session.Kind != OfPerson {
+	switch {
+	case v.Session.Kind != OfPerson:
 		return ErrNoAccount
+	case s.recentlyConfirmed(v.Session):
+		return nil
+	case !s.UsesPassword(v.Person):
+		return errUnconfirmed
 	}
 	_, err := s.p.People.CheckPassword(ctx, v.Person.Email, password, room.OriginOf(ctx).SourceIP)
 	if fault.Is(err, fault.Unauthenticated) {

@@ -98,7 +98,7 @@ func (s *Service) EnableTwoFactor(ctx context.Context, v Visitor, password, seed
 		if err := s.p.People.EndSessions(ctx, tx, v.Person); err != nil {
 			return err
 		}
-		out, err = s.beginFor(ctx, tx, v.Person)
+		out, err = s.replace(ctx, tx, v)
 		return err
 	})
 	return out, codes, err

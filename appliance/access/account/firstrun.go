@@ -17,7 +17,7 @@ import (
 // Stage says how far the first run has come.
 type Stage struct {
 	Untouched bool // nobody has signed in yet, and nobody has a password
-	HasAdmin  bool // an admin of all projects can sign in with a password
+	HasAdmin  bool // an admin of all projects has a password or single sign-on
 }
 
 // Stage reads how far the first run has come.

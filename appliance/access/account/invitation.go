@@ -44,7 +44,7 @@ func (s *Service) Invite(ctx context.Context, who access.Principal, n NewInvitat
 		if err := input.BareEmail(l.Email); err != nil && l.Person.No == 0 {
 			return fault.Field("email", "%v", err)
 		}
-		if l.Role == "" && l.RoomID == uuid.Nil && l.Person.Role == room.RoleGuest && l.Person.HasPassword {
+		if l.Role == "" && l.RoomID == uuid.Nil && l.Person.Role == room.RoleGuest && (l.Person.HasPassword || l.Person.HasSSO) {
 			return fault.Field("email", "is a guest's, and an invitation does not change that; promote them to user instead")
 		}
 		if n.ProjectID != nil {
@@ -123,20 +123,45 @@ func (s *Service) Accept(ctx context.Context, code secret.Text, name string, pas
 	return s.redeem(ctx, code, factor, ForInvitation, func(tx *store.Tx, l Link) (Entry, error) {
 		c.Role, c.ByRoomInvitation = l.RoomRole(), l.RoomID != uuid.Nil
 		p, err := s.settle(ctx, tx, l.maker, c)
-		if err == nil && l.Role != "" {
-			err = s.grant(tx, l.maker, p, l.Role, l.ProjectID)
-		}
-		if err == nil && l.RoomID != uuid.Nil {
-			_, err = s.p.Rooms.Introduce(actingAs(ctx, l.maker), tx, l.host, l.RoomID, []directory.Introduction{{PersonID: p.ID}})
-		}
 		if err == nil {
-			err = s.recordInvitation(ctx, tx, p.ID.String(), "invitation.accepted", l)
+			err = s.fulfil(ctx, tx, l, p)
 		}
 		if err != nil {
 			return Entry{}, err
 		}
 		return s.beginFor(ctx, tx, p)
 	})
+}
+
+// AcceptSignedIn uses an invitation to the visitor's own account, whose session stands for the password.
+func (s *Service) AcceptSignedIn(ctx context.Context, v Visitor, code secret.Text) error {
+	return s.change(ctx, "use link", v, func(tx *store.Tx) error {
+		l, err := openLink(tx, code, ForInvitation)
+		if err != nil {
+			return err
+		}
+		if l.Person.ID != v.Person.ID {
+			return fault.New(fault.Forbidden, "this invitation is for %s", l.Email)
+		}
+		if err := deleteLink(tx, l.ID); err != nil {
+			return err
+		}
+		return s.fulfil(ctx, tx, l, v.Person)
+	})
+}
+
+// fulfil gives what an invitation promises.
+func (s *Service) fulfil(ctx context.Context, tx *store.Tx, l Link, p room.Person) (err error) {
+	if l.Role != "" {
+		err = s.grant(tx, l.maker, p, l.Role, l.ProjectID)
+	}
+	if err == nil && l.RoomID != uuid.Nil {
+		_, err = s.p.Rooms.Introduce(actingAs(ctx, l.maker), tx, l.host, l.RoomID, []directory.Introduction{{PersonID: p.ID}})
+	}
+	if err == nil {
+		err = s.recordInvitation(ctx, tx, p.ID.String(), "invitation.accepted", l)
+	}
+	return err
 }
 
 // RoomRole is the role in rooms of an account that the invitation creates. A guest who may invite to a project gives no more

@@ -59,10 +59,11 @@ type Link struct {
 	CreatedAt   time.Time
 	ExpiresAt   time.Time
 
-	projectNo int64
-	since     time.Time // as of identity.Proof
-	maker     access.Principal
-	host      room.Actor // the maker in rooms
+	projectNo  int64
+	identityNo int64     // that passed the first step; 0: a password did
+	since      time.Time // as of identity.Proof
+	maker      access.Principal
+	host       room.Actor // the maker in rooms
 }
 
 // Path is the link below the console's address. The code stands behind #, so it reaches no log and no Referer.

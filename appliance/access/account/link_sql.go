@@ -13,14 +13,15 @@ func queryLinks(tx store.Reader, where string, args ...any) ([]Link, error) {
 	return store.List(tx, func(row *store.Row) (l Link, err error) {
 		var project, into uuid.NullUUID
 		err = row.Scan(&l.ID, &l.Purpose, &l.Email, &l.since, &l.DropsFactor, &l.Role, &l.projectNo, &project, &l.Project, &l.MadeBy,
-			&l.CreatedAt, &l.ExpiresAt, &into, &l.Guest)
+			&l.CreatedAt, &l.ExpiresAt, &into, &l.Guest, &l.identityNo)
 		l.RoomID = into.UUID
 		if project.Valid {
 			l.ProjectID = &project.UUID
 		}
 		return l, err
 	}, `SELECT l.id, l.purpose, l.email, l.since, l.drops_factor, l.role, coalesce(l.project_no, 0), p.id, coalesce(p.slug, ''), l.made_by,
-		l.created_at, l.expires_at, l.room_id, l.guest FROM sign_in_links l LEFT JOIN projects p ON p.project_no = l.project_no
+		l.created_at, l.expires_at, l.room_id, l.guest, coalesce(l.identity_no, 0)
+		FROM sign_in_links l LEFT JOIN projects p ON p.project_no = l.project_no
 		WHERE l.expires_at > ? AND coalesce(p.is_active, 1) AND `+where, append([]any{tx.Now()}, args...)...)
 }
 
@@ -53,9 +54,10 @@ func countPasswordLinks(tx store.Reader, email string) (int, error) {
 
 func insertLink(tx *store.Tx, l Link, hash []byte) error {
 	_, err := tx.Exec(`INSERT INTO sign_in_links (id, purpose, code_hash, email, since, drops_factor, role, project_no, made_by, created_at,
-		expires_at, room_id, guest) VALUES (?1, ?2, ?3, ?4, (SELECT sessions_after FROM people WHERE email = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)`,
+		expires_at, room_id, guest, identity_no)
+		VALUES (?1, ?2, ?3, ?4, (SELECT sessions_after FROM people WHERE email = ?4), ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)`,
 		l.ID, string(l.Purpose), hash, l.Email, l.DropsFactor, string(l.Role), store.OrNull(l.projectNo), l.MadeBy, l.CreatedAt, l.ExpiresAt,
-		store.IDOrNull(l.RoomID), l.Guest)
+		store.IDOrNull(l.RoomID), l.Guest, store.OrNull(l.identityNo))
 	return err
 }
 

@@ -22,6 +22,9 @@ func (s *Service) PasswordLink(ctx context.Context, who access.Principal, person
 }
 
 func (s *Service) passwordLink(ctx context.Context, who access.Principal, person uuid.UUID, dropFactor bool, age time.Duration) (l Link, err error) {
+	if err := s.p.People.PasswordsAllowed(); err != nil {
+		return l, err
+	}
 	err = s.p.Store.Update(ctx, "make password link", func(tx *store.Tx) error {
 		p, err := identity.PersonByID(tx, person)
 		if fault.Is(err, fault.NotFound) {
@@ -102,7 +105,7 @@ func (s *Service) resetChannel(tx store.Reader) (mailChannel, error) {
 		if err != nil && !refused(err) {
 			return c, err
 		}
-		if err == nil && hasEverything(who) && s.p.ConsoleURL != "" {
+		if err == nil && hasEverything(who) && s.p.ConsoleURL != "" && s.Passwords() {
 			return c, nil
 		}
 	}

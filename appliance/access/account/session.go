@@ -3,6 +3,7 @@ package account
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,6 +48,11 @@ type Session struct {
 	CreatedAt   time.Time
 	LastSeenAt  time.Time
 	ExpiresAt   time.Time // at the latest
+
+	// Of single sign-on.
+	identityNo      int64
+	issuer, subject string
+	confirmedAt     time.Time
 }
 
 // Visitor is whom a cookie proves.
@@ -68,6 +74,9 @@ func (s *Service) Authenticate(ctx context.Context, cookies ...string) (Visitor,
 			continue
 		}
 		v, err := s.visitor(ctx, cookie)
+		if err == nil {
+			err = s.checkMethod(ctx, v)
+		}
 		switch {
 		case err == nil:
 			from := room.OriginOf(ctx)
@@ -154,7 +163,11 @@ func (s *Service) begin(ctx context.Context, tx *store.Tx, n Session) (Entry, er
 	if n.Kind == OfPerson {
 		e = entry("person.login", "person", n.OwnerID)
 	}
-	return out, s.record(ctx, tx, n.owner(), e, map[string]any{"name": n.Name, "kind": n.Kind, "session_id": n.ID})
+	facts := map[string]any{"name": n.Name, "kind": n.Kind, "session_id": n.ID}
+	if n.issuer != "" {
+		facts["issuer"] = n.issuer
+	}
+	return out, s.record(ctx, tx, n.owner(), e, facts)
 }
 
 // Sessions lists the sessions that work, the last used first: those of one person or key, or with the nil id everybody's.
@@ -163,7 +176,7 @@ func (s *Service) Sessions(ctx context.Context, owner uuid.UUID) (out []Session,
 		out, err = liveSessions(tx, owner)
 		return err
 	})
-	return out, err
+	return slices.DeleteFunc(out, func(n Session) bool { return !s.methodIsOn(n) }), err
 }
 
 // EndSession ends anybody's session, and its streams. The caller has checked the right to. NotFound when it has ended;
@@ -214,7 +227,7 @@ func (s *Service) EndOtherSessions(ctx context.Context, v Visitor) (out Entry, e
 		if err := s.p.People.EndSessions(ctx, tx, v.Person); err != nil {
 			return err
 		}
-		out, err = s.beginFor(ctx, tx, v.Person)
+		out, err = s.replace(ctx, tx, v)
 		return err
 	})
 	return out, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -30,7 +31,7 @@ func (s *Service) SignIn(ctx context.Context, email string, password secret.Text
 	err = s.p.Store.Update(ctx, "sign in", func(tx *store.Tx) error {
 		p, err := identity.StillProved(tx, proof.Person.ID, proof.Since)
 		if err == nil {
-			out, err = s.admit(ctx, tx, p)
+			out, err = s.admit(ctx, tx, p, 0)
 		}
 		return err
 	})
@@ -38,15 +39,15 @@ func (s *Service) SignIn(ctx context.Context, email string, password secret.Text
 }
 
 // admit lets in a person who has passed the first step, or asks for the second.
-func (s *Service) admit(ctx context.Context, tx *store.Tx, p room.Person) (Entry, error) {
+func (s *Service) admit(ctx context.Context, tx *store.Tx, p room.Person, identityNo int64) (Entry, error) {
 	_, on, err := factorOf(tx, p.No)
 	if err != nil {
 		return Entry{}, err
 	}
 	if !on {
-		return s.beginFor(ctx, tx, p)
+		return s.beginBy(ctx, tx, p, identityNo)
 	}
-	l, err := makeLink(tx, Link{Purpose: forSecondStep, Email: p.Email, MadeBy: p.ID.String()}, secondStepAge)
+	l, err := makeLink(tx, Link{Purpose: forSecondStep, Email: p.Email, MadeBy: p.ID.String(), identityNo: identityNo}, secondStepAge)
 	return Entry{Challenge: l.Code}, err
 }
 
@@ -54,10 +55,32 @@ func (s *Service) beginFor(ctx context.Context, tx *store.Tx, p room.Person) (En
 	return s.begin(ctx, tx, Session{Kind: OfPerson, OwnerID: p.ID, Name: p.Name, ExpiresAt: tx.Now().Add(totalAge)})
 }
 
+// beginBy begins the session of a single sign-on identity, or with 0 of a password.
+func (s *Service) beginBy(ctx context.Context, tx *store.Tx, p room.Person, identityNo int64) (Entry, error) {
+	if identityNo == 0 {
+		return s.beginFor(ctx, tx, p)
+	}
+	id, err := identityByNo(tx, identityNo)
+	if err != nil {
+		return Entry{}, err
+	}
+	return s.begin(ctx, tx, Session{Kind: OfPerson, OwnerID: p.ID, Name: p.Name, ExpiresAt: tx.Now().Add(ssoAge), identityNo: id.no, issuer: id.issuer})
+}
+
+// replace begins a session in place of the visitor's. One of single sign-on keeps its identity and its end.
+func (s *Service) replace(ctx context.Context, tx *store.Tx, v Visitor) (Entry, error) {
+	if v.Session.identityNo == 0 {
+		return s.beginFor(ctx, tx, v.Person)
+	}
+	return s.begin(ctx, tx, v.Session)
+}
+
 // SecondStep ends a sign-in with a one-time code or a recovery code. Gone when the challenge has expired; Invalid for a wrong
 // code; RateLimited after too many.
 func (s *Service) SecondStep(ctx context.Context, challenge, code secret.Text) (Entry, error) {
-	return s.redeem(ctx, challenge, code, forSecondStep, func(tx *store.Tx, l Link) (Entry, error) { return s.beginFor(ctx, tx, l.Person) })
+	return s.redeem(ctx, challenge, code, forSecondStep, func(tx *store.Tx, l Link) (Entry, error) {
+		return s.beginBy(ctx, tx, l.Person, l.identityNo)
+	})
 }
 
 // SignInWithKey begins a session that has the rights of an API key and ends with it.
@@ -82,6 +105,9 @@ func (s *Service) ChangePassword(ctx context.Context, v Visitor, current, next s
 	if err := s.confirm(ctx, v, current); err != nil {
 		return Entry{}, err
 	}
+	if !v.Person.HasPassword { // it would outlast their account at the provider
+		return Entry{}, fault.New(fault.Forbidden, "your account uses single sign-on: only an admin can give it a password")
+	}
 	hash, err := s.p.People.HashPassword(ctx, next)
 	if err != nil {
 		return Entry{}, err
@@ -90,7 +116,7 @@ func (s *Service) ChangePassword(ctx context.Context, v Visitor, current, next s
 		if err := s.p.People.StorePassword(ctx, tx, v.Person.Actor(), v.Person, hash); err != nil {
 			return err
 		}
-		out, err = s.beginFor(ctx, tx, v.Person)
+		out, err = s.replace(ctx, tx, v)
 		return err
 	})
 	return out, err

@@ -61,7 +61,7 @@ type world struct {
 
 func newWorld(t *testing.T, a area, opts ...appliancetest.Option) *world {
 	clock := appliancetest.NewJump(0)
-	s := appliancetest.Start(t, append(opts, appliancetest.WithClock(clock), appliancetest.WithConfig(func(c *config.Config) {
+	s := appliancetest.Start(t, append(opts, appliancetest.WithClock(clock), appliancetest.WithAuthProxy(), appliancetest.WithConfig(func(c *config.Config) {
 		c.Agent.RateLimits, c.Schedules.TriggerInterval = false, 0
 	}))...)
 	w := &world{Server: s, t: t, clock: clock, values: map[string]string{"slug": appliancetest.Project, "unknown": unknownID}}

@@ -52,6 +52,8 @@ type Options struct {
 	RightsChanging func(tx *store.Tx)
 	// Trouble is told of a failure that its caller is not. nil tells nobody. It must not block.
 	Trouble func(op string, err error)
+	// NoPasswords refuses to check or set any password.
+	NoPasswords bool
 	// Hashers is how many passwords are hashed at once; each takes about 19 MiB. 0 is 2.
 	Hashers int
 	// CheapHashes makes passwords cost next to nothing, for tests that are about something else. No setting leads here.

@@ -14,7 +14,8 @@ import (
 )
 
 const PersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, iif(p.guest, 'guest', p.role), p.password_hash IS NOT NULL,
-	p.disabled_at, p.created_at, p.updated_at, p.by_room_invitation`
+	p.disabled_at, p.created_at, p.updated_at, p.by_room_invitation,
+	EXISTS (SELECT 1 FROM sso_identities sso WHERE sso.person_no = p.person_no)`
 
 // PersonRow is where a person's columns are scanned to.
 type PersonRow struct {
@@ -26,7 +27,7 @@ type PersonRow struct {
 func (r *PersonRow) Dest() []any {
 	p := &r.p
 	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt,
-		&p.ByRoomInvitation}
+		&p.ByRoomInvitation, &p.HasSSO}
 }
 
 // Person is what was scanned.

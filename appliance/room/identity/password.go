@@ -160,8 +160,19 @@ func parse(stored string) (p params, salt, key []byte, err error) {
 	return p, salt, key, nil
 }
 
+// PasswordsAllowed is Forbidden when password sign-in is turned off.
+func (d *Identity) PasswordsAllowed() error {
+	if d.opts.NoPasswords {
+		return fault.New(fault.Forbidden, "passwords are turned off on this server (sign_in.passwords): use single sign-on")
+	}
+	return nil
+}
+
 // HashPassword checks a new password and returns its stored form.
 func (d *Identity) HashPassword(ctx context.Context, password secret.Text) (string, error) {
+	if err := d.PasswordsAllowed(); err != nil {
+		return "", err
+	}
 	text := password.Reveal()
 	if utf8.RuneCountInString(text) < minPassword || len(text) > maxPassword {
 		return "", fault.Field("password", "must have at least %d characters and at most %d bytes", minPassword, maxPassword)

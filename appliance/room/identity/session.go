@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -101,6 +102,9 @@ type Proof struct {
 // Unauthenticated when there is no such person or another password, which cannot be told apart, also not by time;
 // Forbidden when the password is right and the person disabled; RateLimited after too many failures.
 func (d *Identity) CheckPassword(ctx context.Context, email string, password secret.Text, addr string) (Proof, error) {
+	if err := d.PasswordsAllowed(); err != nil {
+		return Proof{}, err
+	}
 	email, err := CleanEmail(email)
 	if err != nil || len(password.Reveal()) > maxPassword {
 		email, password = "", secret.Text{} // hashed all the same
@@ -109,7 +113,7 @@ func (d *Identity) CheckPassword(ctx context.Context, email string, password sec
 	if err != nil {
 		if d.attempts.firstLockout(email, addr) {
 			p, _, _ := d.secretsOf(ctx, email) // the row is worth having without the person too
-			d.loginFailed(ctx, p, "locked_out")
+			d.LoginFailed(ctx, p, "locked_out", nil)
 		}
 		return Proof{}, err
 	}
@@ -124,11 +128,11 @@ func (d *Identity) CheckPassword(ctx context.Context, email string, password sec
 		pass.undecided()
 		return Proof{}, err
 	case !ok:
-		d.loginFailed(ctx, p, "wrong_credentials")
+		d.LoginFailed(ctx, p, "wrong_credentials", nil)
 		return Proof{}, fault.New(fault.Unauthenticated, "wrong e-mail address or password")
 	}
 	if p.DisabledAt != nil { // stays counted, or one person could use up the rows of failures
-		d.loginFailed(ctx, p, "disabled")
+		d.LoginFailed(ctx, p, "disabled", nil)
 		return Proof{}, disabled()
 	}
 	pass.succeeded()
@@ -150,9 +154,9 @@ func (d *Identity) secretsOf(ctx context.Context, email string) (p room.Person, 
 	return p, s, err
 }
 
-// loginFailed records a failed sign-in, also when the client has not waited for the answer.
+// LoginFailed records a failed sign-in, also when the client has not waited for the answer.
 // The text that was typed as an address is not recorded: it may be a password.
-func (d *Identity) loginFailed(ctx context.Context, p room.Person, reason string) {
+func (d *Identity) LoginFailed(ctx context.Context, p room.Person, reason string, more map[string]any) {
 	if !d.attempts.mayRecord() {
 		return
 	}
@@ -160,8 +164,10 @@ func (d *Identity) loginFailed(ctx context.Context, p room.Person, reason string
 	if p.No != 0 {
 		e.TargetID = optional.Of(p.ID.String())
 	}
+	facts := map[string]any{"known": p.No != 0, "reason": reason}
+	maps.Copy(facts, more)
 	err := d.st.Update(context.WithoutCancel(ctx), "audit failed login", func(tx *store.Tx) error {
-		return d.append(ctx, tx, room.Actor{}, e, map[string]any{"known": p.No != 0, "reason": reason})
+		return d.append(ctx, tx, room.Actor{}, e, facts)
 	})
 	if err != nil {
 		d.opts.Trouble("audit failed login", err)

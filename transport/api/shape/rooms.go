@@ -17,7 +17,11 @@ type Person struct {
 	UpdatedAt   Time   `json:"updated_at"`
 
 	ByRoomInvitation bool `json:"by_room_invitation" doc:"The account was created by an invitation to a room"`
+	HasSSO           bool `json:"has_sso,omitempty" doc:"The account is linked to single sign-on, or reserved for it"`
 }
+
+// HasSignIn reports whether the user has a password or single sign-on.
+func (p Person) HasSignIn() bool { return p.HasPassword || p.HasSSO }
 
 // ItemExplanation says what became of an item for an agent.
 type ItemExplanation struct {

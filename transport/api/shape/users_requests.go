@@ -27,3 +27,10 @@ type SetUserRole struct {
 type HandOverQuery struct {
 	HandOverTo UUID `json:"hand_over_to" doc:"When disabling: the new owner of the user's agents and registration keys"`
 }
+
+// LinkSSO links a user to single sign-on.
+type LinkSSO struct {
+	Method         string `json:"method,omitzero" check:"enum=oidc|proxy" doc:"Default: oidc, unless only the proxy is configured"`
+	Subject        string `json:"subject,omitzero" check:"max=255" doc:"Default: whoever first signs in with the user's address, verified"`
+	ResetTwoFactor bool   `json:"reset_two_factor,omitzero" doc:"Also turn off the user's two-factor authentication"`
+}

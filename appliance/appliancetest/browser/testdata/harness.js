@@ -35,10 +35,10 @@ const launch = (executablePath) => chromium.launch({
 // on a busy machine.
 const lag = (route) => setTimeout(() => route.continue().catch(() => {}), Math.random() * process.env.SIGNALBOX_BROWSER_LAG);
 
-// openTab opens a new browser profile. In all its tabs it is a fault to ask a host other than home's, or to write to the console,
-// which is how violations of the content security policy show. Failed requests are noted there too: a script that
+// openTab opens a new browser profile. In all its tabs it is a fault to ask a host other than home's or otherHost, or to write to
+// the console, which is how violations of the content security policy show. Failed requests are noted there too: a script that
 // provokes one names its status or error in `failures`.
-async function openTab(browser, home, { cookies, failures, cached, ...options } = {}) {
+async function openTab(browser, home, { cookies, failures, cached, otherHost, ...options } = {}) {
   const context = await browser.newContext({ ignoreHTTPSErrors: true, reducedMotion: 'reduce', ...options });
   context.setDefaultTimeout(300e3);
   await context.addCookies(cookies ?? []);
@@ -50,7 +50,7 @@ async function openTab(browser, home, { cookies, failures, cached, ...options } 
   });
   context.on('weberror', (error) => fault(`${error.page()?.url()} threw: ${error.error().stack}`));
   context.on('request', (request) => {
-    if (new URL(request.url()).hostname !== new URL(home).hostname) fault(`a request to ${request.url()}`);
+    if (![new URL(home).hostname, otherHost].includes(new URL(request.url()).hostname)) fault(`a request to ${request.url()}`);
   });
   return context.newPage();
 }
