@@ -114,6 +114,7 @@ var lenientLimits = fieldTable{
 var unboundedTexts = fieldTable{
 	{"", "action timezone within for backoff scopes.0", "a word from a list, or a duration"},
 	{"", "ids.0 upload_ids.0 thread_id before project_slug destination.root select.names.0", "names something that exists"},
+	{"/disk/limit", "limit", "a word from a list, or a size"},
 	{"/inventory", "text name", "the service has no limit"},
 	{"", "indices destination.category destination.labels.0", "the service has no limit"},
 }
