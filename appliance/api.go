@@ -67,7 +67,7 @@ func apiServices(b *base, s *services) api.Services {
 		Audit:         checkedAudit{b.auditLog.Bind(b.db), b},
 		Capacity:      s.capacity,
 		MasterSecret:  b.masterSecret(),
-		Recovery:      b.recoveryKits(),
+		Recovery:      s.backups.recoveryKits(),
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
 		Held:          s.held,

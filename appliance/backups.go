@@ -73,6 +73,9 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleOffsite, Check: p.offsiteTrouble})
 		out.runners = append(out.runners, runner{"off-site backups", own.While(p.offsite.Run)})
 	}
+	if c.LitestreamReplica != "" {
+		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleReplica, Check: p.replicaTrouble})
+	}
 	return out, nil
 }
 

@@ -88,7 +88,7 @@ func (b *base) lowSpace() string {
 	if err != nil || free >= least {
 		return ""
 	}
-	return fmt.Sprintf("The data directory has %d MiB left, less than the %d MiB of agent.disk_free_warning.", free>>20, least>>20)
+	return fmt.Sprintf("The data directory has %d MiB left, and the warning begins at %d MiB on this disk (see agent.disk_free_warning).", free>>20, least>>20)
 }
 
 // leastFree is agent.disk_free_warning as it applies to the data directory's disk, which may be smaller than the default.

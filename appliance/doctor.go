@@ -212,7 +212,7 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 			}
 		case probe.Name == notify.TroubleTLS:
 			report = report.With(doctor.TLS.Is(doctor.Warning, "%s", text))
-		case probe.Name == notify.TroubleOffsite, probe.Name == notify.TroubleReplaced:
+		case probe.Name == notify.TroubleOffsite, probe.Name == notify.TroubleReplica, probe.Name == notify.TroubleReplaced:
 			report = report.With(doctor.Offsite.Is(doctor.Problem, "%s", text))
 		default:
 			report = report.With(doctor.Server.Is(doctor.Problem, "%s", text))
@@ -259,6 +259,8 @@ func subjectOf(c *config.Config) doctor.Subject {
 	}
 	if abs, err := filepath.Abs(c.BackupDir()); err == nil && (c.Backup.Every != 0 || c.Backup.Dir != "") {
 		s.BackupDir, s.BackupState = abs, BackupStateFile
+		sent, _ := offsite.SavedStatus(s.Dir) // unreadable: none is known
+		s.Offsite = c.Offsite.Enabled() && !sent.Last.IsZero()
 	}
 	if c.Secret.Secret.IsZero() {
 		s.Secrets = append(s.Secrets, SecretFile)

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/doctor"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -20,7 +23,18 @@ func (b *base) unrecorded(err error) {
 	}
 }
 
-func (b *base) noteDamage(cause error) { b.unrecorded(b.findings.Note(store.Damaged, cause.Error())) }
+// noteDamage keeps only once the sentence that two layers have put before the cause.
+func (b *base) noteDamage(cause error) {
+	said := fault.Message(cause) + ": "
+	b.unrecorded(b.findings.Note(store.Damaged, strings.ReplaceAll(cause.Error(), said+said, said)))
+}
+
+func (b *base) damagedSince() (at time.Time) {
+	if f := b.findings.Get(store.Damaged); f != nil {
+		at = f.At
+	}
+	return at
+}
 
 // damageTrouble is no part of readiness: a restart repairs nothing, and the server may well serve.
 func (b *base) damageTrouble() string {

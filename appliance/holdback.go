@@ -40,6 +40,7 @@ func (b *base) ingestTrouble() string {
 		return ""
 	}
 	return fmt.Sprintf("The data directory has %s left, so task events are held back until %s are free. Agents buffer them, and drop "+
-		"the oldest when their buffer is full. Free disk space, or keep less history with `signalbox disk limit SIZE`.",
+		"the oldest when their buffer is full. Free disk space: `signalbox disk show` says what takes it. If that is history, "+
+		"keep less with `signalbox disk limit SIZE`.",
 		human.Size(uint64(disk.Free)), human.Size(uint64(disk.Enough())))
 }

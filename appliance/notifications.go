@@ -32,7 +32,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	p := &notifications{base: b}
 	p.probes = []notify.Probe{
 		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
-		{Name: notify.TroubleDamage, Check: b.damageTrouble},
+		{Name: notify.TroubleDamage, Check: b.damageTrouble, Since: b.damagedSince},
 		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
 	}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})

@@ -10,10 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
+	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/recovery"
@@ -31,12 +31,16 @@ func refuseUnfinishedRecovery(dataDir string) error {
 	return fault.New(fault.Conflict, "the recovery of %s is unfinished: wait for `signalbox recover KIT`, or run it again", dataDir)
 }
 
-func (b *base) recoveryKits() *recovery.Service {
-	return &recovery.Service{Store: b.db, Log: b.auditLog, Collect: b.collectKit, SameDisk: b.backupsShareDisk}
+func (p *backups) recoveryKits() *recovery.Service {
+	return &recovery.Service{Store: p.db, Log: p.auditLog, Collect: p.collectKit, Copies: p.copies}
 }
 
 // collectKit takes the settings that are in effect, wherever they came from.
 func (b *base) collectKit() (_ *recovery.Kit, err error) {
+	if b.notices.Has(doctor.Secret) {
+		return nil, fault.New(fault.Conflict, "the master secret does not match the database, so a kit with it could not recover this server: "+
+			"put the right secret back and restart (an earlier kit has it); if it is lost, run `signalbox secret accept-loss`")
+	}
 	c := *b.effect.Load()
 	c.Secret.Secret = config.NewSecret(string(b.master.Current.Reveal()))
 	named := c.NamedFiles()
@@ -83,12 +87,12 @@ func kitDigest(k *recovery.Kit) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%x %x %x %d", settings, data, k.Files, k.ReplicaGeneration)))
 }
 
-func (b *base) backupsShareDisk() bool {
-	c := b.cfg
-	if c.Offsite.Enabled() || c.Backup.LitestreamReplica != "" || c.Backup.Every == 0 {
-		return false
+// copies counts the bucket once a backup has arrived there. The replica is no backup: it has no attachments, and no earlier days.
+func (p *backups) copies() (c recovery.Copies) {
+	c.Replica, _ = p.replica()
+	if p.schedule != nil && p.offsite.Status().Last.IsZero() {
+		c.SameDisk = doctor.SameDisk(p.directory.DataDir, p.directory.Path())
+		c.LocalOnly = c.SameDisk || !doctor.OnNetwork(p.directory.Path())
 	}
-	var data, backups syscall.Stat_t
-	return syscall.Stat(c.DataDir, &data) == nil &&
-		(syscall.Stat(c.BackupDir(), &backups) == nil || syscall.Stat(filepath.Dir(c.BackupDir()), &backups) == nil) && data.Dev == backups.Dev
+	return c
 }

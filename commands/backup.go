@@ -211,7 +211,7 @@ func (o *options) backupLine(b *shape.BackupStatus) string {
 	case b == nil:
 		return ""
 	case b.LastAt == nil:
-		return "none yet, first " + o.out.relative(b.NextAt)
+		return "no scheduled one yet, first " + o.out.relative(b.NextAt)
 	}
 	return fmt.Sprintf("last %s, next %s, restore tested %s", o.out.relative(b.LastAt), o.out.relative(b.NextAt), o.out.relative(b.DrilledAt))
 }

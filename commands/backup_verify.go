@@ -52,7 +52,7 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 				r, err = opts.drillStopped(cmd.Context(), path)
 			}
 			if err != nil {
-				return hintNoBackup(err, path)
+				return hintNoBackup(err, path, fromBucket)
 			}
 			return opts.showDrill(r)
 		},
@@ -62,12 +62,14 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 }
 
 // hintNoBackup adds the next step to a running server's answer that it finds no backup at path; "" stands for backup.dir.
-func hintNoBackup(err error, path string) error {
+func hintNoBackup(err error, path string, fromBucket bool) error {
 	var api *apiError
 	if !errors.As(err, &api) || !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	if path == "" {
+	if fromBucket {
+		api.hint = "`signalbox backups list` shows whether uploads wait or fail; if none does, run `signalbox backups create`"
+	} else if path == "" {
 		api.hint = "`signalbox status` says when the schedule makes the first; `signalbox backups create` makes one at once"
 	} else if info, err := os.Stat(path); err == nil && !info.IsDir() {
 		api.hint = "the server does not see this file: under systemd it has its own /tmp and no /home, so move the file elsewhere"

@@ -126,7 +126,7 @@ The backup stays until you delete it. The master secret is not in it. With off-s
 			}
 			opts.out.text("%s (%s)", printable(b.Path), bytesText(b.SizeBytes))
 			if b.Offsite {
-				opts.out.say("it is being sent off-site; `signalbox backups list` shows when it has arrived")
+				opts.out.say("it is not off-site yet; `signalbox backups list` shows when it has arrived, or why the upload fails")
 			}
 			opts.out.say("the master secret is not in it: `signalbox recovery-kit save FILE` keeps that")
 			return nil

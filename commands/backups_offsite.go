@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/backup/offsite"
 	"signalbox/transport/api/shape"
 )
 
@@ -42,6 +43,18 @@ No data moves between the two. Work that came due meanwhile runs as after downti
 	}
 	confirm.add(cmd)
 	return cmd
+}
+
+// sayIfReplaced explains, on the server's machine, why what is listed as enabled does not run.
+func (o *options) sayIfReplaced() {
+	if o.namesRemoteServer() {
+		return
+	}
+	if cfg, err := o.localConfig(); err == nil {
+		if s, _ := offsite.SavedStatus(cfg.DataDir); s.Stopped {
+			o.out.say("warning: another server has taken over, so this one runs no schedules or policies; see `signalbox status`")
+		}
+	}
 }
 
 // offsiteLine is "" if off-site backups are off.

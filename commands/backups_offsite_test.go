@@ -34,8 +34,9 @@ func TestOffsiteBackupCommands(t *testing.T) {
 		}
 	}
 	says("there is no backup in "+bucket.Endpoint, "backups verify --offsite")
+	says("uploads wait or fail", "backups verify --offsite")
 	says("takes no FILE", "backups verify --offsite x.db")
-	says("being sent off-site", "backups create")
+	says("not off-site yet", "backups create")
 	s.Eventually("the upload", func() bool { return strings.Contains(output("backups list"), "KIND ID") })
 	says("restores and starts", "backups verify --offsite")
 	says("off-site: last", "status")
@@ -44,7 +45,7 @@ func TestOffsiteBackupCommands(t *testing.T) {
 		s3test.Refuse(w, r, "SignatureDoesNotMatch")
 		return true
 	})
-	says("being sent off-site", "backups create")
+	says("why the upload fails", "backups create")
 	s.Eventually("the failure", func() bool { return s.Metric("signalbox_offsite_failing") == 1 })
 	says("check offsite.secret_access_key", "status", "backups list", "backups list --json", "doctor")
 	s.Stop()
@@ -56,6 +57,8 @@ func TestOffsiteBackupCommands(t *testing.T) {
 	testkit.Must(other.Claim(t.Context(), t.TempDir(), s.Now()))
 	s.Restart()
 	says("Another server has taken over", "status", "doctor")
+	says("runs no schedules or policies", "schedules list", "policies list")
+	says("backups: stopped", "status")
 	says("--yes", "backups take-over")
 	says("this server has taken over", "backups take-over --yes")
 	s.Eventually("the backup that waited", func() bool { return len(bucket.Names("/backups/")) == 2 })

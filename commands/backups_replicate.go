@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/recovery/litestream"
 	"signalbox/transport/api/shape"
 )
@@ -23,7 +25,7 @@ func newBackupsReplicateCommand(opts *options) *cobra.Command {
 		Use:   "replicate",
 		Short: "Run Litestream for the server's database",
 		Long: `Send each commit to backup.litestream_replica until interrupted. Run it beside the server, as its user and with its
-configuration; the unit signalbox-litestream does that.
+configuration; the unit signalbox-litestream does that. Every minute it checks the replica and reports to the server.
 
 A restored or recovered database gets a new replica, whose path ends in -2, -3 and so on, so an old machine that comes back
 cannot damage it. The command ends when another server has taken over.`,
@@ -49,10 +51,6 @@ cannot damage it. The command ends when another server has taken over.`,
 }
 
 func (o *options) replicate(ctx context.Context, u *localUpkeep, program string) error {
-	replica, err := litestream.Open(u.cfg, program, o.stdio.Env)
-	if err != nil {
-		return err
-	}
 	var first shape.Status
 	if err := u.client.get(ctx, "/status", nil, &first); err != nil {
 		return err
@@ -60,16 +58,37 @@ func (o *options) replicate(ctx context.Context, u *localUpkeep, program string)
 	if err := mayReplicate(first, first.Epoch); err != nil {
 		return err
 	}
+	report := func(problem error) {
+		r := litestream.Report{At: o.now(), Epoch: first.Epoch, Replica: u.cfg.Backup.LitestreamReplica}
+		if err := r.Write(u.cfg.DataDir, problem); err != nil {
+			o.out.say("warning: the server gets no report on the replica: %v", err)
+		}
+	}
+	err := o.runLitestream(ctx, u, program, first.Epoch, report)
+	if err != nil && ctx.Err() == nil {
+		report(err)
+	}
+	return err
+}
+
+func (o *options) runLitestream(ctx context.Context, u *localUpkeep, program, epoch string, report func(problem error)) error {
+	replica, err := litestream.Open(u.cfg, program, o.stdio.Env)
+	if err != nil {
+		return err
+	}
 	database, err := u.database()
 	if err != nil {
 		return err
 	}
-	generation, err := replica.Choose(ctx, database, first.Epoch)
+	generation, err := replica.Choose(ctx, database, epoch)
 	if err != nil {
 		return err
 	}
 	o.out.say("replicating to %s", replica.Name(generation))
 	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() { replica.Watch(ctx, clock.System(), database, generation, report) })
+	defer watching.Wait()
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- replica.Replicate(ctx, database, generation, o.stdio.Err) }()
@@ -83,7 +102,7 @@ func (o *options) replicate(ctx context.Context, u *localUpkeep, program string)
 		if u.client.get(ctx, "/status", nil, &s) != nil {
 			continue // the server restarts
 		}
-		if err := mayReplicate(s, first.Epoch); err != nil {
+		if err := mayReplicate(s, epoch); err != nil {
 			cancel()
 			return errors.Join(err, <-ended)
 		}

@@ -14,12 +14,16 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
+	"signalbox/appliance"
 	"signalbox/appliance/config"
+	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
+	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
 
@@ -86,6 +90,9 @@ func (o *options) newSocketClient() (*client, error) {
 	}
 	if o.service() != nil {
 		c.hint, c.beforeWrite = "is the installed service running? See `systemctl status signalbox`", o.announceService
+	}
+	if f := store.NewFindings(filepath.Join(cfg.DataDir, appliance.DatabaseFile)).Get(store.Damaged); f != nil {
+		c.hint = "the server may have stopped by itself. " + oneLine(doctor.Damaged(*f).String())
 	}
 	return c, nil
 }

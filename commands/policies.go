@@ -181,6 +181,7 @@ func newPoliciesListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
+				opts.sayIfReplaced()
 				return fetchAll[shape.ArchivePolicy](cmd.Context(), c, policiesPath, nil)
 			},
 			header: []string{"NAME", "IS", "UNMET", "BATCH", "RULE"},

@@ -156,4 +156,5 @@ func (o *options) sayHowToStart(plan rebuild.Options) {
 	if replicated && plan.Credential == "" {
 		o.out.say("then start `signalbox backups replicate` again")
 	}
+	o.out.say("once it runs, `signalbox backups create` shows whether backups work on this machine")
 }

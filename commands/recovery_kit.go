@@ -79,8 +79,8 @@ func (o *options) saveKit(ctx context.Context, c *client, path string) error {
 		return err
 	}
 	o.out.say("saved; move the kit off this machine, and keep its passphrase: nobody can open it without")
-	if status.SameDisk {
-		o.out.say("the kit holds no data, and %s", sameDiskAdvice)
+	if status.LocalOnly {
+		o.out.say("the kit holds no data: %s", backupAdvice(status))
 	}
 	if o.json {
 		return o.out.document(field{"path", absolute(path)}, field{"recovery", status})
@@ -134,8 +134,6 @@ func (o *options) showKit(path string) error {
 		[2]string{"settings", strings.Join(settings, ", ")}, [2]string{"files", strings.Join(files, ", ")})
 }
 
-const sameDiskAdvice = "the backups share the database's disk; set [offsite] or backup.dir, unless you copy them yourself"
-
 // kitLine is "" for a server that does not report it.
 func (o *options) kitLine(s shape.RecoveryStatus) string {
 	const save = "; run `signalbox recovery-kit save FILE`"
@@ -150,9 +148,20 @@ func (o *options) kitLine(s shape.RecoveryStatus) string {
 	return ""
 }
 
-func sameDiskLine(s shape.RecoveryStatus) string {
-	if !s.SameDisk {
-		return ""
+func backupAdvice(s shape.RecoveryStatus) string {
+	const next = ", and none is off-site; set [offsite] and run `signalbox backups create`, unless you copy them to another machine yourself"
+	switch {
+	case s.SameDisk:
+		return "the backups share the database's disk" + next
+	case s.LocalOnly:
+		return "the backups are on this machine" + next
 	}
-	return sameDiskAdvice
+	return ""
+}
+
+func replicaLine(s shape.RecoveryStatus) string {
+	if s.Replica == string(recovery.ReplicaUnreported) {
+		return "no recent report from `signalbox backups replicate`"
+	}
+	return s.Replica
 }

@@ -9,9 +9,12 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"signalbox/appliance"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/config"
+	"signalbox/appliance/installed"
 	"signalbox/store"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
@@ -113,9 +116,21 @@ func (o *options) compareSecret(ctx context.Context, u *localUpkeep, file string
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	cfg := *u.cfg
-	if all, _, _, err := o.loadConfig(nil); err == nil { // the master secret may come from a variable
+	cfg, sources, place := *u.cfg, o.configSources(nil), "place"
+	service := o.restoredService(u)
+	if service != nil {
+		place = service.SecretFile
+		if err := unix.Access(place, unix.R_OK); err != nil {
+			o.out.say("the master secret was not compared with the backup: %s, which only root may read: %v", place, err)
+			return nil
+		}
+		o.asUnit(service, &sources)
+	}
+	if all, _, _, err := config.Load(sources); err == nil { // the master secret may come from a variable
 		cfg.Secret = all.Secret
+	} else if service != nil {
+		o.out.say("the master secret was not compared with the backup: %v", err)
+		return nil
 	}
 	s, err := appliance.CompareSecret(ctx, &cfg, file)
 	switch {
@@ -130,10 +145,22 @@ func (o *options) compareSecret(ctx context.Context, u *localUpkeep, file string
 	default:
 		o.out.say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
 			"that will not work: %d", s.Current, s.Expected, len(s.Lost))
-		o.out.say("put the right secret in place before you start; if it is lost, start and run `signalbox secret accept-loss`")
+		o.out.say("put the right secret in %s before you start; if it is lost, start and run `signalbox secret accept-loss`", place)
 	}
 	fit := api.MasterSecretOf(s)
 	return &fit
+}
+
+// restoredService returns the installed service if the restore goes into its directory, and the user names no other secret.
+func (o *options) restoredService(u *localUpkeep) *installed.Service {
+	s := o.stdio.Installed
+	if s == nil || o.hasVariable("SIGNALBOX_SECRET") || !u.cfg.Secret.Secret.IsZero() {
+		return nil
+	}
+	if absolute(u.cfg.DataDir) != s.DataDir && !installed.SameFile(u.cfg.DataDir, s.DataDir) { // it may be lost
+		return nil
+	}
+	return s
 }
 
 // refuseDirectory names the newest backup but does not take it: that may be the one with the mistake in it, or another server's.
@@ -171,7 +198,9 @@ func (o *options) sayAfterRestore(u *localUpkeep, secretCompared bool) {
 		return
 	}
 	secret := filepath.Join(u.cfg.DataDir, appliance.SecretFile)
-	if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
+	if s := o.restoredService(u); s != nil {
+		o.out.say("the master secret of the backup must be in %s before you start", s.SecretFile)
+	} else if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
 		o.out.say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
 			"the server does not start without it", absolute(secret))
 		return

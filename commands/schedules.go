@@ -64,6 +64,7 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 				if f.state != "" {
 					query.Enabled = new(f.state == "enabled")
 				}
+				opts.sayIfReplaced()
 				return fetchPages[shape.Schedule](cmd.Context(), s, s.path("schedules"), bind.Values(query), &f)
 			},
 			header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID", "OUTCOME", "SCHEDULER"},

@@ -29,7 +29,7 @@ that depend on a secret which the server does not have. For a stopped server, us
 			if err != nil {
 				return err
 			}
-			if err := opts.showSecret(s); err != nil || s.Matches {
+			if err := opts.showSecret(s, "the master secret matches the database"); err != nil || s.Matches {
 				return err
 			}
 			e := exitf(ExitFailed, "the master secret does not match the database")
@@ -65,8 +65,8 @@ cannot be verified without it.`,
 			if s, err = opts.askSecret(cmd, "/secret/accept-loss"); err != nil {
 				return err
 			}
-			opts.out.say("loss accepted: keep a copy of the current secret, and make a new backup; `signalbox secret check` lists what is left to do")
-			return opts.showSecret(s)
+			opts.out.say("loss accepted: save a new recovery kit, and make a new backup; `signalbox secret check` lists what is left to do")
+			return opts.showSecret(s, "the database now expects the current master secret")
 		},
 	}
 	confirm.add(cmd)
@@ -81,12 +81,12 @@ func (o *options) askSecret(cmd *cobra.Command, path string) (s shape.MasterSecr
 	return s, err
 }
 
-func (o *options) showSecret(s shape.MasterSecret) error {
+func (o *options) showSecret(s shape.MasterSecret, ifMatches string) error {
 	if o.json {
 		return o.out.object("master_secret", s)
 	}
 	if s.Matches {
-		o.out.text("the master secret matches the database (fingerprint %s)", oneLine(s.Fingerprint))
+		o.out.text("%s (fingerprint %s)", ifMatches, oneLine(s.Fingerprint))
 	} else {
 		o.out.text("the master secret has fingerprint %s; the database expects %s", oneLine(s.Fingerprint), oneLine(s.DatabaseFingerprint))
 	}

@@ -21,7 +21,7 @@ func newStatusCommand(opts *options) *cobra.Command {
 		Short: "Show the server's status; exit code 8 when it is degraded",
 		Long: `Show the server's status, the health of each project, and what needs attention: first outages, such as data at risk,
 held work and whatever is offline, then the five failure groups with the most failures in the last 24 hours.
-These leave the exit code at 0; it is 8 when the server itself is degraded.`,
+These leave the exit code at 0; it is 8 when the server is not ready, holds task events back, or has a damaged database.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -56,14 +56,19 @@ These leave the exit code at 0; it is 8 when the server itself is degraded.`,
 
 func (o *options) showStatus(s shape.Status) error {
 	space, forecast, history := diskFacts(s)
+	backups := o.backupLine(s.Backup)
+	if s.Offsite != nil && s.Offsite.Stopped {
+		backups = "stopped"
+	}
 	err := o.out.facts(
 		[2]string{"version", s.Version}, [2]string{"started", o.out.when(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
 		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, bytesText(s.Store.SizeBytes),
 			bytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
 		space, forecast, history,
 		[2]string{"certificate", o.certificateFacts(s.Certificates)},
-		[2]string{"backups", o.backupLine(s.Backup)}, [2]string{"off-site", o.offsiteLine(s.Offsite)},
-		[2]string{"backup disk", sameDiskLine(s.Recovery)}, [2]string{"recovery kit", o.kitLine(s.Recovery)},
+		[2]string{"backups", backups}, [2]string{"off-site", o.offsiteLine(s.Offsite)},
+		[2]string{"replica", replicaLine(s.Recovery)},
+		[2]string{"backup disk", backupAdvice(s.Recovery)}, [2]string{"recovery kit", o.kitLine(s.Recovery)},
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},

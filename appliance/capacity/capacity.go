@@ -168,7 +168,7 @@ func (s *Service) Latest() Report {
 // smallDatabase is the size up to which Report estimates the contents itself.
 const smallDatabase = 256 << 20
 
-// Report is Latest with the database's present size.
+// Report is Latest with the present sizes of the database and of what else is on the disk.
 func (s *Service) Report(ctx context.Context) (Report, error) {
 	if err := s.readDatabase(ctx); err != nil {
 		return Report{}, err
@@ -176,7 +176,9 @@ func (s *Service) Report(ctx context.Context) (Report, error) {
 	if r := s.Latest(); r.Used <= smallDatabase && r.contents.differs(r.Used) {
 		s.note(ctx, s.readContents(ctx))
 	}
-	return s.Latest(), nil
+	r := s.Latest()
+	r.Disk = s.o.Disk()
+	return r, nil
 }
 
 // report runs under s.mu.

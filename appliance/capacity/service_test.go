@@ -176,3 +176,12 @@ func TestEstimateIsCloseToSQLitesOwnCount(t *testing.T) {
 		}
 	}
 }
+
+func TestReportHasThePresentDisk(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "ballast", config.LimitAuto)
+	r.foreign = 50 * gib
+	if got := testkit.Must(r.s.Report(t.Context())).UsageText(); !strings.HasPrefix(got, "Largest: other files 50") {
+		t.Error(got)
+	}
+}

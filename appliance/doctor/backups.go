@@ -18,7 +18,17 @@ type BackupPlace struct {
 	Found      *File // nil: it is yet to be made
 	Free, Need int64
 	SameDisk   bool // as the data directory
+	Offsite    bool // a backup has arrived in the bucket
 }
+
+// SameDisk reports whether two directories are on one file system, or will be once they are made.
+func SameDisk(a, b string) bool {
+	var first, second syscall.Stat_t
+	return syscall.Stat(nearest(a), &first) == nil && syscall.Stat(nearest(b), &second) == nil && first.Dev == second.Dev
+}
+
+// OnNetwork reports whether a directory is on a network share, the one kind of file system that is a problem for a database.
+func OnNetwork(dir string) bool { return LookAtStorage(dir).fileSystem().Level == Problem }
 
 // lookAtBackups tries one write where the backups go, and leaves nothing behind.
 func lookAtBackups(d backup.Directory, stateFile string, databaseBytes int64) *BackupPlace {
@@ -36,8 +46,7 @@ func lookAtBackups(d backup.Directory, stateFile string, databaseBytes int64) *B
 	if dir == p.Path {
 		p.Found = &File{Path: dir, UID: int(own.Uid), Mode: info.Mode()}
 	}
-	var data syscall.Stat_t
-	p.SameDisk = syscall.Stat(nearest(d.DataDir), &data) == nil && data.Dev == own.Dev
+	p.SameDisk = SameDisk(d.DataDir, dir)
 	if p.Err = tryWrite(dir); p.Err == nil {
 		p.Free, _, p.Err = backup.DiskSpace(dir)
 	}
@@ -58,9 +67,9 @@ func (m Machine) backups() Result {
 	case p.Free < p.Need:
 		return BackupDir.Is(Warning, "A backup and its restore test need %s in %s, reserve included, and %s is free.",
 			humanize.IBytes(uint64(p.Need)), p.Path, free).Do("Free some space, or set `backup.dir` to a larger disk.")
-	case p.SameDisk:
+	case p.SameDisk && !p.Offsite:
 		return BackupDir.Is(Note, "The backups in %s share the database's file system, and would be lost with it.", p.Path).
-			Do("Set `backup.dir` to another disk, or copy them to another machine.")
+			Do("Set `[offsite]` and run `signalbox backups create`, or copy them to another machine.")
 	case p.Found != nil && p.Found.Mode&0o002 != 0:
 		return BackupDir.Is(Note, "Backups can be written to %s, but it is open to every user (mode %04o).", p.Path, p.Found.Mode.Perm()).
 			Do("Run `chmod 700` on it; mount a share with the server's `uid` and `dir_mode=0700`.")

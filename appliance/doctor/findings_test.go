@@ -62,7 +62,8 @@ func TestDamageStaysKnown(t *testing.T) {
 			w.Restart()
 			w.knows(true, remedy, metric)
 			w.Stop()
-			if r := fmt.Sprint(appliance.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()); !strings.Contains(r, remedy) {
+			if r := fmt.Sprint(appliance.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()); !strings.Contains(r, remedy) ||
+				strings.Contains(r, "failing: the database is damaged") {
 				t.Errorf("while it is down: %s", r)
 			}
 			if name == "check" {

@@ -31,6 +31,7 @@ type Subject struct {
 
 	BackupDir   string // absolute; "": none to look at
 	BackupState string // the name in Dir of the schedule's state
+	Offsite     bool   // a backup has arrived in the bucket
 
 	Running   bool // this process is the server
 	Sessions  int  // open now
@@ -62,6 +63,7 @@ func Look(ctx context.Context, s Subject) Machine {
 	if s.BackupDir != "" {
 		d := backup.Directory{Dir: s.BackupDir, DataDir: s.Dir, Reserve: s.LeastFree}
 		m.Backups = lookAtBackups(d, filepath.Join(s.Dir, s.BackupState), m.DatabaseBytes)
+		m.Backups.Offsite = s.Offsite
 	}
 	read := func(tx store.Reader) (err error) {
 		m.Contents, err = SelectContents(tx)

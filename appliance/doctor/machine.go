@@ -197,7 +197,7 @@ func (m Machine) space() Result {
 	case m.Free < need:
 		return Disk.Is(Warning, "The next upgrade needs %s for its snapshot and log, and %s is free.", size(need), size(m.Free)).Do(remedy)
 	case m.Free < m.LeastFree:
-		return Disk.Is(Warning, "%s is free, less than the %s of `agent.disk_free_warning`.", size(m.Free), size(m.LeastFree)).Do(remedy)
+		return Disk.Is(Warning, "%s is free, and the warning begins at %s on this disk (see `agent.disk_free_warning`).", size(m.Free), size(m.LeastFree)).Do(remedy)
 	}
 	return Disk.Is(OK, "%s is free, and the database has %s.", size(m.Free), size(m.DatabaseBytes))
 }
@@ -245,7 +245,7 @@ func (m Machine) otherWriter() Result {
 // LitestreamBeside is the result for a database with Litestream's tables.
 func LitestreamBeside() Result {
 	return OtherWriter.Is(Note, "Litestream replicates this database, or did: that is fine.").
-		Do("Restore its copy with `signalbox restore FILE`, never into place by hand.")
+		Do("Bring its replica back with `signalbox recover KIT`, or a file made from it with `signalbox restore FILE`; never by hand.")
 }
 
 // UnknownWriter is the result for a commit that is neither ours nor Litestream's.

@@ -23,6 +23,7 @@ const (
 	TroubleBackup   = "backup"   // a scheduled backup failed, or the last good one is too old
 	TroubleDrill    = "drill"    // the last backup was not shown to restore and start
 	TroubleOffsite  = "offsite"  // backups do not reach the bucket, or do not come back from it
+	TroubleReplica  = "replica"  // the Litestream replica fails, or nothing reports on it
 	TroubleReplaced = "replaced" // another server has taken over
 
 	TroubleHistoryLimit  = "history_limit"  // history will soon be deleted by size
@@ -35,6 +36,8 @@ type Probe struct {
 	Check func() (trouble string) // a sentence; "" when all is well. It must not block for long
 	// Urgent reports whether a trouble that was only foreseen has come, which is told once more. It may be nil.
 	Urgent func() bool
+	// Since is when a trouble that outlasts restarts was found. It may be nil.
+	Since func() time.Time
 }
 
 const (
@@ -74,6 +77,9 @@ func (s *Service) Look(p Probe) (trouble string, since time.Time) {
 	if trouble = p.Check(); trouble == "" {
 		s.began.Delete(p.Name)
 		return "", since
+	}
+	if p.Since != nil {
+		return trouble, p.Since()
 	}
 	first, _ := s.began.LoadOrStore(p.Name, s.opts.Clock.Now())
 	return trouble, first.(time.Time)
@@ -116,6 +122,7 @@ func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrenc
 var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
 	TroubleIngest: "task events are held back for lack of disk space",
 	TroubleBackup: "backups are not being made", TroubleDrill: "the last backup may not restore",
+	TroubleReplica: "the Litestream replica may be out of date",
 	TroubleOffsite: "off-site backups are failing", TroubleReplaced: "another server has taken over",
 	TroubleHistoryLimit: "history is near its size limit", TroubleHistoryPruned: "old history was deleted to save space",
 	TroubleDamage: "the database is damaged", TroubleTLS: "a TLS certificate is missing or about to expire"}

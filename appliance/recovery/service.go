@@ -18,7 +18,7 @@ const MinPassphrase = 12
 // CheckPassphrase is the rule for a new kit.
 func CheckPassphrase(passphrase string) error {
 	if n := utf8.RuneCountInString(passphrase); n < MinPassphrase || n > 1024 {
-		return fault.New(fault.Invalid, "passphrase: must be %d to 1024 characters long", MinPassphrase).At("passphrase")
+		return fault.New(fault.Invalid, "must be %d to 1024 characters long", MinPassphrase).At("passphrase")
 	}
 	return nil
 }
@@ -31,18 +31,34 @@ type Saved struct {
 
 // Status says how well a server is prepared for the loss of its machine.
 type Status struct {
-	SavedAt  time.Time
-	Current  bool // the saved kit holds what a new one would
-	SameDisk bool
+	SavedAt time.Time
+	Current bool // the saved kit holds what a new one would
+	Copies
 }
+
+// Copies says where the data would survive.
+type Copies struct {
+	LocalOnly bool // no backup is known to be on another machine
+	SameDisk  bool // nor on another disk than the database's
+	Replica   ReplicaState
+}
+
+// ReplicaState is how the Litestream replica stands; "" without one.
+type ReplicaState string
+
+// The states of a replica.
+const (
+	ReplicaCurrent    ReplicaState = "current"
+	ReplicaFailing    ReplicaState = "failing"
+	ReplicaUnreported ReplicaState = "unreported"
+)
 
 // Service exports the kits of a running server.
 type Service struct {
 	Store   store.Lane
 	Log     *audit.Log
 	Collect func() (*Kit, error)
-	// SameDisk reports whether every backup would be lost with the database's disk.
-	SameDisk func() bool
+	Copies  func() Copies
 
 	encrypting sync.Mutex // bounds scrypt's memory
 }
@@ -53,6 +69,9 @@ func (s *Service) Export(ctx context.Context, who access.Principal, passphrase s
 		return nil, "", err
 	}
 	k, err := s.Collect()
+	if fault.Is(err, fault.Conflict) {
+		return nil, "", err
+	}
 	if err != nil {
 		return nil, "", fault.New(fault.Unavailable, "the recovery kit would be incomplete: %v", err)
 	}
@@ -85,7 +104,7 @@ func (s *Service) Status(ctx context.Context) (Status, error) {
 	if err := s.Store.View(ctx, func(tx store.Reader) (err error) { saved, err = LastSaved(tx); return err }); err != nil {
 		return Status{}, err
 	}
-	status := Status{SavedAt: saved.At, SameDisk: s.SameDisk()}
+	status := Status{SavedAt: saved.At, Copies: s.Copies()}
 	if !saved.At.IsZero() {
 		k, err := s.Collect()
 		status.Current = err == nil && k.Digest == saved.Digest

@@ -66,6 +66,10 @@ func TestInteropRecovery(t *testing.T) {
 	})
 	w.peersWork()
 	w.replicate("replica-3/")
+	w.eventually("the replica is checked", func() (bool, any) {
+		out, _ := w.server.cli("status", "--json")
+		return bytes.Contains(out, []byte(`"replica":"current"`)), string(out)
+	})
 
 	// The second machine comes back.
 	old.start()

@@ -35,7 +35,8 @@ func (a *API) confirmKit(c *call, in shape.SavedRecoveryKit) (shape.RecoveryStat
 // RecoveryStatus is that part of the status, for a page that needs no more of it.
 func (a *API) RecoveryStatus(ctx context.Context) (shape.RecoveryStatus, error) {
 	s, err := a.Recovery.Status(ctx)
-	out := shape.RecoveryStatus{Kit: shape.KitOutdated, KitSavedAt: instant(s.SavedAt), SameDisk: s.SameDisk}
+	out := shape.RecoveryStatus{Kit: shape.KitOutdated, KitSavedAt: instant(s.SavedAt), SameDisk: s.SameDisk, LocalOnly: s.LocalOnly,
+		Replica: string(s.Replica)}
 	if s.SavedAt.IsZero() {
 		out.Kit = shape.KitMissing
 	} else if s.Current {

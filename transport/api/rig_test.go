@@ -132,7 +132,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	}
 	g.api = New(Services{Rules: rules, Access: g.access, Directory: g.directory, Commands: g.commands, Records: g.records, Failures: g.failures, Schedules: g.schedules, Fires: fires,
 		Trends: trend.New(g.db),
-		Recovery: &recovery.Service{Store: g.db, Log: log, SameDisk: func() bool { return false },
+		Recovery: &recovery.Service{Store: g.db, Log: log, Copies: func() (c recovery.Copies) { return c },
 			Collect: func() (*recovery.Kit, error) { return &recovery.Kit{}, nil }},
 		Audit:    log.Bind(g.db),
 		Presence: &g.sessions, System: fixedStatus{}, Attention: allIsWell{}, Upkeep: g.db, Backups: backup.Directory{DB: g.db}, Hub: g.hub, Rooms: g.buildRooms(log),

@@ -13,7 +13,7 @@ func (v *visit) recoveryAdvice() (*shape.RecoveryStatus, error) {
 		return nil, nil
 	}
 	s, err := v.c.API.RecoveryStatus(v.Context())
-	if err != nil || s.Kit == shape.KitCurrent && !s.SameDisk {
+	if err != nil || s.Kit == shape.KitCurrent && !s.LocalOnly {
 		return nil, err
 	}
 	return &s, nil

@@ -3,11 +3,14 @@ package console_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/recovery"
+	"signalbox/appliance/recovery/litestream"
 )
 
 func TestAdminSavesTheRecoveryKit(t *testing.T) {
@@ -42,4 +45,14 @@ func TestAdminSavesTheRecoveryKit(t *testing.T) {
 	}
 	ada.get("/").shows("out of date")
 	ada.get("/system").shows("out of date", "running normally")
+}
+
+func TestBackupsOnThisMachineAndASilentReplicaAreShown(t *testing.T) {
+	t.Parallel()
+	now := clock.NewFake(time.Now())
+	s := appliancetest.Start(t, appliancetest.WithClock(now), appliancetest.WithConfig(func(c *config.Config) {
+		c.Backup.Every, c.Backup.LitestreamReplica = config.Default().Backup.Every, "file:///replica"
+	}))
+	now.Advance(litestream.ReportDue)
+	adminAccount(t, s, "ada@example.org").get("/").shows("none is off-site", "replica may be out of date", "no recent report")
 }

@@ -47,7 +47,11 @@ func systemPage(v *visit) (*page, error) {
 	for _, c := range data.Attention {
 		if strings.HasPrefix(c.Key, "trouble-") {
 			data.Problems = slices.DeleteFunc(data.Problems, func(reason string) bool { return reason == c.Title })
-			data.Problems = append(data.Problems, sentence(c.Title)+" "+plain(c.Detail))
+			text := plain(c.Detail)
+			if !strings.HasPrefix(strings.ToLower(text), strings.ToLower(c.Title)) {
+				text = sentence(c.Title) + " " + text
+			}
+			data.Problems = append(data.Problems, text)
 		}
 	}
 	p := &page{View: "system", Data: data, Title: "System", State: "healthy", Lead: "Signalbox is running normally.", Live: true, CLI: cli("status")}

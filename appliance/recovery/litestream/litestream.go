@@ -115,35 +115,37 @@ type Generation struct {
 	At     time.Time // when its last transaction arrived
 }
 
+// file is one of a replica.
+type file struct {
+	Transaction string    `json:"max_txid"` // the last in it; hex of a fixed width
+	At          time.Time `json:"timestamp"`
+}
+
 // lastWrite is zero for a generation that holds nothing.
-func (r *Replica) lastWrite(ctx context.Context, generation int) (time.Time, error) {
+func (r *Replica) lastWrite(ctx context.Context, generation int) (file, error) {
 	out, err := r.run(ctx, "ltx", "-level", "all", "-json", r.address(generation))
 	if err != nil {
-		return time.Time{}, err
-	}
-	type file struct {
-		Last string    `json:"max_txid"` // hex of a fixed width
-		At   time.Time `json:"timestamp"`
+		return file{}, err
 	}
 	var files []file
 	if err := json.Unmarshal(out, &files); err != nil {
-		return time.Time{}, fmt.Errorf("litestream ltx: %w", err)
+		return file{}, fmt.Errorf("litestream ltx: %w", err)
 	}
 	if len(files) == 0 {
-		return time.Time{}, nil
+		return file{}, nil
 	}
 	// Compaction writes a transaction again later, so its oldest file counts.
-	return slices.MaxFunc(files, func(a, b file) int { return cmp.Or(cmp.Compare(a.Last, b.Last), b.At.Compare(a.At)) }).At, nil
+	return slices.MaxFunc(files, func(a, b file) int { return cmp.Or(cmp.Compare(a.Transaction, b.Transaction), b.At.Compare(a.At)) }), nil
 }
 
 // Generations lists the last one first. Those up to known may have been deleted.
 func (r *Replica) Generations(ctx context.Context, known int) (all []Generation, err error) {
 	for n := 1; ; n++ {
-		switch at, err := r.lastWrite(ctx, n); {
+		switch last, err := r.lastWrite(ctx, n); {
 		case err != nil:
 			return nil, err
-		case !at.IsZero():
-			all = slices.Insert(all, 0, Generation{n, at})
+		case !last.At.IsZero():
+			all = slices.Insert(all, 0, Generation{n, last.At})
 		case n > known:
 			return all, nil
 		}
@@ -171,7 +173,7 @@ func (r *Replica) Choose(ctx context.Context, database, epoch string) (int, erro
 		s.Generation = max(s.Generation, used[0].Number+1)
 	}
 	// Litestream's position belongs to the former database.
-	if err := os.RemoveAll(filepath.Join(dir, "."+filepath.Base(database)+"-litestream")); err != nil {
+	if err := os.RemoveAll(localDir(database)); err != nil {
 		return 0, err
 	}
 	return s.Generation, s.Write(dir)

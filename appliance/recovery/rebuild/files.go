@@ -79,6 +79,11 @@ func (r *run) planFiles() map[string]string {
 			*path = r.inData(rest)
 		}
 	}
+	// Making the directory could put the backups below a mount point that still waits for its disk.
+	if dir := c.Backup.Dir; dir != "" && !exists(dir) && filepath.Dir(dir) != r.DataDir {
+		c.Backup.Dir = ""
+		r.Say("warning: this machine has no %s, so backups now go to %s; set backup.dir again once its disk is there", dir, r.inData("backups"))
+	}
 	if name, err := config.ParseTLSName(r.Kit.Host); err == nil && c.Server.OwnAuthority() && len(c.Server.TLSNames) == 0 {
 		c.Server.TLSNames = config.Hosts{name} // the default was the old machine's name, which clients still use
 	}

@@ -234,3 +234,18 @@ func TestRootLeavesEverythingToTheOwner(t *testing.T) {
 		t.Errorf("%s is not written and named", file)
 	}
 }
+
+func TestBackupsGoOnWithoutTheOldDisk(t *testing.T) {
+	l := newLost(t, func(*config.Config) {})
+	file := backUp(l.Server)
+	l.kit.Settings["backup.dir"] = filepath.Join(t.TempDir(), "gone", "backups")
+	o := l.into(appliancetest.ShortDir(t))
+	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "use a newer kit") {
+		t.Fatalf("without a backup: %v", err)
+	}
+	o.From = file
+	testkit.Must(Run(t.Context(), o))
+	if made := backUp(l.start(o)); filepath.Dir(made) != o.inData("backups") {
+		t.Errorf("the backup is %s", made)
+	}
+}

@@ -68,7 +68,11 @@ func (r *run) fetchNewest(ctx context.Context) (string, error) {
 		r.Source = s
 		return file, err
 	}
-	return "", fault.New(fault.NotFound, "no usable backup was found; name one, or a directory of them, with --from")
+	next := "name one, or a directory of them, with --from"
+	if r.bucket == nil && r.From == "" {
+		next += ". This kit names no off-site store: if one was set up later, use a newer kit"
+	}
+	return "", fault.New(fault.NotFound, "no usable backup was found; %s", next)
 }
 
 func (r *run) skip(name, why string) {

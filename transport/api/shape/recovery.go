@@ -11,7 +11,9 @@ const (
 type RecoveryStatus struct {
 	Kit        string `json:"kit" doc:"missing, outdated or current"`
 	KitSavedAt *Time  `json:"kit_saved_at"`
-	SameDisk   bool   `json:"backups_on_same_disk" doc:"Scheduled backups share the database's file system, and no off-site store is set"`
+	SameDisk   bool   `json:"backups_on_same_disk" doc:"Scheduled backups share the database's file system, and none is off-site"`
+	LocalOnly  bool   `json:"backups_local_only,omitempty" doc:"Scheduled backups are neither off-site nor on a network share"`
+	Replica    string `json:"replica,omitempty" doc:"The Litestream replica: current, failing or unreported. Absent without one"`
 }
 
 // ExportRecoveryKit asks for a kit.
