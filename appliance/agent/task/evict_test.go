@@ -70,8 +70,8 @@ func (g *ingestRig) commandAbout(action, taskID, status, result string) {
 
 func TestEvictionKeepsWhatOtherWorkNeeds(t *testing.T) {
 	g := newIngestRig(t)
-	kept := strings.Fields("retried retry commanded bulk rule root step latest awaited")
-	for _, id := range append([]string{"plain", "answered", "earlier"}, kept...) {
+	kept := strings.Fields("retried retry commanded bulk rule root step latest awaited proposed")
+	for _, id := range append([]string{"plain", "answered", "earlier", "declined"}, kept...) {
 		g.one(batch(t, event("task.succeeded", id, 0, `{}`)))
 	}
 	for _, kind := range []string{"sent", "received", "started", "retried"} {
@@ -94,6 +94,13 @@ func TestEvictionKeepsWhatOtherWorkNeeds(t *testing.T) {
 	g.exec(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at, task_id)
 		SELECT randomblob(16), randomblob(16), column1, 1, 'trigger', 'acked_success', 1, column2, column3
 		FROM (VALUES (1, 1, 'earlier'), (1, 2, 'latest'), (2, 1, 'awaited'), (2, 2, NULL))`)
+	g.exec(`INSERT INTO rooms (id, name, description, instructions, channel_type, chat, read_visibility, write_visibility, internal_only,
+		created_at, updated_at) VALUES (randomblob(16), 'r', '', '', 'group', 0, 'private', 'private', 0, 1, 1)`)
+	g.exec(`INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body, automatic, created_at)
+		SELECT 1, column1, randomblob(16), 'message', 'platform', 0, '', 's', '', 1, 1 FROM (VALUES (1), (2))`)
+	g.exec(`INSERT INTO room_proposals (item_no, room_agent_no, agent_id, agent_name, epoch, expires_at, state, plan)
+		SELECT column1, 1, randomblob(16), 'a', '', 1, column2, column3
+		FROM (VALUES (1, 'pending', '{"ids":["proposed"]}'), (2, 'declined', '{"ids":["declined"]}'))`)
 	g.moveLogOn()
 	g.evict(math.MaxInt64)
 	g.want("tasks", g.text(tasksLeft), strings.Join(kept, " | "))
