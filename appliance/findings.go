@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,10 +22,12 @@ func (b *base) unrecorded(err error) {
 	}
 }
 
-// noteDamage keeps only once the sentence that two layers have put before the cause.
+// noteDamage keeps the inner of two faults: the store wraps one in another with the same message.
 func (b *base) noteDamage(cause error) {
-	said := fault.Message(cause) + ": "
-	b.unrecorded(b.findings.Note(store.Damaged, strings.ReplaceAll(cause.Error(), said+said, said)))
+	if outer, ok := errors.AsType[*fault.Error](cause); ok && fault.Is(outer.Err, fault.Corrupt) {
+		cause = outer.Err
+	}
+	b.unrecorded(b.findings.Note(store.Damaged, cause.Error()))
 }
 
 func (b *base) damagedSince() (at time.Time) {

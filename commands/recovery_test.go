@@ -148,15 +148,3 @@ func TestDamageIsToldWithItsTimeAndWithoutAServer(t *testing.T) {
 	s.Restart()
 	s.says("status", "2020-01-02T03:04:05")
 }
-
-func TestOnlyTheServerKnowsThatAPostWasNotApplied(t *testing.T) {
-	t.Parallel()
-	for body, want := range map[string]bool{
-		`{"error":"unavailable","message":"the database is busy or full, nothing was applied"}`: true,
-		`{"message":"upstream closed the connection"}`:                                          false,
-	} {
-		if got := notApplied(decodeError(&http.Response{StatusCode: http.StatusServiceUnavailable}, []byte(body))); got != want {
-			t.Errorf("%s: %t", body, got)
-		}
-	}
-}

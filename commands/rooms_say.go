@@ -60,12 +60,6 @@ func unsure(err error) bool {
 	return errors.As(err, &unreachable) || fault.Is(err, fault.OutcomeUnknown) || fault.Is(err, fault.Unavailable)
 }
 
-// notApplied reports whether the server says so itself. The code alone may come from a proxy's status.
-func notApplied(err error) bool {
-	answer, ok := errors.AsType[*apiError](err)
-	return ok && strings.Contains(answer.fault.Msg, "nothing was applied")
-}
-
 func newRoomsSayCommand(opts *options) *cobra.Command {
 	var as, thread, requestID string
 	cmd := &cobra.Command{
@@ -103,8 +97,8 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 			}
 			p, err := s.say(cmd.Context(), text, thread, requestID)
 			if err != nil {
-				if unsure(err) && !notApplied(err) {
-					opts.out.say("the message may have been stored; retry with --request-id %s to avoid a duplicate", requestID)
+				if unsure(err) {
+					opts.out.say("retry with --request-id %s to avoid a duplicate", requestID)
 				}
 				return err
 			}
