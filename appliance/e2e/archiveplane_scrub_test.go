@@ -88,8 +88,25 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 		}
 		r.Do("POST", "/copies/"+c.Key+"/mend", map[string]any{}, 409, nil)
 		want := listing(t, r.vault.Path("content", name))
+		hashAndList := func() {
+			inventory := "/daemons/" + r.vault.ID.String() + "/inventory"
+			r.Do("POST", inventory, map[string]any{"scope": "content_tree", "resource": c.Copies[1].ResourceID}, 200, nil)
+			r.Do("POST", inventory, map[string]any{"scope": "resources"}, 200, nil)
+		}
+		if name == "hybrid" {
+			hashAndList()
+		}
 		rotten := r.rot(r.vault, name+"/b/c")
 		c = r.foundRotten(c, name+"/b/c")
+		if name == "hybrid" { // once its daemon has hashed the torrent again, it lists it as incomplete
+			listed := r.content(name, "incomplete", func(c shape.Content) bool {
+				hashAndList()
+				return len(c.Absent) > 0
+			})
+			if listed.Reason != c.Reason {
+				t.Errorf("no file is missing, but: %s", listed.Reason)
+			}
+		}
 		found := c.Copies[1].Scrub.EndedAt.Std()
 		r.clock.By(2 * time.Minute) // messages are collected for a while
 		r.vault.clock.By(2 * time.Minute)

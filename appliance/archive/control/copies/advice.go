@@ -88,9 +88,15 @@ func (c Cause) Advice(daemon, root, dir string) string {
 // absentReasons is what a verdict's reason says about the absent copies in a state.
 func (c *Content) absentReasons(state AbsentState) (text string) {
 	for _, cause := range []Cause{"", OtherFolder, ClientIncomplete} {
-		if daemons := c.holders(func(a *AbsentCopy) bool { return a.State == state && a.Cause == cause }); daemons != "" {
+		if daemons := c.holders(func(a *AbsentCopy) bool { return a.State == state && a.Cause == cause && !c.onlyCorrupt(a) }); daemons != "" {
 			text += "; " + cause.Text(state, daemons)
 		}
 	}
 	return text
+}
+
+// onlyCorrupt reports a torrent whose scrub found all files in place, and whose daemon counts the corrupt pieces as lacking.
+func (c *Content) onlyCorrupt(a *AbsentCopy) bool {
+	x := c.listed(place{a.Machine.No, a.ResourceID})
+	return a.State == Lacking && a.Cause == "" && !plain(c.Identity) && x != nil && x.Damaged > 0 && x.Report.GetEditedCount() == 0
 }
