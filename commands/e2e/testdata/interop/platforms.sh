@@ -19,6 +19,7 @@ for name in secret token password; do
 done
 
 become() {
+  # shellcheck disable=SC2086 # settings holds one assignment per word
   exec env -i SIGNALBOX_DATA_DIR=/data SIGNALBOX_LISTEN=0.0.0.0:7700 SIGNALBOX_VERSION=1 SIGNALBOX_SERVICE_HOST=127.0.0.1 \
     SIGNALBOX_PORT=tcp://127.0.0.1:7700 $settings /usr/sbin/chroot --userspec="$user" --groups=2000 image /signalbox "$@"
 }
@@ -95,7 +96,7 @@ says 'others can read the token' daemon check --offline --config /state/d.toml
 # The NAS recipe makes its secrets and CA itself: under fsGroup, in a volume of root and in one of its own.
 settings=$(sed -nE 's/^ *(SIGNALBOX_SERVER_TLS\w*): /\1=/p' /mnt/containers.md) user=1026:100
 for owner in 0:0 $user; do
-  volume $owner 0755
+  volume "$owner" 0755
   fs_group
   run tls init >/dev/null 2>&1
   start
