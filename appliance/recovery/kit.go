@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"golang.org/x/text/unicode/norm"
 
 	"signalbox/appliance/kit/fault"
 )
@@ -48,11 +49,11 @@ func (k *Kit) folders() map[string]map[string]string {
 	return map[string]map[string]string{"settings": k.Settings, "data": k.Data, "files": k.Files}
 }
 
-// Encrypt returns the kit's file.
+// Encrypt returns the kit's file. The passphrase is normalised, because the machine that opens the kit may encode accents differently.
 func (k Kit) Encrypt(passphrase string) ([]byte, error) {
 	k.Format = format
 	manifest, err1 := json.MarshalIndent(k, "", "  ")
-	recipient, err2 := age.NewScryptRecipient(passphrase)
+	recipient, err2 := age.NewScryptRecipient(norm.NFC.String(passphrase))
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}
@@ -83,7 +84,7 @@ func (k Kit) Encrypt(passphrase string) ([]byte, error) {
 
 // Open decrypts a kit.
 func Open(file io.Reader, passphrase string) (*Kit, error) {
-	identity, err := age.NewScryptIdentity(passphrase)
+	identity, err := age.NewScryptIdentity(norm.NFC.String(passphrase))
 	if err != nil {
 		return nil, err
 	}

@@ -45,3 +45,16 @@ func TestBadKitsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestPassphraseOpensInEitherUnicodeForm(t *testing.T) {
+	const composed, decomposed = "caf\u00e9 au lait noir", "cafe\u0301 au lait noir"
+	for saved, typed := range map[string]string{composed: decomposed, decomposed: composed} {
+		file, err := Kit{}.Encrypt(saved)
+		if err == nil {
+			_, err = Open(bytes.NewReader(file), typed)
+		}
+		if err != nil {
+			t.Errorf("saved with %+q: %v", saved, err)
+		}
+	}
+}
