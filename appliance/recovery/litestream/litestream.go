@@ -44,12 +44,11 @@ func ReadState(dataDir string) (s State) {
 
 // Write replaces the file durably.
 func (s State) Write(dataDir string) error {
-	path := filepath.Join(dataDir, StateFile)
 	content, err := json.Marshal(s)
-	if err := cmp.Or(err, os.RemoveAll(path+".new"), os.WriteFile(path+".new", content, 0o600), fsync.Path(path+".new")); err != nil {
+	if err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(path+".new", path), fsync.Path(dataDir))
+	return fsync.Replace(filepath.Join(dataDir, StateFile), content)
 }
 
 // Replica is the configured replica, with all its generations.
