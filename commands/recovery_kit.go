@@ -91,6 +91,11 @@ func (o *options) saveKit(ctx context.Context, c *client, path string) error {
 func (o *options) writeKit(path string, file []byte) error {
 	if path == "-" {
 		_, err := o.stdio.Out.Write(file)
+		if f, ok := o.stdio.Out.(*os.File); ok && err == nil {
+			if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+				return f.Sync() // the server is about to stop asking for a kit
+			}
+		}
 		return err
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
