@@ -217,7 +217,7 @@ func main() {
 	block, post := make([]byte, 4<<10), frameOf(600)
 	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		if _, err := log.Write(block); err != nil || unix.Fdatasync(int(log.Fd())) != nil { panic("no sync") }
+		if _, err := log.Write(block); err != nil || syscall.Fdatasync(int(log.Fd())) != nil { panic("no sync") }
 		for _, c := range conns { c.Write(post) }
 		io.WriteString(w, "{}")
 	}))
