@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/sso"
@@ -72,6 +74,7 @@ func TestSSOProxyIsBelievedOnlyAsConfigured(t *testing.T) {
 	v.sendJSON("GET", "/api/v1/projects", nil, 401)
 	v.sendJSON("GET", "/api/v1/agent/commands", nil, 401)
 	v.sendJSON("POST", "/mcp", claims{}, 401)
+	v.sendJSON("POST", "/daemon/v2/join", claims{"name": "nas", "client_id": uuid.New()}, 410)
 	v.header.Add("Remote-User", "ben")
 	v.get("/account").shows("names several users")
 	for _, wrong := range []string{"", "a guess"} {

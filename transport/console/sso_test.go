@@ -58,19 +58,19 @@ func TestSSOChecksTheProvider(t *testing.T) {
 
 	v := r.signIn(userClaims("ada"))
 	var rotated ed25519.PublicKey
-	r.locked(func() { rotated, r.signer, _ = ed25519.GenerateKey(nil) })
+	r.provider.Locked(func() { rotated, r.provider.Signer, _ = ed25519.GenerateKey(nil) })
 	r.try(userClaims("ada")).is(403, "could not be verified")
-	r.locked(func() { r.published = rotated })
+	r.provider.Locked(func() { r.provider.Published = rotated })
 	for subject, want := range map[string]int{"id-ada": 200, "other": 503} {
 		back := r.authorize(v.leave(ssoStart), claims{"sub": "id-ada"})
-		r.locked(func() { r.userInfo = userClaims("ada", "sub", subject, "groups", "ops") })
+		r.provider.Locked(func() { r.provider.UserInfo = userClaims("ada", "sub", subject, "groups", "ops") })
 		v.get(back).is(want)
 	}
 	for path, status := range map[string]int{"/token": 503, "/me": 503, "/keys": 403} {
-		r.locked(func() { r.broken = path })
+		r.provider.Locked(func() { r.provider.Broken = path })
 		r.try(userClaims("ada")).is(status, "an admin").lacks(confidential)
 	}
-	r.locked(func() { r.broken = "/" })
+	r.provider.Locked(func() { r.provider.Broken = "/" })
 	r.Restart()
 	r.stranger().get(ssoStart).is(503, "discovery", "oidc.issuer")
 	v.get("/account").shows("viewer in all projects")
@@ -97,7 +97,7 @@ func TestSSOEndsOnlyWhereItBegan(t *testing.T) {
 	r.Clock.Advance(15 * time.Minute)
 	other.get(back).is(403, "expired")
 
-	for _, next := range []string{r.issuer, strings.TrimPrefix(r.issuer, "http:"), "/console/../healthz"} {
+	for _, next := range []string{r.provider.Issuer, strings.TrimPrefix(r.provider.Issuer, "http:"), "/console/../healthz"} {
 		back := r.authorize(ada.leave("/in/sso?next="+next), userClaims("ada"))
 		if to := ada.leave(back + "&next=" + next); to != "/console/in/done" {
 			t.Errorf("next=%s led to %s", next, to)

@@ -3,6 +3,7 @@ const { generateKeyPairSync, randomUUID } = require('node:crypto');
 const { once } = require('node:events');
 const http = require('node:http');
 const { pathToFileURL } = require('node:url');
+const { ask } = require('./harness');
 
 const claimsOf = (name) => ({
   sub: name, name, email: `${name}@example.org`, email_verified: name !== 'unverified', groups: name === 'ada' ? ['admins'] : ['staff'],
@@ -20,9 +21,11 @@ async function interact(provider, request, response) {
   return provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
 }
 
-// Starts a provider with a new signing key, and returns the function that stops it. With wrongAudience, the token endpoint hands
-// out ID tokens for the last client.
-module.exports = async (issuer, clients, { wrongAudience } = {}) => {
+// Starts a provider with a new signing key. With wrongAudience, the token endpoint hands out ID tokens for the last client.
+async function start(port, clients, { wrongAudience } = {}) {
+  const server = http.createServer();
+  await once(server.listen(port, '127.0.0.1'), 'listening');
+  const issuer = `http://127.0.0.1:${server.address().port}`;
   const { default: Provider } = await import(pathToFileURL(require.resolve('oidc-provider')));
   const key = generateKeyPairSync('rsa', { modulusLength: 2048, privateKeyEncoding: { format: 'jwk' } }).privateKey;
   const provider = new Provider(issuer, {
@@ -45,8 +48,16 @@ module.exports = async (issuer, clients, { wrongAudience } = {}) => {
     ctx.body.id_token = await token.issue({ use: 'idtoken' });
   });
   const serve = provider.callback();
-  const server = http.createServer((request, response) => (request.url.startsWith('/interaction/')
+  server.on('request', (request, response) => (request.url.startsWith('/interaction/')
     ? interact(provider, request, response) : serve(request, response)));
-  await once(server.listen(new URL(issuer).port, '127.0.0.1'), 'listening');
-  return () => new Promise((resolve) => server.close(resolve).closeAllConnections());
-};
+  return { issuer, stop: () => new Promise((resolve) => server.close(resolve).closeAllConnections()) };
+}
+
+// Keeps a provider running while the Go test checks it.
+async function lend(_, client) {
+  const { issuer, stop } = await start(0, [client]);
+  await ask('check', issuer);
+  await stop();
+}
+
+module.exports = { start, lend };

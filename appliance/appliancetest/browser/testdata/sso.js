@@ -1,7 +1,7 @@
 // Single sign-on. The console is on localhost and the provider on 127.0.0.1: two sites, so SameSite applies as it does for users.
 const assert = require('node:assert/strict');
 const { ask, click, openTab, see, submit } = require('./harness');
-const startProvider = require('./sso-provider');
+const { start } = require('./sso-provider');
 
 async function authenticate(page, name) {
   await page.locator('[name=login]').fill(name);
@@ -46,6 +46,7 @@ module.exports = async (browser, { base, issuer, proxy, secret, password }) => {
     { client_id: 'proxy', client_secret: secret, redirect_uris: [`${proxy}/oauth2/callback`] },
   ];
   const page = await openTab(browser, base, { failures: /401|403|503/, otherHost: new URL(issuer).hostname });
+  const startProvider = async (options) => (await start(new URL(issuer).port, clients, options)).stop;
   const arrive = async (at = base) => {
     await page.context().clearCookies();
     await page.goto(`${at}/account`);
@@ -58,7 +59,7 @@ module.exports = async (browser, { base, issuer, proxy, secret, password }) => {
   };
 
   await signIn(null, 'The discovery request to the provider failed');
-  let stop = await startProvider(issuer, clients);
+  let stop = await startProvider();
   await signIn('ada', 'admin in all projects');
   await signInAgain(page, base);
   await signIn('unverified', 'no verified email address');
@@ -66,10 +67,10 @@ module.exports = async (browser, { base, issuer, proxy, secret, password }) => {
   await linkAccount(page, password);
 
   await stop();
-  stop = await startProvider(issuer, clients, { wrongAudience: true });
+  stop = await startProvider({ wrongAudience: true });
   await signIn('ada', 'has the wrong audience');
   await stop();
-  stop = await startProvider(issuer, clients); // the key has rotated
+  stop = await startProvider(); // the key has rotated
   await signIn('ben', 'You are signed in as Ben');
   await ask('cli', 'users', 'unlink', 'ben@example.org');
   await signIn('ben', 'is not linked');
