@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// TestInteropCompose does what docs/compose.md says with deploy/compose, without a container engine.
+// TestInteropCompose does what docs/containers.md says with deploy/compose, without a container engine.
 func TestInteropCompose(t *testing.T) {
 	needNetworks(t)
 	t.Parallel()
@@ -87,7 +87,7 @@ func (s *composeStack) mustUp() {
 // documented returns the words of the manual's docker command that has the text.
 func (s *composeStack) documented(text string) []string {
 	s.t.Helper()
-	for line := range strings.Lines(s.read("../../docs/compose.md")) {
+	for line := range strings.Lines(s.read("../../docs/containers.md")) {
 		if strings.HasPrefix(line, "docker ") && strings.Contains(line, text) {
 			words := regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1)
 			for i, word := range words {
@@ -96,7 +96,7 @@ func (s *composeStack) documented(text string) []string {
 			return words
 		}
 	}
-	s.t.Fatalf("docs/compose.md has no command with %q", text)
+	s.t.Fatalf("docs/containers.md has no command with %q", text)
 	return nil
 }
 

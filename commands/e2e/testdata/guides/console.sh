@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+serve
+signalbox users create ada@example.com

@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+# The guide starts the server itself.
