@@ -218,9 +218,13 @@ func (r *accessRig) checkRoute(pattern, list string, needs []string, has map[str
 func TestDocsNameTheScopesThatExist(t *testing.T) {
 	t.Parallel()
 	scope := regexp.MustCompile(`[a-z-]+:(read\b|write\b|\*)`)
-	pages, err := filepath.Glob("../../docs/*.md")
-	must(t, err)
-	for _, page := range append(pages, "../../README.md") {
+	pages := []string{"../../README.md"}
+	for _, dir := range []string{"docs", "docs/reference", "docs/dev"} {
+		found, err := filepath.Glob("../../" + dir + "/*.md")
+		must(t, err)
+		pages = append(pages, found...)
+	}
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		for _, named := range scope.FindAllString(strings.ReplaceAll(string(text), "**", ""), -1) {
@@ -229,11 +233,11 @@ func TestDocsNameTheScopesThatExist(t *testing.T) {
 			}
 		}
 	}
-	manual, err := os.ReadFile("../../docs/security.md")
+	manual, err := os.ReadFile("../../docs/reference/security.md")
 	must(t, err)
 	for _, exists := range access.AllScopes() {
 		if !strings.Contains(string(manual), "`"+exists+"`") {
-			t.Errorf("security.md does not name the scope %s", exists)
+			t.Errorf("reference/security.md does not name the scope %s", exists)
 		}
 	}
 	row := func(role access.Role) []string {
@@ -242,7 +246,7 @@ func TestDocsNameTheScopesThatExist(t *testing.T) {
 	for role, told := range map[access.Role][]string{access.Viewer: row(access.Viewer), access.Admin: row(access.Admin),
 		access.Auditor: append(row(access.Viewer), row(access.Auditor)...), access.Operator: append(row(access.Viewer), row(access.Operator)...)} {
 		if want := access.DefaultScopes(role); !slices.Equal(told, want) {
-			t.Errorf("security.md gives %s %v, want %v", role, told, want)
+			t.Errorf("reference/security.md gives %s %v, want %v", role, told, want)
 		}
 	}
 }
