@@ -13,7 +13,7 @@ import (
 	"signalbox/store/storetest"
 )
 
-// TestMetricsAreDocumented holds the tables of docs/metrics.md to what is registered, both ways.
+// TestMetricsAreDocumented holds the tables of docs/reference/metrics.md to what is registered, both ways.
 func TestMetricsAreDocumented(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "sb") // short: the path of a socket is limited
@@ -42,7 +42,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 	}
 
-	text, err := os.ReadFile("../docs/metrics.md")
+	text, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,12 +61,12 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	for name := range documented {
 		if !registered[name] {
-			t.Errorf("docs/metrics.md names %s, which does not exist", name)
+			t.Errorf("docs/reference/metrics.md names %s, which does not exist", name)
 		}
 	}
 	for name := range registered {
 		if !documented[name] {
-			t.Errorf("docs/metrics.md does not name %s", name)
+			t.Errorf("docs/reference/metrics.md does not name %s", name)
 		}
 	}
 }

@@ -133,7 +133,7 @@ func dashboardQueries(t *testing.T) (queries []monitoringQuery) {
 	return queries
 }
 
-// alertQueries also checks that each alert says what to do, and that docs/metrics.md lists just these.
+// alertQueries also checks that each alert says what to do, and that docs/reference/metrics.md lists just these.
 func alertQueries(t *testing.T) (queries []monitoringQuery) {
 	var file struct {
 		Groups []struct {
@@ -164,8 +164,8 @@ func alertQueries(t *testing.T) (queries []monitoringQuery) {
 				captured(`\$labels\.(\w+)`, r.Annotations.Summary+r.Annotations.Description)})
 		}
 	}
-	if listed := captured(`(?m)^\| (Signalbox\w+) \|`, string(readFromTop(t, "docs/metrics.md"))); len(names) == 0 || !slices.Equal(listed, names) {
-		t.Errorf("docs/metrics.md lists\n%v, and the rules are\n%v", listed, names)
+	if listed := captured(`(?m)^\| (Signalbox\w+) \|`, string(readFromTop(t, "docs/reference/metrics.md"))); len(names) == 0 || !slices.Equal(listed, names) {
+		t.Errorf("docs/reference/metrics.md lists\n%v, and the rules are\n%v", listed, names)
 	}
 	return queries
 }

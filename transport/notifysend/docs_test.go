@@ -13,13 +13,13 @@ import (
 
 func TestServicesAndTriggersAreInTheManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../docs/notifications.md")
+	manual, err := os.ReadFile("../../docs/reference/notifications.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, trigger := range notify.Triggers() {
 		if !strings.Contains(string(manual), "`"+string(trigger)+"`") {
-			t.Errorf("docs/notifications.md does not name the trigger %s", trigger)
+			t.Errorf("docs/reference/notifications.md does not name the trigger %s", trigger)
 		}
 	}
 	var listed []string
@@ -28,6 +28,6 @@ func TestServicesAndTriggersAreInTheManual(t *testing.T) {
 	}
 	slices.Sort(listed)
 	if got, want := slices.Compact(listed), slices.Sorted(maps.Keys(services)); !slices.Equal(got, want) {
-		t.Errorf("docs/notifications.md has URLs for %v, want %v", got, want)
+		t.Errorf("docs/reference/notifications.md has URLs for %v, want %v", got, want)
 	}
 }

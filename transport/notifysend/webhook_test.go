@@ -39,7 +39,7 @@ func TestWebhook(t *testing.T) {
 			followed.Store(true)
 			return
 		}
-		h := hmac.New(sha256.New, []byte("0123456789abcdef")) // as docs/notifications.md has receivers do it
+		h := hmac.New(sha256.New, []byte("0123456789abcdef")) // as docs/reference/notifications.md has receivers do it
 		h.Write([]byte(r.Header.Get("webhook-id") + "." + r.Header.Get("webhook-timestamp") + "." + string(body)))
 		if r.Header.Get("webhook-signature") != "v1,"+base64.StdEncoding.EncodeToString(h.Sum(nil)) {
 			t.Error("the signature is wrong")
@@ -125,7 +125,7 @@ func TestRetryAfter(t *testing.T) {
 // TestErrorsAreInTheManual: of a receiver that cannot be reached, admins learn what the manual lists and nothing else.
 func TestErrorsAreInTheManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../docs/notifications.md")
+	manual, err := os.ReadFile("../../docs/reference/notifications.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func slotsOf(t *testing.T, kind schedule.Kind, expression, zone string, from, to
 	return out
 }
 
-// TestDaysOnWhichClocksChange is the table of docs/schedules.md, slot by slot, in local time with the offset. Dots stand
+// TestDaysOnWhichClocksChange is the table of docs/reference/schedules.md, slot by slot, in local time with the offset. Dots stand
 // for the slots of the rest of the day, which are as on any other.
 func TestDaysOnWhichClocksChange(t *testing.T) {
 	table := []struct{ zone, day, expression, want string }{
@@ -64,7 +64,7 @@ func TestDaysOnWhichClocksChange(t *testing.T) {
 		{"America/New_York", "2027-11-07", "*/30 1 * * *", "01:00-04 01:30-04"},
 		{"America/New_York", "2027-11-07", "0 1,2 * * *", "01:00-04 02:00-05"},
 	}
-	docs, err := os.ReadFile("../../../docs/schedules.md")
+	docs, err := os.ReadFile("../../../docs/reference/schedules.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestDaysOnWhichClocksChange(t *testing.T) {
 		}
 		line := "| " + row.zone + " | " + row.day + " | `" + row.expression + "` | " + strings.ReplaceAll(row.want, "-", "−") + " |"
 		if !strings.Contains(string(docs), line) {
-			t.Errorf("docs/schedules.md lacks the line\n%s", line)
+			t.Errorf("docs/reference/schedules.md lacks the line\n%s", line)
 		}
 	}
 }
