@@ -27,12 +27,12 @@ func TestInteropFailureToApprovedRetry(t *testing.T) {
 	block := func(language string) []byte {
 		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(guide)[1]
 	}
-	if err := os.WriteFile(filepath.Join(r.dir, "triage.py"), block("python"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(r.dir, "triage.py"), block(`python title="triage.py"`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	env := []string{"HOME=" + r.dir, "TMPDIR=" + r.dir, "SIGNALBOX_DATA_DIR=" + r.server.dir,
 		"PATH=" + filepath.Dir(r.server.binary) + ":" + filepath.Dir(r.tools.python) + ":" + os.Getenv("PATH")}
-	setup, runner, _ := strings.Cut(string(block("sh")), "signalbox roomagents run")
+	setup, runner, _ := strings.Cut(strings.ReplaceAll(string(block("console")), "$ ", ""), "signalbox roomagents run")
 	if out, err := runProgram(t.Context(), env, "sh", "-ec", "cd\n"+setup); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -18,11 +18,11 @@ func TestInteropFirstClientAnswersWhatWaited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/room-clients.md")
+	page, err := os.ReadFile("../../docs/room-agents.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, program, _ := strings.Cut(string(page), "```python\n")
+	_, program, _ := strings.Cut(string(page), "```python title=\"client.py\"\n")
 	program, _, _ = strings.Cut(program, "```")
 	s, dir := appliancetest.Start(t), t.TempDir()
 	r := &rig{t: t, dir: dir, tools: tools{source: dir}}
