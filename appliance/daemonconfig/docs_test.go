@@ -11,9 +11,9 @@ import (
 	"signalbox/appliance/daemonconfig"
 )
 
-const referencePath = "../../docs/archive-reference.md"
+const referencePath = "../../docs/reference/daemon.md"
 
-// TestDocsNameEveryKey holds the table of keys in docs/archive-reference.md to the fields of the structure, both ways and in their
+// TestDocsNameEveryKey holds the table of keys in docs/reference/daemon.md to the fields of the structure, both ways and in their
 // order.
 func TestDocsNameEveryKey(t *testing.T) {
 	t.Parallel()

@@ -79,7 +79,7 @@ func packageLife(t *testing.T, r *throwaway) {
 	r.runs(firstReleaseCommit)
 	task, files := r.work(asOldService, "before"), r.sh(ownFiles)
 	r.sh("cd /tmp; cp /var/lib/signalbox/daemon.token .\n" + strings.NewReplacer("sudo -u signalbox-daemon ", "runuser -u signalbox-daemon -- ",
-		"sudo ", "", "wss://signalbox.example.com", "ws://127.0.0.1:7811").Replace(fencedBlock(t, "../../docs/install.md", "useradd")))
+		"sudo ", "", "wss://signalbox.example.com", "ws://127.0.0.1:7811").Replace(fencedBlock(t, "../../docs/reference/daemon.md", "useradd")))
 
 	// A mistake in a configuration fails no upgrade, and takes no service down.
 	pids := r.sh(serverPID + "; " + daemonPID)

@@ -1,0 +1,6 @@
+# shellcheck shell=bash
+# shellcheck source=/dev/null
+. "$GUIDES/daemons.sh"
+
+serve
+two_daemons
