@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"net/url"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -131,12 +132,18 @@ func dsn(path string, r role) string {
 	for _, p := range r.pragmas() {
 		q.Add("_pragma", p.name+"("+p.set+")")
 	}
-	return (&url.URL{Scheme: "file", Path: path, RawQuery: q.Encode()}).String()
+	return fileURI(path, q.Encode())
+}
+
+// fileURI names a database for SQLite. It writes no "//" before a relative path, whose first element would be read as a host.
+func fileURI(path, query string) string {
+	u := url.URL{Scheme: "file", Path: path, OmitHost: !filepath.IsAbs(path), RawQuery: query}
+	return u.String()
 }
 
 // dsnPlain opens a copy for finishing touches, with SQLite's defaults.
 func dsnPlain(path string) string {
-	return (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=rw"}).String()
+	return fileURI(path, "mode=rw")
 }
 
 // verifyPragmas reads every setting of the role back from one connection.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"net/url"
-	"path/filepath"
 	"time"
 )
 
@@ -37,11 +35,7 @@ func (db *DB) WrittenByOthers(ctx context.Context) (written bool, err error) {
 // a server that is down. What the log holds is missing, and beside a writer fn may fail.
 func Peek(ctx context.Context, path string, fn func(Reader) error) error {
 	processSettings()
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return fmt.Errorf("database path: %w", err)
-	}
-	db, err := sql.Open("sqlite", (&url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro&immutable=1"}).String())
+	db, err := sql.Open("sqlite", fileURI(path, "mode=ro&immutable=1"))
 	if err != nil {
 		return fmt.Errorf("open database %s: %w", path, err)
 	}

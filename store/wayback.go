@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -193,11 +192,11 @@ func (w *WayBack) ReadBoth(ctx context.Context, fn func(Reader) error) error {
 func (w *WayBack) AttachPresent() string { return attachReadOnly(w.path, "present") }
 
 func attachReadOnly(path, as string) string {
-	file := url.URL{Scheme: "file", Path: path, RawQuery: "mode=ro"}
+	query := "mode=ro"
 	if !hasLog(path) { // or SQLite would make one
-		file.RawQuery += "&immutable=1"
+		query += "&immutable=1"
 	}
-	return "ATTACH '" + strings.ReplaceAll(file.String(), "'", "''") + "' AS " + as
+	return "ATTACH '" + strings.ReplaceAll(fileURI(path, query), "'", "''") + "' AS " + as
 }
 
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
