@@ -17,17 +17,18 @@ import (
 func TestInteropGuides(t *testing.T) {
 	t.Parallel()
 	tools := findTools(t)
+	env := []string{"REPOSITORY=" + testkit.Must(filepath.Abs("../..")),
+		"PATH=" + filepath.Dir(tools.binary) + ":" + filepath.Dir(tools.python) + ":" + os.Getenv("PATH")}
 	pages := testkit.Must(filepath.Glob("../../docs/*.md"))
 	if len(pages) == 0 {
 		t.Fatal("found no guides")
 	}
-	for _, page := range pages {
+	for _, page := range append(pages, "../../README.md") {
 		name := strings.TrimSuffix(filepath.Base(page), ".md")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			reader := guide.Reader{Setups: "testdata/guides", Dir: appliancetest.ShortDir(t), Timeout: testkit.Timeout,
-				Path:     filepath.Dir(tools.binary) + ":" + filepath.Dir(tools.python) + ":" + os.Getenv("PATH"),
-				FreePort: func() int { return freePort(t) }}
+				Env: env, FreePort: func() int { return freePort(t) }}
 			passed, err := reader.Follow(page)
 			testkit.NoError(t, err)
 			if _, err := os.Stat(filepath.Join(reader.Setups, name+".sh")); err == nil && passed == 0 {

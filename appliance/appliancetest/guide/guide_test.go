@@ -30,7 +30,8 @@ func TestFollow(t *testing.T) {
 		"setup":           {"$ echo JOB OTHER ${last%% *}\n42 OTHER echo", "", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := Reader{Setups: t.TempDir(), Dir: t.TempDir(), Path: os.Getenv("PATH"), FreePort: func() int { return 12345 }, Timeout: testkit.Timeout}
+			r := Reader{Setups: t.TempDir(), Dir: t.TempDir(), Env: []string{"PATH=" + os.Getenv("PATH")},
+				FreePort: func() int { return 12345 }, Timeout: testkit.Timeout}
 			page := filepath.Join(r.Setups, "page.md")
 			testkit.NoError(t, os.WriteFile(filepath.Join(r.Setups, "lib.sh"), []byte(lib), 0o600),
 				os.WriteFile(page, []byte("```console\n"+c.block+"\n```\n"), 0o600))
@@ -39,5 +40,15 @@ func TestFollow(t *testing.T) {
 				t.Errorf("%d commands passed, then %v; want %d and %q", passed, err, c.passed, c.fails)
 			}
 		})
+	}
+}
+
+func TestSetupFailsAtAnyLine(t *testing.T) {
+	r := Reader{Setups: t.TempDir(), Dir: t.TempDir(), FreePort: func() int { return 12345 }, Timeout: testkit.Timeout}
+	for name, text := range map[string]string{"lib.sh": "", "page.sh": "false\ntrue\n", "page.md": "```console\n$ true\n```\n"} {
+		testkit.NoError(t, os.WriteFile(filepath.Join(r.Setups, name), []byte(text), 0o600))
+	}
+	if _, err := r.Follow(filepath.Join(r.Setups, "page.md")); err == nil || !strings.Contains(err.Error(), "failed: false") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -15,9 +15,9 @@ import (
 
 // A Reader follows one page.
 type Reader struct {
-	Setups   string // the directory with lib.sh and the pages' setup scripts
-	Dir      string // an empty directory
-	Path     string // the PATH of the commands
+	Setups   string   // the directory with lib.sh and the pages' setup scripts
+	Dir      string   // an empty directory
+	Env      []string // of the commands; it must have a PATH
 	FreePort func() int
 	Timeout  time.Duration // for each command
 
@@ -31,8 +31,14 @@ var (
 	placeholder = regexp.MustCompile(`\b[A-Z][A-Z_]+\b`)
 	// Only a command that changes nothing may be repeated: a second attempt of any other could hide that the first had failed.
 	readsOnly = regexp.MustCompile(`^(?:(?:cat|ls|diff|cmp|grep) |signalbox (?:[a-z-]+ ){0,2}` +
-		`(?:list|show|explain|status|search|history|log|runs|deliveries|stats|totals|trends|doctor|why)\b)`)
+		`(?:list|show|explain|status|search|history|runs|items|resources|tail|deliveries|stats|totals|trends|doctor)\b)`)
 )
+
+// setup fails if any line of the page's script does. With set -e, that would end the shell and lose its jobs.
+const setup = `failed=0; trap 'failed=1; echo "failed: $BASH_COMMAND"' ERR
+. "$GUIDES/lib.sh"
+if [ -e "$GUIDES/%s.sh" ]; then . "$GUIDES/%[1]s.sh"; else serve; fi
+trap - ERR; [ $failed = 0 ]`
 
 // Follow runs the commands of the page and returns how many passed.
 func (r *Reader) Follow(page string) (passed int, err error) {
@@ -49,8 +55,7 @@ func (r *Reader) Follow(page string) (passed int, err error) {
 		return 0, err
 	}
 	defer r.shell.stop()
-	setup := `"$GUIDES"/` + strings.TrimSuffix(filepath.Base(page), ".md") + ".sh"
-	if err := r.shell.run(fmt.Sprintf(`. "$GUIDES/lib.sh" && if [ -e %s ]; then . %[1]s; else serve; fi`, setup), 0); err != nil {
+	if err := r.shell.run(fmt.Sprintf(setup, strings.TrimSuffix(filepath.Base(page), ".md")), 0); err != nil {
 		return 0, fmt.Errorf("setup of %s: %w\n%s", page, err, r.shell.output())
 	}
 	for _, s := range steps {
@@ -79,8 +84,9 @@ func (r *Reader) start() error {
 			return err
 		}
 	}
-	r.shell, err = startShell(home, r.Dir, []string{"PATH=" + r.Path, "HOME=" + home, "TMPDIR=" + r.Dir, "GUIDES=" + setups,
-		"TZ=UTC", "LANG=C.UTF-8", "PYTHONUNBUFFERED=1", r.withFreePorts("SIGNALBOX_LISTEN=127.0.0.1:7700")}, r.Timeout)
+	env := []string{"HOME=" + home, "TMPDIR=" + r.Dir, "GUIDES=" + setups,
+		"TZ=UTC", "LANG=C.UTF-8", "PYTHONUNBUFFERED=1", r.withFreePorts("SIGNALBOX_LISTEN=127.0.0.1:7700")}
+	r.shell, err = startShell(home, r.Dir, append(env, r.Env...), r.Timeout)
 	return err
 }
 

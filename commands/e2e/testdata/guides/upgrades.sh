@@ -3,7 +3,7 @@
 umask 077
 mkdir signalbox-data
 echo 'the-master-secret-of-the-released-fixtures' >signalbox-data/secret.key
-gunzip -c "$GUIDES/server-0.2.0.db.gz" >signalbox-data/signalbox.db
+gunzip -c "$REPOSITORY/appliance/e2e/testdata/released/schema-31/server.db.gz" >signalbox-data/signalbox.db
 python3 -c '
 import sqlite3
 db = sqlite3.connect("signalbox-data/signalbox.db")
