@@ -29,9 +29,9 @@ func TestInteropPackage(t *testing.T) {
 		r.sh("dpkg-deb --fsys-tarfile " + newDeb + " | tar -x -C /tmp --strip-components=4 ./usr/share/signalbox/first-task.sh")
 		out := r.sh("PIP_NO_INDEX=1 PIP_FIND_LINKS=/mnt/wheels sh /tmp/first-task.sh " + newDeb)
 		t.Log("\n" + out)
-		_, shown, _ := strings.Cut(fencedBlock(t, "../../README.md", "first-task.sh"), "\n")
+		_, shown, _ := strings.Cut(fencedBlock(t, "../../docs/reference/packages.md", "first-task.sh"), "\n")
 		if withoutFigures(out) != withoutFigures(shown) {
-			t.Errorf("the README shows another output:\n%s", shown)
+			t.Errorf("the manual shows another output:\n%s", shown)
 		}
 		r.same("systemctl is-enabled signalbox; ls /tmp | grep -v systemd-private; ! pgrep -u nobody", "enabled\nfirst-task.sh")
 		r.sh(asService+"console link", "http://127.0.0.1:7700/")
