@@ -1,4 +1,4 @@
-# docs/contributing.md explains the targets. Those that install and package are in deploy/package/package.mk.
+# docs/dev/contributing.md explains the targets. Those that install and package are in deploy/package/package.mk.
 MAKEFLAGS += --no-builtin-rules
 
 GO      ?= go
@@ -104,7 +104,7 @@ interop:
 	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/backup/offsite \
 	  ./transport/agentwire ./transport/rsync ./transport/sso
 
-## bench: the figures of docs/performance.md
+## bench: the figures of docs/dev/benchmarks.md
 bench:
 	GOBIN=$(CURDIR)/bin $(GO) install $(NATS_SERVER)
 	SIGNALBOX_NATS_SERVER=$(CURDIR)/bin/nats-server $(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...

@@ -1,4 +1,4 @@
-// Signalbox is one binary that durable work and long-lived peers meet in. See README.md.
+// Signalbox monitors task queues, hosts rooms for people and AI agents, and moves archives between machines. See README.md.
 package main
 
 import (

@@ -171,7 +171,7 @@ func alertQueries(t *testing.T) (queries []monitoringQuery) {
 }
 
 func namesManualPage(t *testing.T, sentence string) bool {
-	m := regexp.MustCompile(`See (docs/[\w-]+\.md)(?:#([\w-]+))?\.$`).FindStringSubmatch(sentence)
+	m := regexp.MustCompile(`See (docs/[\w/-]+\.md)(?:#([\w-]+))?\.$`).FindStringSubmatch(sentence)
 	if m == nil {
 		return false
 	}

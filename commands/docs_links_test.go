@@ -107,8 +107,45 @@ func TestReadmeListsEveryPage(t *testing.T) {
 	needs.Time(t)
 	pages := manualPages(t, os.DirFS(".."))
 	for name := range pages {
-		if name != "README.md" && !strings.Contains(pages["README.md"], "]("+name+") |") {
-			t.Errorf("no table of README.md has a row for %s", name)
+		if name != "README.md" && !strings.Contains(pages["README.md"], "]("+name+")") {
+			t.Errorf("README.md does not link to %s", name)
+		}
+	}
+}
+
+// Messages, alerts, units and comments name pages by their path from the top of the repository.
+func TestSourceNamesPagesThatExist(t *testing.T) {
+	needs.Time(t)
+	tree, mention := os.DirFS(".."), regexp.MustCompile(`(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+	pages := manualPages(t, tree)
+	for _, root := range []string{"Makefile", "SECURITY.md", "config.example.toml", "appliance", "commands", "deploy", "store", "transport"} {
+		err := fs.WalkDir(tree, root, func(name string, d fs.DirEntry, err error) error {
+			if err != nil || !d.Type().IsRegular() || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/testdata/") {
+				return err
+			}
+			text, err := fs.ReadFile(tree, name)
+			for _, m := range mention.FindAllStringSubmatch(string(text), -1) {
+				if page, ok := pages[m[1]]; !ok || m[2] != "" && !pageAnchors(page)[m[2]] {
+					t.Errorf("%s: %s does not exist", name, m[0])
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestUsersPagesNameNoTestsOrCommits(t *testing.T) {
+	needs.Time(t)
+	comment := regexp.MustCompile(`(?s)<!--.*?-->`)
+	internal := regexp.MustCompile(`\b(?:Test|Benchmark|Fuzz)[A-Z]\w+|\bgo test\b|\b[0-9a-f]{7}\b`)
+	for name, page := range manualPages(t, os.DirFS("..")) {
+		for _, found := range internal.FindAllString(comment.ReplaceAllString(page, ""), -1) {
+			if isNumber := strings.Trim(found, "0123456789") == ""; !isNumber && path.Dir(name) != "docs/dev" {
+				t.Errorf("%s has %q, which belongs in docs/dev", name, found)
+			}
 		}
 	}
 }

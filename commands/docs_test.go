@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 var (
@@ -67,10 +68,7 @@ func docArgs(line string) []string {
 func TestDocumentedCommandsExist(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	files, err := filepath.Glob("../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	files := append(testkit.Must(filepath.Glob("../docs/*.md")), testkit.Must(filepath.Glob("../docs/*/*.md"))...)
 	found := 0
 	for _, file := range append(files, "../README.md") {
 		text, err := os.ReadFile(file)

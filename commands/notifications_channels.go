@@ -93,7 +93,7 @@ func newChannelsCreateCommand(opts *options) *cobra.Command {
 		Use:   "create NAME",
 		Short: "Create a channel",
 		Long: `Create a channel. Its settings are stored encrypted and never shown again. A webhook gets a signing secret, which is printed
-only once; docs/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
+only once; docs/reference/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
 slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover://…, teams+https://… and others.
 
 A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.`,

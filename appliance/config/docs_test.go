@@ -17,7 +17,7 @@ var update = flag.Bool("update", false, "write the generated documentation")
 
 const (
 	examplePath   = "../../config.example.toml"
-	referencePath = "../../docs/configuration.md"
+	referencePath = "../../docs/reference/configuration.md"
 	beginMark     = "<!-- keys:"
 	endMark       = "<!-- end of keys -->"
 )

@@ -12,7 +12,7 @@ import (
 // Check names one kind of trouble. Scripts match these names.
 type Check string
 
-// The checks of docs/doctor.md.
+// The checks of docs/reference/server.md.
 const (
 	Server      Check = "server"
 	Credential  Check = "credential"

@@ -1,5 +1,5 @@
 // Package bench generates load for each plane and measures the server's response. `signalbox bench`, the soak test and the
-// benchmarks of docs/performance.md use it.
+// benchmarks of docs/dev/benchmarks.md use it.
 package bench
 
 import (

@@ -10,7 +10,7 @@ import (
 	"signalbox/commands/bench"
 )
 
-// The figures of the section Archive of docs/performance.md that need the server's processor time.
+// The figures of the section Archive of docs/dev/benchmarks.md that need the server's processor time.
 
 // BenchmarkServeDaemons is what simulated daemons cost the binary, in a process of its own: processor time for each
 // registration, inventory entry and job, and the memory of a connection that is idle. What the jobs with 200 PROGRESS events

@@ -20,7 +20,7 @@ import (
 	"signalbox/transport/sim/roomclient"
 )
 
-// The figures of the section Rooms of docs/performance.md.
+// The figures of the section Rooms of docs/dev/benchmarks.md.
 
 // roomsProcess starts the binary and makes one room with a sender and so many receivers. Each of twins becomes another room of
 // the same agents.

@@ -20,7 +20,7 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// The figures of docs/performance.md that need the real binary in a process of its own. Each runs once, whatever b.N
+// The figures of docs/dev/benchmarks.md that need the real binary in a process of its own. Each runs once, whatever b.N
 // says, and reports what it measured as metrics.
 
 // usage is what the kernel says of a process.

@@ -34,7 +34,7 @@ import (
 )
 
 // defaultProxyIdle is how long a stream stays quiet behind a proxy before the next event: longer than the 60 s after which
-// nginx gives up a silent upstream unless told otherwise. docs/contributing.md gives the long form.
+// nginx gives up a silent upstream unless told otherwise. docs/dev/contributing.md gives the long form.
 const defaultProxyIdle = 75 * time.Second
 
 // TestInteropProxies puts the proxies of deploy/ in front of the real binary, with those very files, and has room agents of

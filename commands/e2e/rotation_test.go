@@ -18,7 +18,7 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// TestRotation rotates the master secret of the real binary as docs/operations.md tells, and drops the old one in the end:
+// TestRotation rotates the master secret of the real binary as docs/security.md describes, and drops the old one in the end:
 // tokens, API keys and the audit chain hold while the old one is named, agents need their new signing secret, and channels
 // work throughout without being set again.
 func TestRotation(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 )
 
-// Bounds that a server under the soak's load keeps however long it runs. docs/performance.md has what the memory is made of.
+// Bounds that a server under the soak's load keeps however long it runs. docs/dev/benchmarks.md has what the memory is made of.
 const (
 	maxSoakPrivate = 128 << 20
 	maxSoakWAL     = 64 << 20

@@ -1,4 +1,4 @@
-# Signalbox, Redis and a Celery worker whose agent reports over TLS. docs/compose.md explains it. In this directory:
+# Signalbox, Redis and a Celery worker whose agent reports over TLS. docs/containers.md explains it. In this directory:
 #
 #   docker compose up --build --wait
 #   docker compose exec signalbox /signalbox console link

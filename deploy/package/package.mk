@@ -1,4 +1,4 @@
-# Cross builds, installation, packages and the image. The Makefile includes this file; docs/install.md explains the variables.
+# Cross builds, installation, packages and the image. The Makefile includes this file; docs/reference/packages.md explains the variables.
 
 PREFIX            ?= /usr/local
 DIST              ?= dist

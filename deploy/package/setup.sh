@@ -31,7 +31,7 @@ fi
 systemctl daemon-reload || true
 if [ -f /etc/systemd/system/signalbox.service ]; then
   echo "signalbox: /etc/systemd/system/signalbox.service hides the installed unit;" \
-    "see \"Replacing an installation by hand\" in ${here%/*}/doc/signalbox/docs/install.md" >&2
+    "see \"Replace a manual installation\" in ${here%/*}/doc/signalbox/docs/install.md" >&2
 elif ! systemctl --quiet is-active signalbox; then
   echo "signalbox: start it with: systemctl enable --now signalbox"
 fi

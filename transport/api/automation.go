@@ -18,7 +18,7 @@ func automationRoutes() []route {
 			about: "List automation rules."},
 		route{at: "POST /projects/{slug}/rules", id: "createAutomationRule", status: 201,
 			op: withBody[deferred[shape.NewAutomationRule], shape.AutomationRule]((*API).createAutomation),
-			about: "Create an automation rule. Its trigger and action decide [which fields apply](automation.md#fields). 403 unless the " +
+			about: "Create an automation rule. Its trigger and action decide [which fields apply](reference/automation.md#fields). 403 unless the " +
 				"caller may perform the action; 409 if the name is taken."},
 		route{at: "POST /projects/{slug}/rules:dry-run", id: "dryRunAutomationRule", readOnly: true,
 			op:    withBody[deferred[shape.NewAutomationRule], shape.RuleDryRun]((*API).dryRunAutomation),

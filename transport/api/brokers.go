@@ -13,7 +13,7 @@ func brokerRoutes() []route {
 		route{at: "GET /projects/{slug}/brokers", id: "listBrokers", op: noInput[shape.Brokers]((*API).listBrokers),
 			about: "List the brokers that the server reads, and the outages that agents report."},
 		route{at: "POST /projects/{slug}/brokers", id: "setBroker", also: []int{429}, op: withBody[shape.SetBroker, shape.Broker]((*API).setBroker),
-			about: "Set up or change the [broker](brokers.md) of an engine. It is read at once, and stored even if it is unreachable. " +
+			about: "Set up or change the [broker](agents.md#connect-a-broker) of an engine. It is read at once, and stored even if it is unreachable. " +
 				"Shares the rate limit of test messages."},
 		route{at: "DELETE /projects/{slug}/brokers/{id:uuid}", id: "removeBroker", op: noInput[none]((*API).removeBroker),
 			about: "Stop reading a broker, and delete its URL."},

@@ -18,7 +18,7 @@ import (
 	"signalbox/transport/api/openapi"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/openapi.json and docs/api-reference.md")
+var update = flag.Bool("update", false, "regenerate docs/openapi.json and docs/reference/api-reference.md")
 
 const regenerate = "go test ./transport/api -run TestDocs -update"
 
@@ -34,7 +34,7 @@ func TestDocs(t *testing.T) {
 	text = regexp.MustCompile(`\{\n[^{}]*\}|\[\n[^{}\]]*\]`).ReplaceAllFunc(text, func(leaf []byte) []byte {
 		return lineBreak.ReplaceAll(leaf, []byte(" "))
 	})
-	for name, want := range map[string]string{"docs/openapi.json": string(text) + "\n", "docs/api-reference.md": renderReference(doc)} {
+	for name, want := range map[string]string{"docs/openapi.json": string(text) + "\n", "docs/reference/api-reference.md": renderReference(doc)} {
 		if *update {
 			if err := os.WriteFile("../../"+name, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
@@ -79,7 +79,9 @@ func renderReference(doc *openapi.Document) string {
 func renderOperation(b *strings.Builder, op *openapi.Operation) {
 	p := op.Permission
 	permission := joinNonEmpty(", ", p.Role, when(p.Scope != "", "`"+p.Scope+"`"), when(p.AllProjects, "all projects"), when(p.BulkLimit, "bulk rate limit"))
-	fmt.Fprintf(b, "%s\n\n- Permission: %s\n", joinNonEmpty(" ", op.Summary+".", op.Description),
+	// Links start from openapi.json, which is one folder up.
+	about := strings.ReplaceAll(joinNonEmpty(" ", op.Summary+".", op.Description), "](", "](../")
+	fmt.Fprintf(b, "%s\n\n- Permission: %s\n", about,
 		cmp.Or(when(p.AdminSocket, "admin socket only"), when(len(op.Security) == 0, "none"), permission, "any credential"))
 	heading := "- Query:\n"
 	for _, q := range op.Parameters {

@@ -27,7 +27,7 @@ func heldRoutes() []route {
 	)
 	return section{title: "Server", readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /held", id: "listHeldWork", op: withQuery[shape.HeldQuery, shape.Held]((*API).listHeld), where: anywhere,
-			about: "List work held after a restore. It has the [held work](backups.md#held-work) that the caller may read, earliest first."},
+			about: "List work held after a restore. It has the [held work](backups.md#run-or-skip-held-work) that the caller may read, earliest first."},
 		route{at: "POST /projects/{slug}/held/run", id: "runHeldWork", op: decide(true), resource: "commands", archived: true,
 			about: "Run held work of a project." + which + needs},
 		route{at: "POST /projects/{slug}/held/skip", id: "skipHeldWork", op: decide(false), resource: "commands", archived: true,

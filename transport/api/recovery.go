@@ -14,7 +14,7 @@ import (
 func recoveryRoutes() []route {
 	return section{title: "Server", where: everywhere, resource: "home", readers: access.Admin, writers: access.Admin}.of(
 		route{at: "POST /recovery-kit", id: "exportRecoveryKit", op: withBody[shape.ExportRecoveryKit, shape.RecoveryKit]((*API).exportKit),
-			local: true, about: "Export the encrypted recovery kit. See [recovery](recovery.md)."},
+			local: true, about: "Export the encrypted recovery kit. See [recovery](backups.md#save-the-recovery-kit)."},
 		route{at: "POST /recovery-kit/saved", id: "confirmRecoveryKit", op: withBody[shape.SavedRecoveryKit, shape.RecoveryStatus]((*API).confirmKit),
 			local: true, about: "Record that an exported kit was saved."},
 	)

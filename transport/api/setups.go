@@ -23,7 +23,7 @@ func setupRoutes() []route {
 	list := func(find subjectFinder) operation { return noInput[shape.Setups](find.list) }
 	disable := func(find subjectFinder) operation { return withBody[shape.DisableSetups, shape.Setups](find.disable) }
 	const (
-		listed   = " It has [what is still active](security.md#what-they-set-up), also after its creator was revoked or disabled."
+		listed   = " It has [what is still active](security.md#review-what-they-set-up), also after its creator was revoked or disabled."
 		disabled = " Each item also needs the permission of its own route. The response lists what is left and what was disabled."
 	)
 	return section{title: "Setups", where: everywhere, readers: access.Admin, writers: access.Admin}.of(

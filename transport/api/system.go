@@ -20,7 +20,7 @@ func systemRoutes() []route {
 			about: "Get the server's status. `attention`, `attention_truncated`, `outages_truncated` and `failure_groups` are the response of " +
 				"`GET /attention`; `projects` is from `GET /summary`."},
 		route{at: "GET /attention", id: "listAttention", op: withQuery[shape.AttentionQuery, shape.Attention]((*API).listAttention),
-			where: anywhere, about: "List what needs attention. It has the [problems](attention.md) that the caller may read: outages, most " +
+			where: anywhere, about: "List what needs attention. It has the [problems](monitoring.md#see-what-needs-attention) that the caller may read: outages, most " +
 				"severe first, then failure groups by weight."},
 		route{at: "GET /summary", id: "getSummary", op: withQuery[shape.SummaryQuery, shape.Summary]((*API).getSummary), where: anywhere,
 			about: "Count workers, queues, failure groups, rooms and daemons. What the caller may not read is null."},

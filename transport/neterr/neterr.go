@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// Describe completes a sentence whose subject is the peer. docs/notifications.md lists all that it says.
+// Describe completes a sentence whose subject is the peer. docs/reference/notifications.md lists all that it says.
 func Describe(err error) string {
 	var dns *net.DNSError
 	var cert *tls.CertificateVerificationError

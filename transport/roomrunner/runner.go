@@ -1,5 +1,5 @@
 // Package roomrunner makes a program a room agent: it starts the program for each message that addresses the agent, and posts
-// its output. The server keeps the queue of runs, so a runner has no state of its own. See docs/room-runner.md.
+// its output. The server keeps the queue of runs, so a runner has no state of its own. See docs/room-agents.md.
 package roomrunner
 
 import (

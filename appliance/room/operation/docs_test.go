@@ -8,11 +8,11 @@ import (
 	"signalbox/appliance/room/operation"
 )
 
-var update = flag.Bool("update", false, "write docs/room-operations.md anew")
+var update = flag.Bool("update", false, "write docs/reference/room-operations.md anew")
 
-const docsFile = "../../../docs/room-operations.md"
+const docsFile = "../../../docs/reference/room-operations.md"
 
-// TestDocs holds docs/room-operations.md to the table of operations. Run it with -update after a change.
+// TestDocs holds docs/reference/room-operations.md to the table of operations. Run it with -update after a change.
 func TestDocs(t *testing.T) {
 	t.Parallel()
 	want := operation.Markdown()
@@ -26,6 +26,6 @@ func TestDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/room-operations.md is not what the table says; run: go test ./appliance/room/operation -run TestDocs -update")
+		t.Error("docs/reference/room-operations.md is not what the table says; run: go test ./appliance/room/operation -run TestDocs -update")
 	}
 }

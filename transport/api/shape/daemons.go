@@ -132,7 +132,7 @@ func (r *Resource) Unread() bool {
 // File is an entry of a resource's tree.
 type File struct {
 	Index          uint32     `json:"index"`
-	Path           string     `json:"path" doc:"Unusual bytes are escaped; see archive-content.md"`
+	Path           string     `json:"path" doc:"Unusual bytes are escaped; see docs/reference/archive-content.md"`
 	Kind           string     `json:"kind" doc:"regular, padding, symlink, directory or uncarried"`
 	LogicalBytes   uint64     `json:"logical_bytes"`
 	AllocatedBytes uint64     `json:"allocated_bytes"`

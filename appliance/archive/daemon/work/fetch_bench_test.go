@@ -21,7 +21,7 @@ import (
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 )
 
-// BenchmarkStreamBesideRsync moves the same files by TRANSFER and by rsync, in turns, within TMPDIR. docs/performance.md
+// BenchmarkStreamBesideRsync moves the same files by TRANSFER and by rsync, in turns, within TMPDIR. docs/dev/benchmarks.md
 // explains the figures.
 func BenchmarkStreamBesideRsync(b *testing.B) {
 	if _, err := exec.LookPath("rsync"); err != nil {
