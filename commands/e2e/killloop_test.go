@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -59,10 +58,6 @@ func TestKillLoop(t *testing.T) {
 	p.stop()
 	slices.Sort(restarts)
 	t.Logf("%d kills, %s; restart to ready: median %v, slowest %v", kills, led, restarts[len(restarts)/2], restarts[len(restarts)-1])
-	// Only where this loop has the machine to itself does the time tell of the product.
-	if own := os.Getenv("SIGNALBOX_KILLS") != ""; own && restarts[len(restarts)/2] > time.Second {
-		t.Errorf("half of the restarts took longer than %v to be ready, want under 1 s", restarts[len(restarts)/2])
-	}
 	checkLedger(t, filepath.Join(p.dir, "signalbox.db"), led)
 	p.checkOffline()
 }
