@@ -162,7 +162,9 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		}
 	}
 	for _, a := range c.Absent {
-		if a.JobID != nil {
+		if a.JobID != nil && a.Cause != "" {
+			o.out.say("the trash of %s may be empty; `signalbox jobs explain %s` says why", oneLine(a.Daemon), shortID(*a.JobID))
+		} else if a.JobID != nil {
 			o.out.say("`signalbox jobs restore %s` restores it from the trash of %s", shortID(*a.JobID), oneLine(a.Daemon))
 		}
 	}

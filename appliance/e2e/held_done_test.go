@@ -61,6 +61,9 @@ func TestHeldJobLeavesTheListWhenItsDaemonHasDoneIt(t *testing.T) {
 				return r.Count(`SELECT count(*) FROM archive_participants p JOIN archive_jobs j USING (job_no)
 					WHERE j.operation = 3 AND p.role = 1 AND (p.closed OR p.absent OR p.state = 60)`) == 1
 			})
+			if c.backup == "retention" {
+				wantInResponse(t, r.Server, "GET", "/copies", `"state":"trash","cause":"ended_at_source"`)
+			}
 			wantHeld(t, r.Server)
 			decideHeld(t, r.Server, "/archive/held/skip", 0)
 			if c.then == "released" {

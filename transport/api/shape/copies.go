@@ -32,7 +32,7 @@ type AbsentCopy struct {
 	Root        string  `json:"root"`
 	RelativeDir string  `json:"relative_dir"`
 	State       string  `json:"state" doc:"gone, lacking (files are missing or resized), unlisted, outside (the content roots), hashing or trash"`
-	Cause       string  `json:"cause,omitempty" doc:"With lacking, when the files may be intact: other_folder (its torrent client looks elsewhere) or client_incomplete"`
+	Cause       string  `json:"cause,omitempty" doc:"With lacking, when the files may be intact: other_folder (its torrent client looks elsewhere) or client_incomplete. With trash, when it may be empty: ended_at_source"`
 	Alert       *string `json:"alert" doc:"lost or missing"`
 	Since       Time    `json:"since"`
 	JobID       *string `json:"job_id" doc:"The eviction that can restore it from the trash"`
@@ -46,6 +46,8 @@ func (a AbsentCopy) Label() string {
 		return "wrong folder"
 	case copies.ClientIncomplete:
 		return "incomplete"
+	case copies.EndedAtSource:
+		return "trash unconfirmed"
 	}
 	switch a.State {
 	case "lacking":
@@ -122,8 +124,8 @@ func (c Content) Label() string { return VerdictLabel(c.Verdict) }
 // Remedy says what would make the content safer, where the reason does not; "" otherwise.
 func (c Content) Remedy() string {
 	for _, a := range c.Absent {
-		if a.Cause != "" {
-			return copies.Cause(a.Cause).Advice(a.Daemon, a.Root, a.RelativeDir)
+		if advice := copies.Cause(a.Cause).Advice(a.Daemon, a.Root, a.RelativeDir); advice != "" {
+			return advice
 		}
 	}
 	switch c.Verdict {

@@ -172,20 +172,21 @@ func selectFreshTransfer(tx store.Reader, p place, by time.Time) (jobNo int64, f
 	return jobNo, found, err
 }
 
-// trashed is an eviction whose content can still be restored.
+// trashed is an open eviction that has moved its content to the trash.
 type trashed struct {
 	daemonNo   int64
 	job        uuid.UUID
 	source     *pb.ResourceRef
 	release    *pb.ReleaseEvidence
 	at, purges time.Time
+	ended      bool // its source no longer has the job open, which a restored server learns late
 }
 
 // selectTrash reads those that may be of a key, or all for "".
 func selectTrash(tx store.Reader, key string) ([]trashed, error) {
 	return store.All(tx, func(row *store.Row) (t trashed, err error) {
 		var definition, evidence []byte
-		if err := row.Scan(&t.daemonNo, &t.job, &definition, &evidence, &t.at, &t.purges); err != nil {
+		if err := row.Scan(&t.daemonNo, &t.job, &definition, &evidence, &t.at, &t.purges, &t.ended); err != nil {
 			return t, err
 		}
 		def, proof := &pb.JobDefinition{}, &pb.StepEvidence{}
@@ -194,7 +195,8 @@ func selectTrash(tx store.Reader, key string) ([]trashed, error) {
 		}
 		t.source, t.release = def.GetSource(), proof.GetRelease()
 		return t, err
-	}, `SELECT j.source_daemon_no, j.id, j.definition, e.evidence, e.stored_at, j.retain_until
+	}, `SELECT j.source_daemon_no, j.id, j.definition, e.evidence, e.stored_at, j.retain_until,
+			EXISTS (SELECT 1 FROM archive_participants p WHERE p.job_no = j.job_no AND p.role = 1 AND (p.absent OR p.closed OR p.state >= 90))
 		FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?1
 		WHERE j.state < 90 AND j.restore <> 2 AND j.source_daemon_no IS NOT NULL AND j.definition IS NOT NULL
 			AND (?2 OR instr(j.definition, ?3) > 0)`, int32(pb.JobStep_JOB_STEP_RELEASE), key == "", digestIn(key))

@@ -141,7 +141,11 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		if err != nil {
 			return nil, err
 		}
-		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Since: t.at, Job: t.job,
+		var cause Cause
+		if t.ended {
+			cause = EndedAtSource
+		}
+		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Cause: cause, Since: t.at, Job: t.job,
 			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.release.GetTrashBytes(), FileCount: t.release.GetTrashEntries(),
 				ContentRootId: was.GetContentRootId(), RelativeDir: was.GetRelativeDir(), Category: was.GetCategory()}})
 	}
@@ -212,8 +216,8 @@ func (c *Content) judgeAbsent() {
 			c.Reason += c.absentReasons(state)
 		}
 	}
-	if trash := in(InTrash); trash != "" && c.Verdict != Rotten && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
-		c.Reason += "; " + InTrash.Text(trash)
+	if c.Verdict != Rotten && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
+		c.Reason += c.absentReasons(InTrash)
 	}
 }
 

@@ -33,13 +33,14 @@ func ShellWord(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// Cause explains a Lacking copy that its torrent client reports as incomplete. Its files may well be intact.
+// Cause says why the state of an absent copy is in doubt: a Lacking one may be intact, and one InTrash may be gone.
 type Cause string
 
 // The causes.
 const (
 	OtherFolder      Cause = "other_folder"      // the client looks for the files somewhere else than before
 	ClientIncomplete Cause = "client_incomplete" // it looks in the same place
+	EndedAtSource    Cause = "ended_at_source"   // the daemon has purged or restored the trash, or lost its database
 )
 
 // cause is "" unless the client's report is why the copy is lacking.
@@ -64,11 +65,13 @@ func (c Cause) Text(state AbsentState, daemons string) string {
 		return "the torrent client at " + daemons + " now looks for it in another folder"
 	case ClientIncomplete:
 		return "the torrent client at " + daemons + " now reports it as incomplete"
+	case EndedAtSource:
+		return daemons + " no longer has its eviction open, so the trash may be empty"
 	}
 	return state.Text(daemons)
 }
 
-// Advice says how to fix a copy that was last intact in a root and directory; "" without a cause.
+// Advice says how to fix a copy that was last intact in a root and directory; "" if there is nothing to fix.
 func (c Cause) Advice(daemon, root, dir string) string {
 	stop := "stop the torrent in the client at " + daemon
 	switch c {
@@ -87,7 +90,7 @@ func (c Cause) Advice(daemon, root, dir string) string {
 
 // absentReasons is what a verdict's reason says about the absent copies in a state.
 func (c *Content) absentReasons(state AbsentState) (text string) {
-	for _, cause := range []Cause{"", OtherFolder, ClientIncomplete} {
+	for _, cause := range []Cause{"", OtherFolder, ClientIncomplete, EndedAtSource} {
 		if daemons := c.holders(func(a *AbsentCopy) bool { return a.State == state && a.Cause == cause && !c.onlyCorrupt(a) }); daemons != "" {
 			text += "; " + cause.Text(state, daemons)
 		}
