@@ -1,3 +1,0 @@
-# shellcheck shell=bash
-serve
-signalbox users create ada@example.com
