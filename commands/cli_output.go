@@ -162,6 +162,14 @@ func (p *printer) when(t *shape.Time) string {
 	return p.localOr(t.Std().UTC(), wireTime)
 }
 
+// whenIn is when for a time that is shown beside a time zone, and so would be read as being in it.
+func (p *printer) whenIn(t *shape.Time, zone string) string {
+	if location, err := time.LoadLocation(zone); err == nil && p.stdio.IsTerminal && t != nil {
+		return t.Std().In(location).Format(time.DateTime + " MST")
+	}
+	return p.when(t)
+}
+
 // localOr formats a time as local on a terminal, and in the given layout when piped.
 func (p *printer) localOr(t time.Time, layout string) string {
 	if p.stdio.IsTerminal {

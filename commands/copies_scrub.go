@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
@@ -173,7 +175,7 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 			continue
 		}
 		if i < 0 {
-			verdict = exitf(ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
+			verdict = editedCopy(content, was)
 			continue
 		}
 		switch x := &now[i]; {
@@ -188,6 +190,16 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 		}
 	}
 	return waits, verdict
+}
+
+// editedCopy reports a copy that has become other content, which a repair would not find.
+func editedCopy(content *shape.Content, was shape.Copy) error {
+	e := exitf(ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
+	if i := slices.IndexFunc(content.Copies, func(x shape.Copy) bool { return x.DaemonID != was.DaemonID }); i >= 0 && strings.HasPrefix(content.Key, "tree:") {
+		e.hint = fmt.Sprintf("`signalbox jobs refresh %s %s %s` lists the changed files and asks before it replaces them",
+			copies.ShellWord(content.Copies[i].Daemon), copies.ShellWord(content.Name), copies.ShellWord(was.Daemon))
+	}
+	return e
 }
 
 func newCopiesMendCommand(opts *options) *cobra.Command {

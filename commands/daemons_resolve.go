@@ -91,7 +91,7 @@ func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client,
 }
 
 // hintReading is for content that is not listed although it is there.
-const hintReading = "content without a torrent is listed once its daemon has read it; `signalbox daemon status` on that machine shows what is being read"
+const hintReading = "content without a torrent is listed once its daemon has read it; `signalbox daemon status --config FILE` on that machine shows what is being read"
 
 // resourceName takes a name as a shell completes it, with a closing slash and raw bytes, or as the inventory spells it.
 func resourceName(arg string) string {

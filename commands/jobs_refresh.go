@@ -61,6 +61,6 @@ func oldVersionsText(v *shape.OldVersions) string {
 	if v == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s, in the trash of root %s at %s, until you remove them; `signalbox daemon status` there shows the path",
+	return fmt.Sprintf("%s, %s, in the trash of root %s at %s, until you remove them; `signalbox daemon status --config FILE` there shows the path",
 		human.Count(uint64(v.Files), "file"), sizeText(v.Bytes), v.Root, v.Daemon)
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -226,7 +227,8 @@ func (o *options) report(cmd *cobra.Command, err error) {
 		invalid *config.InvalidError
 	)
 	if errors.As(err, &usage) && !errors.As(err, &invalid) && cmd != nil {
-		fmt.Fprintf(o.stdio.Err, "Run '%s --help' for usage.\n", cmd.CommandPath())
+		typed := strings.TrimSuffix(cmd.CommandPath(), cmd.Name()) + cmp.Or(cmd.CalledAs(), cmd.Name())
+		fmt.Fprintf(o.stdio.Err, "Run '%s --help' for usage.\n", typed)
 	}
 }
 

@@ -178,7 +178,7 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 		[2]string{"args", string(v.Args)}, [2]string{"kwargs", string(v.Kwargs)}, [2]string{"scheduler", v.Scheduler},
 		[2]string{"reported by agent", text(v.ReportedBy)},
 		[2]string{"external id", text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", text(v.SourceHash)},
-		[2]string{"next run", o.out.when(v.NextRunAt)}, [2]string{"expected by", expected}, [2]string{"last run", o.out.when(v.LastRunAt)},
+		[2]string{"next run", o.out.whenIn(v.NextRunAt, v.Timezone)}, [2]string{"expected by", expected}, [2]string{"last run", o.out.when(v.LastRunAt)},
 		[2]string{"outcome", runOutcome(v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
 		[2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"updated", o.out.when(&v.UpdatedAt)}); err != nil {

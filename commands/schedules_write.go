@@ -255,6 +255,9 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 		}
 	}
 	o.out.text("%d different, %d unchanged", len(table), unchanged)
+	if verb == ":import" && len(table) > 0 {
+		o.out.say("the changes were applied")
+	}
 	o.showNotes(done.Notes)
 	return nil
 }

@@ -12,21 +12,30 @@ import (
 )
 
 func newWorkersCommand(opts *options) *cobra.Command {
+	cmd := newWorkersListCommand(opts)
+	cmd.Use, cmd.Short = "workers", "List workers, and show one"
+	cmd.Example = `  signalbox workers
+  signalbox workers --queue mail --state online --json
+  signalbox workers show web@vm`
+	cmd.AddCommand(newWorkersListCommand(opts), newWorkersShowCommand(opts))
+	return cmd
+}
+
+func newWorkersListCommand(opts *options) *cobra.Command {
 	var (
 		f   filters
 		q   shape.WorkersQuery
 		all bool
 	)
 	cmd := &cobra.Command{
-		Use:   "workers",
-		Short: "List workers, and show one",
+		Use:   "list",
+		Short: "List workers",
 		Long: `List workers: those online, then the others, the last to leave first.
 
 The table leaves out departed workers, which have been gone for over an hour or down for over a day. --all, --state and --json
 include them. "last seen" marks a state that does not come from the worker's own connection.`,
-		Example: `  signalbox workers
-  signalbox workers --queue mail --state online --json
-  signalbox workers show web@vm`,
+		Example: `  signalbox workers list
+  signalbox workers list --queue mail --state online --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if q.State, q.Paged = f.state, true; !all && f.state == "" && !opts.json {
 				q.Departed = new(false)
@@ -63,7 +72,6 @@ include them. "last seen" marks a state that does not come from the worker's own
 	cmd.Flags().StringVar(&q.Queue, "queue", "", "only workers that consume this queue")
 	cmd.Flags().StringVar(&q.Search, "search", "", "only names that contain this")
 	cmd.Flags().BoolVar(&all, "all", false, "include departed workers")
-	cmd.AddCommand(newWorkersShowCommand(opts))
 	return cmd
 }
 
@@ -78,16 +86,25 @@ func workerState(w shape.Worker) string {
 }
 
 func newQueuesCommand(opts *options) *cobra.Command {
+	cmd := newQueuesListCommand(opts)
+	cmd.Use, cmd.Short = "queues", "List queues, and purge one"
+	cmd.Example = `  signalbox queues
+  signalbox queues purge mail --agent web-1
+  signalbox queues --engine celery --json`
+	cmd.AddCommand(newQueuesListCommand(opts), newQueuesPurgeCommand(opts))
+	return cmd
+}
+
+func newQueuesListCommand(opts *options) *cobra.Command {
 	var (
 		f      filters
 		engine string
 	)
 	cmd := &cobra.Command{
-		Use:   "queues",
-		Short: "List queues, and purge one",
-		Example: `  signalbox queues
-  signalbox queues purge mail --agent web-1
-  signalbox queues --engine celery --json`,
+		Use:   "list",
+		Short: "List queues",
+		Example: `  signalbox queues list
+  signalbox queues list --engine celery --json`,
 		RunE: runList(opts, listing[shape.Queue]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Queue], error) {
@@ -103,6 +120,5 @@ func newQueuesCommand(opts *options) *cobra.Command {
 	f.addLimit(cmd)
 	f.addCursor(cmd, "continue after an earlier page")
 	cmd.Flags().StringVar(&engine, "engine", "", "only this engine")
-	cmd.AddCommand(newQueuesPurgeCommand(opts))
 	return cmd
 }
