@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
@@ -89,29 +88,14 @@ func (l *libraries) run(args ...string) []byte {
 
 // fill has the client seed torrents of two files, each of another size.
 func (l *libraries) fill(client *clienttest.Program, prefix string, size int) {
-	ctx := l.b.Context()
+	var all [][]byte
 	for i := range size {
 		name := fmt.Sprintf("%s %04d", prefix, i)
 		entries := []torrenttest.Entry{{Path: "film.mkv", Data: torrenttest.Bytes(byte(i), 20_000+i)}, {Path: "film.nfo", Data: []byte(name)}}
 		torrenttest.Lay(l.b, filepath.Join(client.Downloads, name), entries)
-		l.must(client.Driver.Add(ctx, torrents.Add{Dir: client.Downloads, Reading: torrents.Trusted,
-			Metainfo: clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: name}, entries)}))
+		all = append(all, clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: name}, entries))
 	}
-	for deadline, seeding := time.Now().Add(20*time.Minute), 0; seeding < size; <-time.After(time.Second) {
-		list, err := client.Driver.List(ctx)
-		l.must(err)
-		if time.Now().After(deadline) {
-			l.b.Fatalf("%s seeds %d of %d torrents", client.Kind, seeding, size)
-		}
-		seeding = 0
-		for _, t := range list {
-			if t.Complete && t.Activity == torrents.Running {
-				seeding++
-			} else if t.Complete {
-				l.must(client.Driver.Start(ctx, t.Handle))
-			}
-		}
-	}
+	client.SeedMany(l.b, all)
 }
 
 // jobCost is in milliseconds, without what the processes use in as long a time with the queue paused.

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"testing"
 
+	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/appliancetest/testkit"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -42,7 +43,9 @@ func newSeedboxWorld(t *testing.T) *seedboxWorld {
 		s.watch()
 	}
 	w.disks = beneathtest.MountFUSE(t, w.nas.path("content", ""), beneathtest.Mergerfs)
-	w.box.client = clienttest.Real(t, clienttest.QBittorrent, clienttest.Options{Downloads: w.box.path("content", "torrents")})
+	// In a large library, qBittorrent 4.5 needs twenty times as long for each job as 5.1.
+	suite := sweep.Length(clienttest.Installed, clienttest.Debian13)
+	w.box.client = clienttest.Real(t, clienttest.QBittorrent, clienttest.Options{Suite: suite, Downloads: w.box.path("content", "torrents")})
 	w.nas.client = clienttest.Real(t, clienttest.Transmission, clienttest.Options{Downloads: w.nas.path("content", "torrents")})
 	w.must(os.MkdirAll(w.box.client.Downloads, 0o755))
 	w.must(os.MkdirAll(w.nas.client.Downloads, 0o755))
@@ -97,10 +100,15 @@ func (w *seedboxWorld) release(o torrenttest.Options, entries []torrenttest.Entr
 	return r
 }
 
+func isSeeding(t torrents.Torrent) bool { return t.Complete && t.Activity == torrents.Running }
+
+func (w *seedboxWorld) seeding(s *seeder, r *release) torrents.Torrent {
+	return s.client.Await(w.t, r.hash, isSeeding)
+}
+
 // filesAt asks the client where the torrent's files are.
-func (w *seedboxWorld) filesAt(s *seeder, r *release) (paths []string) {
-	got, _ := s.client.Torrent(w.t, r.hash)
-	for _, f := range s.client.Files(w.t, r.hash) {
+func (w *seedboxWorld) filesAt(s *seeder, got torrents.Torrent) (paths []string) {
+	for _, f := range testkit.Must(s.client.Driver.Files(w.t.Context(), got.Handle)) {
 		paths = append(paths, filepath.Join(got.Dir, f.Path))
 	}
 	return paths
@@ -109,9 +117,15 @@ func (w *seedboxWorld) filesAt(s *seeder, r *release) (paths []string) {
 // checkSeeded asks the client, and compares the bytes at the places that the client names.
 func (w *seedboxWorld) checkSeeded(s *seeder, releases ...*release) {
 	w.t.Helper()
+	listed := map[string]torrents.Torrent{} // a list for each torrent would take hours in a large library
+	for _, got := range testkit.Must(s.client.Driver.List(w.t.Context())) {
+		listed[got.V1] = got
+	}
 	for _, r := range releases {
-		s.client.Await(w.t, r.hash, func(t torrents.Torrent) bool { return t.Complete && t.Activity == torrents.Running })
-		paths := w.filesAt(s, r)
+		if !isSeeding(listed[r.hash]) {
+			listed[r.hash] = w.seeding(s, r)
+		}
+		paths := w.filesAt(s, listed[r.hash])
 		for i, want := range r.data {
 			w.checkBytes(paths[i], want)
 		}

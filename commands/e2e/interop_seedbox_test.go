@@ -81,7 +81,7 @@ func TestInteropSeedboxAndNAS(t *testing.T) {
 	w.checkSeeded(w.box, lib.linkedTwin)
 
 	t.Log("both clients delete a torrent with its files")
-	paths := append(w.filesAt(w.box, lib.flat), w.filesAt(w.nas, lib.flat)...)
+	paths := append(w.filesAt(w.box, w.seeding(w.box, lib.flat)), w.filesAt(w.nas, w.seeding(w.nas, lib.flat))...)
 	w.box.client.Do(t, "torrents/delete", map[string]any{"hashes": lib.flat.hash, "deleteFiles": "true"})
 	w.nas.client.Do(t, "torrent-remove", map[string]any{"ids": []string{lib.flat.hash}, "delete-local-data": true})
 	testkit.Eventually(t, "the files are deleted", func() bool { return !slices.ContainsFunc(paths, exists) })
@@ -94,7 +94,9 @@ func TestInteropSeedboxAndNAS(t *testing.T) {
 // awaitMet waits until the policy has nothing left to do for that many pieces of content, and none is unmet.
 func (w *seedboxWorld) awaitMet(n int) {
 	w.t.Helper()
-	w.await(sweep.Length(patience, time.Hour), "the policy is met", func() (bool, any) {
+	poll := time.Tick(sweep.Length(time.Millisecond, 15*time.Second)) // each request plans the whole library
+	w.await(sweep.Length(patience, 3*time.Hour), "the policy is met", func() (bool, any) {
+		<-poll
 		var doc struct{ Plan shape.PolicyPlan }
 		err := w.run(&doc, "policies", "show", "keep")
 		plan := doc.Plan
@@ -160,9 +162,14 @@ func (w *seedboxWorld) seedLibrary() *seedboxLibrary {
 	l.partial = add(torrenttest.Options{Name: "Box set"}, files("a.mkv", "b.mkv", "c.mkv"), clienttest.Torrent{Unwanted: []int{1}})
 	delete(l.partial.data, 1)
 
-	for i := range sweep.Length(0, 2000) {
-		add(torrenttest.Options{Name: fmt.Sprint("Book ", i)}, []torrenttest.Entry{{Path: "book.txt", Data: fmt.Append(nil, "book ", i)}}, clienttest.Torrent{})
+	var books [][]byte
+	for i := range sweep.Length(2, 2000) {
+		entries := []torrenttest.Entry{{Path: "book.txt", Data: fmt.Append(nil, "book ", i)}}
+		r := w.release(torrenttest.Options{Name: fmt.Sprint("Book ", i)}, entries)
+		torrenttest.Lay(t, filepath.Join(qb.Downloads, r.name), entries)
+		l.all, books = append(l.all, r), append(books, r.metainfo)
 	}
+	qb.SeedMany(t, books)
 
 	downloading := w.release(torrenttest.Options{Name: "Still downloading"}, files("new.mkv", "new.nfo"))
 	qb.Do(t, "torrents/add", map[string]any{"torrents": downloading.metainfo})

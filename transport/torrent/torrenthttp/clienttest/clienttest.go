@@ -156,6 +156,32 @@ func (p *Program) Seed(t testing.TB, metainfo []byte, how Torrent) client.Torren
 	return p.Await(t, hash, func(t client.Torrent) bool { return t.Activity == client.Running })
 }
 
+// SeedMany has the client seed v1 torrents whose files are in Downloads, unchecked: Seed takes seconds for each.
+func (p *Program) SeedMany(t testing.TB, metainfos [][]byte) {
+	t.Helper()
+	waiting := map[string]bool{}
+	for _, metainfo := range metainfos {
+		m, err := torrent.Parse(metainfo)
+		must(t, err)
+		must(t, p.Driver.Add(t.Context(), client.Add{Metainfo: metainfo, Dir: p.Downloads, Reading: client.Trusted}))
+		waiting[m.V1Hex()] = true
+	}
+	for deadline := time.Now().Add(20 * time.Minute); len(waiting) > 0; <-p.Clock().NewTimer(time.Second).C() {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s does not seed %d of %d torrents", p.Kind, len(waiting), len(metainfos))
+		}
+		list, err := p.Driver.List(t.Context())
+		must(t, err)
+		for _, got := range list {
+			if got.Complete && got.Activity == client.Running {
+				delete(waiting, got.V1)
+			} else if got.Complete && waiting[got.V1] {
+				must(t, p.Driver.Start(t.Context(), got.Handle))
+			}
+		}
+	}
+}
+
 // Torrent is what the client says about the torrent of either infohash.
 func (p *Program) Torrent(t testing.TB, infohash string) (client.Torrent, bool) {
 	t.Helper()
