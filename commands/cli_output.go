@@ -162,7 +162,7 @@ func (p *printer) when(t *shape.Time) string {
 	return p.localOr(t.Std().UTC(), wireTime)
 }
 
-// whenIn is when for a time that is shown beside a time zone, and so would be read as being in it.
+// whenIn formats a time of a schedule. A terminal shows it in the schedule's zone, where it agrees with the cron expression.
 func (p *printer) whenIn(t *shape.Time, zone string) string {
 	if location, err := time.LoadLocation(zone); err == nil && p.stdio.IsTerminal && t != nil {
 		return t.Std().In(location).Format(time.DateTime + " MST")

@@ -70,7 +70,8 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 			header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID", "OUTCOME", "SCHEDULER"},
 			row: func(v shape.Schedule) []string {
 				return []string{v.Name, scheduleState(&v), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
-					opts.out.when(cmp.Or(v.NextRunAt, v.ExpectedBy)), opts.out.when(v.LastRunAt), itoa(v.SkippedSlots24h), shortID(v.ID),
+					opts.out.whenIn(cmp.Or(v.NextRunAt, v.ExpectedBy), v.Timezone), opts.out.whenIn(v.LastRunAt, v.Timezone),
+					itoa(v.SkippedSlots24h), shortID(v.ID),
 					dash(runOutcome(v.LastTaskState, v.LastTaskLost)), v.Scheduler}
 			},
 		}),
@@ -164,7 +165,7 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 	}
 	failures, missed, expected := "", "", ""
 	if v.ExpectedBy != nil {
-		expected = o.out.when(v.ExpectedBy)
+		expected = o.out.whenIn(v.ExpectedBy, v.Timezone)
 	}
 	if v.ConsecutiveFailures > 0 {
 		failures = itoa(int64(v.ConsecutiveFailures))
@@ -178,7 +179,7 @@ func (o *options) showSchedule(v *shape.ScheduleDetail, open []shape.Fire) error
 		[2]string{"args", string(v.Args)}, [2]string{"kwargs", string(v.Kwargs)}, [2]string{"scheduler", v.Scheduler},
 		[2]string{"reported by agent", text(v.ReportedBy)},
 		[2]string{"external id", text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", text(v.SourceHash)},
-		[2]string{"next run", o.out.whenIn(v.NextRunAt, v.Timezone)}, [2]string{"expected by", expected}, [2]string{"last run", o.out.when(v.LastRunAt)},
+		[2]string{"next run", o.out.whenIn(v.NextRunAt, v.Timezone)}, [2]string{"expected by", expected}, [2]string{"last run", o.out.whenIn(v.LastRunAt, v.Timezone)},
 		[2]string{"outcome", runOutcome(v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
 		[2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"updated", o.out.when(&v.UpdatedAt)}); err != nil {
