@@ -90,6 +90,8 @@ var ownWords = []string{"action", "after", "dry_run", "follow", "is_active", "li
 
 // ownOf are such fields of single commands.
 var ownOf = map[string][]string{
+	"queues list":                         {"paged"},
+	"workers list":                        {"paged", "departed"},
 	"queues purge":                        {"search"},
 	"workers show":                        {"name", "search"},
 	"jobs restore":                        {"daemon", "open"},

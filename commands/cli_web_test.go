@@ -46,10 +46,7 @@ func (l *linked) cli(stdio Stdio, args ...string) string {
 // ids are those of what `GROUP list` shows.
 func (l *linked) ids(group string) (ids []string) {
 	var list struct{ Items []struct{ ID string } }
-	if group != "workers" { // which lists by itself
-		group += " list"
-	}
-	if err := json.Unmarshal([]byte(l.cli(Stdio{}, strings.Fields(group+" --json")...)), &list); len(list.Items) == 0 {
+	if err := json.Unmarshal([]byte(l.cli(Stdio{}, strings.Fields(group+" list --json")...)), &list); len(list.Items) == 0 {
 		l.Fatalf("no %s: %v", group, err)
 	}
 	for _, item := range list.Items {
