@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/sweep"
@@ -39,7 +40,9 @@ func TestCutAtEveryByte(t *testing.T) {
 	const events = 3
 	overBoth(t, func(t *testing.T, sse bool) {
 		t.Parallel()
-		s := appliancetest.Start(t, configure(unlimited))
+		s := appliancetest.Start(t, configure(unlimited), configure(func(c *config.Config) {
+			c.Room.RetainedAge = config.Duration(24 * time.Hour) // the long form can outlast the default
+		}))
 		a := s.RoomAgent("agent")
 		r := s.Room("plaza", a)
 		for i := range events {
