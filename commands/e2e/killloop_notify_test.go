@@ -127,7 +127,7 @@ func (in *inbox) told(name string) bool {
 // them. In the end every failure has been told under one id, and each message that the outbox holds has come. A room has
 // each failure exactly once.
 func TestKillLoopNotifications(t *testing.T) {
-	kills := fewerKills(t)
+	kills := min(fewerKills(t), 100) // each takes one of the rules that a project may have
 	p := newProcess(t, buildBinary(t))
 	p.args = []string{"--agent-rate-limits=false"}
 	p.start()
