@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/shape"
 )
 
@@ -164,7 +165,7 @@ func (p *printer) when(t *shape.Time) string {
 
 // whenIn formats a time of a schedule. A terminal shows it in the schedule's zone, where it agrees with the cron expression.
 func (p *printer) whenIn(t *shape.Time, zone string) string {
-	if location, err := time.LoadLocation(zone); err == nil && p.stdio.IsTerminal && t != nil {
+	if location, err := input.Zone(zone); err == nil && p.stdio.IsTerminal && t != nil {
 		return t.Std().In(location).Format(time.DateTime + " MST")
 	}
 	return p.when(t)
