@@ -178,7 +178,7 @@ func (o *options) adviseMinted(name, brainURL string) {
 	if brainURL == "" {
 		o.out.say("set Z4J_BRAIN_URL to the server URL that the agent can reach")
 	} else if strings.HasPrefix(brainURL, "http://") {
-		o.out.say("this http URL works for workers on this machine; those on other machines, or that use long-poll, need https")
+		o.out.say("workers accept plain http only to a loopback host; those on other machines, or that use long-poll, need https")
 	}
 }
 

@@ -196,7 +196,7 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 func editedCopy(content *shape.Content, was shape.Copy) error {
 	e := exitf(ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
 	if i := slices.IndexFunc(content.Copies, func(x shape.Copy) bool { return x.DaemonID != was.DaemonID }); i >= 0 && strings.HasPrefix(content.Key, "tree:") {
-		e.hint = fmt.Sprintf("`signalbox jobs refresh %s %s %s` lists the changed files and asks before it replaces them",
+		e.hint = fmt.Sprintf("to undo that, `signalbox jobs refresh %s %s %s` lists the changed files and asks before it replaces them",
 			copies.ShellWord(content.Copies[i].Daemon), copies.ShellWord(content.Name), copies.ShellWord(was.Daemon))
 	}
 	return e
