@@ -73,7 +73,8 @@ func (b *Backend) summaries(ctx context.Context, a *About, list []Torrent, watch
 		if !known {
 			s = shape{logical: uint64(t.Bytes), selected: uint64(t.WantedBytes)}
 			// Where the sums differ only the files tell a selection from padding, unless the client takes that for files too.
-			if i < many || t.Bytes != t.WantedBytes && !a.NeedsPadding {
+			// A torrent without a folder needs them for its footprint.
+			if _, own := t.ownTop(); i < many || !own || t.Bytes != t.WantedBytes && !a.NeedsPadding {
 				if s, err = b.askShape(ctx, a, *t, s); err != nil {
 					return nil, err
 				}
