@@ -92,10 +92,13 @@ soak:
 ## fuzz: every fuzz target; fuzz/DIR for one package, -j for several at once
 fuzz: $(patsubst %/,fuzz/%,$(sort $(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' appliance commands store transport))))
 
-# Coverage guidance recompiles everything, so it is used only when FUZZTIME is given, and never for SQLite.
+# Coverage guidance recompiles most packages, so it is used only when FUZZTIME is given. Go scans all counters after each input,
+# which for a whole program takes longer than the input, so only the package and the parsers that packages share are counted.
+PARSERS := encoding/json net/url mime github.com/pelletier/go-toml/v2/... \
+  $(addprefix ./appliance/,kit/input kit/rawjson archive/files/bencode archive/files/pathrule)
 fuzz/%:
 	@$(IN_MEMORY) FUZZTIME=$(or $(FUZZTIME),1000x) CORPUS="$$($(GO) env GOCACHE)/fuzz/signalbox/$*" $(GOTEST) -v -count=1 -timeout 0 \
-	  -exec "'$(CURDIR)/.ci/fuzz-targets'" $(if $(FUZZTIME),-gcflags=modernc.org/...=-d=libfuzzer=0 -fuzz .) ./$*
+	  -exec "'$(CURDIR)/.ci/fuzz-targets'" $(if $(FUZZTIME),$(foreach p,$(PARSERS) ./$*,-gcflags=$p=-d=libfuzzer)) ./$*
 
 ## interop: the real binary with Celery, proxies, mail servers, torrent clients and Chromium
 interop:
