@@ -61,6 +61,15 @@ func TestInteropWeekWithCelery(t *testing.T) {
 		return task.ID
 	}
 	day := func(name, queue string) string { return send(queue, "week.day", name, queue, time.Now().Unix()) }
+	// After a hard time limit Celery forks a new process beside the agent's threads, and that process may hang on a lock that one of them
+	// held. So this is the last task that a worker gets.
+	exceedHardLimit := func() {
+		id := send("reports", "week.hang")
+		r.eventually("the hard time limit ends a task", func() (bool, any) {
+			got := r.tasks()[id]
+			return got.State == "failure" && got.Name == "week.hang" && r.weekLog()[id].state() == "failure", got
+		})
+	}
 
 	day("monday", "mail")
 	r.awaitSameAsLog("with all workers at work", sent, "")
@@ -74,6 +83,7 @@ func TestInteropWeekWithCelery(t *testing.T) {
 		got := r.tasks()[export]
 		return got.State == "started" && got.Name == "week.export" && r.weekLog()[export].state() == "started", got
 	})
+	exceedHardLimit()
 	signal(killed, syscall.SIGKILL)
 	r.server.stop()
 	tuesday := day("tuesday", "default")
@@ -96,6 +106,7 @@ func TestInteropWeekWithCelery(t *testing.T) {
 	signal(paused, syscall.SIGCONT)
 	day("thursday", "mail")
 	r.awaitSameAsLog("with the paused worker back", sent, export)
+	exceedHardLimit()
 
 	// Only the paused worker is left to report the last task, which it does after all of its late copies.
 	var stopping sync.WaitGroup

@@ -128,7 +128,6 @@ def day(name: str, queue: str, now: float) -> None:
 
     work = [
         crawl.s(),
-        hang.s(),
         chain(step(8, 2), step(2), step(2)),
         chain(step(8, 2), step(0), step(2)),  # its last step is never sent
         chord([step(n, 1) for n in range(3)], total.s().set(queue=queue)),
