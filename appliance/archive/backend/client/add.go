@@ -263,7 +263,7 @@ func (b *Backend) finish(ctx context.Context, v *view, a Add) (err error) {
 	var t Torrent
 	switch {
 	case len(reselected) > 0:
-		t, err = b.awaitReselection(ctx, handle)
+		t, err = b.awaitReselection(ctx, handle, v.totals().Selected)
 	case a.Reading == Trusted && len(c.Renames) == 0:
 		t, err = b.verdict(ctx, handle, true)
 	default:

@@ -45,10 +45,18 @@ func (v *view) recordReselection(wanted []int) (reselection, error) {
 }
 
 // awaitReselection waits until the client's word about a torrent counts the files that were just selected again. Until then it
-// may say "complete" of a torrent with nothing selected, without having looked at a byte.
-func (b *Backend) awaitReselection(ctx context.Context, handle string) (Torrent, error) {
+// may say "complete" of a torrent with nothing selected, without having looked at a byte. qBittorrent 5.1 sometimes stops updating
+// all statuses when it moves files aside, so the size has to show the selection. It cannot show a file that adds no piece.
+func (b *Backend) awaitReselection(ctx context.Context, handle string, selectedBytes uint64) (Torrent, error) {
 	return b.watch(ctx, handle, func(t Torrent, waited time.Duration) (bool, error) {
-		return !t.busy() && (!t.Complete || waited > stale), nil
+		if t.busy() || !t.Complete {
+			return !t.busy(), nil
+		}
+		counted := uint64(t.WantedBytes) >= selectedBytes
+		if !counted && waited > patience {
+			return false, backend.Fail("BACKEND_UNAVAILABLE", "the torrent client no longer updates the status of %q; restart the client", shown(t.Name))
+		}
+		return counted && waited > stale, nil
 	})
 }
 
@@ -93,7 +101,7 @@ func (b *Backend) recheckProbe(ctx context.Context, handle string, a Add) (Torre
 	if err := b.o.Driver.Arrange(ctx, handle, a, Changes{Wanted: []int{0}}); err != nil {
 		return Torrent{}, err
 	}
-	if _, err := b.awaitReselection(ctx, handle); err != nil {
+	if _, err := b.awaitReselection(ctx, handle, 1); err != nil {
 		return Torrent{}, err
 	}
 	if err := b.o.Driver.Recheck(ctx, handle); err != nil {

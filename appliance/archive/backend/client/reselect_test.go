@@ -78,3 +78,21 @@ func TestInterruptedRestoreDoesNotBackdateAnEdit(t *testing.T) {
 	}
 	same()
 }
+
+func TestAFrozenStatusIsNotTakenForComplete(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, mock("qbittorrent 5.3.0"), clienttest.Options{})
+	r.Diagnose(t.Context()) // proves the path while the client is well
+	r.exclude("a\nb*\nc")
+	s := r.lay("")
+	same := untouched(t, r.dir+"/show/d")
+	r.p.Mock.Freeze()
+	for range 2 {
+		_, err := r.AddStopped(t.Context(), s.at(""))
+		wantError(t, err, "BACKEND_UNAVAILABLE", "restart")
+	}
+	r.p.Kill(t, func() {})
+	r.add(s.at(""))
+	r.activate(s)
+	same()
+}

@@ -164,6 +164,11 @@ func untouched(t *testing.T, dirs ...string) func() {
 func (r *rig) add(a backend.Addition) {
 	r.t.Helper()
 	_, err := r.AddStopped(r.t.Context(), a)
+	if r.p.HasFrozen() {
+		r.t.Logf("qBittorrent has frozen and is restarted: %v", err)
+		r.p.Kill(r.t, func() {})
+		_, err = r.AddStopped(r.t.Context(), a)
+	}
 	must(r.t, err)
 }
 

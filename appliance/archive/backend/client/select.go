@@ -86,7 +86,7 @@ func (b *Backend) selectAndCheck(ctx context.Context, v *view, added []int) erro
 	if err != nil {
 		return err
 	}
-	if v.t, err = b.awaitReselection(ctx, v.t.Handle); err != nil {
+	if v.t, err = b.awaitReselection(ctx, v.t.Handle, v.totals().Selected); err != nil {
 		return err
 	}
 	if err := b.convince(ctx, v); err != nil {

@@ -62,6 +62,7 @@ type Program struct {
 	// Mock is nil for the real program.
 	Mock *Mocked
 
+	output  string // the file with the real program's stdout and stderr
 	restart func(t testing.TB, meanwhile func())
 }
 

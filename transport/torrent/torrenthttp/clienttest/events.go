@@ -1,6 +1,8 @@
 package clienttest
 
 import (
+	"bytes"
+	"os"
 	"path"
 	"testing"
 
@@ -16,6 +18,7 @@ func (p *Program) Kill(t testing.TB, meanwhile func()) {
 	}
 	p.Mock.locked(func() {
 		p.Mock.session++
+		p.Mock.frozen = nil
 		for _, h := range p.Mock.torrents {
 			if h.loseUnsaved != nil {
 				h.loseUnsaved()
@@ -23,6 +26,16 @@ func (p *Program) Kill(t testing.TB, meanwhile func()) {
 		}
 		meanwhile()
 	})
+}
+
+// Freeze has qBittorrent repeat the first settled status of each torrent until it is killed. It goes on obeying calls.
+func (m *Mocked) Freeze() { m.locked(func() { m.frozen = map[*held]map[string]any{} }) }
+
+// HasFrozen reports whether the real qBittorrent has logged the exception after which it behaves as Freeze describes. Version 5.1.0
+// throws it now and then while it moves the files of a new torrent to .unwanted.
+func (p *Program) HasFrozen() bool {
+	output, _ := os.ReadFile(p.output) // a mock has none
+	return bytes.Contains(output, []byte("Caught exception in"))
 }
 
 // SetLocation has the client move a torrent with its files to its path dir, and waits for that.

@@ -44,6 +44,7 @@ type Mocked struct {
 
 	// Of qBittorrent: what sync/maindata told last, by session.
 	told       map[string]*maindata
+	frozen     map[*held]map[string]any // see Freeze
 	categories map[string]map[string]any
 	prefs      map[string]any // those that were changed, of Transmission too
 }

@@ -146,6 +146,9 @@ func (m *Mocked) state(h *held) string {
 }
 
 func (m *Mocked) info(h *held) map[string]any {
+	if info := m.frozen[h]; info != nil {
+		return maps.Clone(info)
+	}
 	wanted, left := m.sums(h)
 	top, _, _ := strings.Cut(h.names[0], "/")
 	if slices.ContainsFunc(m.places(h), func(i int) bool { return !strings.HasPrefix(h.names[i]+"/", top+"/") }) {
@@ -171,6 +174,9 @@ func (m *Mocked) info(h *held) map[string]any {
 	}
 	maps.Copy(info, h.settings)
 	maps.Copy(info, m.effectiveLimits(h))
+	if m.frozen != nil && h.busy == "" {
+		m.frozen[h] = maps.Clone(info)
+	}
 	return info
 }
 

@@ -44,6 +44,7 @@ func Real(t testing.TB, kind string, o Options) *Program {
 	command, env := program(t, o.Suite, args[0])
 	args = slices.Concat(o.Prefix, command, args[1:])
 	p.Driver = p.NewDriver(t, password)
+	p.output = filepath.Join(profile, "output")
 	var cmd *exec.Cmd
 	kill := func() {
 		if cmd != nil && cmd.Process != nil {
@@ -53,7 +54,7 @@ func Real(t testing.TB, kind string, o Options) *Program {
 	}
 	t.Cleanup(kill)
 	start := func(t testing.TB) {
-		log, err := os.Create(filepath.Join(profile, "output"))
+		log, err := os.Create(p.output)
 		must(t, err)
 		defer log.Close()
 		cmd = exec.Command(args[0], args[1:]...)
