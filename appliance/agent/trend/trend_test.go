@@ -308,6 +308,7 @@ func FuzzStoredBytes(f *testing.F) {
 	j.Ended(Attempt{At: now, Outcome: Failed, Task: "t", RuntimeMS: 812})
 	f.Add(j.entries)
 	f.Add(j.entries[:8])
+	f.Add([]byte("\x0600\x01\x010\x010\x011")) // moves an attempt that was never counted
 	f.Add(bucket{"t": {counts{failed: 1, timed: 3}, histogram{0, 3}}}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _, _ = sum([][]byte{data}, nil, &Query{})
@@ -315,8 +316,12 @@ func FuzzStoredBytes(f *testing.F) {
 		if tally.read(1, data) != nil {
 			return
 		}
-		for _, b := range tally.minutes {
-			if _, _, err := sum([][]byte{b.encode()}, nil, &Query{}); err != nil {
+		for m, b := range tally.minutes {
+			stored, err := b.mergedWith(nil, m.by)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, _, err := sum([][]byte{stored}, nil, &Query{}); err != nil {
 				t.Fatal(err)
 			}
 		}
