@@ -34,6 +34,7 @@ var mayMatchText = map[string]string{
 	"transport/console/views.go":                "names of states",
 	"commands/config.go":                        "names of the types of settings",
 	`"did not store the original arguments"`:    "an error of z4j's agent",
+	`"Caught exception in"`:                     "a log line of qBittorrent",
 	`"SQLite format 3\x00"`:                     "a file header",
 	`"archive-control route probe\n"`:           "a file header",
 	`"Signalbox authority "`:                    "the subject of issued certificates",
