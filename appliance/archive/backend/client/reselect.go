@@ -46,7 +46,8 @@ func (v *view) recordReselection(wanted []int) (reselection, error) {
 
 // awaitReselection waits until the client's word about a torrent counts the files that were just selected again. Until then it
 // may say "complete" of a torrent with nothing selected, without having looked at a byte. qBittorrent 5.1 sometimes stops updating
-// all statuses when it moves files aside, so the size has to show the selection. It cannot show a file that adds no piece.
+// all statuses when it moves files to .unwanted, so the reported size must cover the selection. The delay is still needed for a file
+// that lies within pieces that were already selected, since selecting it does not change that size.
 func (b *Backend) awaitReselection(ctx context.Context, handle string, selectedBytes uint64) (Torrent, error) {
 	return b.watch(ctx, handle, func(t Torrent, waited time.Duration) (bool, error) {
 		if t.busy() || !t.Complete {

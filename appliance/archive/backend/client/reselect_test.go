@@ -82,7 +82,7 @@ func TestInterruptedRestoreDoesNotBackdateAnEdit(t *testing.T) {
 func TestAFrozenStatusIsNotTakenForComplete(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, mock("qbittorrent 5.3.0"), clienttest.Options{})
-	r.Diagnose(t.Context()) // proves the path while the client is well
+	r.Diagnose(t.Context()) // checks the path map before the client freezes
 	r.exclude("a\nb*\nc")
 	s := r.lay("")
 	same := untouched(t, r.dir+"/show/d")
