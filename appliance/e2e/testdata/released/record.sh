@@ -14,7 +14,7 @@ sb() { "$binary" "$@"; }
 shows() { sb "${@:2}" | grep -iE "$1"; }
 kept() { sb "$@" || [ $? = 8 ]; } # 8: stored for an agent that is away
 await() {
-  for _ in $(seq 120); do
+  for _ in $(seq 600); do
     "$@" && return
     sleep 1
   done
@@ -43,6 +43,10 @@ app.conf.update(worker_send_task_events=True, result_extended=True)
 @app.task
 def add(a, b):
     return a + b
+
+@app.task
+def connect():
+    raise ConnectionError("no route to postgres://app:example-password@db/shop")
 PYTHON
 python3 -m venv venv
 venv/bin/pip install --quiet --no-compile 'z4j-celery==1.13.*' 'celery[redis]' packaging
@@ -116,6 +120,36 @@ as_key policies create slides --from nas --path media/slides --copies 2 --on att
 as_key policies enable slides --yes
 await shows 'attic' copies list slides
 await sb copies scrub slides --watch
+
+# What 0.3.0 added: lost tasks, brokers, runs, grants, edits, refreshes and packed events.
+sb rules create retry-lost --trigger task_lost --task 'tasks.*' --action retry
+sb brokers set --url "redis+socket://$work/redis.sock"
+sb apikeys create wall --role viewer >wall.key
+venv/bin/python -c 'from tasks import connect; connect.apply_async(task_id="leaky")'
+await shows ConnectionError failures list
+sb roomagents register triage --model always_on --open --out triage.env
+sb rooms create ops --agent triage
+sb roomagents grants add triage --project default --room ops
+"$binary" roomagents run --env-file triage.env -- echo 'All green.' &
+runner=$!
+await shows triage connections list
+sb rooms say ops '@triage status?'
+await shows 'All green' rooms tail ops --last 3 --follow=false
+sb rooms edit-message ops:1 '@triage status of main?'
+kill "$runner"
+as_key policies update slides --refresh --enable --yes
+echo 'one more' >>nas/media/slides/all.txt
+refreshed() { sb inventory tree nas slides --refresh && cmp {nas,attic}/media/slides/all.txt; }
+await refreshed
+await shows 'completed.*refresh|refresh.*completed' jobs list
+venv/bin/python -c 'from tasks import add; [add.delay(n, 1) for n in range(400)]'
+packed() {
+  python3 -c '
+import sqlite3, sys
+db = sqlite3.connect("file:signalbox-data/signalbox.db?mode=ro", uri=True)
+sys.exit(db.execute("SELECT 1 FROM event_blocks").fetchone() is None)'
+}
+await packed
 
 kill "$worker"
 wait "$worker"
