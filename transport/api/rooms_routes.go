@@ -90,7 +90,8 @@ func saidRoutes() []route {
 		route{at: "GET /rooms/{id:uuid}/runs", id: "listRoomRuns", op: noInput[[]shape.RoomRun]((*API).listRoomRuns),
 			about: "List the messages that agents' runners are working on, oldest first."},
 		route{at: "POST /rooms/{id:uuid}/runs/{run:uuid}/stop", id: "stopRoomRun", op: noInput[none]((*API).stopRoomRun),
-			about: "Stop a run and say so in its thread. Idempotent. 403 unless the caller may address the agent, owns it or is an admin."},
+			about: "Stop a run, drop the messages queued for its agent in its thread, and say so there. Idempotent. " +
+				"403 unless the caller may address the agent, owns it or is an admin."},
 		route{at: "GET /room-messages/{id:uuid}", id: "getMessage", op: noInput[shape.Item]((*API).getItem), about: "Get a message."},
 		route{at: "PATCH /room-messages/{id:uuid}", id: "editMessage", op: withBody[shape.MessagePatch, shape.RevisedMessage]((*API).editMessage),
 			about: "Edit the caller's own message and erase its old text. Whom it addresses does not change. 409 for a command, a " +

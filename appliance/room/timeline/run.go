@@ -126,11 +126,15 @@ func (t *Timeline) endRun(tx *store.Tx, r Run, notice string) error {
 	if err := finishRun(tx, r, "ended"); err != nil || r.archived {
 		return err
 	}
+	return t.postRunNotice(tx, r, r.AgentName+" "+notice)
+}
+
+func (t *Timeline) postRunNotice(tx *store.Tx, r Run, body string) error {
 	cast, err := t.Cast(tx, r.roomNo)
 	if err != nil {
 		return err
 	}
-	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: r.AgentName + " " + notice,
+	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
 		ThreadNo: r.threadNo, ThreadID: r.ThreadID, Automatic: true}, feed.Audience{})
 	return err
 }
@@ -159,36 +163,9 @@ func (t *Timeline) Runs(ctx context.Context, by room.Actor, roomNo int64) (runs 
 		}
 		runs, err = selectRunningIn(tx, roomNo)
 		for i := range runs {
-			runs[i].MayStop = mayStop(cast, by, runs[i])
+			runs[i].MayStop = mayStop(cast, by, runs[i].agentNo)
 		}
 		return err
 	})
 	return runs, err
-}
-
-func mayStop(cast *room.Cast, by room.Actor, r Run) bool {
-	m := memberOf(cast, r.agentNo)
-	return m != nil && (by.Admin || m.Agent.OwnerNo == by.No || m.Agent.Policy.Admits(&cast.Room, by, &m.Agent))
-}
-
-// StopRun ends a run for a user who may read the room. The notice's event makes the runner poll and kill the command. Stopping
-// a run that has ended changes nothing.
-func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) error {
-	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
-		r, err := selectRun(tx, id)
-		if fault.Is(err, fault.NotFound) || err == nil && r.roomNo != roomNo {
-			return fault.New(fault.NotFound, "this room has no run %s", id)
-		}
-		if err != nil || !r.running {
-			return err
-		}
-		cast, err := t.Cast(tx, roomNo)
-		if err != nil {
-			return err
-		}
-		if !mayStop(cast, by, r) {
-			return fault.New(fault.Forbidden, "only users who may address %s, its owner and admins can stop it", r.AgentName)
-		}
-		return t.endRun(tx, r, "was stopped by "+by.Name+".")
-	})
 }

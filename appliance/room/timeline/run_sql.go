@@ -41,6 +41,18 @@ func selectRunningIn(tx store.Reader, roomNo int64) ([]Run, error) {
 	return store.List(tx, scanRun, runningRuns+` AND u.room_no = ? ORDER BY u.item_no, u.room_agent_no`, roomNo)
 }
 
+// selectStoppableRuns lists an agent's running and queued runs by thread. With threadNo 0 it covers the whole room.
+func selectStoppableRuns(tx store.Reader, roomNo, agentNo, threadNo int64) ([]Run, error) {
+	return store.List(tx, scanRun, runColumns+runJoins+`WHERE u.room_no = ? AND u.room_agent_no = ? AND ? IN (0, u.thread_no)
+		AND u.state IN ('queued', 'running') ORDER BY u.thread_no, u.item_no`, roomNo, agentNo, threadNo)
+}
+
+// selectBusyAgents lists the agents with a running or queued run in a thread.
+func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE thread_no = ? AND state IN ('queued', 'running')`,
+		threadNo)
+}
+
 // selectNextRun finds the agent's oldest queued run in a thread where it has none in progress.
 func selectNextRun(tx store.Reader, agentNo int64) (Run, error) {
 	return scanRun(tx.QueryRow(runColumns+` INDEXED BY room_runs_queued`+runJoins+`WHERE u.state = 'queued' AND u.room_agent_no = ?1

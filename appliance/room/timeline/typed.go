@@ -3,6 +3,7 @@ package timeline
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/audit"
@@ -17,7 +18,12 @@ import (
 type outcome struct {
 	told    map[int64]room.Command // agents that get an event
 	replies []reply
+
+	stoppedElsewhere []Run // runs of other threads, which get their own notices
 }
+
+// decision works out an outcome in the command's transaction.
+type decision func(*store.Tx, *scene) (outcome, error)
 
 // postTyped carries out what a person typed (rooms D.7). The item is kept in the log as it was typed; only the agents that a
 // command is for get an event of it.
@@ -54,7 +60,10 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 			out.Item, out.Answers, out.Repeated = s.first.item, s.first.answers, true
 			return nil
 		}
-		o := decide(&s)
+		o, err := decide(tx, &s)
+		if err != nil {
+			return err
+		}
 		for no := range o.told {
 			told[no] = true
 		}
@@ -68,7 +77,10 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 			return err
 		}
 		out.Answers, err = t.answer(tx, &s, out.Item, o.replies)
-		return err
+		if err != nil {
+			return err
+		}
+		return t.announceStops(tx, s.actor, o.stoppedElsewhere)
 	})
 	if err != nil {
 		return Posted{}, err
@@ -77,8 +89,8 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 	return out, nil
 }
 
-// plan prepares the outcome outside the transaction; the function it returns only decides.
-func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args string) (func(*scene) outcome, error) {
+// plan prepares the outcome outside the transaction.
+func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args string) (decision, error) {
 	if command, everyAgent, ok := room.AgentCommand(name); ok {
 		return t.planAgentCommand(s, command, everyAgent, args), nil
 	}
@@ -98,11 +110,11 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 	default:
 		text = fmt.Sprintf("There is no command !%s. Type !help for those there are.", shorten(name))
 	}
-	return func(*scene) outcome { return outcome{replies: []reply{{body: text}}} }, err
+	return func(*store.Tx, *scene) (outcome, error) { return outcome{replies: []reply{{body: text}}}, nil }, err
 }
 
 // planAgentCommand samples what the live connections say about a command for agents.
-func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, args string) func(*scene) outcome {
+func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, args string) decision {
 	held := t.presence.RoleHolders(s.cast.Room.No)
 	target := room.ParseTarget(args)
 	meant := func(m *room.Member) bool { return everyAgent || target.Is(m, held[m.Agent.No]) }
@@ -114,35 +126,56 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 				t.presence.ControlCapabilities(a.No, s.cast.Room.No)[command]
 		}
 	}
-	return func(s *scene) outcome {
-		o := outcome{told: map[int64]room.Command{}}
-		for i := range s.cast.Members {
+	return func(tx *store.Tx, s *scene) (o outcome, err error) {
+		o.told = map[int64]room.Command{}
+		var busy []int64 // a bare !interrupt means the agents at work in its thread
+		if command == room.CommandInterrupt && target.Nobody() {
+			busy, err = selectBusyAgents(tx, s.root.no)
+		}
+		for i := 0; i < len(s.cast.Members) && err == nil; i++ {
 			m := &s.cast.Members[i]
-			if !meant(m) {
-				continue
-			}
-			a := &m.Agent
-			capability := a.Profile.Commands.Of(command)
-			switch {
-			case !a.Policy.Admits(&s.cast.Room, s.actor, a):
-				o.replies = append(o.replies, refusal(m, s.actor))
-			case capability == room.CapabilityAlways, capability == room.CapabilitySessionDependent && ready[a.No]:
-				o.told[a.No] = room.Command{Name: command, Args: commandArgs(command, args, held[a.No])}
-				o.replies = append(o.replies, reply{m, fmt.Sprintf("%s: %s requested by %s.", a.Name, command, s.actor.Name),
-					"got the request to " + command})
-			case capability == room.CapabilitySessionDependent:
-				o.replies = append(o.replies, reply{m, fmt.Sprintf("%s has no live session here that obeys !%s.", a.Name, command),
-					"have no live session here that obeys !" + command})
-			default:
-				o.replies = append(o.replies, reply{m, fmt.Sprintf("%s does not support !%s.", a.Name, command),
-					"do not support !" + command})
+			no := m.Agent.No
+			if meant(m) || slices.Contains(busy, no) {
+				err = o.direct(tx, s, m, room.Command{Name: command, Args: commandArgs(command, args, held[no])}, ready[no])
 			}
 		}
 		if len(o.replies) == 0 {
 			o.replies = []reply{{body: nobodyText(command, everyAgent, target)}}
 		}
-		return o
+		return o, err
 	}
+}
+
+// direct adds what a command does for one agent. ready says that a live session of the agent obeys it.
+func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command, ready bool) (err error) {
+	a := &m.Agent
+	var runner, stopped bool
+	if c.Name == room.CommandInterrupt {
+		if runner, stopped, err = o.interruptRunner(tx, s, a.No); err != nil {
+			return err
+		}
+	}
+	admitted := a.Policy.Admits(&s.cast.Room, s.actor, a)
+	capability := a.Profile.Commands.Of(c.Name)
+	var r reply
+	switch {
+	case admitted && (capability == room.CapabilityAlways || capability == room.CapabilitySessionDependent && ready):
+		o.told[a.No] = c
+		r = reply{m, fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), "got the request to " + c.Name}
+	case stopped:
+		return nil
+	case runner:
+		r = reply{m, a.Name + " has nothing running or queued here.", "have nothing running or queued here"}
+	case !admitted:
+		r = refusal(m, s.actor)
+	case capability == room.CapabilitySessionDependent:
+		r = reply{m, fmt.Sprintf("%s has no live session here that obeys !%s.", a.Name, c.Name),
+			"have no live session here that obeys !" + c.Name}
+	default:
+		r = reply{m, fmt.Sprintf("%s does not support !%s.", a.Name, c.Name), "do not support !" + c.Name}
+	}
+	o.replies = append(o.replies, r)
+	return nil
 }
 
 // commandArgs are the args of the event (rooms D.7).

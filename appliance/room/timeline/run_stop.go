@@ -1,0 +1,108 @@
+package timeline
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+func mayStop(cast *room.Cast, by room.Actor, agentNo int64) bool {
+	m := memberOf(cast, agentNo)
+	return m != nil && (by.Admin || m.Agent.OwnerNo == by.No || m.Agent.Policy.Admits(&cast.Room, by, &m.Agent))
+}
+
+// StopRun ends a run, and drops those queued behind it in its thread, for a user who may read the room. The notice's event makes
+// the runner poll and kill the command. Stopping a run that has ended changes nothing.
+func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) error {
+	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
+		r, err := selectRun(tx, id)
+		if fault.Is(err, fault.NotFound) || err == nil && r.roomNo != roomNo {
+			return fault.New(fault.NotFound, "this room has no run %s", id)
+		}
+		if err != nil || !r.running {
+			return err
+		}
+		cast, err := t.Cast(tx, roomNo)
+		if err != nil {
+			return err
+		}
+		if !mayStop(cast, by, r.agentNo) {
+			return fault.New(fault.Forbidden, "only users who may address %s, its owner and admins can stop it", r.AgentName)
+		}
+		stopped, err := stopRuns(tx, roomNo, r.agentNo, r.threadNo)
+		if err != nil || r.archived {
+			return err
+		}
+		return t.announceStops(tx, by, stopped)
+	})
+}
+
+// stopRuns ends an agent's running and queued runs in a thread, or with threadNo 0 in the whole room. It returns them as they
+// were, ordered by thread.
+func stopRuns(tx *store.Tx, roomNo, agentNo, threadNo int64) ([]Run, error) {
+	runs, err := selectStoppableRuns(tx, roomNo, agentNo, threadNo)
+	for i := 0; i < len(runs) && err == nil; i++ {
+		err = finishRun(tx, runs[i], "ended")
+	}
+	return runs, err
+}
+
+// announceStops posts one notice for each agent and thread, whose runs must be adjacent.
+func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error {
+	for len(runs) > 0 {
+		first := runs[0]
+		n := slices.IndexFunc(runs, func(r Run) bool { return r.agentNo != first.agentNo || r.threadNo != first.threadNo })
+		if n < 0 {
+			n = len(runs)
+		}
+		if err := t.postRunNotice(tx, first, stopNotice(by, runs[:n])); err != nil {
+			return err
+		}
+		runs = runs[n:]
+	}
+	return nil
+}
+
+// stopNotice describes the stopped runs of one agent.
+func stopNotice(by room.Actor, runs []Run) string {
+	queued := 0
+	for _, r := range runs {
+		if !r.running {
+			queued++
+		}
+	}
+	notice := fmt.Sprintf("%s was stopped by %s.", runs[0].AgentName, by.Name)
+	if queued > 0 {
+		notice += " " + human.Plural(queued, "queued message was", "queued messages were") + " dropped. Mention it again to continue."
+	}
+	return notice
+}
+
+// interruptRunner carries out !interrupt for an agent with a runner, in the thread where it was typed or else in the whole room.
+// It reports whether the agent has a runner that the user may stop, and whether that had any work.
+func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner, stopped bool, err error) {
+	if !mayStop(s.cast, s.actor, agentNo) {
+		return false, false, nil
+	}
+	runner, err = hasRunner(tx, agentNo)
+	if err != nil || !runner {
+		return false, false, err
+	}
+	runs, err := stopRuns(tx, s.cast.Room.No, agentNo, s.root.no)
+	if err != nil || len(runs) == 0 {
+		return true, false, err
+	}
+	// The platform replies, because an agent gets no event of its own message and its runner would not wake up.
+	o.replies = append(o.replies, reply{body: stopNotice(s.actor, runs), short: "were stopped"})
+	if s.root.no == 0 {
+		o.stoppedElsewhere = append(o.stoppedElsewhere, runs...)
+	}
+	return true, true, nil
+}

@@ -1,0 +1,90 @@
+package timeline_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
+)
+
+func (r *runRig) hasEnded(run *room.RunInput) bool {
+	return len(r.poll(room.RunPoll{Running: []uuid.UUID{run.ID}}).Ended) == 1
+}
+
+func TestStopDropsWhatIsQueuedInItsThread(t *testing.T) {
+	for _, how := range []string{"button", "!interrupt", "!interrupt @bot", "!interrupt-all-agents"} {
+		t.Run(how, func(t *testing.T) {
+			r := newRunRig(t)
+			run := r.ask(r.ann, "@bot deploy it")
+			r.follow(run, r.ann, "and restart the workers")
+			r.follow(run, r.ann, "no wait, stop")
+			r.say(r.in, r.ann, "@bot another thread")
+			stop := func() {
+				if how != "button" {
+					r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, ThreadID: run.ThreadID.String(), Body: how, RequestID: "once"})
+				} else if err := r.log.StopRun(ctx, r.ann, r.in.No, run.ID); err != nil {
+					t.Fatal(err)
+				}
+			}
+			stop()
+			if !r.hasEnded(run) {
+				t.Fatal("the run goes on")
+			}
+			r.next("@bot another thread")
+			r.next("")
+
+			r.follow(run, r.ann, "@bot now deploy")
+			stop() // a repeated request must not reach what was asked since
+			r.next("@bot now deploy")
+			r.notices(1, "bot was stopped by Ann. 2 queued messages were dropped.")
+		})
+	}
+}
+
+func TestStopLeavesOtherAgentsAlone(t *testing.T) {
+	r := newRunRig(t)
+	poll := room.RunPoll{MaxTurns: 1, MaxAgeSeconds: 60}
+	if _, err := r.log.PollRuns(ctx, r.peer, poll); err != nil {
+		t.Fatal(err)
+	}
+	run := r.ask(r.ann, "@bot @peer work")
+	if err := r.log.StopRun(ctx, r.ann, r.in.No, run.ID); err != nil {
+		t.Fatal(err)
+	}
+	poll.TokenHash = secret.RoomKeyHash("peer")
+	if got, err := r.log.PollRuns(ctx, r.peer, poll); err != nil || got.Run == nil {
+		t.Fatalf("peer got %+v, %v", got, err)
+	}
+}
+
+func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
+	r := newRunRig(t)
+	r.policy(r.bot, room.OwnerOnly())
+	run := r.ask(r.ann, "@bot deploy it")
+	r.follow(run, r.ann, "and restart the workers")
+	r.say(r.in, r.ann, "@bot not started yet")
+	r.say(r.room(room.ChannelPublic, r.ann, r.bot), r.ann, "@bot another room")
+	for _, step := range []struct {
+		by            room.Actor
+		typed, answer string
+		ended         bool
+	}{
+		{r.ben, "!interrupt @bot", "Ben may not direct bot", false},
+		{r.ann, "!interrupt", "Say whom", false},
+		{r.ann, "!reset @bot", "bot does not support", false},
+		{r.ann, "!interrupt @bot", "bot was stopped by Ann. 2 queued messages were dropped.", true},
+		{r.ann, "!interrupt @bot", "bot has nothing running or queued here.", true},
+	} {
+		got := r.post(timeline.Draft{Actor: step.by, RoomID: r.in.ID, Body: step.typed}).Answers
+		if len(got) != 1 || !strings.HasPrefix(got[0].Body, step.answer) || r.hasEnded(run) != step.ended {
+			t.Fatalf("%s by %s: %+v, want %q", step.typed, step.by.Name, got, step.answer)
+		}
+	}
+	r.notices(2, "1 queued message was dropped.")
+	r.next("@bot another room")
+	r.next("")
+}
