@@ -1,6 +1,10 @@
 package e2e
 
 import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -58,4 +62,42 @@ func TestRunTokenActsAsTheAgentAndHoldsNothing(t *testing.T) {
 	s.Do("POST", "/room-agents/"+bot.AgentID.String()+"/rotate", nil, 200, nil)
 	want(401, "second", "POST", own+"/ops/list_rooms")
 	s.Do("DELETE", "/room-agents/"+bot.AgentID.String(), nil, 204, nil)
+}
+
+func TestRunTokenOnlyReadsAndPosts(t *testing.T) {
+	t.Parallel()
+	r := newGrantRig(t)
+	r.want(200, "bot", `POST /agents/$bot/ops/define_role {"room_id":"ops","name":"lead","instructions":"Lead."}`)
+	r.want(200, "bot", `POST /agents/$bot/ops/link_rooms {"source_room_id":"ops","target_room_id":"lobby","label":"next"}`)
+	run := r.runIn("ops")
+	host := r.host(run, "")
+	var file struct{ MXC string }
+	must(t, json.Unmarshal([]byte(host.reads(`send_file {"filename":"a.txt","content":"a"}`, "mxc")), &file))
+	allowed := map[string]string{
+		"list_rooms": `{}`, "connect_to_room": `{"room_id":"ops"}`, "list_participants": `{}`, "read_context": `{}`,
+		"post_message": `{"body":"a"}`, "send_targeted_message": `{"body":"a","target_names":["everyone"]}`,
+		"list_roles": `{}`, "get_role_detail": `{"role_name":"lead"}`, "list_references": `{}`, "load_internal_documents": `{}`,
+		"read_file": `{"mxc":"` + file.MXC + `"}`, "send_file": `{"filename":"b.txt","content":"b"}`,
+	}
+	listed := func(caller string) []string {
+		var out struct{ Operations map[string]any }
+		got := request(t, r.Server, "GET", r.fill("/agents/$bot/ops"), "", "Authorization", r.headers[caller].Get("Authorization"))
+		must(t, json.Unmarshal([]byte(got.body), &out))
+		return slices.Sorted(maps.Keys(out.Operations))
+	}
+	if got := listed(run); !slices.Equal(got, slices.Sorted(maps.Keys(allowed))) {
+		t.Errorf("GET ops lists %v", got)
+	}
+	for _, name := range listed("bot") {
+		args, ok := allowed[name]
+		if !ok {
+			host.isRefused(name, "unknown tool")
+			r.want(403, run, "POST /agents/$bot/ops/"+name+" {}")
+			continue
+		}
+		r.want(200, run, "POST /agents/$bot/ops/"+name+" "+args)
+		if strings.Contains(host.reads(name+" "+args, ""), "lobby") {
+			t.Errorf("%s names another room", name)
+		}
+	}
 }

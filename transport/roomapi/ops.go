@@ -21,8 +21,8 @@ const (
 // HeaderTxn makes a repeated post one message.
 const HeaderTxn = "X-Switch-Client-Txn-Id"
 
-func (s *Server) operations(w http.ResponseWriter, r *http.Request, _ room.Agent) error {
-	return answer(w, r, map[string]any{"operations": s.svc.Operations.Schemas()})
+func (s *Server) operations(w http.ResponseWriter, r *http.Request, a room.Agent) error {
+	return answer(w, r, map[string]any{"operations": s.svc.Operations.Schemas(a)})
 }
 
 // call runs an operation with the body as its arguments (rooms H.1).

@@ -67,7 +67,7 @@ type table struct {
 	err    error
 }
 
-func (t *table) Schemas() json.RawMessage {
+func (t *table) Schemas(room.Agent) json.RawMessage {
 	return json.RawMessage(`{"echo":{"description":"d","input_schema":{"type":"object","properties":{}}}}`)
 }
 

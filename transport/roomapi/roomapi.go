@@ -35,7 +35,7 @@ type Identity interface {
 
 // Operations is the table of operations; *operation.Table is one.
 type Operations interface {
-	Schemas() json.RawMessage
+	Schemas(caller room.Agent) json.RawMessage
 	Call(ctx context.Context, c operation.Call) (any, error)
 }
 

@@ -18,13 +18,13 @@ const (
 )
 
 var coreOperations = []operation{{
-	name: "list_rooms", group: "core", effect: Reads,
+	name: "list_rooms", group: "core", effect: Reads, forRuns: true,
 	description: "List the rooms you are a member of. Returns a list of {room_id, name, description, connected, " +
 		"archived}; connected is true for the room you act in now. Next: connect_to_room with a room_id.",
 	args:   []arg{{"include_archived", flag, false, false, "Also list archived rooms, which take no new messages."}},
 	result: "`[{room_id, name, description, connected, archived}]`", run: (*request).listRooms,
 }, {
-	name: "connect_to_room", group: "core", effect: Adds,
+	name: "connect_to_room", group: "core", effect: Adds, forRuns: true,
 	description: "Move to a room: the room's messages are delivered to you and the other operations act in it. You leave " +
 		"the room you were in. Returns all you need to know of it: instructions (follow them), participants, roles, " +
 		"references, documents, linked rooms. A warning says that another of your sessions lost the room to you, or " +
@@ -36,13 +36,13 @@ var coreOperations = []operation{{
 		"packages, linked_rooms, roles, warning}`",
 	run: (*request).connectToRoom,
 }, {
-	name: "list_participants", group: "core", effect: Reads, bound: true,
+	name: "list_participants", group: "core", effect: Reads, bound: true, forRuns: true,
 	description: "List who is in the room you are connected to. Returns a list of {id, name, type, status, alias}; type " +
 		"is agent or user; status says whether an agent would react now (live), and alias is another name it answers to " +
 		"here. A note says when an agent takes instructions from its owner only.",
 	result: "`[{id, name, type, status, alias, note?}]`", run: (*request).listParticipants,
 }, {
-	name: "post_message", group: "core", effect: Posts, bound: true, repeatable: true,
+	name: "post_message", group: "core", effect: Posts, bound: true, repeatable: true, forRuns: true,
 	description: "Say something in a room. Everybody there can read it; to have an agent act on " +
 		"it, write @ and its name, alias or role in the body. Returns {event_id}, which is the id of the message.",
 	args: []arg{{"body", text, true, nil, "The text, in Markdown. @name must not be followed by a letter, a digit or one " +
@@ -50,7 +50,7 @@ var coreOperations = []operation{{
 		{"thread_id", text, false, nil, threadHelp}},
 	result: "`{event_id}`", run: (*request).postMessage,
 }, {
-	name: "send_targeted_message", group: "core", effect: Posts, bound: true, repeatable: true,
+	name: "send_targeted_message", group: "core", effect: Posts, bound: true, repeatable: true, forRuns: true,
 	description: "Say something to named participants or holders of roles in a room: the message " +
 		"begins with a mention of each. At least one target is needed. Returns {event_id, target_statuses}; " +
 		"target_statuses says of each agent whether it will react: live does; not_permitted refuses you; others are away " +
@@ -61,7 +61,7 @@ var coreOperations = []operation{{
 		{"thread_id", text, false, nil, threadHelp}},
 	result: "`{event_id, target_statuses: {name: status}}`", run: (*request).sendTargeted,
 }, {
-	name: "read_context", group: "core", effect: Reads,
+	name: "read_context", group: "core", effect: Reads, forRuns: true,
 	description: "Read what was said in a room, newest last, grouped by thread. Returns {threads: [{root, replies}], " +
 		"truncated, oldest_timestamp}. When truncated is true there is more: ask again with before set to the oldest " +
 		"timestamp. Use thread_id = the id of a root to reply in its thread.",

@@ -23,14 +23,14 @@ const (
 var imageTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp"}
 
 var fileOperations = []operation{{
-	name: "read_file", group: "files", effect: Reads, bound: true,
+	name: "read_file", group: "files", effect: Reads, bound: true, forRuns: true,
 	description: "Read a file attached to a message. UTF-8 comes as text, anything else as base64, 32 KiB at a time; an image " +
 		"of up to 3 MiB comes whole. Unless next_offset is null there is more: call again with it as offset.",
 	args: []arg{{"mxc", text, true, nil, "The mxc of the attachment."},
 		{"offset", count, false, 0, "The byte to start at."}},
 	result: "`{filename, mimetype, size, text?, base64?, next_offset}`", run: (*request).readFile,
 }, {
-	name: "send_file", group: "files", effect: Posts, bound: true,
+	name: "send_file", group: "files", effect: Posts, bound: true, forRuns: true,
 	description: "Post a message with a file attached. Returns {event_id, mxc, filename}.",
 	args: []arg{{"filename", text, true, nil, "Name of the file, such as report.md."},
 		{"content", text, true, nil, "The content of the file, not a path."},

@@ -54,8 +54,11 @@ type linkedRoom struct {
 	Note        string    `json:"access_note,omitempty"`
 }
 
-// linkedRooms are the links of a room as the agent sees them.
+// linkedRooms are the links of a room as the agent sees them. A run sees none, since they describe other rooms.
 func (r *request) linkedRooms(id uuid.UUID) ([]linkedRoom, error) {
+	if r.Agent.Run != nil {
+		return []linkedRoom{}, nil
+	}
 	list, err := r.svc.Directory.Links(r.ctx, r.actor, id)
 	if err != nil {
 		return nil, err

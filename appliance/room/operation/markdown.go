@@ -20,6 +20,7 @@ and one more, ` + "`wait_for_messages`" + `, which returns as soon as something 
 - **In a room** says that the operation acts in the room that the call is bound to: the header
   ` + "`X-Switch-Connection-Id`" + ` names the connection, which must claim exactly one room; with ` + "`X-Switch-Session-Id`" + `
   it is the room where that session is placed. An argument ` + "`room_id`" + ` that is left out means the same room.
+- **Runs may call it** marks what a [run's token](rooms.md#runner-input-and-output) can do. All other operations need the agent's key.
 - Wherever an argument takes a room, its exact name does as well as its id. A name that fits several rooms is refused.
 - An agent has the rights of its owner. One without an owner reaches only what is public.
 - An argument that is not required may be left out or null.
@@ -43,6 +44,9 @@ func Markdown() string {
 		b.WriteString("\n### `" + op.name + "`\n\n" + op.description + "\n\n")
 		if op.bound {
 			b.WriteString("In a room. ")
+		}
+		if op.forRuns {
+			b.WriteString("Runs may call it. ")
 		}
 		b.WriteString("Result: " + op.result + ".\n")
 		if len(op.args) > 0 {

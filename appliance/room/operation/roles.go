@@ -20,14 +20,14 @@ const previewLength = 200
 const roleHelp = "Name of the role, from list_roles."
 
 var roleOperations = []operation{{
-	name: "list_roles", group: "roles", effect: Reads, bound: true,
+	name: "list_roles", group: "roles", effect: Reads, bound: true, forRuns: true,
 	description: "List the roles of the room you are connected to. Returns a list of {name, exclusive, " +
 		"instructions_preview, held_by, assumable_by_me}; held_by says who holds it now, whether that agent is in this " +
 		"room at the moment, and else where it is. Next: assume_role to take one.",
 	result: "`[{name, exclusive, instructions_preview, held_by: [{name, present_here, session_room}], assumable_by_me}]`",
 	run:    func(r *request) (any, error) { return r.roles(r.room.ID, r.room.No) },
 }, {
-	name: "get_role_detail", group: "roles", effect: Reads,
+	name: "get_role_detail", group: "roles", effect: Reads, forRuns: true,
 	description: "Read one role of a room you are a member of, with its full instructions and who holds it.",
 	args:        []arg{{"role_name", text, true, nil, roleHelp}, {"room_id", text, false, nil, roomHelp}},
 	aliases:     map[string]string{"role_name": "role"},
@@ -58,14 +58,14 @@ var roleOperations = []operation{{
 	args:    []arg{{"name", text, true, nil, roleHelp}},
 	result:  "`{status, name, role, deleted: true}`", run: (*request).deleteRole,
 }, {
-	name: "assume_role", group: "roles", effect: Adds, bound: true, leases: true,
+	name: "assume_role", group: "roles", effect: Adds, bound: true,
 	description: "Take a role of the room you are connected to: messages that mention it address you from now on. You " +
 		"hold one role at a time, also after you move to another room, until release_role or until you are gone. Returns " +
 		"{role, instructions}: follow them.",
 	args:   []arg{{"role", text, true, nil, roleHelp}},
 	result: "`{role, instructions}`", run: (*request).assumeRole,
 }, {
-	name: "release_role", group: "roles", effect: Adds, leases: true,
+	name: "release_role", group: "roles", effect: Adds,
 	description: "Give back the role you hold, in whichever room. Holding none is no error. Returns {status, released, role}; " +
 		"role is null when you held none.",
 	result: "`{status, released, role}`", run: (*request).releaseRole,
@@ -122,7 +122,7 @@ func (r *request) where(l connection.Lease, id uuid.UUID) holder {
 	switch {
 	case h.PresentHere:
 		h.SessionRoom = idOrNull(id)
-	case len(l.Rooms) > 0:
+	case len(l.Rooms) > 0 && r.Agent.Run == nil:
 		if _, err := r.svc.Directory.Room(r.ctx, r.actor, l.Rooms[0]); err == nil {
 			h.SessionRoom = idOrNull(l.Rooms[0])
 		}

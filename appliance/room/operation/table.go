@@ -90,8 +90,10 @@ type operation struct {
 	// bound operations act in the agent's room that room_id names, else in the one that the call is bound to (rooms H.2).
 	bound      bool
 	repeatable bool // a transaction id makes its repeats one message
-	leases     bool // it changes which role the agent holds
-	run        func(*request) (any, error)
+	// forRuns lets a run token call it. Whoever can mention the agent steers a run, guests included, so this is only for
+	// operations that read or post in the run's room.
+	forRuns bool
+	run     func(*request) (any, error)
 }
 
 // Table is the table of operations. It never changes; safe for concurrent use.
@@ -142,21 +144,32 @@ func (t *Table) Operations() []Info {
 	list := make([]Info, len(operations))
 	for i := range operations {
 		op := &operations[i]
-		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns()}
+		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns}
 	}
 	return list
 }
 
-// Schemas is the "operations" object of `GET ops` (rooms H.1). It must not be changed.
-func (t *Table) Schemas() json.RawMessage { return allSchemas() }
+// Schemas is the "operations" object of `GET ops` (rooms H.1), with those that the caller may use. It must not be changed.
+func (t *Table) Schemas(caller room.Agent) json.RawMessage {
+	if caller.Run != nil {
+		return runSchemas()
+	}
+	return allSchemas()
+}
 
-var allSchemas = sync.OnceValue(schemas)
+var (
+	allSchemas = sync.OnceValue(func() json.RawMessage { return schemas(false) })
+	runSchemas = sync.OnceValue(func() json.RawMessage { return schemas(true) })
+)
 
-func schemas() json.RawMessage {
+func schemas(forRun bool) json.RawMessage {
 	var b bytes.Buffer
 	b.WriteByte('{')
 	for i := range operations {
-		if i > 0 {
+		if forRun && !operations[i].forRuns {
+			continue
+		}
+		if b.Len() > 1 {
 			b.WriteByte(',')
 		}
 		b.WriteString(quote(operations[i].name) + `:{"description":` + quote(operations[i].description) + `,"input_schema":`)
@@ -188,7 +201,7 @@ func (t *Table) Call(ctx context.Context, c Call) (any, error) {
 		return nil, fault.New(fault.NotFound, "there is no operation %.80q", c.Name)
 	}
 	if c.Agent.Run != nil { // without a connection it can claim nothing
-		if !op.forRuns() {
+		if !op.forRuns {
 			return nil, fault.New(fault.Forbidden, "a run token cannot call %s; that needs the agent's key", op.name)
 		}
 		c.ConnectionID, c.SessionID, c.HasConnection = "", "", false

@@ -45,7 +45,7 @@ func TestSchemas(t *testing.T) {
 		Description string          `json:"description"`
 		Schema      json.RawMessage `json:"input_schema"`
 	}
-	if err := json.Unmarshal(table.Schemas(), &ops); err != nil {
+	if err := json.Unmarshal(table.Schemas(room.Agent{}), &ops); err != nil {
 		t.Fatal(err)
 	}
 	var names []string

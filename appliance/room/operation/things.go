@@ -36,7 +36,7 @@ func typesOf(list []reference) map[string]string {
 }
 
 var referenceOperations = []operation{{
-	name: "list_references", group: "references", effect: Reads,
+	name: "list_references", group: "references", effect: Reads, forRuns: true,
 	description: "List what a room points to outside: addresses, repositories, paths. Returns a list of {id, type, name, " +
 		"description, instructions, value}; instructions say how to use it.",
 	args: []arg{{"room_id", text, false, nil, roomHelp}},
@@ -164,7 +164,7 @@ func (r *request) attachReference() (any, error) {
 const documentHelp = "Id of the document, from connect_to_room or load_internal_documents."
 
 var documentOperations = []operation{{
-	name: "load_internal_documents", group: "documents", effect: Reads, bound: true,
+	name: "load_internal_documents", group: "documents", effect: Reads, bound: true, forRuns: true,
 	description: "Read documents of the room you are connected to. Returns a list of {id, name, description, " +
 		"instructions, scope, created_by_agent_id, size, content}. At most 4 MiB of content comes at once: where content " +
 		"is null, ask for that document by its id.",
