@@ -79,16 +79,12 @@ func TestRunTokenOnlyReadsAndPosts(t *testing.T) {
 		"list_roles": `{}`, "get_role_detail": `{"role_name":"lead"}`, "list_references": `{}`, "load_internal_documents": `{}`,
 		"read_file": `{"mxc":"` + file.MXC + `"}`, "send_file": `{"filename":"b.txt","content":"b"}`,
 	}
-	listed := func(caller string) []string {
-		var out struct{ Operations map[string]any }
-		got := request(t, r.Server, "GET", r.fill("/agents/$bot/ops"), "", "Authorization", r.headers[caller].Get("Authorization"))
-		must(t, json.Unmarshal([]byte(got.body), &out))
-		return slices.Sorted(maps.Keys(out.Operations))
-	}
-	if got := listed(run); !slices.Equal(got, slices.Sorted(maps.Keys(allowed))) {
+	r.ids["run"], r.headers["run"] = r.ids["bot"], r.headers[run]
+	got := slices.Sorted(maps.Keys(r.operations("run")))
+	if !slices.Equal(got, slices.Sorted(maps.Keys(allowed))) {
 		t.Errorf("GET ops lists %v", got)
 	}
-	for _, name := range listed("bot") {
+	for name := range r.operations("bot") {
 		args, ok := allowed[name]
 		if !ok {
 			host.isRefused(name, "unknown tool")

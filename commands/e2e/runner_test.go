@@ -56,8 +56,9 @@ func TestRunnerEndsItsCommands(t *testing.T) {
 	if r.api("GET", r.room+"/runs", nil, nil, &runs); len(runs) != 1 || runs[0].MessageID != stopped {
 		t.Fatalf("runs: %+v", runs)
 	}
+	r.say("and restart the workers", stopped)
 	r.api("POST", r.room+"/runs/"+runs[0].ID+"/stop", nil, nil, nil)
-	r.reply(stopped, 1, "bot was stopped by Operator.")
+	r.reply(stopped, 2, "bot was stopped by Operator. 1 queued message was dropped.")
 	r.childEnds(stopped)
 
 	testkit.Eventually(t, "the next run starts", func() bool { return r.file(waiting) != "" })
