@@ -3,7 +3,7 @@
 //
 // Its tools are the operations of rooms H.1, with their own schemas, and wait_for_messages. An operation's refusal is a tool
 // error, which the model reads; an object result is structured content too. Agents with a grant, and API keys, get tools over
-// the other planes (granted.go).
+// the other planes (granted.go). Results are bounded (size.go), and what is larger comes in parts (result_parts.go, event_parts.go).
 //
 // MCP has no way to hand a model an event, so a host asks: wait_for_messages returns what is addressed to the agent in any
 // of its rooms, or waits for it up to 50 seconds, less than the time after which hosts and proxies give up.

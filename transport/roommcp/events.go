@@ -19,9 +19,8 @@ import (
 
 // Bounds of one answer and of one read.
 const (
-	maxEvents     = 50
-	maxEventBytes = 256 << 10
-	readBatch     = 200
+	maxEvents = 50
+	readBatch = 200
 )
 
 // gapNotice is a loss, as told to the model.
@@ -42,13 +41,28 @@ type delivery struct {
 	More   bool                 `json:"more"`                 // more is waiting
 	Cursor int64                `json:"cursor"`
 
-	Redelivered []int64 `json:"redelivered,omitempty"` // ids of events that an earlier answer had
+	Redelivered []int64    `json:"redelivered,omitempty"` // ids of events that an earlier answer had
+	Part        *eventPart `json:"part,omitempty"`        // the only event is a piece of a larger one
 
 	mentions []int64 // that it offers, as events or in the gap
 }
 
 // empty tells that there is nothing worth an answer yet.
 func (d *delivery) empty() bool { return len(d.Events) == 0 && d.Gap == nil && d.Notice == "" }
+
+func (d *delivery) addNotice(text string) {
+	if d.Notice != "" {
+		d.Notice += "; "
+	}
+	d.Notice += text
+}
+
+// waitQuery is what a wait asks for.
+type waitQuery struct {
+	after      int64 // the cursor of the last answer that arrived; negative: not given
+	everything bool  // also messages that are not addressed to the agent
+	budget     int   // bytes of the answer
+}
 
 // meet notes a gap for the next answer. The lock is held.
 func (c *session) meet(g *feed.Gap) {
@@ -84,9 +98,8 @@ func (c *session) saveOffer() {
 	}
 }
 
-// take reads what is there for the agent, and moves on behind it. after, when it is not negative, goes back to an
-// earlier answer. everything takes messages that are not addressed to the agent too.
-func (c *session) take(ctx context.Context, held *right.Right, after int64, everything bool) (*delivery, error) {
+// take reads what is there for the agent, and moves on behind it.
+func (c *session) take(ctx context.Context, held *right.Right, q waitQuery) (*delivery, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if cause := context.Cause(c.ctx); cause != nil {
@@ -110,8 +123,8 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 		d.Notice = "another connection of this agent took the room; call connect_to_room to be in one again"
 	}
 	cursor := c.cursor
-	if c.rewinds(after) {
-		cursor, c.replayTo = after, max(c.replayTo, c.cursor)
+	if c.rewinds(q.after) {
+		cursor, c.replayTo = q.after, max(c.replayTo, c.cursor)
 	} else if c.handed { // the host asks for what follows, so a crash need not bring those events again
 		c.stream.Arrived()
 		c.stream.Keep(c.memo)
@@ -122,7 +135,8 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 		if err != nil {
 			return nil, err
 		}
-		w := walk{delivery: d, from: cursor, head: head, everything: everything, due: due}
+		w := walk{delivery: d, from: cursor, head: head, everything: q.everything, due: due, space: q.budget - envelopeBytes}
+		w.resumed, w.partCursor = c.resumePoint(q.after)
 		dropped := w.plan(unhandled, free)
 		if err := c.fill(ctx, held, &w); err != nil {
 			return nil, err
@@ -133,20 +147,27 @@ func (c *session) take(ctx context.Context, held *right.Right, after int64, ever
 		if len(dropped) > 0 {
 			c.meet(&feed.Gap{Rooms: dropped})
 		}
+		if d.Part != nil || d.Cursor >= w.resumed { // else earlier events came first, and the parts are still to come
+			c.part = d.Part
+		}
+		c.stream.SetSending(c.part.unfinished())
 		return d.mentions, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	if d.Redelivered = slices.DeleteFunc(again, func(sequence int64) bool { return !due[sequence] }); len(d.Redelivered) > 0 {
-		if d.Notice != "" {
-			d.Notice += "; "
-		}
-		d.Notice += redeliveryNotice
+		d.addNotice(redeliveryNotice)
 	}
 	d.Gap, c.gap = c.gap, nil
 	c.cursor, c.told, c.handed = max(cursor, d.Cursor), d.Cursor, len(d.Events) > 0
 	c.stream.SetCursor(c.cursor)
+	if d.Part.unfinished() != 0 {
+		c.told, d.Cursor = d.Part.sequence, d.Part.cursor
+	}
+	if d.Gap != nil && len(encoded(d)) > q.budget { // too many rooms to name
+		d.Gap.Rooms, d.Gap.AllRooms = []uuid.UUID{}, true
+	}
 	return d, nil
 }
 
@@ -157,11 +178,17 @@ type walk struct {
 	head       int64          // where it ends: due says nothing about later mentions
 	due        map[int64]bool // mentions to hand over, wherever they lie
 	everything bool
+	space      int   // bytes left for events
+	resumed    int64 // the event whose parts the session has begun; 0: none
+	partCursor int64 // where a large event goes on, if it points into that
 }
 
 // plan picks the mentions that are due and starts before the first. It returns the rooms of those that retention dropped.
 func (w *walk) plan(unhandled []feed.Mention, free func(feed.Mention) bool) (dropped []uuid.UUID) {
 	w.Cursor = w.from
+	if w.resumed != 0 {
+		w.Cursor = min(w.Cursor, w.resumed-1)
+	}
 	for _, m := range unhandled {
 		switch {
 		case !free(m):
@@ -179,7 +206,6 @@ func (w *walk) plan(unhandled []feed.Mention, free func(feed.Mention) bool) (dro
 
 // fill reads page after page until the answer is full or nothing is left.
 func (c *session) fill(ctx context.Context, held *right.Right, w *walk) error {
-	size := 0
 	for {
 		page, err := c.reader.Next(ctx, w.Cursor, readBatch)
 		if err == nil {
@@ -202,40 +228,67 @@ func (c *session) fill(ctx context.Context, held *right.Right, w *walk) error {
 			if e.Sequence > w.head {
 				return nil
 			}
-			if len(w.Events) == maxEvents || size > maxEventBytes {
-				w.More = true
-				return nil
-			}
-			w.Cursor = e.Sequence
-			if wanted, err := c.wants(ctx, w, e); err != nil {
-				return err
-			} else if !wanted {
-				continue
-			}
-			frame, err := c.frame(ctx, e)
-			if err != nil {
+			if err := c.visit(ctx, w, e); err != nil || w.More {
 				return err
 			}
-			w.add(e, frame)
-			size += len(frame)
 		}
 	}
 }
 
-func (w *walk) add(e *feed.Event, frame json.RawMessage) {
-	w.Events, w.Names[e.Room.ID] = append(w.Events, frame), e.Room.Name
+// visit adds an event to the answer or passes over it. If the answer cannot take all of it, visit sets More and leaves the cursor
+// before the event.
+func (c *session) visit(ctx context.Context, w *walk, e *feed.Event) error {
+	wanted, err := c.wants(ctx, w, e)
+	if err != nil || !wanted {
+		w.Cursor = e.Sequence
+		return err
+	}
+	frame, err := c.frame(ctx, e)
+	if err != nil {
+		return err
+	}
+	if _, named := w.Names[e.Room.ID]; !named {
+		w.space -= len(encoded(map[uuid.UUID]string{e.Room.ID: e.Room.Name}))
+	}
+	fits := len(frame) <= w.space
+	if len(w.Events) == maxEvents || w.Part != nil || !fits && len(w.Events) > 0 {
+		w.More = true
+		return nil
+	}
+	if !fits {
+		if frame, w.Part, err = cutEvent(e, frame, w.partCursor, w.space); err != nil {
+			return err
+		}
+	}
+	w.add(e, frame)
+	if w.Part.unfinished() != 0 {
+		w.More = true
+		return nil
+	}
+	w.Cursor = e.Sequence
 	if w.due[e.Sequence] {
 		w.mentions = append(w.mentions, e.Sequence)
 	}
+	c.stream.Delivered(e.Sequence, e.Sequence, 1)
+	c.srv.opts.Metrics.Delivered(Transport)
+	return nil
+}
+
+func (w *walk) add(e *feed.Event, frame json.RawMessage) {
+	w.Events, w.Names[e.Room.ID] = append(w.Events, frame), e.Room.Name
+	w.space -= len(frame) + 1
 	if w.Notice == "" && !slices.Contains(w.Rooms, e.Room.ID) {
 		w.Notice = "you are not connected to the room of every event: give the event's room_id when you answer"
+	}
+	if w.Part != nil {
+		w.addNotice(w.Part.notice())
 	}
 }
 
 // wants reports whether the event belongs in the answer: a mention that is due, or something new in the session's room to react
 // to (rooms J.7). It counts what it passes over there.
 func (c *session) wants(ctx context.Context, w *walk, e *feed.Event) (bool, error) {
-	if w.due[e.Sequence] {
+	if w.due[e.Sequence] || e.Sequence == w.resumed {
 		return true, nil
 	}
 	if e.Sequence <= w.from || e.IsMention() && e.Sequence > c.replayTo {
@@ -265,8 +318,6 @@ func (c *session) frame(ctx context.Context, e *feed.Event) (_ json.RawMessage, 
 			return nil, err
 		}
 	}
-	c.stream.Delivered(e.Sequence, e.Sequence, 1)
-	c.srv.opts.Metrics.Delivered(Transport)
 	return e.AppendFrame(make([]byte, 0, e.Size()+96), m), nil
 }
 
@@ -291,7 +342,7 @@ func (c *session) missed(ctx context.Context, e *feed.Event) (*feed.Missed, erro
 }
 
 // wait is take that lasts until there is something, or the time is over.
-func (c *session) wait(ctx context.Context, held *right.Right, after int64, everything bool, limit time.Duration) (*delivery, error) {
+func (c *session) wait(ctx context.Context, held *right.Right, q waitQuery, limit time.Duration) (*delivery, error) {
 	select {
 	case c.waiting <- struct{}{}:
 		defer func() {
@@ -302,17 +353,17 @@ func (c *session) wait(ctx context.Context, held *right.Right, after int64, ever
 		return nil, fault.New(fault.Conflict, "another wait_for_messages of this session is under way")
 	}
 	defer c.listen()()
-	c.settle(ctx, c.byWait(after))
+	c.settle(ctx, c.byWait(q.after))
 	unread := 0
 	timer := c.srv.opts.Clock.NewTimer(limit)
 	defer timer.Stop()
 	for {
-		d, err := c.take(ctx, held, after, everything)
+		d, err := c.take(ctx, held, q)
 		if err != nil {
 			return nil, cmp.Or(held.Check(), err) // reading for a deleted agent only says "not found"
 		}
 		unread += d.Unread
-		d.Unread, after = unread, -1
+		d.Unread, q.after = unread, -1
 		if !d.empty() {
 			return d, nil
 		}

@@ -110,7 +110,7 @@ func (s *Server) callGranted(ctx context.Context, t GrantedTool, who caller, fro
 	refusal := fault.New(fault.Forbidden, "this API key may not use %s", t.Name)
 	if who.apiKey == nil {
 		var named string
-		if named, c.Args, err = takeRoom(c.Args); err != nil {
+		if named, c.Args, err = takeString(c.Args, "room_id"); err != nil {
 			return nil, err
 		}
 		if c.Room, err = s.svc.Operations.RoomOf(ctx, from, named); err != nil {
@@ -127,16 +127,16 @@ func (s *Server) callGranted(ctx context.Context, t GrantedTool, who caller, fro
 	return t.Run(ctx, c)
 }
 
-// takeRoom separates room_id from the tool's own arguments.
-func takeRoom(args json.RawMessage) (named string, rest json.RawMessage, err error) {
+// takeString separates an argument that this package handles from the tool's own.
+func takeString(args json.RawMessage, name string) (value string, rest json.RawMessage, err error) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(args, &fields) != nil {
 		return "", nil, fault.Field("arguments", "must be a JSON object")
 	}
-	if v, given := fields["room_id"]; given && json.Unmarshal(v, &named) != nil {
-		return "", nil, fault.Field("room_id", "must be a string")
+	if v, given := fields[name]; given && json.Unmarshal(v, &value) != nil {
+		return "", nil, fault.Field(name, "must be a string")
 	}
-	delete(fields, "room_id")
+	delete(fields, name)
 	rest, err = json.Marshal(fields)
-	return named, rest, err
+	return value, rest, err
 }

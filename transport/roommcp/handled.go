@@ -31,6 +31,8 @@ func (c *session) settle(ctx context.Context, outcome func(sequence int64) conne
 func (c *session) byWait(after int64) func(int64) connection.OfferOutcome {
 	return func(sequence int64) connection.OfferOutcome {
 		switch {
+		case isPartCursor(after) && (c.part == nil || c.part.sequence == sequence): // the last part was lost
+			return connection.NotReceived
 		case c.rewinds(after) && sequence > after:
 			return connection.NotReceived
 		case c.mcp == nil && after < 0:
@@ -53,6 +55,12 @@ func (c *session) confirmAnswered(ctx context.Context, post operation.Posted) {
 		if m.Room.No == roomNo && (threadNo == 0 || m.ThreadNo == threadNo) {
 			outcomes[m.Sequence] = connection.Confirmed
 		}
+	}
+	c.mu.Lock()
+	begun := c.part.unfinished()
+	c.mu.Unlock()
+	if outcomes[begun] == connection.Confirmed { // no other session must answer it again; this one still gets the rest
+		c.srv.svc.Connections.Handled(c.agentNo, begun)
 	}
 	c.settle(ctx, func(sequence int64) connection.OfferOutcome { return outcomes[sequence] })
 }

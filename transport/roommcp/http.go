@@ -37,6 +37,7 @@ type caller struct {
 	authorization secret.Text      // the header that proved the agent
 	kept          *connection.Info // of a call that Revive makes
 	sessionless   bool             // it speaks a version of the protocol that has no sessions
+	budget        int              // bytes of text that a result may have
 	request       context.Context  // ends when the answer is written or the host hangs up, which the SDK does not pass on
 
 	apiKey func() (access.Principal, error) // proves a caller who is no agent; else nil
@@ -74,6 +75,9 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer done()
+	if c.budget, err = resultBudget(r); err != nil {
+		return err
+	}
 	if r.Method == http.MethodPost {
 		if err := s.decodeBody(r); err != nil {
 			return err

@@ -78,7 +78,7 @@ func TestKeptMentionsReachANewSessionOnce(t *testing.T) {
 func TestABacklogComesInPages(t *testing.T) {
 	r := newRig(t)
 	for range 4 {
-		r.say(r.room, "@fox "+strings.Repeat("x", 100<<10))
+		r.say(r.room, "@fox "+strings.Repeat("x", 10<<10))
 	}
 	h := r.host("fox", false)
 	first := h.now()

@@ -218,6 +218,10 @@ func (h *host) must(tool string, args any) string {
 // waited is an answer of wait_for_messages.
 type waited struct {
 	Redelivered []int64 `json:"redelivered"`
+	Part        *struct {
+		Offset, Size int
+		Last         bool
+	} `json:"part"`
 
 	Rooms  []uuid.UUID `json:"connected_room_ids"`
 	Events []struct {
@@ -229,6 +233,8 @@ type waited struct {
 				Addressed bool   `json:"addressed"`
 				Body      string `json:"body"`
 				MessageID string `json:"message_id"`
+
+				Attachments []json.RawMessage `json:"attachments"`
 			} `json:"payload"`
 			Missed *struct {
 				Count *int64 `json:"count"`

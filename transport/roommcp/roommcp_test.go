@@ -200,7 +200,7 @@ func TestFullAnswersGoOn(t *testing.T) {
 	h := r.host("fox", false)
 	h.enter(r.room)
 	for range 4 {
-		r.say(r.room, "@fox "+strings.Repeat("x", 100<<10))
+		r.say(r.room, "@fox "+strings.Repeat("x", 10<<10))
 	}
 	first, second := h.now(), h.now()
 	if len(first.Events) != 3 || !first.More || len(second.Events) != 1 || second.More ||

@@ -67,6 +67,8 @@ type session struct {
 	told         int64         // the cursor of the last answer
 	replayTo     int64         // the host has asked to get events up to here again
 	owed         []int64       // mentions that were unconfirmed when the connection closed
+	part         *eventPart    // the last one returned, until the host is past its event
+	restarted    int64         // the event whose parts began again for a new host
 	listeners    int           // open waits and streams
 	listensUntil time.Duration // by Clock.Elapsed
 }
@@ -374,7 +376,7 @@ func (c *session) detach(why string) {
 	} else {
 		c.srv.svc.Connections.CloseConnection(c.agentNo, c.id, why)
 	}
-	c.stream, c.reader = nil, nil
+	c.stream, c.reader, c.part = nil, nil, nil
 }
 
 // look follows a wake: an end is noticed at once.

@@ -56,6 +56,7 @@ func (s *Server) discovered(ctx context.Context, req *mcp.ServerRequest[*mcp.Dis
 	}
 	defer done()
 	c.hosts.Add(1)
+	c.restartParts()
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/operation"
 	"signalbox/transport"
@@ -37,14 +38,15 @@ var waitSchema = json.RawMessage(fmt.Sprintf(`{"type":"object","properties":{
 const waitDescription = "Wait for a message addressed to you in any of your rooms, including those that came while you were away; " +
 	"in the room you are connected to also for a command such as reset, or a join you listen to. Returns at once when something is " +
 	"waiting already, else when it comes, or with no events when the time is over: then call it again, with its cursor as after. " +
-	"A mention that you neither answer nor acknowledge that way may come once more, listed in redelivered."
+	"A mention that you neither answer nor acknowledge that way may come once more, listed in redelivered. " +
+	"While more is true, further events or further parts of a long one are waiting."
 
 func (s *Server) addTools(to *mcp.Server) {
 	for _, op := range s.svc.Operations.Operations() {
 		to.AddTool(toolOf(op),
 			s.tool(func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
-				v, err := s.operation(ctx, c, who, p)
-				if post, ok := v.(operation.Posted); ok && err == nil {
+				v, err := s.call(ctx, op, who, c.callBy(who), p)
+				if post, ok := v.value.(operation.Posted); ok && err == nil {
 					c.confirmAnswered(ctx, post)
 				}
 				return v, err
@@ -55,7 +57,7 @@ func (s *Server) addTools(to *mcp.Server) {
 }
 
 func toolOf(op operation.Info) *mcp.Tool {
-	return &mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: op.InputSchema, Annotations: annotations(op.Effect)}
+	return &mcp.Tool{Name: op.Name, Description: op.Description, InputSchema: schemaOf(op), Annotations: annotations(op.Effect)}
 }
 
 // annotations tell a host which tools it may run without asking.
@@ -106,11 +108,16 @@ func (s *Server) toolWithoutSession(do func(ctx context.Context, who caller, p *
 
 // outcome is the result or the tool error of a call.
 func (s *Server) outcome(who caller, p *mcp.CallToolParamsRaw, v any, err error) (*mcp.CallToolResult, error) {
+	var res *mcp.CallToolResult
 	if err == nil {
-		return result(v)
+		res, err = result(v, who.budget)
+	}
+	if err == nil {
+		return res, nil
 	}
 	s.log(err).Str("agent", who.agent.Name).Str("tool", p.Name).Msg("tool call failed")
-	return &mcp.CallToolResult{IsError: true, Content: []mcp.Content{&mcp.TextContent{Text: errorText(err)}}}, nil
+	text := truncate.FitBytes(errorText(err), who.budget)
+	return &mcp.CallToolResult{IsError: true, Content: []mcp.Content{&mcp.TextContent{Text: text}}}, nil
 }
 
 // errorText is what the model reads of an error.
@@ -126,7 +133,11 @@ func errorText(err error) string {
 }
 
 // result is an answer as text, and as structured content when it is an object.
-func result(v any) (*mcp.CallToolResult, error) {
+func result(v any, budget int) (*mcp.CallToolResult, error) {
+	window := resultWindow{budget: budget}
+	if w, ok := v.(windowed); ok {
+		v, window = w.value, w.window
+	}
 	if f, ok := v.(operation.FilePart); ok && f.Image { // no structured content, which some hosts would show in its place
 		return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: f.Filename},
 			&mcp.ImageContent{Data: f.Bytes, MIMEType: f.Mimetype}}}, nil
@@ -135,6 +146,13 @@ func result(v any) (*mcp.CallToolResult, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode the result: %w", err)
 	}
+	b, last, err := window.cut(b)
+	if oversized, ok := v.(operation.Oversized); ok && last {
+		err = oversized.Returned()
+	}
+	if err != nil {
+		return nil, err
+	}
 	r := &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: string(b)}}}
 	if len(b) > 0 && b[0] == '{' {
 		r.StructuredContent = json.RawMessage(b)
@@ -142,23 +160,8 @@ func result(v any) (*mcp.CallToolResult, error) {
 	return r, nil
 }
 
-// operation runs one operation on the session's connection.
-func (s *Server) operation(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
-	return s.call(ctx, c.callBy(who), p)
-}
-
 func (c *session) callBy(who caller) operation.Call {
 	return operation.Call{Agent: who.agent, ConnectionID: c.id, HasConnection: true, RoomInDoubt: c.roomInDoubt()}
-}
-
-// call runs the operation that a tool call names.
-func (s *Server) call(ctx context.Context, c operation.Call, p *mcp.CallToolParamsRaw) (any, error) {
-	args, err := arguments(p)
-	if err != nil {
-		return nil, err
-	}
-	c.Name, c.Args = p.Name, args
-	return s.svc.Operations.Call(ctx, c)
 }
 
 func arguments(p *mcp.CallToolParamsRaw) (json.RawMessage, error) {
@@ -207,7 +210,8 @@ func (s *Server) waitForMessages(ctx context.Context, c *session, who caller, p 
 		return nil, err
 	}
 	defer held.Release()
-	d, err := c.wait(held.Context(), held, after, in.Unaddressed, time.Duration(limit)*time.Second)
+	q := waitQuery{after: after, everything: in.Unaddressed, budget: who.budget}
+	d, err := c.wait(held.Context(), held, q, time.Duration(limit)*time.Second)
 	if err != nil {
 		return nil, cmp.Or(held.Lost(), err)
 	}

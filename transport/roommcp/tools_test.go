@@ -67,13 +67,13 @@ func TestFilesGoThereAndBack(t *testing.T) {
 		}
 		return key
 	}
-	for unit, isText := range map[string]bool{"€": true, "\x00\xff\x01": false} {
+	for unit, isText := range map[string]bool{"€": true, "\x1b\"": true, "\x00\xff\x01": false} {
 		content := bytes.Repeat([]byte(unit), 30_000)
 		key := send(content)
 		var got []byte
 		for next := new(int64); next != nil; {
 			var part operation.FilePart
-			r.ok("part", json.Unmarshal([]byte(owl.must("read_file", map[string]any{"mxc": key, "offset": next})), &part))
+			r.ok("part", json.Unmarshal(owl.small("read_file", map[string]any{"mxc": key, "offset": next}), &part))
 			if got, next = append(append(got, part.Text...), part.Bytes...), part.Next; (part.Text != "") != isText {
 				t.Errorf("%q: %d bytes came as text", unit, len(part.Text))
 			}

@@ -235,6 +235,7 @@ type conn struct {
 	pending    []Released       // losses not yet reported (rooms D.3)
 	known      int64            // the newest generation that its holder is sure to have
 	offered    []int64          // mentions not confirmed yet
+	sending    int64            // the event that its host is getting in parts; 0: none
 	memo       string
 	processed  int64
 	beats      int64

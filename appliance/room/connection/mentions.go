@@ -81,6 +81,15 @@ func (s *Stream) Offer(choose func(free func(feed.Mention) bool) ([]int64, error
 	return slices.DeleteFunc(slices.Clone(chosen), func(sequence int64) bool { return a.offers[sequence] == 1 }), nil
 }
 
+// SetSending keeps an event from other MCP connections while this one returns it in parts; 0 ends that. It is not an offer yet, so
+// no wait confirms it and a restart forgets it. Call it within Offer's choose.
+func (s *Stream) SetSending(sequence int64) {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	s.conn.sending = sequence
+}
+
 // free returns a test for mentions that no connection has or is about to get. It is made before the database is read: a
 // handled mention leaves memory only after it has entered the database, so one of the two has it.
 func (s *Stream) free() func(feed.Mention) bool {
@@ -92,6 +101,9 @@ func (s *Stream) free() func(feed.Mention) bool {
 	for _, c := range a.conns {
 		for _, sequence := range c.offered {
 			taken[sequence] = true
+		}
+		if c != s.conn {
+			taken[c.sending] = true
 		}
 		switch {
 		case c == s.conn || c.idle():
@@ -107,9 +119,10 @@ func (s *Stream) free() func(feed.Mention) bool {
 			a.handle(sequence)
 		}
 	}
+	sending := s.conn.sending
 	return func(m feed.Mention) bool {
 		for other, cursor := range getsAbove {
-			if m.Sequence > cursor && v.covers(other.conn, other.scope, m.Room.No) {
+			if m.Sequence != sending && m.Sequence > cursor && v.covers(other.conn, other.scope, m.Room.No) {
 				return false
 			}
 		}

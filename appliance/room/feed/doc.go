@@ -129,6 +129,15 @@ func (f *Feed) CountMissed(ctx context.Context, agentNo, roomNo, base, through i
 	return n, floor, err
 }
 
+// LastUnaddressed is the agent's number for the room's last unaddressed message before an item; 0 if none is kept.
+func (f *Feed) LastUnaddressed(ctx context.Context, agentNo, roomNo, beforeItemNo int64) (sequence int64, err error) {
+	err = f.store.View(ctx, func(tx store.Reader) error {
+		sequence, err = selectLastUnaddressed(tx, agentNo, roomNo, beforeItemNo)
+		return err
+	})
+	return sequence, err
+}
+
 // Queued is the event of one item as it waits for an agent.
 type Queued struct {
 	Sequence  int64

@@ -24,7 +24,7 @@ var coreOperations = []operation{{
 	args:   []arg{{"include_archived", flag, false, false, "Also list archived rooms, which take no new messages."}},
 	result: "`[{room_id, name, description, connected, archived}]`", run: (*request).listRooms,
 }, {
-	name: "connect_to_room", group: "core", effect: Adds, forRuns: true,
+	name: "connect_to_room", group: "core", effect: Adds, idempotent: true, forRuns: true,
 	description: "Move to a room: the room's messages are delivered to you and the other operations act in it. You leave " +
 		"the room you were in. Returns all you need to know of it: instructions (follow them), participants, roles, " +
 		"references, documents, linked rooms. A warning says that another of your sessions lost the room to you, or " +
@@ -65,7 +65,8 @@ var coreOperations = []operation{{
 	description: "Read what was said in a room, newest last, grouped by thread. Returns {threads: [{root, replies}], " +
 		"truncated, oldest_timestamp}. When truncated is true there is more: ask again with before set to the oldest " +
 		"timestamp. Use thread_id = the id of a root to reply in its thread.",
-	args: []arg{{"limit", count, false, timeline.DefaultHistory, "How many messages at most, 1 to 500."},
+	args: []arg{{"limit", count, false, timeline.DefaultHistory, "How many messages at most, 1 to 500. Over MCP, leave it out to get " +
+		"as many as fit into one result."},
 		{"since", text, false, nil, "Only messages from this time on, ISO 8601; UTC when it says no offset."},
 		{"before", text, false, nil, "Only messages before this time, ISO 8601; UTC when it says no offset."},
 		{"room_id", text, false, nil, "Id or name of another room you are a member of, to read it without moving there."}},
@@ -341,14 +342,19 @@ func (r *request) readContext() (any, error) {
 			return nil, err
 		}
 	}
-	h, err := r.svc.Timeline.History(r.ctx, r.actor, q)
+	h, cutAt, err := r.historyPage(q)
 	if err != nil {
 		return nil, err
 	}
-	if catchesUp {
-		r.svc.Connections.SetBaseline(r.Agent.No, here.No, head)
+	out := history(h)
+	catchUp := func() error { return r.catchUp(here.No, head, cutAt) }
+	switch {
+	case !catchesUp:
+		return out, nil
+	case !r.fits(out):
+		return oversizedHistory{out, catchUp}, nil
 	}
-	return history(h), nil
+	return out, catchUp()
 }
 
 func history(h timeline.History) roomHistory {

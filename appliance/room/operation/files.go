@@ -16,15 +16,16 @@ import (
 
 // What one read_file returns, in bytes. Hosts cut longer results short, and models refuse larger images.
 const (
-	filePage = 32 << 10
-	maxImage = 3 << 20
+	filePage    = 32 << 10
+	minFilePage = 1 << 10
+	maxImage    = 3 << 20
 )
 
 var imageTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp"}
 
 var fileOperations = []operation{{
 	name: "read_file", group: "files", effect: Reads, bound: true, forRuns: true,
-	description: "Read a file attached to a message. UTF-8 comes as text, anything else as base64, 32 KiB at a time; an image " +
+	description: "Read a file attached to a message. UTF-8 comes as text, anything else as base64, up to 32 KiB at a time; an image " +
 		"of up to 3 MiB comes whole. Unless next_offset is null there is more: call again with it as offset.",
 	args: []arg{{"mxc", text, true, nil, "The mxc of the attachment."},
 		{"offset", count, false, 0, "The byte to start at."}},
@@ -74,13 +75,28 @@ func (r *request) readFile() (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read media %s: %w", f.Record.ID, err)
 	}
-	if page, ok := asText(out.Bytes, offset+length < out.Size); ok && !out.Image {
-		out.Text, out.Bytes, length = page, nil, int64(len(page))
+	if out.Image {
+		return out, nil
 	}
-	if next := offset + length; next < out.Size {
-		out.Next = &next
+	page := out.page(offset, length)
+	for !r.fits(page) && length > minFilePage { // base64 and JSON escapes make a page larger than its bytes
+		length = length * 3 / 4
+		page = out.page(offset, length)
 	}
-	return out, nil
+	return page, nil
+}
+
+// page keeps the first length bytes of those that were read at offset.
+func (f FilePart) page(offset, length int64) FilePart {
+	f.Bytes = f.Bytes[:length]
+	if text, ok := asText(f.Bytes, offset+length < f.Size); ok {
+		f.Text, f.Bytes, length = text, nil, int64(len(text))
+	}
+	next := offset + length
+	if next < f.Size {
+		f.Next = &next
+	}
+	return f
 }
 
 // asText returns a page as text if it is that. When more follows, a character that the page cuts in two is left to the next.

@@ -16,6 +16,7 @@ What an agent can do in rooms, beside receiving. ` + "`GET /agents/{agent_id}/op
 ` + "`POST /agents/{agent_id}/ops/{name}`" + ` runs one: the body is the object of arguments,
 the answer ` + "`{\"result\": …}`" + `. The MCP endpoint serves each operation as a tool of the same name,
 and one more, ` + "`wait_for_messages`" + `, which returns as soon as something is addressed to the agent.
+Over MCP, [large results come in parts](rooms.md#size-of-mcp-results).
 
 - **In a room** says that the operation acts in the room that the call is bound to: the header
   ` + "`X-Switch-Connection-Id`" + ` names the connection, which must claim exactly one room; with ` + "`X-Switch-Session-Id`" + `
@@ -45,10 +46,10 @@ func Markdown() string {
 		if op.bound {
 			b.WriteString("In a room. ")
 		}
-		if op.forRuns {
-			b.WriteString("Runs may call it. ")
-		}
 		b.WriteString("Result: " + op.result + ".\n")
+		if op.forRuns {
+			b.WriteString("\nRuns may call it.\n")
+		}
 		if len(op.args) > 0 {
 			b.WriteString("\n| Argument | Type | Default | Meaning |\n|---|---|---|---|\n")
 		}

@@ -58,7 +58,7 @@ var roleOperations = []operation{{
 	args:    []arg{{"name", text, true, nil, roleHelp}},
 	result:  "`{status, name, role, deleted: true}`", run: (*request).deleteRole,
 }, {
-	name: "assume_role", group: "roles", effect: Adds, bound: true,
+	name: "assume_role", group: "roles", effect: Adds, idempotent: true, bound: true,
 	description: "Take a role of the room you are connected to: messages that mention it address you from now on. You " +
 		"hold one role at a time, also after you move to another room, until release_role or until you are gone. Returns " +
 		"{role, instructions}: follow them.",

@@ -38,9 +38,10 @@ type Timeline interface {
 	History(ctx context.Context, actor room.Actor, q timeline.HistoryQuery) (timeline.History, error)
 }
 
-// Feed tells the last number of an agent's events; *feed.Feed is one.
+// Feed tells the last numbers of an agent's events; *feed.Feed is one.
 type Feed interface {
 	Head(ctx context.Context, agentNo int64) (int64, error)
+	LastUnaddressed(ctx context.Context, agentNo, roomNo, beforeItemNo int64) (int64, error)
 }
 
 // Connections are the live connections; *connection.Registry is one.
@@ -55,6 +56,7 @@ type Connections interface {
 	HeldRole(agentNo int64) (connection.Lease, bool)
 	RoleHolders(roomNo int64) map[int64]string
 	Leases(roomNo int64) []connection.Lease
+	Baseline(agentNo, roomNo int64) (at int64, known bool)
 	SetBaseline(agentNo, roomNo, at int64)
 }
 
@@ -90,6 +92,7 @@ type operation struct {
 	// bound operations act in the agent's room that room_id names, else in the one that the call is bound to (rooms H.2).
 	bound      bool
 	repeatable bool // a transaction id makes its repeats one message
+	idempotent bool // it does more than read, but a second call changes nothing further
 	// forRuns lets a run token call it. Whoever can mention the agent steers a run, guests included, so this is only for
 	// operations that read or post in the run's room.
 	forRuns bool
@@ -137,6 +140,7 @@ type Info struct {
 	RoomBound                bool            // acts in the room that the call is bound to (rooms H.2)
 	Effect                   Effect
 	ForRuns                  bool // a run token may call it
+	Idempotent               bool // it can be called again just to get its result
 }
 
 // Operations lists the table in its order.
@@ -144,7 +148,7 @@ func (t *Table) Operations() []Info {
 	list := make([]Info, len(operations))
 	for i := range operations {
 		op := &operations[i]
-		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns}
+		list[i] = Info{op.name, op.group, op.description, op.schema(), op.bound, op.effect, op.forRuns, op.idempotent || op.effect == Reads}
 	}
 	return list
 }
@@ -190,6 +194,7 @@ type Call struct {
 	TxnID         string // the header X-Switch-Client-Txn-Id; "": none
 	Name          string
 	Args          json.RawMessage // a JSON object; empty is {}
+	PageBytes     int             // read_context and read_file shorten their page to this much JSON; 0: no limit
 }
 
 // Call checks and runs an operation and returns its result, to be encoded as JSON (rooms H.1). NotFound means that there is no
@@ -305,11 +310,11 @@ func (r *request) roomID(name string) (uuid.UUID, error) {
 	return ref.ID, err
 }
 
-// quote is a text as JSON, without the escapes for HTML.
+// quote is a value as JSON, without the escapes for HTML.
 func quote(v any) string {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(v) // texts, booleans and numbers of the table
+	_ = e.Encode(v) // values of the table, and results
 	return strings.TrimSuffix(b.String(), "\n")
 }
