@@ -137,7 +137,8 @@ func (p *agents) buildServices() (err error) {
 		return err
 	}
 	p.trends, p.upkeep.trends = trend.New(p.db), trend.New(p.db.Upkeep())
-	records := task.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: p.clock, Audit: p.auditLog, Backlog: p.backlog}
+	records := task.RecordsOptions{RetentionDays: g.EventRetentionDays, Clock: p.clock, Audit: p.auditLog, Backlog: p.backlog,
+		OnDelete: failure.ForgetTasks}
 	if p.records, err = task.NewRecords(p.db, records); err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 		URL:               b.URL,
 		URLIsPublic:       b.cfg.Server.PublicURL != "",
 		Authority:         func() *shape.Authority { return s.certificates.authority(&b.cfg.Server) },
+		Redactor:          b.redactor,
 		Acts:              b.auditLog,
 		Bulk:              b.rateBucket("bulk", g.BulkRateLimit),
 		ChannelTests:      b.rateBucket("channel-tests", g.ChannelTestRateLimit),

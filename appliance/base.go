@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/refusal"
@@ -41,6 +42,7 @@ type base struct {
 	master    access.SecretSet
 	db        *store.DB
 	auditLog  *audit.Log
+	redactor  *redact.Redactor
 	sessions  *session.Group
 	doors     *doors
 	readiness *transport.Readiness
@@ -95,6 +97,9 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrati
 		return err
 	}
 	if b.sessions, err = session.NewGroup(b.clock, b.logOf("session"), b.registry); err != nil {
+		return err
+	}
+	if b.redactor, err = redact.New(b.cfg.Agent.RedactionExtraKeyPatterns); err != nil {
 		return err
 	}
 	b.doors, err = newDoors(b)

@@ -48,6 +48,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		Grace:      b.cfg.Agent.OfflineAlertGrace.Std(),
 		Clock:      b.clock,
 		Observer:   m,
+		Redactor:   b.redactor,
 		UserKinds:  p.toUsers.Kinds(),
 	})
 	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", func(ctx context.Context) (float64, error) {

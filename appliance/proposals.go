@@ -18,7 +18,7 @@ import (
 // buildProposals joins rooms to the planes that agents can propose actions on.
 func buildProposals(_ context.Context, b *base, s *services) (plane, error) {
 	s.proposals = &proposal.Service{Store: b.db, Epoch: b.db.Epoch(), Audit: b.auditLog, Hub: b.hub, Timeline: s.rooms.timeline,
-		Jobs: s.archive.jobs, RoomsURL: b.cfg.Server.PublicURL + console.Prefix + "/rooms/"}
+		Jobs: s.archive.jobs, Redactor: b.redactor, RoomsURL: b.cfg.Server.PublicURL + console.Prefix + "/rooms/"}
 	s.agents.commands.AddHook(s.proposals)
 	settle := func(ctx context.Context) error {
 		changed := b.hub.Watch(proposal.Changed{})

@@ -262,6 +262,12 @@ func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
 			return err
 		}
 	}
+	// Masking at this last step covers every kind of channel, and the messages that an earlier version queued.
+	m.Subject = s.opts.Redactor.Text(m.Subject)
+	m.Text = s.opts.Redactor.Text(m.Text)
+	if m.Body, err = s.opts.Redactor.EnvelopeBytes(m.Body); err != nil {
+		return err
+	}
 	m.Owner = c.SettingsBy
 	return kind.Send(ctx, settings, m)
 }

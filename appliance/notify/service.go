@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
@@ -54,6 +55,8 @@ type Options struct {
 	Observer    Observer       // nil: none
 	Jitter      func() float64 // 0..1; nil is random
 	UserKinds   []ChannelKind  // the kinds of users' own channels
+
+	Redactor *redact.Redactor // masks every message as it is sent; nil: one without extra patterns
 }
 
 // Service keeps channels, rules and the outbox of all projects. Safe for concurrent use.
@@ -78,6 +81,9 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 	}
 	if o.Parallel <= 0 {
 		o.Parallel = 64
+	}
+	if o.Redactor == nil {
+		o.Redactor = new(redact.Redactor)
 	}
 	if o.Clock == nil {
 		o.Clock = clock.System()

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/grant"
@@ -75,6 +76,7 @@ type Service struct {
 	Audit    *audit.Log
 	Hub      *wake.Hub
 	Timeline *timeline.Timeline
+	Redactor *redact.Redactor
 	Jobs     *job.Engine // nil: the archive is turned off
 	RoomsURL string      // of the console, up to a room's id
 }
@@ -164,6 +166,7 @@ func (p *Proposal) checkGrant(tx store.Reader) error {
 
 func (s *Service) post(tx *store.Tx, p *Proposal, who access.Principal, by room.Actor, threadID string) error {
 	p.ExpiresAt = tx.Now().Add(Lifetime)
+	p.Subject = s.Redactor.Text(p.Subject)
 	card, err := s.Timeline.PostCard(tx, by, threadID, timeline.Notification{RoomID: p.RoomID, Quote: p.Subject,
 		Link: s.RoomsURL + p.RoomID.String(),
 		Headline: fmt.Sprintf("%s proposes to %s. %s\n\nAn operator can approve or decline this in the console until %s.", p.AgentName,

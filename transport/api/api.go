@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
@@ -31,6 +32,8 @@ type Options struct {
 
 	// Acts writes audit rows inside the transactions of services that do not know who asks. Required.
 	Acts *audit.Log
+	// Redactor masks what MCP tools return; nil is one without extra patterns.
+	Redactor *redact.Redactor
 
 	Allow    *transport.Allowlist     // surface "api"; nil admits every address
 	Refusals *transport.RefusalWindow // shared with the other surfaces; nil writes no audit rows of refusals
@@ -74,6 +77,9 @@ func New(s Services, o Options) *API {
 	}
 	if o.MaxStreams <= 0 {
 		o.MaxStreams = 256
+	}
+	if o.Redactor == nil {
+		o.Redactor = new(redact.Redactor)
 	}
 	if o.Clock == nil {
 		o.Clock = clock.System()

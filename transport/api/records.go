@@ -47,7 +47,7 @@ func recordRoutes() []route {
 			about: "Explain why a task has not started or finished. `candidates` is empty without `workers:read`."},
 		route{at: "POST " + base + "/tasks/bulk-delete", id: "deleteTasks", bulk: true,
 			op:    withBody[deferred[shape.DeleteTasks], shape.DeletedTasks]((*API).bulkDelete),
-			about: "Delete task records. Send either `task_ids` or at least one filter."},
+			about: "Delete task records. Their text is also removed from events and failure groups. Send either `task_ids` or at least one filter."},
 		route{at: "GET " + base + "/workers", id: "listWorkers", resource: "workers",
 			op: withQuery[shape.WorkersQuery, written[[]shape.Worker]]((*API).listWorkers), forms: []content{asJSON[shape.WorkerPage]()},
 			about: "List workers: those online by name, then the others, the last to leave first. " + aboutFleetPages},

@@ -14,9 +14,9 @@ import (
 // exportRanks is how many of the slowest tasks one pass over the time range finds for an export.
 const exportRanks = 50000
 
-func taskFilter(q shape.TaskFilter) task.Filter {
+func (c *call) taskFilter(q shape.TaskFilter) task.Filter {
 	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
-		Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID()}
+		Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor()}
 }
 
 func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
@@ -60,7 +60,7 @@ type rankedTask[T any] struct {
 }
 
 func serveTasks[R, T any](a *API, c *call, q shape.TasksQuery, form *exportSpec, newest func(*call, task.Filter) lister[R, T]) error {
-	f := taskFilter(q.TaskFilter)
+	f := c.taskFilter(q.TaskFilter)
 	if q.Sort != "slowest" {
 		return newest(c, f).writeOrExport(a, c, q, form)
 	}
@@ -128,7 +128,7 @@ func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, er
 	out := shape.TaskCounts{States: map[string]int64{}}
 	page := agent.Page{Among: a.opts.Stretch, After: decodeCursor(q.Cursor)}
 	for stretches := 1; ; stretches++ {
-		s, err := a.Records.CountTasks(c.Context(), c.project.No, taskFilter(q.TaskFilter), page)
+		s, err := a.Records.CountTasks(c.Context(), c.project.No, c.taskFilter(q.TaskFilter), page)
 		if err != nil {
 			return out, err
 		}

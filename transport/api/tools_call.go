@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/room/grant"
 	"signalbox/transport/api/shape"
 )
@@ -173,12 +174,22 @@ func (a *API) readBounded(ctx context.Context, q toolRequest) (out ToolResult, e
 	return out, nil
 }
 
-// readRoute bypasses the mux, where an id such as "stream" would select another route.
+type redactorKey struct{}
+
+// redactor returns what will mask the response; nil unless the caller is a tool.
+func (c *call) redactor() *redact.Redactor {
+	r, _ := c.Context().Value(redactorKey{}).(*redact.Redactor)
+	return r
+}
+
+// readRoute bypasses the mux, where an id such as "stream" would select another route. It masks the response before
+// anything is cut, since a cut could part a secret from its name.
 func (a *API) readRoute(ctx context.Context, q toolRequest) (json.RawMessage, error) {
 	if q.rows > 0 {
 		q.query.Set("limit", strconv.Itoa(q.rows))
 	}
 	ctx = context.WithValue(ctx, proofKey{}, Proof(func(context.Context) (access.Principal, error) { return q.who, nil }))
+	ctx = context.WithValue(ctx, redactorKey{}, a.opts.Redactor)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, Prefix+q.route.path+"?"+q.query.Encode(), http.NoBody)
 	if err != nil {
 		return nil, err
@@ -189,6 +200,8 @@ func (a *API) readRoute(ctx context.Context, q toolRequest) (json.RawMessage, er
 		}
 	}
 	response := &kept{header: http.Header{}}
-	err = a.answer(q.route, response, r)
-	return response.Bytes(), err
+	if err := a.answer(q.route, response, r); err != nil {
+		return nil, err
+	}
+	return a.opts.Redactor.EnvelopeBytes(response.Bytes())
 }

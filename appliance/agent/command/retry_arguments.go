@@ -24,8 +24,22 @@ func LacksArguments(errText string) bool {
 	return strings.Contains(errText, "did not store the original arguments")
 }
 
+// maskPrefix begins our mask and those of agents, such as [REDACTED:truncated].
+const maskPrefix = "[REDACTED"
+
+// checkUnmasked refuses a retry whose arguments were copied from a masked record. Every retry passes it, whoever issues it.
+func checkUnmasked(payload rawjson.Value) error {
+	for _, field := range [...]string{"override_args", "override_kwargs"} {
+		given := payload.Get(field)
+		if !given.IsAbsent() && bytes.Contains(rawjson.AppendCanonical(nil, given), []byte(maskPrefix)) {
+			return fault.Field(field, "replace [REDACTED] with the real value")
+		}
+	}
+	return nil
+}
+
 // lossMarks are left by redaction, by the agent's limit on strings, and by Celery's limits on the length and depth of a repr.
-var lossMarks = [...]string{"[REDACTED", " more bytes truncated]", `..."`, `"Ellipsis"`}
+var lossMarks = [...]string{maskPrefix, " more bytes truncated]", `..."`, `"Ellipsis"`}
 
 // WholeArguments reports whether both parts were recorded and show no sign of having been masked or cut.
 func WholeArguments(args, kwargs []byte) bool {

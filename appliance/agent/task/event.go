@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/redact"
 )
 
 // EventNamespace is the namespace of event identities (agents D.5).
@@ -94,7 +95,7 @@ type eventDecoder struct {
 	peer    agent.Peer
 	project string // text of the project id, as identities spell it
 	now     time.Time
-	redact  *Redactor
+	redact  *redact.Redactor
 	scratch []byte
 	name    []byte
 
@@ -103,7 +104,7 @@ type eventDecoder struct {
 	clockOffset time.Duration // from the peer's clock to ours: an agent dates a frame when it sends it
 }
 
-func newEventDecoder(p agent.Peer, now time.Time, r *Redactor) *eventDecoder {
+func newEventDecoder(p agent.Peer, now time.Time, r *redact.Redactor) *eventDecoder {
 	return &eventDecoder{peer: p, project: p.ProjectID.String(), now: now.UTC().Truncate(time.Microsecond), redact: r,
 		process: processOf(p)}
 }
@@ -208,7 +209,7 @@ func (d *eventDecoder) content(ev *ingestEvent, data rawjson.Value) {
 		ev.task = TaskEvent{Kind: ev.Kind, At: ev.at}
 		return
 	}
-	out, changed := d.redact.Append(d.scratch[:0], data)
+	out, changed := d.redact.AppendEvent(d.scratch[:0], data)
 	d.scratch = out
 	if changed {
 		ev.Payload = string(out)

@@ -9,19 +9,11 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/redact"
 )
 
 // vectorPeer is the project of agents C.9.
 var vectorPeer = agent.Peer{ProjectNo: 1, ProjectID: uuid.MustParse("3f2b8c1e-6a4d-4e7f-9b10-2c5d7e8f9a01"), AgentNo: 1}
-
-func newTestRedactor(t testing.TB, extra ...string) *Redactor {
-	t.Helper()
-	r, err := NewRedactor(extra)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
-}
 
 func decodeText(t testing.TB, now time.Time, text string) (ingestEvent, bool) {
 	t.Helper()
@@ -29,7 +21,7 @@ func decodeText(t testing.TB, now time.Time, text string) (ingestEvent, bool) {
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
-	return newEventDecoder(vectorPeer, now, newTestRedactor(t)).decode(doc.Root())
+	return newEventDecoder(vectorPeer, now, new(redact.Redactor)).decode(doc.Root())
 }
 
 func TestEventIdentityVectors(t *testing.T) {
@@ -180,7 +172,7 @@ func TestOnlyTheFirst5000EventsAreRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Router{redact: newTestRedactor(t), obs: noObserver{}}
+	r := &Router{redact: new(redact.Redactor), obs: noObserver{}}
 	j := r.prepare(newEventDecoder(vectorPeer, time.Now(), r.redact), vectorPeer, &agent.Frame{Type: FrameEventBatch, Payload: doc.Root()})
 	if j.out.Received != 5001 || len(j.events) != 5000 || j.out.Verdict != agent.Durable {
 		t.Errorf("received %d, read %d, verdict %d", j.out.Received, len(j.events), j.out.Verdict)
@@ -193,7 +185,7 @@ func FuzzEventBatch(f *testing.F) {
 	f.Add([]byte(`{"events":[{"kind":"task.sent","engine":"e","task_id":"t","occurred_at":"2026-01-02T03:04:05Z","data":{"a":1}}]}`))
 	f.Add([]byte(`{"events":[{"kind":"x","engine":"e","data":{"password":{"a":[1]},"kwargs":{"\u0074oken":1}}},null,3]}`))
 	f.Add([]byte(`{"events":null}`))
-	r := newTestRedactor(f)
+	r := new(redact.Redactor)
 	router := &Router{redact: r, obs: noObserver{}, status: statusLimiter{seen: map[statusKey]statusCount{}}}
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, b []byte) {

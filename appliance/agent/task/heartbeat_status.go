@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/redact"
 )
 
 const (
@@ -75,9 +76,9 @@ func (l *statusLimiter) sweep(now time.Time) {
 }
 
 // readAgentStatus reads an agent_status payload. ok is false when nothing of it can be kept.
-func readAgentStatus(p rawjson.Value, r *Redactor) (payload string, loss *TelemetryLoss, ok bool) {
+func readAgentStatus(p rawjson.Value, r *redact.Redactor) (payload string, loss *TelemetryLoss, ok bool) {
 	if p.Kind() != rawjson.Object || len(p.Raw()) > maxStatusBytes {
 		return "", nil, false
 	}
-	return r.Text(p), readTelemetryLoss(p.Get("telemetry_loss")), true
+	return r.JSON(p), readTelemetryLoss(p.Get("telemetry_loss")), true
 }

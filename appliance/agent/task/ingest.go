@@ -83,7 +83,7 @@ func (w *ingest) apply() error {
 			}
 		case doResult:
 			if err = w.flushTasks(); err == nil {
-				err = w.r.cmds.ApplyResult(w.tx, w.g.peer, pf.frame.ID, pf.frame.Payload)
+				err = w.r.cmds.ApplyResult(w.tx, w.g.peer, pf.frame.ID, pf.result)
 			}
 		}
 		if err != nil {

@@ -57,6 +57,9 @@ func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, er
 	if err != nil {
 		return s, err
 	}
+	if f, err = f.withoutMaskedMatches(tx, tasksOfStretch(projectNo, f, few, page, edge)); err != nil {
+		return s, err
+	}
 	text, args := tasksQuery(head, projectNo, f, few, page, edge)
 	rows, err := store.All(tx, scan, text, args...)
 	return agent.StretchTo(edge, rows, page), err
@@ -78,6 +81,9 @@ func countTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) (s 
 func slowestTasks(tx store.Reader, projectNo int64, f Filter, after Rank, page agent.Page) (s agent.Stretch[Rank], err error) {
 	few, edge, err := stretchOf(tx, projectNo, f, page)
 	if err != nil {
+		return s, err
+	}
+	if f, err = f.withoutMaskedMatches(tx, tasksOfStretch(projectNo, f, few, page, edge)); err != nil {
 		return s, err
 	}
 	const runtime = `min(` + sqlRuntime + `, 100000000000000)` // a cursor carries it as a time, which ends with the year 9999

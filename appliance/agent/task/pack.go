@@ -30,7 +30,7 @@ type block struct {
 // window is the rows that are packed together: those with positions in (after, upTo].
 type window struct {
 	after, upTo int64
-	state       string // changes when a row is deleted or given to another task
+	state       string // changes when a row is deleted, emptied or given to another task
 	blocks      []*block
 }
 

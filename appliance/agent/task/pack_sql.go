@@ -31,7 +31,8 @@ func nextWindow(tx store.Reader) (*window, error) {
 }
 
 func stateOf(tx store.Reader, w *window) (state string, err error) {
-	err = tx.QueryRow(`SELECT coalesce(group_concat(task_no), '') FROM events NOT INDEXED WHERE event_no > ? AND event_no <= ?`,
+	err = tx.QueryRow(`SELECT coalesce(group_concat(task_no || ':' || octet_length(payload)), '') FROM events NOT INDEXED
+WHERE event_no > ? AND event_no <= ?`,
 		w.after, w.upTo).Scan(&state)
 	return state, err
 }

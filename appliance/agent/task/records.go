@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/redact"
 	"signalbox/store"
 )
 
@@ -55,6 +56,9 @@ type Filter struct {
 	Failure    uuid.UUID // it failed in this group of failures, and is failed still
 	Since      time.Time // row created at or after
 	Until      time.Time // row created before
+
+	MaskedBy *redact.Redactor // in lists, Containing does not find what this masks; nil: it finds all that is stored
+	excluded string           // JSON list of task numbers; see withoutMaskedMatches
 }
 
 func (f *Filter) check() error {
@@ -141,16 +145,18 @@ type RecordsOptions struct {
 	RetentionDays int
 	Clock         clock.Clock // nil: the system's
 	Audit         *audit.Log  // needed by BulkDeleteTasks
+	OnDelete      DeleteHook  // nil: none
 	Backlog       *Backlog    // nil: none
 }
 
 // Records reads and retires what the Router stored. Safe for concurrent use.
 type Records struct {
-	st      store.Lane
-	log     *audit.Log
-	backlog *Backlog
-	days    int
-	clock   clock.Clock
+	st       store.Lane
+	log      *audit.Log
+	backlog  *Backlog
+	days     int
+	clock    clock.Clock
+	onDelete DeleteHook
 
 	mu    sync.Mutex
 	tasks pruneCursor // where the walk over old tasks stands
@@ -161,7 +167,7 @@ func NewRecords(st store.Lane, opts RecordsOptions) (*Records, error) {
 	if opts.RetentionDays < 1 {
 		return nil, fault.Field("event_retention_days", "must be at least 1, got %d", opts.RetentionDays)
 	}
-	r := &Records{st: st, log: opts.Audit, backlog: opts.Backlog, days: opts.RetentionDays, clock: opts.Clock}
+	r := &Records{st: st, log: opts.Audit, backlog: opts.Backlog, days: opts.RetentionDays, clock: opts.Clock, onDelete: opts.OnDelete}
 	if r.clock == nil {
 		r.clock = clock.System()
 	}

@@ -18,7 +18,7 @@ import (
 // day is the unit of retention.
 const day = 24 * time.Hour
 
-// BulkDeleteTasks removes task rows of a project and returns how many. Their events stay in the log until retention. It
+// BulkDeleteTasks removes task rows of a project and returns how many. Their events stay in the log, without data. It
 // works in slices, so an error may leave some of them deleted; repeating it is safe. Tasks that arrive meanwhile are
 // left alone. Invalid for more than 1000 ids, for no condition at all, and for ids beside a filter. Each slice that deletes
 // something writes an audit row with it.
@@ -69,7 +69,7 @@ func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDel
 		}
 		n := 0
 		err = r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) (err error) {
-			if n, err = deleteTasks(tx, projectNo, d.Filter, ids); err != nil {
+			if n, err = r.deleteTasks(tx, projectNo, d.Filter, ids); err != nil {
 				return err
 			}
 			return r.recordDeleted(tx, projectNo, d, nil, n)
@@ -107,16 +107,9 @@ func (r *Records) deleteByID(ctx context.Context, projectNo int64, d BulkDelete)
 		slice := ids[:min(len(ids), pruneSlice)]
 		ids = ids[len(slice):]
 		n := 0
-		err := r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) error {
-			n = 0
-			for _, id := range slice {
-				found, err := deleteTask(tx, projectNo, id)
-				if err != nil {
-					return err
-				}
-				if found {
-					n++
-				}
+		err := r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) (err error) {
+			if n, err = r.deleteTasks(tx, projectNo, Filter{}, slice); err != nil {
+				return err
 			}
 			return r.recordDeleted(tx, projectNo, d, slice, n)
 		})

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 )
@@ -148,7 +149,7 @@ type Router struct {
 	brokers   BrokerHook
 	backlog   *Backlog
 	trends    bool
-	redact    *Redactor
+	redact    *redact.Redactor
 	status    statusLimiter
 	streams   streams
 	notes     touchNotes
@@ -158,11 +159,11 @@ type Router struct {
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.
 func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOptions) (*Router, error) {
-	redact, err := NewRedactor(opts.ExtraPatterns)
+	redactor, err := redact.New(opts.ExtraPatterns)
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redact,
+	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redactor,
 		namedLate: opts.OnNamedLate, depths: opts.OnDepths, lost: opts.OnLost, trends: opts.Trends,
 		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
@@ -175,9 +176,6 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 	}
 	return r, nil
 }
-
-// Redactor returns the redaction that events pass, for others who keep text of agents.
-func (r *Router) Redactor() *Redactor { return r.redact }
 
 // Dispatch stores the frames of one peer, in order, and returns one outcome each, in the same order. When it returns,
 // Durable means committed: only then may an acknowledgement leave. It blocks until the commit.

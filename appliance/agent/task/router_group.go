@@ -63,6 +63,7 @@ type preparedFrame struct {
 	events    []ingestEvent
 	heartbeat Heartbeat
 	status    string
+	result    rawjson.Value
 	loss      *TelemetryLoss
 }
 
@@ -102,23 +103,34 @@ func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) prepar
 		pf.do = doAck
 	case FrameCommandResult:
 		pf.do = doResult
+		pf.result = r.maskResult(f.Payload)
 	case FrameRegistryDelta, FrameError:
 		r.logFrame(p, *f)
 	}
 	return pf
 }
 
-// logFrame hands a frame over for the log, without the secrets that its keys give away.
+// logFrame hands a frame over for the log, without its secrets.
 func (r *Router) logFrame(p agent.Peer, f agent.Frame) {
-	if out, changed := r.redact.Append(nil, f.Payload); changed {
-		doc, err := rawjson.Parse(out)
-		if err != nil {
-			return // made from a valid text by replacing whole values, so it is valid; if not, nothing is logged
-		}
-		defer doc.Release()
-		f.Payload = doc.Root()
-	}
+	f.Payload = reparse([]byte(r.redact.JSON(f.Payload)))
 	r.obs.FrameLogged(p, f)
+}
+
+// maskResult masks the payload of a command_result, which may quote a task's exception or a broker's URL.
+func (r *Router) maskResult(payload rawjson.Value) rawjson.Value {
+	masked, _ := rawjson.AppendEdited(nil, payload, func(_ []byte, member rawjson.Value) (string, bool) {
+		return r.redact.Envelope(member), true
+	})
+	return reparse(masked)
+}
+
+// reparse reads masked JSON. It is absent if there was none to mask.
+func reparse(masked []byte) rawjson.Value {
+	doc, err := rawjson.Parse(masked)
+	if err != nil {
+		return rawjson.Value{}
+	}
+	return doc.Root()
 }
 
 // prepareEvents reads the events of an event_batch (agents D.3). A missing list is an empty one and is

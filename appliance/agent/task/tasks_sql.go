@@ -161,6 +161,9 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 			q.And(`(`+part+`)`, like, like)
 		}
 	}
+	if f.excluded != "" {
+		q.And("t.task_no NOT IN (SELECT value FROM json_each(?))", f.excluded)
+	}
 	if f.Containing != "" {
 		var conds []string
 		var likes []any
@@ -201,37 +204,12 @@ UNION SELECT * FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3
 	}, text, projectNo, engine, rootID, limit)
 }
 
-const sqlDeleteTask = `DELETE FROM tasks WHERE project_no = ? AND id = ?`
-
-// deleteTask removes one task of the project and reports whether it was there.
-func deleteTask(tx *store.Tx, projectNo int64, id uuid.UUID) (bool, error) {
-	res, err := tx.Exec(sqlDeleteTask, projectNo, id)
-	return res.RowsAffected() == 1, err
-}
-
 // taskIDs lists tasks that pass the filter with ids in (after, upTo], oldest first.
 func taskIDs(tx store.Reader, projectNo int64, f Filter, after, upTo uuid.UUID, limit int) ([]uuid.UUID, error) {
 	q := store.Where{}
 	MatchTasks(&q, projectNo, f)
 	q.And("t.id > ? AND t.id <= ?", after, upTo)
 	return store.Column[uuid.UUID](tx, q.Text(`SELECT t.id FROM tasks t`)+` ORDER BY t.id LIMIT ?`, append(q.Args, limit)...)
-}
-
-// deleteTasks removes those of the tasks that pass the filter.
-func deleteTasks(tx *store.Tx, projectNo int64, f Filter, ids []uuid.UUID) (removed int, err error) {
-	q := store.Where{}
-	MatchTasks(&q, projectNo, f)
-	q.And("t.id = ?", uuid.Nil)
-	text := q.Text(`DELETE FROM tasks AS t`)
-	for _, id := range ids {
-		q.Args[len(q.Args)-1] = id
-		res, err := tx.Exec(text, q.Args...)
-		if err != nil {
-			return 0, err
-		}
-		removed += int(res.RowsAffected())
-	}
-	return removed, nil
 }
 
 const sqlPruneTasksScan = `SELECT t.task_no, t.id, t.updated_at,

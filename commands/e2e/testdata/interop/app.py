@@ -105,3 +105,13 @@ def slow(self, seconds):
 def held(self):
     while not app.backend.client.blpop(f"release:{self.request.id}", timeout=1):
         pass
+
+
+@app.task(name="app.leak", bind=True)
+def leak(self, template, fail):
+    """Fills in a password that is in neither its arguments nor its source lines."""
+    ran(self, template, fail)
+    password = os.environ["INTEROP_PASSWORD"]
+    if fail:
+        raise ConnectionError(template.replace("XXX", password))
+    return {"user": "bob", "password": password}

@@ -1,4 +1,4 @@
-package task
+package redact
 
 import (
 	"strings"
@@ -6,6 +6,15 @@ import (
 
 	"signalbox/appliance/kit/rawjson"
 )
+
+func newTestRedactor(t testing.TB, extra ...string) *Redactor {
+	t.Helper()
+	r, err := New(extra)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
 
 func TestRedactKeys(t *testing.T) {
 	r := newTestRedactor(t, "internal_.*", "^iban$")
@@ -48,20 +57,20 @@ func TestRedactKeepsOtherBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := r.Text(doc.Root()); got != want {
+		if got := r.JSON(doc.Root()); got != want {
 			t.Errorf("%s\n got %s\nwant %s", in, got, want)
 		}
 	}
 }
 
 func TestRedactorReportsEveryBadPattern(t *testing.T) {
-	_, err := NewRedactor([]string{"ok", "(", "["})
+	_, err := New([]string{"ok", "(", "["})
 	if err == nil || !strings.Contains(err.Error(), "pattern 2") || !strings.Contains(err.Error(), "pattern 3") {
 		t.Errorf("got %v", err)
 	}
 }
 
-// FuzzRedact: nothing below a secret key survives, the result stays valid, and redacting twice changes nothing.
+// FuzzRedact: nothing below a secret key survives, and the result stays valid.
 func FuzzRedact(f *testing.F) {
 	f.Add([]byte(`{"password":"leak","b":[{"api_key":["leak"]}],"c":"leak"}`))
 	f.Add([]byte(`{"\u0074oken":{"x":1},"token":2}`))
@@ -71,14 +80,14 @@ func FuzzRedact(f *testing.F) {
 		if err != nil {
 			return
 		}
-		out, err := rawjson.Parse([]byte(r.Text(doc.Root())))
+		out, err := rawjson.Parse([]byte(r.JSON(doc.Root())))
 		if err != nil {
 			t.Fatalf("redacted form is malformed: %v", err)
 		}
 		var check func(v rawjson.Value)
 		check = func(v rawjson.Value) {
 			for key, m := range v.EachRawMember() {
-				if r.verdict(key).secret && string(m.Raw()) != RedactedMask {
+				if r.verdict(key).secret && string(m.Raw()) != maskLiteral {
 					t.Errorf("%s survives under %q", m.Raw(), key)
 				}
 				check(m)

@@ -1,4 +1,6 @@
-package task
+// Package redact masks secrets: by key, where a JSON member is named like one, and by value, where a text contains one.
+// Ingest, notifications, proposals and MCP tools all use it, so they agree on what a secret is.
+package redact
 
 import (
 	"errors"
@@ -8,12 +10,10 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-
-	"signalbox/appliance/kit/rawjson"
 )
 
-// RedactedMask is what stands in place of a redacted value, as a JSON literal.
-const RedactedMask = `"[REDACTED]"`
+// Mask stands in place of a secret. Agents use the same text.
+const Mask = "[REDACTED]"
 
 // secretParts are found anywhere in a key once its letters are lower case and its separators are gone.
 var secretParts = []string{"password", "passwd", "passphrase", "secret", "token", "apikey", "accesskey", "privatekey",
@@ -22,6 +22,9 @@ var secretParts = []string{"password", "passwd", "passphrase", "secret", "token"
 
 // secretWords must be a whole word of the key: they are too short to be looked for inside other words.
 var secretWords = []string{"pass", "pwd", "auth", "jwt", "dsn", "ssn", "cvv", "cvc", "hmac"}
+
+// labelEndings are further names of secrets inside texts.
+var labelEndings = []string{"secretkey", "accountkey", "credentials"}
 
 // The exceptions are listed word by word, so that a key nobody thought of stays masked.
 var (
@@ -38,29 +41,30 @@ var (
 	linkWords = []string{"by", "per", "for", "with", "and", "or", "to", "of"}
 )
 
-// Redactor scrubs the values of members whose key looks like that of a secret (agents D.5 step 1). The agent
-// has redacted already; this is the second line, with the operator's own patterns. Safe for concurrent use.
+// Redactor masks secrets. The zero value has no extra patterns. Safe for concurrent use.
 type Redactor struct {
 	extra []*regexp.Regexp
-	seed  maphash.Seed
 	// cache remembers verdicts by key: keys repeat in every event. It is direct-mapped, so its size is fixed and a peer
 	// that sends ever new keys only costs itself time.
 	cache [1024]atomic.Pointer[keyVerdict]
 }
 
+var cacheSeed = maphash.MakeSeed()
+
 type keyVerdict struct {
 	key    string
 	secret bool
 	fact   bool // readable as a fact about a secret, which a collection of texts is not
+	label  bool // ends in the name of a secret, so it announces one even in a sentence: db_password, but not auth_service
 }
 
 // maxCachedKey is the longest key, in bytes, whose verdict is remembered.
 const maxCachedKey = 64
 
-// NewRedactor compiles the extra patterns: RE2, matched without regard to case against the decoded key. Every bad
+// New compiles the extra patterns: RE2, matched without regard to case against the decoded key. Every bad
 // pattern is reported.
-func NewRedactor(extra []string) (*Redactor, error) {
-	r := &Redactor{seed: maphash.MakeSeed()}
+func New(extra []string) (*Redactor, error) {
+	r := &Redactor{}
 	var errs []error
 	for i, p := range extra {
 		re, err := regexp.Compile("(?i)" + p)
@@ -76,38 +80,12 @@ func NewRedactor(extra []string) (*Redactor, error) {
 	return r, nil
 }
 
-// Append appends v with its secrets masked, keeping every other byte. When nothing is masked it appends nothing and
-// changed is false: the caller keeps v.Raw().
-func (r *Redactor) Append(dst []byte, v rawjson.Value) (out []byte, changed bool) {
-	return rawjson.AppendRedacted(dst, v, func(key []byte, v rawjson.Value) bool {
-		verdict := r.verdict(key)
-		return verdict.secret || verdict.fact && holdsText(v)
-	}, RedactedMask)
-}
-
-// holdsText reports whether there is a string somewhere inside a list or an object.
-func holdsText(v rawjson.Value) (found bool) {
-	rawjson.AppendEdited(nil, v, func(_ []byte, inner rawjson.Value) (string, bool) {
-		found = found || inner.Kind() == rawjson.String
-		return "", false
-	})
-	return found
-}
-
-// Text returns v as text with its secrets masked, in new memory.
-func (r *Redactor) Text(v rawjson.Value) string {
-	if out, changed := r.Append(nil, v); changed {
-		return string(out)
-	}
-	return string(v.Raw())
-}
-
 // verdict reports whether a member with this key holds a secret. key is neither kept nor changed.
 func (r *Redactor) verdict(key []byte) *keyVerdict {
 	if len(key) > maxCachedKey {
 		return r.judge(string(key))
 	}
-	slot := &r.cache[maphash.Bytes(r.seed, key)%uint64(len(r.cache))]
+	slot := &r.cache[maphash.Bytes(cacheSeed, key)%uint64(len(r.cache))]
 	if v := slot.Load(); v != nil && v.key == string(key) {
 		return v
 	}
@@ -119,8 +97,18 @@ func (r *Redactor) verdict(key []byte) *keyVerdict {
 func (r *Redactor) judge(key string) *keyVerdict {
 	words := splitKey(key)
 	named := namesSecret(words)
-	return &keyVerdict{key: key, fact: named || slices.Contains(words, "tokens"),
-		secret: named && !describes(words) || slices.ContainsFunc(r.extra, func(re *regexp.Regexp) bool { return re.MatchString(key) })}
+	extra := slices.ContainsFunc(r.extra, func(re *regexp.Regexp) bool { return re.MatchString(key) })
+	return &keyVerdict{key: key, fact: named || slices.Contains(words, "tokens"), secret: extra || named && !describes(words),
+		label: extra || endsInSecret(words)}
+}
+
+func endsInSecret(words []string) bool {
+	if len(words) == 0 {
+		return false
+	}
+	flat, last := strings.Join(words, ""), words[len(words)-1]
+	ends := func(part string) bool { return strings.HasSuffix(flat, part) }
+	return last == "pw" || slices.Contains(secretWords, last) || slices.ContainsFunc(secretParts, ends) || slices.ContainsFunc(labelEndings, ends)
 }
 
 // namesSecret looks inside words too, because keys such as PGPASSWORD have no separators.
