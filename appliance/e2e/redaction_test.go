@@ -123,8 +123,13 @@ func TestSecretsOfOlderNotificationsDoNotLeave(t *testing.T) {
 		subject = replace(subject, '[REDACTED]', 'hunter2'), body = replace(body, '[REDACTED]', 'hunter2')`)
 	r.Eventually("both have what an earlier version queued", delivered)
 	r.counts(2, `room_items WHERE body LIKE '%dbname=app%'`)
-	wantMasked(t, "the room", r.want(200, "ann", "GET /api/v1/rooms/$ops/messages")+r.Text(`SELECT group_concat(body) FROM room_items`))
+	wantMasked(t, "the room", r.Text(`SELECT group_concat(body) FROM room_items`))
 	wantMasked(t, "the webhook", fmt.Sprint(webhook.accepted()[1]))
+
+	r.rewrite(`UPDATE room_items SET body = replace(body, '[REDACTED]', 'hunter2')`) // as an earlier version posted them
+	wantMasked(t, "the room's history", r.want(200, "ann", "GET /api/v1/rooms/$ops/messages"))
+	wantMasked(t, "a search", r.want(200, "ann", "GET /api/v1/room-messages?q=api_key"))
+	wantMasked(t, "the agent's context", r.host("ann_bot", "").reads(`read_context {"room_id":"$ops"}`, "dbname"))
 }
 
 func TestSecretsDoNotReachAProposalCard(t *testing.T) {

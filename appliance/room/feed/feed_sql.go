@@ -166,6 +166,7 @@ func selectItem(tx store.Reader, itemNo int64) (it room.Item, err error) {
 		return it, err
 	}
 	it.ThreadID = thread.UUID
+	it.Body = room.ShownBody(it.SenderKind, it.Body)
 	if onBehalfOf != nil {
 		it.OnBehalfOf = *onBehalfOf
 	}

@@ -30,9 +30,11 @@ func selectThreads(tx store.Reader, items []room.Item) ([]Thread, error) {
 		return nil, err
 	}
 	return store.List(tx, func(row *store.Row) (t Thread, err error) {
-		err = row.Scan(&t.ID, &t.Position, &t.SenderName, &t.Excerpt, &t.Replies)
+		var sender room.ActorKind
+		err = row.Scan(&t.ID, &t.Position, &sender, &t.SenderName, &t.Excerpt, &t.Replies)
+		t.Excerpt = room.ShownBody(sender, t.Excerpt)
 		return t, err
-	}, `SELECT i.id, i.position, i.sender_name, substr(i.body, 1, 200), t.replies
+	}, `SELECT i.id, i.position, i.sender_kind, i.sender_name, substr(i.body, 1, 200), t.replies
 		FROM (SELECT thread_root_no, count(*) AS replies FROM room_items
 			WHERE thread_root_no IN (SELECT value FROM json_each(?)) GROUP BY thread_root_no) t
 		JOIN room_items i ON i.item_no = t.thread_root_no ORDER BY i.item_no`, list)

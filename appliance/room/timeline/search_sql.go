@@ -25,13 +25,14 @@ func selectSearchStart(tx store.Reader, by room.Actor, q SearchQuery) (no int64,
 // eachSearchable gives the texts and file names of a range of item numbers, newest first.
 func eachSearchable(tx store.Reader, by room.Actor, roomNo, from, to int64, fn func(itemNo int64, text string) error) error {
 	var no int64
+	var sender room.ActorKind
 	var text string
 	return store.Each(tx, func(row *store.Row) error {
-		if err := row.Scan(&no, &text); err != nil {
+		if err := row.Scan(&no, &sender, &text); err != nil {
 			return err
 		}
-		return fn(no, text)
-	}, `SELECT item_no, iif(attachments IS NULL, body,
+		return fn(no, room.ShownBody(sender, text))
+	}, `SELECT item_no, sender_kind, iif(attachments IS NULL, body,
 			concat(body, ' ', (SELECT group_concat(value ->> 'filename', ' ') FROM json_each(attachments))))
 		FROM room_items WHERE `+sqlSearchable+` AND item_no BETWEEN ?4 AND ?5 AND kind <> 'room_join' AND deleted_at IS NULL
 		ORDER BY item_no DESC`, by.Admin, by.No, roomNo, from, to)

@@ -155,6 +155,7 @@ func (w *itemRow) dest(more ...any) []any {
 
 func (w *itemRow) get() room.Item {
 	i := w.item
+	i.Body = room.ShownBody(i.SenderKind, i.Body)
 	if w.onBehalf != nil {
 		i.OnBehalfOf = *w.onBehalf
 	}
