@@ -79,6 +79,7 @@ func apiServices(b *base, s *services) api.Services {
 		OwnBackup:     s.backups.own,
 		Offsite:       s.backups.offsite,
 		TakeOver:      s.takeOver,
+		UseReplica:    s.ownership.UseReplica,
 		Hub:           b.hub,
 		Refused: api.Refused{
 			Agents:     s.agents.refused,

@@ -70,7 +70,7 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 	p.offsite = offsite.NewUploader(own, offsite.Options{Directory: p.directory, Epoch: b.db.Epoch(), Every: c.Every.Std(), Keep: keep,
 		Start: b.startFetched})
 	if p.offsite != nil {
-		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleOffsite, Check: p.offsiteTrouble})
+		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleOffsite, Check: p.offsiteTrouble, Urgent: own.Cloned})
 		out.runners = append(out.runners, runner{"off-site backups", own.While(p.offsite.Run)})
 	}
 	if c.LitestreamReplica != "" {
@@ -201,7 +201,7 @@ func (p *backups) collectors() []prometheus.Collector {
 			func() float64 { return unix(p.offsite.Status().Last) }),
 		gauge("signalbox_offsite_last_restore_test_timestamp_seconds", "When an off-site backup last passed a restore test; 0 without one.",
 			func() float64 { return unix(p.offsite.Status().Tested) }),
-		boolGauge("signalbox_offsite_failing", "1 while uploads, pruning or the restore test of off-site backups fail.",
+		boolGauge("signalbox_offsite_failing", "1 while uploads, pruning or the restore test of off-site backups fail, or a clone uploads too.",
 			func() bool { return p.offsiteTrouble() != "" }),
 	}
 }

@@ -31,7 +31,10 @@ func buildOwnership(_ context.Context, b *base, s *services) (plane, error) {
 	if bucket != nil {
 		p.prepare = func(ctx context.Context) error { s.ownership.Start(ctx); return nil }
 		p.runners = []runner{{"ownership", s.ownership.Run}}
-		p.close = func(context.Context) { bucket.Close() }
+		p.close = func(context.Context) {
+			s.ownership.Close()
+			bucket.Close()
+		}
 	}
 	return p, nil
 }

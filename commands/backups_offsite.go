@@ -16,6 +16,7 @@ func newBackupsTakeOverCommand(opts *options) *cobra.Command {
 		Short: "Make this server the owner of the off-site backups again",
 		Long: `A server that finds another owner in its bucket stops its backups, schedules, rules, policies and purges. This command
 makes the running server the owner and resumes them. The other server stops at its next check, usually within a minute.
+It also decides between a server and its clone: run it on the one to keep.
 
 No data moves between the two. Work that came due meanwhile runs as after downtime, even if the other server has done it.`,
 		Example: `  signalbox backups take-over
@@ -37,7 +38,7 @@ No data moves between the two. Work that came due meanwhile runs as after downti
 				return opts.out.object("take_over", taken)
 			}
 			opts.out.text("this server has taken over from %s", oneLine(taken.FromHost))
-			opts.out.say("run `signalbox backups create` now: the newest off-site backup may be the other server's")
+			opts.out.say("run `signalbox backups create` now: this server's last off-site backup may be old")
 			return nil
 		},
 	}
@@ -97,6 +98,8 @@ func (o *options) showOffsiteBackups(all *shape.OffsiteBackups) error {
 		kind := backupKind(b.Scheduled)
 		if b.Damaged {
 			kind = "damaged"
+		} else if b.Foreign {
+			kind += ", another server's"
 		}
 		rows = append(rows, []string{o.out.when(b.CreatedAt), bytesText(b.SizeBytes), kind, b.ID})
 	}

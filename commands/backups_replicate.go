@@ -1,8 +1,10 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os/signal"
 	"sync"
 	"syscall"
@@ -27,7 +29,7 @@ func newBackupsReplicateCommand(opts *options) *cobra.Command {
 		Long: `Send each commit to backup.litestream_replica until interrupted. Run it beside the server, as its user and with its
 configuration; the unit signalbox-litestream does that. Every minute it checks the replica and reports to the server.
 
-A restored or recovered database gets a new replica, whose path ends in -2, -3 and so on, so an old machine that comes back
+A restored, recovered or copied database gets a new replica, whose path ends in -2, -3 and so on, so another machine
 cannot damage it. The command ends when another server has taken over.`,
 		Example: "  signalbox backups replicate --config /etc/signalbox/signalbox.toml --data-dir /var/lib/signalbox",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -80,33 +82,90 @@ func (o *options) runLitestream(ctx context.Context, u *localUpkeep, program, ep
 	if err != nil {
 		return err
 	}
+	r := &replication{options: o, server: u, replica: replica, database: database, epoch: epoch, report: report}
 	generation, err := replica.Choose(ctx, database, epoch)
-	if err != nil {
+	for err == nil {
+		err = r.run(ctx, generation)
+		if !errors.Is(err, litestream.ErrShared) {
+			break
+		}
+		o.out.say("warning: leaving %s: %v", replica.Name(generation), err)
+		generation, err = replica.Begin(ctx, database, epoch, generation+1)
+	}
+	return err
+}
+
+// replication runs Litestream for one generation after another.
+type replication struct {
+	*options
+	server          *localUpkeep
+	replica         *litestream.Replica
+	database, epoch string
+	report          func(problem error)
+	cloned          error // is reported until the command ends
+}
+
+func (r *replication) run(ctx context.Context, generation int) error {
+	if err := r.askServer(ctx, generation); err != nil {
 		return err
 	}
-	o.out.say("replicating to %s", replica.Name(generation))
-	ctx, cancel := context.WithCancel(ctx)
+	r.out.say("replicating to %s", r.replica.Name(generation))
+	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
-	watching.Go(func() { replica.Watch(ctx, clock.System(), database, generation, report) })
 	defer watching.Wait()
-	defer cancel()
+	defer cancel(nil)
+	watching.Go(func() {
+		r.replica.Watch(ctx, clock.System(), r.database, generation, func(problem error) {
+			if errors.Is(problem, litestream.ErrShared) {
+				r.noteClone(generation)
+				cancel(problem)
+			}
+			r.report(cmp.Or(problem, r.cloned))
+		})
+	})
 	ended := make(chan error, 1)
-	go func() { ended <- replica.Replicate(ctx, database, generation, o.stdio.Err) }()
+	go func() { ended <- r.replica.Replicate(ctx, r.database, generation, r.stdio.Err) }()
 	for {
 		select {
 		case err := <-ended:
+			if errors.Is(context.Cause(ctx), litestream.ErrShared) {
+				return litestream.ErrShared
+			}
 			return err
 		case <-time.After(10 * time.Second):
 		}
-		var s shape.Status
-		if u.client.get(ctx, "/status", nil, &s) != nil {
-			continue // the server restarts
-		}
-		if err := mayReplicate(s, epoch); err != nil {
-			cancel()
+		if err := r.askServer(ctx, generation); err != nil {
+			cancel(nil)
 			return errors.Join(err, <-ended)
 		}
 	}
+}
+
+// noteClone raises the alert for a server that has no bucket in which to notice the clone itself.
+func (r *replication) noteClone(generation int) {
+	if !r.server.cfg.Offsite.Enabled() {
+		r.cloned = fmt.Errorf("a clone of this server has written to %s, so a new replica was begun; shut the clone down and restart the replication",
+			r.replica.Name(generation))
+	}
+}
+
+// askServer returns why the generation must not be written to. No response is no reason: the server may be restarting.
+func (r *replication) askServer(ctx context.Context, generation int) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var s shape.Status
+	if r.server.client.get(ctx, "/status", nil, &s) != nil {
+		return nil
+	}
+	if err := mayReplicate(s, r.epoch); err != nil {
+		return err
+	}
+	var use shape.ReplicaUse
+	err := r.server.client.post(ctx, "/backups/replica", shape.UseReplica{Generation: generation}, &use)
+	if err == nil && !use.Granted {
+		return litestream.ErrShared
+	}
+	return nil
 }
 
 func mayReplicate(s shape.Status, epoch string) error {

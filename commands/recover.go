@@ -29,6 +29,9 @@ func newRecoverCommand(opts *options) *cobra.Command {
 configuration. Agents, daemons and room clients then reconnect unchanged. The passphrase is asked for on a terminal, and
 otherwise is the first line of stdin.
 
+It takes the data of the server that owns the off-site backups. If a clone or a recovery test has left a second history and
+nobody has decided between them, it lists both and asks. --yes does not answer that: the command exits 5, and --history chooses.
+
 Where the package is installed, run it as root: it recovers the service. Otherwise name the directory with --data-dir; the
 configuration goes to recovered.toml there, which serve reads by itself, or to the file that --config names.
 
@@ -59,6 +62,7 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 			}
 			plan.Env, plan.Now = opts.stdio.Env, opts.now()
 			plan.Say = func(format string, args ...any) { opts.out.say("%s", oneLine(fmt.Sprintf(format, args...))) }
+			plan.Choose = func(all []rebuild.History) (string, error) { return opts.chooseHistory(all, plan.History, confirm.yes) }
 			plan.Confirm = func(s rebuild.Source) error {
 				return confirm.ask(opts, fmt.Sprintf("The copy is good. Replace the server on %s with one in %s, and lose %s?",
 					plan.Kit.Host, plan.DataDir, opts.lostSince(s)))
@@ -72,6 +76,7 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 	}
 	confirm.add(cmd)
 	cmd.Flags().StringVar(&plan.From, "from", "", "backup, or directory of backups, to take instead of those that the kit names")
+	cmd.Flags().StringVar(&plan.History, "history", "", "ID of the history to recover, where there are several")
 	cmd.Flags().BoolVar(&plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
 	cmd.Flags().BoolVar(&noLitestream, "no-litestream", false, "take a backup although the kit names a Litestream replica")
 	addLitestreamFlag(cmd, &plan.Litestream)

@@ -32,7 +32,9 @@ func backupRoutes() []route {
 		route{at: "POST /backups/offsite/verify", id: "verifyOffsiteBackup", op: noInput[shape.Drill]((*API).verifyOffsiteBackup), local: true,
 			about: "Run a restore test of the newest off-site backup. 404 without one; 409 without a bucket or enough disk space."},
 		route{at: "POST /backups/offsite/take-over", id: "takeOver", op: noInput[shape.TakeOver]((*API).takeOver), local: true,
-			about: "Make this server the owner of the off-site backups. See [ownership](backups.md#choose-between-two-servers). 409 unless another has taken over."},
+			about: "Make this server the owner of the off-site backups. See [ownership](backups.md#choose-between-two-servers). 409 unless another has taken over or uses its claim."},
+		route{at: "POST /backups/replica", id: "useReplica", op: withBody[shape.UseReplica, shape.ReplicaUse]((*API).useReplica), local: true,
+			about: "Record in the off-site bucket which Litestream replica is this server's. `signalbox backups replicate` calls this."},
 	)
 }
 

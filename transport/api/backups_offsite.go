@@ -30,6 +30,10 @@ func (a *API) takeOver(c *call) (shape.TakeOver, error) {
 	return shape.TakeOver{FromHost: from.Host}, err
 }
 
+func (a *API) useReplica(c *call, in shape.UseReplica) (shape.ReplicaUse, error) {
+	return shape.ReplicaUse{Granted: a.UseReplica(c.Context(), in.Generation)}, nil
+}
+
 func offsiteStatusOf(s offsite.Status) *shape.OffsiteStatus {
 	if s.Location == "" {
 		return nil
@@ -44,6 +48,6 @@ func offsiteBackupsOf(s offsite.Status) *shape.OffsiteBackups {
 	}
 	return &shape.OffsiteBackups{Location: s.Location, Status: *offsiteStatusOf(s), Items: each(s.Backups, func(b *offsite.Backup) shape.OffsiteBackup {
 		return shape.OffsiteBackup{ID: b.ID, Name: cmp.Or(b.Name, b.ID), SizeBytes: b.Size, CreatedAt: instant(b.At), Scheduled: b.Epoch != "",
-			Damaged: b.Problem != ""}
+			Damaged: b.Problem != "", Foreign: b.Foreign}
 	})}
 }

@@ -199,6 +199,7 @@ type Services struct {
 	OwnBackup     func(ctx context.Context, name string) (backup.File, error)    // one of Backups, unless it is another server's
 	Offsite       *offsite.Uploader                                              // nil: turned off
 	TakeOver      func(ctx context.Context, record func(from offsite.Owner) error) (offsite.Owner, error)
+	UseReplica    func(ctx context.Context, generation int) (granted bool)
 	Hub           *wake.Hub
 	Rooms         RoomServices
 	Notifications *notify.Service

@@ -20,6 +20,7 @@ type Backup struct {
 	AttachmentBytes int64     `json:"attachment_bytes"`
 	Epoch           string    `json:"epoch,omitempty"`   // of the database; "" for a manual backup
 	Problem         string    `json:"problem,omitempty"` // with the manifest; only ID is known then
+	Foreign         bool      `json:"-"`                 // in a Status: it is not of this server's history
 }
 
 type manifest struct {

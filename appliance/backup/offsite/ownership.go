@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,6 +40,7 @@ type Ownership struct {
 	log   zerolog.Logger
 
 	deciding sync.Mutex // held from reading the claims to acting on them
+	owned    bool       // under deciding: the bucket has shown the server to be the owner since it started
 
 	mu      sync.Mutex
 	term    context.Context // ends when the server is replaced
@@ -58,10 +60,13 @@ func NewOwnership(store *Store, dataDir string, c clock.Clock, log zerolog.Logge
 		if s.KeyID != "" {
 			log.Warn().Msg("the encryption key of off-site backups has changed: earlier ones need the old key, and are no longer pruned")
 		}
-		s.KeyID, s.Claim = store.keyID, Owner{}
+		s.KeyID, s.Claim, s.History = store.keyID, Owner{}, History{}
 	}
 	if store != nil && s.Location != store.location {
 		s.progress = progress{Location: store.location}
+	}
+	if store != nil {
+		s.begin(dataDir, c.Now())
 	}
 	o := &Ownership{store: store, state: newStateFile(dataDir, s), clock: c, log: log, resumed: make(chan struct{})}
 	if o.beginTerm(); o.Replaced() {
@@ -69,6 +74,13 @@ func NewOwnership(store *Store, dataDir string, c clock.Clock, log zerolog.Logge
 		log.Error().Msg(o.Trouble())
 	}
 	return o, nil
+}
+
+// update does not let a full disk stop the uploads.
+func (o *Ownership) update(change func(*state)) {
+	if err := o.state.update(change); err != nil {
+		o.log.Warn().Err(err).Msg("the state of off-site backups was not saved")
+	}
 }
 
 func (o *Ownership) beginTerm() {
@@ -148,7 +160,7 @@ func (o *Ownership) check(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	err := o.compareClaims(ctx)
+	err := o.compare(ctx)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
@@ -163,8 +175,31 @@ func (o *Ownership) check(ctx context.Context) error {
 	return err
 }
 
-func (o *Ownership) compareClaims(ctx context.Context) error {
-	last, err := o.store.Owner(ctx)
+func (o *Ownership) compare(ctx context.Context) error {
+	s := o.state.get()
+	found, err := o.store.readOwners(ctx, append(slices.Clip(s.Others), s.History)...)
+	if err != nil {
+		return err
+	}
+	err = o.compareClaims(ctx, found.names)
+	if err == nil {
+		o.owned = true
+		return o.compareHistories(ctx, found)
+	}
+	if errors.Is(err, errReplaced) && o.owned && s.History.ID != "" {
+		o.update(func(s *state) {
+			s.History.revise()
+			s.History.Outlived = s.ReplacedBy.Generation
+		})
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout) // an upload's context has ended with the term
+		defer cancel()
+		return errors.Join(err, o.publish(ctx, found.names))
+	}
+	return err
+}
+
+func (o *Ownership) compareClaims(ctx context.Context, names listing) error {
+	last, err := o.store.highestClaim(ctx, names)
 	own := o.state.get().Claim
 	switch {
 	case err != nil:
@@ -196,13 +231,18 @@ func (o *Ownership) outage() error {
 	return o.failure
 }
 
-// TakeOver makes a replaced server the owner; the other one stops at its next check. Nothing changes unless record, which
-// writes the audit row, succeeds.
+// TakeOver makes a replaced or cloned server the only owner; the other one stops at its next check. Nothing changes unless
+// record, which writes the audit row, succeeds.
 func (o *Ownership) TakeOver(ctx context.Context, record func(from Owner) error) (from Owner, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	o.deciding.Lock()
 	defer o.deciding.Unlock()
+	if o.store != nil && !o.Replaced() { // a clone may have started since the last check
+		if err := o.compare(ctx); err != nil && !errors.Is(err, errReplaced) {
+			return from, unavailable(err)
+		}
+	}
 	s := o.state.get()
 	from, own := s.ReplacedBy, s.Claim
 	if o.store != nil {
@@ -214,22 +254,34 @@ func (o *Ownership) TakeOver(ctx context.Context, record func(from Owner) error)
 			from = last
 		}
 	}
+	if from.ID == "" && o.Cloned() {
+		from = own
+		from.Host = cmp.Or(s.Clone.Host, own.Host)
+	}
 	if from.ID == "" {
-		return from, fault.New(fault.Conflict, "no other server has taken over")
+		return from, fault.New(fault.Conflict, "no other server has taken over or uses this one's claim")
 	}
 	if err := record(from); err != nil {
 		return from, err
 	}
 	if o.store != nil {
 		own = newOwner(max(from.Generation, own.Generation)+1, o.clock.Now())
-		own.ID = cmp.Or(s.Claim.ID, own.ID) // the IDs of its backups derive from it
+		own.ID = cmp.Or(s.Claim.ID, own.ID) // the IDs of its backups from version 0.3.0 derive from it
+		own.TakenOver = true
 		if err := o.store.putJSON(ctx, own.object(), own); err != nil {
 			return from, unavailable(err)
 		}
 	}
-	err = o.state.update(func(s *state) { s.Claim, s.ReplacedBy = own, Owner{} })
+	err = o.state.update(func(s *state) {
+		s.Claim, s.ReplacedBy = own, Owner{}
+		s.History.Disowned = union(s.History.Disowned, s.Strays...)
+		s.Clone, s.Strays = Server{}, nil
+	})
 	if s.ReplacedBy.ID != "" {
 		o.beginTerm()
+	}
+	if o.store != nil {
+		_ = o.compare(ctx) // stores the history under the new claim; if that fails, the next check does
 	}
 	o.log.Warn().Str("from", from.Host).Msg("this server has taken over")
 	if err != nil {

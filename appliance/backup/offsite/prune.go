@@ -19,6 +19,11 @@ func (u *Uploader) prune(ctx context.Context, p plan) error {
 		if err := u.refresh(ctx); err != nil {
 			return err
 		}
+		gone := func(id string) bool { return slices.Contains(expired, dirManifests+id) }
+		u.own.amend(func(h *History) {
+			h.Uploads = slices.DeleteFunc(slices.Clone(h.Uploads), gone)
+			h.Inherited = slices.DeleteFunc(slices.Clone(h.Inherited), gone)
+		})
 	}
 	unused, problem, err := u.own.store.unused(ctx)
 	if err == nil {
@@ -39,7 +44,7 @@ func (u *Uploader) expired(p plan) (names []string) {
 		keptForGood := slices.ContainsFunc(p.local, func(f backup.File) bool { return nameOf(f) == b.Name && !f.Scheduled() })
 		switch f := (backup.File{Path: b.ID, At: b.At, Mark: backup.Mark{Epoch: b.Epoch, Owner: s.KeyID}}); {
 		case !f.Scheduled() || keptForGood:
-		case b.ID == u.own.store.idOf(p.newest, s.Claim.ID):
+		case b.ID == s.History.UploadOf(p.newest.At):
 			made = f
 		default:
 			others = append(others, f)
@@ -48,7 +53,12 @@ func (u *Uploader) expired(p plan) (names []string) {
 	if made.Path == "" || s.Test.FailedID != "" {
 		return nil
 	}
-	for _, f := range u.o.Keep.Expired(made, others) {
+	// Another server's backup must not take the place of this one's as the last of a day.
+	own := slices.DeleteFunc(slices.Clone(others), func(f backup.File) bool { return !s.History.HasBackup(f.Path) })
+	foreign := slices.DeleteFunc(u.o.Keep.Expired(made, others), func(f backup.File) bool {
+		return s.History.HasBackup(f.Path) || s.endsAHistory(f.Path)
+	})
+	for _, f := range append(u.o.Keep.Expired(made, own), foreign...) {
 		if f.Path != s.Test.PassedID {
 			names = append(names, dirManifests+f.Path)
 		}
@@ -56,11 +66,22 @@ func (u *Uploader) expired(p plan) (names []string) {
 	return names
 }
 
-// remove checks the owner after the names were listed, so none of them was written by a new one.
+// endsAHistory reports whether the backup is another server's newest. That stays, in case the wrong server has taken over.
+func (s state) endsAHistory(id string) bool {
+	return slices.ContainsFunc(append(slices.Clip(s.Others), History{Uploads: s.History.Disowned}), func(h History) bool {
+		i := slices.IndexFunc(s.Backups, func(b Backup) bool { return h.HasBackup(b.ID) })
+		return i >= 0 && s.Backups[i].ID == id
+	})
+}
+
+// remove checks the owner after the names were listed, so none of them was written by a new one or by a clone.
 func (u *Uploader) remove(ctx context.Context, names []string) error {
 	for batch := range slices.Chunk(names, 100) {
 		if err := u.own.check(ctx); err != nil {
 			return err
+		}
+		if u.own.Cloned() {
+			return errCloned
 		}
 		for _, name := range batch {
 			if err := u.own.store.bucket.Remove(ctx, u.own.store.folder+name); err != nil {

@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,14 +15,17 @@ import (
 
 // SendOptions may all be left out.
 type SendOptions struct {
-	Server  string                      // keeps apart the backups that two servers made in the same second
+	ID      string                      // keeps apart the backups that two servers made in the same second
 	Recheck bool                        // read back what the bucket has already, and replace what is damaged
 	Guard   func(context.Context) error // can refuse the backup just before it comes to exist
 	Skipped func(error)                 // is told of attachments that are damaged on this machine, and so left out
 }
 
+// idLayout is how the ID of a backup begins.
+const idLayout = "20060102T150405Z-"
+
 func (s *Store) idOf(f backup.File, server string) string {
-	return f.At.UTC().Format("20060102T150405Z-") + s.blind("server", []byte(server))[:8]
+	return f.At.UTC().Format(idLayout) + s.blind("server", []byte(server))[:8]
 }
 
 // Send uploads what the bucket lacks of a backup, and then its manifest. Repeat it to resume.
@@ -32,7 +36,7 @@ func (s *Store) Send(ctx context.Context, f backup.File, o SendOptions) (Backup,
 	}
 	defer db.Close()
 	u := upload{store: s, o: o, buffer: make([]byte, partSize)}
-	u.Backup = Backup{ID: s.idOf(f, o.Server), Name: filepath.Base(f.Path), At: f.At.UTC(), Epoch: f.Epoch}
+	u.Backup = Backup{ID: cmp.Or(o.ID, s.idOf(f, "")), Name: filepath.Base(f.Path), At: f.At.UTC(), Epoch: f.Epoch}
 	if u.present, err = s.list(ctx, dirAttachments, dirDatabases+u.ID+"/"); err != nil {
 		return Backup{}, err
 	}

@@ -22,6 +22,8 @@ type state struct {
 	Claim      Owner    `json:"claim,omitzero"`
 	ReplacedBy Owner    `json:"replaced_by,omitzero"`
 	Manual     []string `json:"manual,omitempty"` // names of manual backups that are still to be sent
+	History    History  `json:"history,omitzero"`
+	Running    bool     `json:"running,omitempty"` // or it has crashed
 	progress
 }
 
@@ -34,6 +36,10 @@ type progress struct {
 	Waiting  time.Time `json:"waiting,omitzero"` // since when backups are pending and none has arrived
 	Error    string    `json:"error,omitempty"`
 	Test     testState `json:"restore_test,omitzero"`
+
+	Others []History `json:"-"`                // of other servers, as last read
+	Clone  Server    `json:"clone,omitzero"`   // one of them that uses this server's claim
+	Strays []string  `json:"strays,omitempty"` // IDs of backups that a clone with version 0.3.0 has sent
 }
 
 type testState struct {

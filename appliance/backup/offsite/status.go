@@ -14,7 +14,7 @@ import (
 type Status struct {
 	Location     string
 	Backups      []Backup  // as last listed
-	Last, Tested time.Time // when the newest was made; when a restore test last passed
+	Last, Tested time.Time // when the server's newest was made; when a restore test last passed
 	Pending      int
 	Stopped      bool   // another server has taken over
 	Trouble      string // "" if there is none, or if Stopped
@@ -39,11 +39,26 @@ func SavedStatus(dataDir string) (Status, error) {
 	return s.status(), err
 }
 
+func (s state) isForeign(b Backup) bool { return s.History.ID != "" && !s.History.HasBackup(b.ID) }
+
+// newest is the first good backup of the server's history; zero if there is none.
+func (s state) newest() Backup {
+	for _, b := range s.Backups {
+		if b.Problem == "" && !s.isForeign(b) {
+			return b
+		}
+	}
+	return Backup{}
+}
+
 func (s state) status() Status {
-	out := Status{Location: s.Location, Backups: s.Backups, Tested: s.Test.Passed, Pending: s.Pending, Stopped: s.ReplacedBy.ID != ""}
+	out := Status{Location: s.Location, Last: s.newest().At, Tested: s.Test.Passed, Pending: s.Pending, Stopped: s.ReplacedBy.ID != ""}
+	for _, b := range s.Backups {
+		b.Foreign = s.isForeign(b)
+		out.Backups = append(out.Backups, b)
+	}
 	last := "No off-site backup is known."
-	if len(s.Backups) > 0 && s.Backups[0].Problem == "" {
-		out.Last = s.Backups[0].At
+	if !out.Last.IsZero() {
 		last = "The newest off-site backup is from " + out.Last.Format(timeLayout) + "."
 	}
 	switch {
@@ -54,6 +69,7 @@ func (s state) status() Status {
 		out.Trouble = "The restore test of the off-site backup failed: " + s.Test.Error +
 			". Run `signalbox backups verify --offsite` to try again; `signalbox backups create` sends a new backup."
 	}
+	out.Trouble = strings.TrimSpace(s.cloneTrouble() + " " + out.Trouble)
 	return out
 }
 

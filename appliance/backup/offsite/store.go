@@ -6,6 +6,7 @@
 //	databases/ID/NAME   the database, in parts that no other backup shares
 //	attachments/NAME    the parts of attachments, shared by all backups
 //	owners/N-ID         claims of ownership, of which the highest counts
+//	owners/0/ID         histories: which backups and replicas are whose
 //
 // An object is zstd inside age, followed by an HMAC of its name and that ciphertext, because age alone does not prove who wrote
 // it. Each NAME is an HMAC too, so a listing tells an upload what is left to send and tells others nothing.

@@ -39,6 +39,11 @@ func runSuite(t *testing.T, server *s3test.Server) {
 		"empty server":           emptyServerWithTheSameKey,
 		"replaced":               replacedDuringAnUpload,
 		"take-over":              takeOver,
+		"clones":                 clones,
+		"not a clone":            restartsAndMovesAreNoClones,
+		"pruning beside a clone": pruningBesideAClone,
+		"shared replica":         sharedReplica,
+		"version 0.3.0":          bucketWithoutHistories,
 	} {
 		t.Run(name, func(t *testing.T) { run(newFixture(t, server)) })
 	}
@@ -114,11 +119,12 @@ func (f *fixture) holds(b Backup, database string, attachments ...string) {
 	}
 }
 
-// allow refuses requests of a method after the first n, and counts them all.
+// allow refuses requests of a method after the first n, and counts them. Histories are exempt unless n is 0.
 func (f *fixture) allow(method string, n int32) *atomic.Int32 {
 	var seen atomic.Int32
 	f.server.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
-		if r.Method != method || seen.Add(1) <= n {
+		history := n > 0 && strings.Contains(r.URL.Path, dirHistories)
+		if r.Method != method || history || seen.Add(1) <= n {
 			return false
 		}
 		s3test.Refuse(w, r, "AccessDenied")

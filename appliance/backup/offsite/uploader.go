@@ -60,19 +60,12 @@ func (u *Uploader) Add(f backup.File) bool {
 	if u == nil || u.own.Replaced() {
 		return false
 	}
-	u.update(func(s *state) { s.Manual, s.Pending = append(slices.Clone(s.Manual), nameOf(f)), s.Pending+1 })
+	u.own.update(func(s *state) { s.Manual, s.Pending = append(slices.Clone(s.Manual), nameOf(f)), s.Pending+1 })
 	u.Wake()
 	return true
 }
 
 func nameOf(f backup.File) string { return filepath.Base(f.Path) }
-
-// update does not let a full disk stop the uploads.
-func (u *Uploader) update(change func(*state)) {
-	if err := u.own.state.update(change); err != nil {
-		u.own.log.Warn().Err(err).Msg("the state of off-site backups was not saved")
-	}
-}
 
 // Run works until ctx ends.
 func (u *Uploader) Run(ctx context.Context) error {
@@ -102,7 +95,7 @@ func (u *Uploader) turn(ctx context.Context) error {
 		if u.settled = err == nil; ctx.Err() != nil || errors.Is(err, errReplaced) {
 			return nil
 		}
-		u.update(func(s *state) { s.Error = textOf(err) })
+		u.own.update(func(s *state) { s.Error = textOf(err) })
 		return err
 	})
 }
@@ -132,7 +125,7 @@ func (u *Uploader) sync(ctx context.Context) error {
 	if b, due := u.dueTest(); due {
 		_, _ = u.test(ctx, b) // it keeps and logs its outcome
 	}
-	if err := u.prune(ctx, p); err != nil {
+	if err := u.prune(ctx, p); err != nil && !errors.Is(err, errCloned) { // which has its own report
 		return fmt.Errorf("old backups were not removed: %w", err)
 	}
 	return nil
@@ -141,9 +134,19 @@ func (u *Uploader) sync(ctx context.Context) error {
 func (u *Uploader) refresh(ctx context.Context) error {
 	all, err := u.own.store.List(ctx, u.own.clock.Now())
 	if err == nil {
-		u.update(func(s *state) { s.Backups = all })
+		u.own.update(func(s *state) { s.Backups, s.Strays = all, u.strays(*s, all) })
 	}
 	return err
+}
+
+// strays finds the uploads of a clone that stores no history.
+func (u *Uploader) strays(s state, all []Backup) (ids []string) {
+	for _, b := range all {
+		if s.isForeign(b) && u.own.store.sentUnder(b, s.Claim) && !slices.Contains(s.History.Disowned, b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
 type plan struct {
@@ -163,10 +166,10 @@ func (u *Uploader) plan() (p plan, err error) {
 	if i := slices.IndexFunc(p.local, func(f backup.File) bool { return f.Mark == mark }); i >= 0 {
 		p.newest = p.local[i]
 	}
-	u.update(func(s *state) {
+	u.own.update(func(s *state) {
 		var names []string
 		for _, f := range slices.Backward(p.local) {
-			id := u.own.store.idOf(f, s.Claim.ID)
+			id := s.History.UploadOf(f.At)
 			sent := slices.ContainsFunc(s.Backups, func(b Backup) bool { return b.ID == id && b.Problem == "" })
 			if !sent && (f == p.newest || nameOf(f) == s.Begun || slices.Contains(queued, nameOf(f))) {
 				p.pending, names = append(p.pending, f), append(names, nameOf(f))
@@ -186,16 +189,22 @@ func (u *Uploader) plan() (p plan, err error) {
 
 func (u *Uploader) send(ctx context.Context, f backup.File) error {
 	if f.Scheduled() {
-		u.update(func(s *state) { s.Begun = cmp.Or(s.Begun, nameOf(f)) })
+		u.own.update(func(s *state) { s.Begun = cmp.Or(s.Begun, nameOf(f)) })
+	}
+	if u.own.state.get().History.UploadOf(f.At) == "" {
+		u.own.amend(func(h *History) { h.Uploads = union(h.Uploads, u.own.store.idOf(f, h.ID)) })
+	}
+	if err := u.own.check(ctx); err != nil { // a clone must learn of the upload before it takes its parts for leftovers
+		return err
 	}
 	s := u.own.state.get()
-	_, err := u.own.store.Send(ctx, f, SendOptions{Server: s.Claim.ID, Recheck: s.Test.FailedID != "", Guard: u.own.check,
+	_, err := u.own.store.Send(ctx, f, SendOptions{ID: s.History.UploadOf(f.At), Recheck: s.Test.FailedID != "", Guard: u.own.check,
 		Skipped: func(err error) { u.own.log.Warn().Err(err).Msg("an attachment is left out of the off-site backup") }})
 	if err != nil {
 		return err
 	}
 	u.own.log.Info().Str("file", f.Path).Stringer("to", u.own.store).Msg("backup sent off-site")
-	u.update(func(s *state) { s.Waiting = time.Time{} })
+	u.own.update(func(s *state) { s.Waiting = time.Time{} })
 	if err := u.refresh(ctx); err != nil {
 		return err
 	}

@@ -263,7 +263,7 @@ func takeOver(f *fixture) {
 	testkit.NoError(f, take(nil))
 	runs(1)
 
-	f.server.Remove(f.names(dirOwners)[2]) // which makes the other's claim the highest again
+	f.server.Remove(f.names(dirOwners + "00")[2]) // which makes the other's claim the highest again
 	if old.start().own.Replaced() || !next.start().own.Replaced() {
 		f.Error("an outdated claim counts")
 	}

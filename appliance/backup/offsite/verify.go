@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 // the same would fail again.
 func (u *Uploader) dueTest() (Backup, bool) {
 	s, now := u.own.state.get(), u.own.clock.Now()
-	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.ID == u.own.store.idOf(backup.File{At: b.At}, s.Claim.ID) })
+	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.ID == s.History.UploadOf(b.At) })
 	if i < 0 || u.o.Every == 0 || now.Sub(s.Test.Began).Abs() < idleEvery {
 		return Backup{}, false
 	}
@@ -23,7 +24,7 @@ func (u *Uploader) dueTest() (Backup, bool) {
 	return b, b.ID != s.Test.FailedID && (s.Test.Error != "" || now.Sub(s.Test.Passed).Abs() >= backup.DrillEvery)
 }
 
-// Verify runs the restore test on the newest backup in the bucket, after the upload that is under way.
+// Verify runs the restore test on the server's newest backup in the bucket, after the upload that is under way.
 func (u *Uploader) Verify(ctx context.Context) (found backup.Drilled, err error) {
 	if u == nil {
 		return found, fault.New(fault.Conflict, "off-site backups are off: set offsite.bucket")
@@ -32,24 +33,24 @@ func (u *Uploader) Verify(ctx context.Context) (found backup.Drilled, err error)
 		if err := u.refresh(ctx); err != nil {
 			return unavailable(err)
 		}
-		all := u.own.state.get().Backups
-		if len(all) == 0 {
+		s := u.own.state.get()
+		if len(s.Backups) == 0 {
 			return fault.New(fault.NotFound, "there is no backup in %s", u.own.store)
 		}
-		found, err = u.test(ctx, all[0])
+		found, err = u.test(ctx, cmp.Or(s.newest(), s.Backups[0]))
 		return err
 	})
 	return found, err
 }
 
 func (u *Uploader) test(ctx context.Context, b Backup) (backup.Drilled, error) {
-	u.update(func(s *state) { s.Test.Began = u.own.clock.Now() }) // a server that keeps stopping does not download at every start
+	u.own.update(func(s *state) { s.Test.Began = u.own.clock.Now() }) // a server that keeps stopping does not download at every start
 	found, err := u.fetchAndStart(ctx, b)
 	if ctx.Err() != nil {
 		return found, ctx.Err()
 	}
 	found.File = backup.File{Path: u.own.store.location + "/" + dirManifests + b.ID, Size: b.Size, At: b.At}
-	u.update(func(s *state) {
+	u.own.update(func(s *state) {
 		switch {
 		case err != nil:
 			s.Test.Error = textOf(err)

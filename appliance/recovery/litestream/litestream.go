@@ -1,7 +1,8 @@
 // Package litestream runs the litestream program for a server's database.
 //
 // Two databases that write to one replica destroy it, and a machine that was given up may come back. So each epoch of the database
-// has a replica of its own, a generation: the first at the configured URL, the later ones at URL-2, URL-3 and so on.
+// and each copy of the data directory has a replica of its own, a generation: the first at the configured URL, the later ones at
+// URL-2, URL-3 and so on.
 package litestream
 
 import (
@@ -21,6 +22,7 @@ import (
 	"syscall"
 	"time"
 
+	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fsync"
 )
@@ -32,6 +34,7 @@ const StateFile = "litestream.json"
 type State struct {
 	Epoch      string `json:"epoch"`
 	Generation int    `json:"generation"`
+	Home       string `json:"home,omitempty"` // see backup.HomeOf
 }
 
 // ReadState takes an unreadable file for none, which only begins a new generation.
@@ -112,6 +115,9 @@ func (r *Replica) run(ctx context.Context, args ...string) ([]byte, error) {
 type Generation struct {
 	Number int
 	At     time.Time // when its last transaction arrived
+	Since  time.Time // when its oldest file arrived; Litestream removes old ones
+
+	transaction string // the last
 }
 
 // file is one of a replica.
@@ -120,31 +126,33 @@ type file struct {
 	At          time.Time `json:"timestamp"`
 }
 
-// lastWrite is zero for a generation that holds nothing.
-func (r *Replica) lastWrite(ctx context.Context, generation int) (file, error) {
+// inspect returns zero for a generation that holds nothing.
+func (r *Replica) inspect(ctx context.Context, generation int) (Generation, error) {
 	out, err := r.run(ctx, "ltx", "-level", "all", "-json", r.address(generation))
 	if err != nil {
-		return file{}, err
+		return Generation{}, err
 	}
 	var files []file
 	if err := json.Unmarshal(out, &files); err != nil {
-		return file{}, fmt.Errorf("litestream ltx: %w", err)
+		return Generation{}, fmt.Errorf("litestream ltx: %w", err)
 	}
 	if len(files) == 0 {
-		return file{}, nil
+		return Generation{}, nil
 	}
 	// Compaction writes a transaction again later, so its oldest file counts.
-	return slices.MaxFunc(files, func(a, b file) int { return cmp.Or(cmp.Compare(a.Transaction, b.Transaction), b.At.Compare(a.At)) }), nil
+	last := slices.MaxFunc(files, func(a, b file) int { return cmp.Or(cmp.Compare(a.Transaction, b.Transaction), b.At.Compare(a.At)) })
+	first := slices.MinFunc(files, func(a, b file) int { return a.At.Compare(b.At) })
+	return Generation{Number: generation, At: last.At, Since: first.At, transaction: last.Transaction}, nil
 }
 
-// Generations lists the last one first. Those up to known may have been deleted.
+// Generations lists the highest first. Those up to known may have been deleted.
 func (r *Replica) Generations(ctx context.Context, known int) (all []Generation, err error) {
 	for n := 1; ; n++ {
-		switch last, err := r.lastWrite(ctx, n); {
+		switch g, err := r.inspect(ctx, n); {
 		case err != nil:
 			return nil, err
-		case !last.At.IsZero():
-			all = slices.Insert(all, 0, Generation{n, last.At})
+		case !g.At.IsZero():
+			all = slices.Insert(all, 0, g)
 		case n > known:
 			return all, nil
 		}
@@ -157,21 +165,37 @@ func (r *Replica) Restore(ctx context.Context, generation int, path string) erro
 	return err
 }
 
-// Choose returns the generation of the database's epoch, and begins one if it has none.
+// Choose returns the database's generation. It begins one after a restore, in a copy of the data directory, and if another server
+// has written to the present one.
 func (r *Replica) Choose(ctx context.Context, database, epoch string) (int, error) {
 	dir := filepath.Dir(database)
-	s := ReadState(dir)
-	if s.Epoch == epoch {
+	s, home := ReadState(dir), backup.HomeOf(dir)
+	if s.Epoch != epoch || cmp.Or(s.Home, home) != home || errors.Is(r.has(ctx, database, s.Generation, ""), ErrShared) {
+		return r.Begin(ctx, database, epoch, s.Generation)
+	}
+	if s.Home == home {
 		return s.Generation, nil
 	}
-	used, err := r.Generations(ctx, s.Generation)
+	s.Home = home
+	return s.Generation, s.Write(dir)
+}
+
+// Begin moves the database to an empty generation, whose number is at least lowest.
+func (r *Replica) Begin(ctx context.Context, database, epoch string, lowest int) (int, error) {
+	dir := filepath.Dir(database)
+	s := State{Epoch: epoch, Generation: lowest, Home: backup.HomeOf(dir)}
+	used, err := r.Generations(ctx, lowest)
 	if err != nil {
 		return 0, err
 	}
-	if s.Epoch = epoch; len(used) > 0 {
-		s.Generation = max(s.Generation, used[0].Number+1)
+	if len(used) > 0 {
+		s.Generation = max(lowest, used[0].Number+1)
 	}
-	// Litestream's position belongs to the former database.
+	// Without an epoch, a crash in between begins again instead of returning to the former generation.
+	if err := (State{Generation: s.Generation}).Write(dir); err != nil {
+		return 0, err
+	}
+	// Litestream's position belongs to the former generation.
 	if err := os.RemoveAll(localDir(database)); err != nil {
 		return 0, err
 	}

@@ -26,6 +26,9 @@ const (
 	ReportDue = 5 * time.Minute
 )
 
+// ErrShared says that a generation has transactions that did not come from this database.
+var ErrShared = errors.New("another server has written to it")
+
 // Report is what the replicating process last found, for the server to read.
 type Report struct {
 	At      time.Time `json:"at"`
@@ -69,26 +72,30 @@ func (r *Replica) await(ctx context.Context, c clock.Clock, database string, gen
 	deadline := c.Now().Add(checkEvery)
 	for want := ""; ; {
 		want = cmp.Or(want, lastLocal(database))
-		err := r.has(ctx, generation, want)
-		if err == nil || !c.Now().Before(deadline) || !loop.Sleep(ctx, c, askEvery) {
+		err := r.has(ctx, database, generation, want)
+		if err == nil || errors.Is(err, ErrShared) || !c.Now().Before(deadline) || !loop.Sleep(ctx, c, askEvery) {
 			return err
 		}
 	}
 }
 
-func (r *Replica) has(ctx context.Context, generation int, transaction string) error {
+func (r *Replica) has(ctx context.Context, database string, generation int, transaction string) error {
 	ctx, cancel := context.WithTimeout(ctx, checkEvery)
 	defer cancel()
-	switch last, err := r.lastWrite(ctx, generation); {
+	last, err := r.inspect(ctx, generation)
+	local := lastLocal(database) // read second, so that it includes all that this Litestream has sent
+	switch {
 	case ctx.Err() != nil:
 		return errors.New("it does not answer")
 	case err != nil:
 		return err
 	case last.At.IsZero():
 		return errors.New("it is still empty")
+	case local != "" && last.transaction > local:
+		return ErrShared
 	case transaction == "":
 		return errors.New("the database has not been read by Litestream")
-	case last.Transaction < transaction:
+	case last.transaction < transaction:
 		return fmt.Errorf("it is behind, and was last written on %s", last.At.UTC().Format("2006-01-02 15:04 UTC"))
 	}
 	return nil

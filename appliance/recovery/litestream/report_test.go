@@ -20,14 +20,14 @@ func TestReplicaIsComparedWithTheLocalTransaction(t *testing.T) {
 	upTo := func(id string) string { return `[{"max_txid":"` + id + `","timestamp":"2027-01-02T03:04:05Z"}]` }
 	for _, c := range []struct{ database, listing, want string }{
 		{"db", upTo("0a"), "<nil>"},
-		{"db", upTo("0c"), "<nil>"},
+		{"db", upTo("0c"), "another server has written"},
 		{"db", upTo("09"), "behind, and was last written on 2027-01-02 03:04"},
 		{"db", "[]", "still empty"},
 		{"db", "denied", "litestream ltx"},
 		{"other", upTo("0a"), "has not been read"},
 	} {
 		r := Replica{program: "/bin/sh", env: []string{"LISTING=" + c.listing}} // runs the script ltx
-		if got := fmt.Sprint(r.has(t.Context(), 1, lastLocal(c.database))); !strings.Contains(got, c.want) {
+		if got := fmt.Sprint(r.has(t.Context(), c.database, 1, lastLocal(c.database))); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

@@ -32,12 +32,15 @@ type Options struct {
 	Kit *recovery.Kit
 	Layout
 	From       string // a backup, or a directory of them, to take instead of those that the kit names
+	History    string // the ID of the history to take instead of the owner's
 	Litestream string // the program; "" leaves the replica out
 	Env        []string
 	Replace    bool // a database that holds data
 	Now        time.Time
 
 	Say func(format string, args ...any)
+	// Choose is called where histories fork, or if History names none of them. It returns an ID.
+	Choose func([]History) (string, error)
 	// Confirm is called with the checked copy, before anything is changed.
 	Confirm func(Source) error
 	// Step is called between the steps that change something; it may be nil.
@@ -61,6 +64,8 @@ type run struct {
 	bucket     *offsite.Store // nil without one
 	generation int            // the last known one of the replica
 	work       string
+	catalog    offsite.Catalog
+	chosen     History
 }
 
 // Run recovers. store.InUse tells the error about a directory that is being served.
@@ -194,7 +199,7 @@ func (r *run) claim(ctx context.Context) error {
 	if r.bucket == nil {
 		return nil
 	}
-	_, err := r.bucket.Claim(ctx, r.DataDir, r.Now)
+	err := r.claimHistory(ctx)
 	r.give(r.inData(offsite.StateFile))
 	if r.Claimed = err == nil; err != nil && r.From != "" && ctx.Err() == nil { // the store may be what was lost
 		r.Say("warning: the new owner could not be recorded in %s (%v); once it is back, run `signalbox backups take-over`", r.bucket, err)

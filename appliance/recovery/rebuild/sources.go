@@ -31,6 +31,11 @@ type Source struct {
 	Kind, Name string
 	At         time.Time // what came later is not in it
 
+	backupID   string    // in the bucket
+	generation int       // of a replica
+	since      time.Time // of a replica: its oldest file
+	mark       string    // of a scheduled backup in a directory: the server that made it
+
 	// Both return the path of a database file, with its attachments beside it. The second leaves the file itself out.
 	fetch, fetchAttachments func(dir string) (string, error)
 	attachments             string // of a replica: what fetchAttachments of the last backup returned
@@ -38,6 +43,11 @@ type Source struct {
 
 // unusable is a fault of one copy. Any other error ends the recovery: an outage is no reason to lose another day.
 type unusable struct{ error }
+
+func isUnusable(err error) bool {
+	_, ok := errors.AsType[unusable](err)
+	return ok || errors.Is(err, offsite.ErrDamaged)
+}
 
 func (r *run) fetchNewest(ctx context.Context) (string, error) {
 	backups, err := r.backups(ctx)
@@ -48,8 +58,11 @@ func (r *run) fetchNewest(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", withoutReplica(err)
 	}
+	if r.chosen, err = r.choose(ctx, replicas, backups); err != nil {
+		return "", err
+	}
 	dir := filepath.Join(r.work, "copy")
-	for _, s := range merge(replicas, backups) {
+	for _, s := range r.chosen.copies() {
 		if err := cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
 			return "", err
 		}
@@ -58,12 +71,13 @@ func (r *run) fetchNewest(ctx context.Context) (string, error) {
 		if err == nil {
 			err = r.check(ctx, file, &s)
 		}
-		if _, ok := errors.AsType[unusable](err); ok || errors.Is(err, offsite.ErrDamaged) {
+		if isUnusable(err) {
 			r.skip(s.Name, err.Error())
 			continue
 		}
 		if err == nil && s.Kind == Litestream {
-			s.attachments, err = r.lastAttachments(backups, dir)
+			// Attachments are named by their content, so another history's can do no harm.
+			s.attachments, err = r.lastAttachments(slices.Concat(r.chosen.backups, backups), dir)
 		}
 		r.Source = s
 		return file, err
@@ -83,7 +97,7 @@ func (r *run) skip(name, why string) {
 func (r *run) lastAttachments(backups []Source, dir string) (string, error) {
 	for _, b := range backups {
 		path, err := b.fetchAttachments(dir)
-		if _, ok := errors.AsType[unusable](err); !ok && !errors.Is(err, offsite.ErrDamaged) {
+		if !isUnusable(err) {
 			r.Say("attachments come from %s", b.Name)
 			return path, err
 		}
@@ -130,7 +144,7 @@ func (r *run) inDirectory(ctx context.Context, path string) (all []Source, err e
 		return nil, err
 	}
 	for _, f := range files {
-		all = append(all, Source{Kind: Directory, Name: f.Path, At: f.At,
+		all = append(all, Source{Kind: Directory, Name: f.Path, At: f.At, mark: f.Owner,
 			fetch:            func(string) (string, error) { return f.Path, nil },
 			fetchAttachments: func(string) (string, error) { return f.Path, r.checkSecret(ctx, f.Path) }})
 	}
@@ -141,16 +155,16 @@ func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
 	if r.bucket == nil {
 		return nil, nil
 	}
-	found, err := r.bucket.List(ctx, r.Now)
+	r.catalog, err = r.bucket.Catalog(ctx, r.Now)
 	if err != nil {
 		return nil, fmt.Errorf("list the backups in %s: %w; try again, or name a backup on this machine with --from", r.bucket, err)
 	}
-	for _, b := range found {
+	for _, b := range r.catalog.Backups {
 		if b.Problem != "" {
 			r.skip("off-site backup "+b.ID, b.Problem)
 			continue
 		}
-		all = append(all, Source{Kind: Offsite, Name: b.Name + " in " + r.bucket.String(), At: b.At,
+		all = append(all, Source{Kind: Offsite, Name: b.Name + " in " + r.bucket.String(), At: b.At, backupID: b.ID,
 			fetch: func(dir string) (string, error) {
 				path, _, err := r.bucket.Fetch(ctx, b, dir)
 				return path, err
@@ -171,19 +185,31 @@ func (r *run) replicas(ctx context.Context) (all []Source, err error) {
 	if err != nil {
 		return nil, err
 	}
+	var mixed []int
+	for _, h := range r.catalog.Histories {
+		mixed = append(mixed, h.Mixed...)
+		for _, known := range h.Replicas {
+			r.generation = max(r.generation, known.Generation)
+		}
+	}
 	generations, err := replica.Generations(ctx, r.generation)
 	if err == nil && len(generations) == 0 {
 		r.skip(replica.Name(r.generation), "the replica is empty")
 	}
 	for _, g := range generations {
 		r.generation = max(r.generation, g.Number)
-		all = append(all, Source{Kind: Litestream, Name: replica.Name(g.Number), At: g.At, fetch: func(dir string) (string, error) {
-			path := filepath.Join(dir, "replica.db")
-			if err := replica.Restore(ctx, g.Number, path); err != nil { // its exit code does not tell damage from an outage
-				return "", withoutReplica(err)
-			}
-			return path, nil
-		}})
+		if slices.Contains(mixed, g.Number) {
+			r.skip(replica.Name(g.Number), "a server and its clone have both written to it")
+			continue
+		}
+		all = append(all, Source{Kind: Litestream, Name: replica.Name(g.Number), At: g.At, generation: g.Number, since: g.Since,
+			fetch: func(dir string) (string, error) {
+				path := filepath.Join(dir, "replica.db")
+				if err := replica.Restore(ctx, g.Number, path); err != nil { // its exit code does not tell damage from an outage
+					return "", withoutReplica(err)
+				}
+				return path, nil
+			}})
 	}
 	return all, err
 }

@@ -2,7 +2,7 @@ package shape
 
 // OffsiteStatus is how the uploads to the bucket stand.
 type OffsiteStatus struct {
-	LastAt   *Time   `json:"last_at" doc:"When the newest backup in the bucket was made"`
+	LastAt   *Time   `json:"last_at" doc:"When this server's newest backup in the bucket was made"`
 	TestedAt *Time   `json:"tested_at" doc:"Of the last restore test that passed"`
 	Pending  int     `json:"pending" doc:"Backups that are still to be sent"`
 	Stopped  bool    `json:"stopped" doc:"Another server has taken over"`
@@ -24,6 +24,17 @@ type OffsiteBackup struct {
 	CreatedAt *Time  `json:"created_at"`
 	Scheduled bool   `json:"scheduled" doc:"Subject to retention"`
 	Damaged   bool   `json:"damaged" doc:"Its manifest cannot be read, so only its id is known"`
+	Foreign   bool   `json:"foreign" doc:"Not of this server's history, such as a clone's"`
+}
+
+// UseReplica names a generation of the Litestream replica.
+type UseReplica struct {
+	Generation int `json:"generation" check:"required,min=1,max=10000" doc:"1 for the configured URL, 2 for URL-2, and so on"`
+}
+
+// ReplicaUse says whether the server may write to that generation.
+type ReplicaUse struct {
+	Granted bool `json:"granted" doc:"False if another server writes to it"`
 }
 
 // TakeOver names the server that was the owner before.
