@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/backup"
 	"signalbox/transport/s3/s3test"
 )
 
@@ -22,7 +23,7 @@ import (
 func TestInteropHistories(t *testing.T) {
 	t.Parallel()
 	bucket := s3test.Real(t)
-	for name, play := range map[string]func(*installation){"drill": afterADrill, "clone": besideAClone} {
+	for name, play := range map[string]func(*installation){"drill": afterADrill, "clone": besideAClone, "image": besideADiskImage} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := &installation{t: t, bucket: bucket, prefix: name, litestream: "--litestream=" + buildLitestream(t)}
@@ -61,10 +62,7 @@ func afterADrill(w *installation) {
 }
 
 func besideAClone(w *installation) {
-	p, clone := w.production, newProcess(w.t, w.production.binary)
-	testkit.NoError(w.t, p.cmd.Process.Signal(syscall.SIGSTOP))
-	onHost(w.t, "rsync", "-a", "--no-specials", "--exclude=serve.log", p.dir+"/", clone.dir)
-	testkit.NoError(w.t, p.cmd.Process.Signal(syscall.SIGCONT))
+	p, clone := w.production, w.copied()
 	clone.start()
 	w.change(p, "precious")
 	w.change(clone, "junk")
@@ -82,11 +80,37 @@ func besideAClone(w *installation) {
 	w.has(w.recovered(), "precious", "junk") // the choice is remembered
 }
 
+// besideADiskImage has a clone that cannot know that it is one, and so writes to production's replica.
+func besideADiskImage(w *installation) {
+	p, clone := w.production, w.copied()
+	for _, name := range []string{"offsite.json", "litestream.json"} {
+		path := filepath.Join(clone.dir, name)
+		content := strings.ReplaceAll(string(testkit.Must(os.ReadFile(path))), backup.HomeOf(p.dir), backup.HomeOf(clone.dir))
+		testkit.NoError(w.t, os.WriteFile(path, []byte(content), 0o600))
+	}
+	clone.start()
+	w.change(clone, "junk")
+	w.change(p, "precious")
+	w.alerts(p, "Another server uploads under this one's claim")
+	w.change(clone, "more-junk")
+	w.lose(p, clone)
+	w.has(w.recovered("--history", w.historyOf(p)), "precious", "junk")
+}
+
 type installation struct {
 	t                       *testing.T
 	bucket                  *s3test.Server
 	production              *process
 	prefix, kit, litestream string
+}
+
+// copied is a snapshot of production while that runs.
+func (w *installation) copied() *process {
+	p, clone := w.production, newProcess(w.t, w.production.binary)
+	testkit.NoError(w.t, p.cmd.Process.Signal(syscall.SIGSTOP))
+	onHost(w.t, "rsync", "-a", "--no-specials", "--exclude=serve.log", p.dir+"/", clone.dir)
+	testkit.NoError(w.t, p.cmd.Process.Signal(syscall.SIGCONT))
+	return clone
 }
 
 func (w *installation) backUp(p *process) {
