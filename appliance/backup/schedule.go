@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -24,7 +25,7 @@ const (
 	catchUp = time.Hour
 )
 
-// ScheduleOptions are what a Schedule is made of. All but Tried and Log are required.
+// ScheduleOptions are what a Schedule is made of. All but Tried, PruningPaused and Log are required.
 type ScheduleOptions struct {
 	Directory Directory
 	Every     time.Duration
@@ -35,8 +36,10 @@ type ScheduleOptions struct {
 	Drill func(ctx context.Context, d Directory, path string) (Drilled, error)
 	// Tried is called after each attempt at a backup, when its drill is over too.
 	Tried func()
-	Clock clock.Clock
-	Log   zerolog.Logger
+	// PruningPaused keeps every backup while it reports true.
+	PruningPaused func() bool
+	Clock         clock.Clock
+	Log           zerolog.Logger
 }
 
 // Drilled is what a drill found in a backup. An error beside it says that there was no drill.
@@ -174,15 +177,20 @@ func (s *Schedule) spare(ctx context.Context) (int64, error) {
 }
 
 func (s *Schedule) thin(ctx context.Context, made File) (removed int, err error) {
+	if s.o.PruningPaused != nil && s.o.PruningPaused() {
+		return 0, nil
+	}
 	d := s.o.Directory
 	files, err1 := d.List()
 	free, err2 := d.free()
 	if err := errors.Join(err1, err2); err != nil {
 		return 0, err
 	}
+	// While new backups do not restore, any older one may be the last that does. Only the one that is known to be bad may go.
+	bad := s.look().Unrestorable
 	var others []File
 	for _, f := range thinnable(files, s.mark) {
-		if f.Path != made.Path {
+		if f.Path != made.Path && (bad == "" || f.Path == bad) {
 			others = append(others, weighed(ctx, f))
 		}
 	}
@@ -204,6 +212,7 @@ func (s *Schedule) thin(ctx context.Context, made File) (removed int, err error)
 func (s *Schedule) drill(ctx context.Context) error {
 	found, err := s.o.Drill(ctx, s.o.Directory, s.look().Path)
 	if err == nil {
+		s.update(func(st *state) { st.noteTested(found) })
 		err = found.err()
 	}
 	if err == nil {
@@ -225,6 +234,7 @@ func (s *Schedule) NoteDrill(found Drilled) {
 	s.update(func(st *state) {
 		newer := found.At.After(st.Backup.Done) && !found.At.After(now.Add(ahead)) && (!found.Scheduled() || s.mark.owns(found.Mark))
 		if found.Path == st.Path || newer && strings.HasPrefix(found.Path, st.Dir+"/") {
+			st.noteTested(found)
 			st.Drill.end(now, now, 0, DrillEvery, found.err())
 		}
 	})
@@ -273,13 +283,16 @@ func (s *Schedule) Status() Status {
 		LastSeconds: st.Seconds}
 }
 
-// Proven is a time since which a backup has been made and a drill has passed. It is zero while the drill fails, and for a
-// nil Schedule.
+// Proven is a time since which a backup has been made and a drill has passed. It is zero while the drill fails or the last
+// backup is missing, and for a nil Schedule.
 func (s *Schedule) Proven() time.Time {
 	if s == nil || s.DrillTrouble() != "" {
 		return time.Time{}
 	}
 	st := s.look()
+	if _, err := os.Stat(st.Path); err != nil {
+		return time.Time{}
+	}
 	if st.Drill.Done.Before(st.Backup.Done) {
 		return st.Drill.Done
 	}

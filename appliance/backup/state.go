@@ -34,6 +34,8 @@ type state struct {
 	Behind time.Time `json:"behind,omitzero"` // since when the clock stands before times that it has shown
 	Backup job       `json:"backup"`
 	Drill  job       `json:"drill"`
+	// Unrestorable is the backup that failed the latest restore test; "" if that passed.
+	Unrestorable string `json:"unrestorable,omitempty"`
 
 	// Of the last good backup.
 	Path    string  `json:"path,omitempty"`
@@ -87,6 +89,13 @@ func brief(err error) string {
 	return fmt.Sprintf("%.400s", strings.Join(strings.Fields(fault.Message(err)), " "))
 }
 
+func (s *state) noteTested(found Drilled) {
+	s.Unrestorable = ""
+	if found.Problem != "" {
+		s.Unrestorable = found.Path
+	}
+}
+
 // drillIsDue waits for a new backup after a drill that failed: the same one would fail again.
 func (s *state) drillIsDue(now time.Time) bool {
 	return s.Path != "" && !now.Before(s.Drill.due(DrillEvery)) && (s.Drill.Error == "" || s.Backup.Done.After(s.Drill.At))
@@ -102,7 +111,7 @@ func (s *state) followClock(now time.Time) bool {
 	case s.Behind.IsZero() || s.Behind.After(now):
 		s.Behind = now
 	case now.Sub(s.Behind) >= settle:
-		*s = state{Owner: s.Owner, Home: s.Home, Dir: s.Dir, Mounted: s.Mounted, Since: now, Backup: job{Wait: now}}
+		*s = state{Owner: s.Owner, Home: s.Home, Dir: s.Dir, Mounted: s.Mounted, Unrestorable: s.Unrestorable, Since: now, Backup: job{Wait: now}}
 	}
 	return s.Behind.IsZero()
 }
