@@ -198,6 +198,7 @@ func (p *agents) buildFires() {
 	s := p.cfg.Schedules
 	o := fire.Options{
 		Retention:        time.Duration(s.PendingFiresRetentionDays) * 24 * time.Hour,
+		Pruning:          p.pruning,
 		ReplayInterval:   s.PendingFiresReplayInterval.Std(),
 		Comeback:         max(s.Grace.Std(), agent.ReconnectWithin),
 		BreakerThreshold: s.CircuitBreakerThreshold,

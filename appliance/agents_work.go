@@ -34,15 +34,15 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"worker liveness", time.Minute, p.records.SweepWorkers},
 		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify, p.backlog).Check},
 		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
-		{"agent hygiene", g.HygieneSweep.Std(), p.hygiene},
+		{"agent hygiene", g.HygieneSweep.Std(), p.pruning.Guard(p.hygiene)},
 		{"trends", trend.FoldEvery, p.trends.Fold},
-		{"event retention", retentionEvery, p.pruneRecords},
+		{"event retention", retentionEvery, p.pruning.Guard(p.pruneRecords)},
 		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
 			return sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
 		}},
-		{"command retention", retentionEvery, func(ctx context.Context) (int, error) {
+		{"command retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
 			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))
-		}},
+		})},
 		{"started tasks", g.ReconcileSweep.Std(), p.sweepStarted},
 		{"circuit breakers", s.CircuitBreakerInterval.Std(), p.fires.TripBreakers},
 		{"overdue schedules", p.overdue.Interval(), func(ctx context.Context) (int, error) {
@@ -51,13 +51,13 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 			}
 			return p.overdue.Check(ctx)
 		}},
-		{"schedules of revoked agents", retentionEvery, p.upkeep.schedules.PruneReported},
-		{"fire retention", retentionEvery, func(ctx context.Context) (int, error) {
+		{"schedules of revoked agents", retentionEvery, p.pruning.Guard(p.upkeep.schedules.PruneReported)},
+		{"fire retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
 			return p.upkeep.fires.Prune(ctx, p.daysAgo(s.FiresRetentionDays))
-		}},
-		{"misfire retention", retentionEvery, func(ctx context.Context) (int, error) {
+		})},
+		{"misfire retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
 			return p.upkeep.schedules.PruneMisfires(ctx, p.daysAgo(s.FiresRetentionDays))
-		}},
+		})},
 	}
 }
 

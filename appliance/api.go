@@ -69,6 +69,7 @@ func apiServices(b *base, s *services) api.Services {
 		Capacity:      s.capacity,
 		MasterSecret:  b.masterSecret(),
 		Recovery:      s.backups.recoveryKits(),
+		Pruning:       s.settings,
 		System:        system{b, s},
 		Attention:     newAttention(b, s),
 		Held:          s.held,

@@ -124,13 +124,13 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"archive policies", s.ownership.While(p.policies.Run)},
 		},
 		workers: []worker{
-			{"inventory retention", retentionEvery, p.inventory.Prune},
+			{"inventory retention", retentionEvery, p.pruning.Guard(p.inventory.Prune)},
 			{"storage history", retentionEvery, p.inventory.AskForStorage},
 			{"overdue scrubs", retentionEvery, p.copies.OrderOverdue},
-			{"preview retention", retentionEvery, p.preflight.Prune},
-			{"batch retention", retentionEvery, p.batches.Prune},
-			{"policy item retention", retentionEvery, p.policies.Prune},
-			{"daemon command retention", retentionEvery, p.pruneCommands},
+			{"preview retention", retentionEvery, p.pruning.Guard(p.preflight.Prune)},
+			{"batch retention", retentionEvery, p.pruning.Guard(p.batches.Prune)},
+			{"policy item retention", retentionEvery, p.pruning.Guard(p.policies.Prune)},
+			{"daemon command retention", retentionEvery, p.pruning.Guard(p.pruneCommands)},
 		},
 	}, nil
 }

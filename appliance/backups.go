@@ -54,6 +54,8 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 			Tried:     func() { p.offsite.Wake() },
 			Clock:     b.clock,
 			Log:       b.logOf("backup"),
+
+			PruningPaused: b.pruning.Paused,
 		})
 		p.directory.Owner = p.schedule.Owner()
 		trouble := func() string {
@@ -68,7 +70,7 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 		out.runners = append(out.runners, runner{"backups", own.While(p.schedule.Run)})
 	}
 	p.offsite = offsite.NewUploader(own, offsite.Options{Directory: p.directory, Epoch: b.db.Epoch(), Every: c.Every.Std(), Keep: keep,
-		Start: b.startFetched})
+		Pruning: b.pruning, Start: b.startFetched})
 	if p.offsite != nil {
 		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleOffsite, Check: p.offsiteTrouble, Urgent: own.Cloned})
 		out.runners = append(out.runners, runner{"off-site backups", own.While(p.offsite.Run)})

@@ -22,6 +22,7 @@ import (
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/pruning"
 	"signalbox/appliance/refusal"
 	"signalbox/store"
 	"signalbox/transport"
@@ -48,6 +49,7 @@ type base struct {
 	readiness *transport.Readiness
 	notices   *doctor.Notices
 	findings  *store.Findings
+	pruning   *pruning.Gate
 	swallowed *prometheus.CounterVec
 
 	restored     bool          // see Options
@@ -90,6 +92,10 @@ func newBase(o Options) *base {
 // while it is upgraded.
 func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrating func(store.Progress)) (err error) {
 	if err := b.openData(ctx, o, onFatal, migrating); err != nil {
+		return err
+	}
+	b.pruning, err = pruning.Open(b.cfg.DataDir)
+	if err != nil {
 		return err
 	}
 	b.auditLog = audit.New(b.master.AuditKeys())

@@ -29,6 +29,7 @@ func buildCapacity(ctx context.Context, b *base, s *services) (plane, error) {
 		Audit:         b.auditLog,
 		Clock:         b.clock,
 		Disk:          func() capacity.Disk { return measureDisk(b, s) },
+		Pruning:       b.pruning,
 		Limit:         config.SizeLimit(b.cfg.Agent.HistorySizeLimit),
 		RetentionDays: b.cfg.Agent.EventRetentionDays,
 		SuccessDays:   b.cfg.Agent.SuccessRetentionDays,

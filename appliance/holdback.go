@@ -17,7 +17,7 @@ func buildHoldBack(_ context.Context, b *base, s *services) (plane, error) {
 		if err := s.capacity.EnforceNow(ctx); err != nil {
 			return err
 		}
-		_, err := s.agents.pruneRecords(ctx)
+		_, err := b.pruning.Guard(s.agents.pruneRecords)(ctx)
 		return err
 	}
 	return plane{

@@ -63,7 +63,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 			{"offline agents", p.service.WatchOffline},
 			{"system trouble", func(ctx context.Context) error { return p.service.WatchTrouble(ctx, p.probes) }},
 		},
-		workers: []worker{{"notification retention", retentionEvery, p.prune}},
+		workers: []worker{{"notification retention", retentionEvery, b.pruning.Guard(p.prune)}},
 		prepare: p.prepare,
 		close:   p.close,
 	}, nil

@@ -29,6 +29,7 @@ func planes() []builder {
 		buildArchive,
 		buildHeld,
 		buildProposals,
+		buildSettings,
 		buildBackups,
 		buildCapacity,
 		buildHoldBack,
@@ -53,6 +54,7 @@ type services struct {
 	archive       *archiveControl
 	held          *held.Service
 	proposals     *proposal.Service
+	settings      *settings
 	backups       *backups
 	capacity      *capacity.Service
 	doctor        *examiner

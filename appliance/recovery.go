@@ -35,7 +35,7 @@ func (p *backups) recoveryKits() *recovery.Service {
 	return &recovery.Service{Store: p.db, Log: p.auditLog, Collect: p.collectKit, Copies: p.copies}
 }
 
-// collectKit takes the settings that are in effect, wherever they came from.
+// collectKit takes the settings that are in effect, wherever they came from. If a file cannot be read, it returns the rest beside the error.
 func (b *base) collectKit() (_ *recovery.Kit, err error) {
 	if b.notices.Has(doctor.Secret) {
 		return nil, fault.New(fault.Conflict, "the master secret does not match the database, so a kit with it could not recover this server: "+
@@ -51,6 +51,7 @@ func (b *base) collectKit() (_ *recovery.Kit, err error) {
 	}
 	k := &recovery.Kit{CreatedAt: b.clock.Now().UTC(), Version: b.version, ReplicaGeneration: litestream.ReadState(c.DataDir).Generation,
 		Settings: config.Export(&c), Data: map[string]string{}, Files: map[string]string{}}
+	k.Epoch, k.PruningPaused = b.db.Epoch(), b.pruning.Paused()
 	k.Host, _ = os.Hostname()
 	take := func(into map[string]string, name, path string, needed bool) {
 		if content, failed := input.ReadBytes(path, 1<<20); failed == nil {

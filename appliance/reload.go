@@ -39,6 +39,7 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 	}
 	changes := config.Diff(a.effect.Load(), next)
 	a.effect.Store(merged)
+	a.services.settings.saveNow()
 	a.recordReload(changes.Reloadable)
 	return changes.Restart, nil
 }

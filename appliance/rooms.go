@@ -79,7 +79,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"room event retention", eventSweepEvery, p.feed.Sweep},
 			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
-			{"room files", retentionEvery, p.sweepMedia},
+			{"room files", retentionEvery, p.pruning.Guard(p.sweepMedia)},
 			{"erasing messages", revision.SweepEvery, p.editor.Sweep},
 		},
 		start:           p.startLiveness,
@@ -97,6 +97,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	p.feed = feed.New(p.db, feed.Options{
 		Retained: c.RetainedEvents,
 		Age:      c.RetainedAge.Std(),
+		Pruning:  p.pruning,
 		Start:    p.start,
 		Clock:    p.clock,
 		Upkeep:   p.db.Upkeep(),

@@ -95,7 +95,7 @@ type ruleFlags struct {
 func (f *ruleFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(&oneOf{into: &f.trigger, words: notificationTriggers}, "trigger", strings.Join(notificationTriggers, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("trigger", cobra.FixedCompletions(notificationTriggers, cobra.ShellCompDirectiveNoFileComp))
-	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only matching names, with * and ?: of tasks, agents, schedules, actions, or disk, history_limit, history_pruned, ingest, database, damage, archive, tls, offsite, replica, replaced, backup and drill")
+	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only matching names, with * and ?: of tasks, agents, schedules, actions, or disk, history_limit, history_pruned, pruning, ingest, database, damage, archive, tls, offsite, replica, replaced, backup and drill")
 	durationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "group repeats into one message per this interval, 10s to 24h")
 	cmd.Flags().StringSliceVar(&f.channels, "channel", nil, "channel to notify: name, id or unique id prefix; repeatable")
 }

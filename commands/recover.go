@@ -25,8 +25,8 @@ func newRecoverCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover KIT",
 		Short: "Rebuild a lost server from its recovery kit and its backups",
-		Long: `Fetch the newest good backup, or the Litestream replica if that is newer, and put it in place with the kit's secrets and
-configuration. Agents, daemons and room clients then reconnect unchanged. The passphrase is asked for on a terminal, and
+		Long: `Fetch the newest good backup, or the Litestream replica if that is newer, and put it in place with its secrets and
+settings. Agents, daemons and room clients then reconnect unchanged. The passphrase is asked for on a terminal, and
 otherwise is the first line of stdin.
 
 It takes the data of the server that owns the off-site backups. If a clone or a recovery test has left a second history and
@@ -34,6 +34,10 @@ nobody has decided between them, it lists both and asks. --yes does not answer t
 
 Where the package is installed, run it as root: it recovers the service. Otherwise name the directory with --data-dir; the
 configuration goes to recovered.toml there, which serve reads by itself, or to the file that --config names.
+
+The settings come from the backup, unless it carries none or the kit is newer. If they may be stale, nothing is pruned until
+"signalbox pruning resume". If the bucket's key was revoked or the bucket has moved, set SIGNALBOX_OFFSITE_ACCESS_KEY_ID,
+_SECRET_ACCESS_KEY, _ENDPOINT or _BUCKET, or put [offsite] into the file that --config names. The server then uses them too.
 
 The copy is checked before you are asked to confirm. Whatever is replaced stays under another name. If the command is
 interrupted, run it again; the server does not start until it has finished. It records the new owner in the off-site store,
@@ -46,12 +50,7 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 			if opts.namesRemoteServer() {
 				return usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")
 			}
-			dir := cmp.Or(opts.dataDir, opts.stdio.env("SIGNALBOX_DATA_DIR"))
-			if s := opts.service(); s != nil {
-				dir = s.DataDir
-			}
-			plan.Layout, err = rebuild.FindLayout(dir, cmp.Or(opts.configFile, opts.stdio.env("SIGNALBOX_CONFIG")))
-			if err != nil {
+			if err := opts.planPlaces(&plan); err != nil {
 				return err
 			}
 			if plan.Kit, err = opts.openKit(args[0]); err != nil {
@@ -75,8 +74,8 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 		},
 	}
 	confirm.add(cmd)
-	cmd.Flags().StringVar(&plan.From, "from", "", "backup, or directory of backups, to take instead of those that the kit names")
 	cmd.Flags().StringVar(&plan.History, "history", "", "ID of the history to recover, where there are several")
+	cmd.Flags().StringVar(&plan.From, "from", "", "backup, directory of backups, or local copy of the bucket to take instead of those that the kit names")
 	cmd.Flags().BoolVar(&plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
 	cmd.Flags().BoolVar(&noLitestream, "no-litestream", false, "take a backup although the kit names a Litestream replica")
 	addLitestreamFlag(cmd, &plan.Litestream)
@@ -108,9 +107,11 @@ func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r reb
 		}
 		err = o.out.document(field{"data_dir", plan.DataDir}, field{"config", plan.Config}, field{"source", r.Source.Kind},
 			field{"name", r.Source.Name}, field{"lost_after", at}, field{"missing_attachments", r.MissingAttachments},
+			field{"settings_from", settingsSource(r.Settings)}, field{"pruning_paused", r.Settings.Stale != ""},
 			field{"skipped", nonNil(r.Skipped)}, field{"kept", nonNil(r.Kept)}, field{"owner_recorded", r.Claimed}, due.field())
 	} else {
 		facts := [][2]string{{"recovered", plan.DataDir}, {"from", r.Source.Name}, {"configuration", plan.Config}, {"lost", o.lostSince(r.Source)}}
+		facts = append(facts, [2]string{"settings", "from the " + settingsSource(r.Settings)})
 		if r.MissingAttachments > 0 {
 			facts = append(facts, [2]string{"attachments", fmt.Sprint(r.MissingAttachments, " missing or damaged")})
 		}
@@ -127,15 +128,19 @@ func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r reb
 	if !r.Claimed {
 		o.out.say("keep the old server off: nothing tells it of this one, and both would run the schedules")
 	}
-	o.sayHowToStart(plan)
+	if r.Settings.Stale != "" {
+		o.out.say("the settings may be stale: check retention, sign-in and allowlists in %s before you start. "+
+			"Nothing is pruned until you confirm them with `signalbox pruning resume`", plan.Config)
+	}
+	o.sayHowToStart(plan, config.Export(r.Settings.Config))
 	return err
 }
 
 // sayHowToStart also reports the settings of the old machine that do not fit this one.
-func (o *options) sayHowToStart(plan rebuild.Options) {
+func (o *options) sayHowToStart(plan rebuild.Options, settings map[string]string) {
 	sources := o.configSources(nil)
 	sources.File, sources.Flags["data_dir"], sources.Inspect = plan.Config, plan.DataDir, appliance.Inspect
-	start, settings := "signalbox serve --data-dir "+shellQuote(plan.DataDir), plan.Kit.Settings
+	start := "signalbox serve --data-dir " + shellQuote(plan.DataDir)
 	replicated := settings["backup.litestream_replica"] != ""
 	if plan.Credential != "" {
 		sources.Env, start = []string{"SIGNALBOX_SECRET_FILE=" + plan.Credential}, "systemctl enable --now signalbox"

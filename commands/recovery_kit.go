@@ -23,7 +23,7 @@ func newRecoveryKitCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recovery-kit",
 		Short: "Save the secrets and settings that a new machine needs",
-		Long: `The recovery kit holds what no backup does: the master secrets, the CA's key, the daemons' token, the configuration in
+		Long: `The recovery kit holds what opens the backups: the master secrets, the CA's key, the daemons' token, the configuration in
 effect, and the credentials and key of the off-site backups. "signalbox recover" rebuilds the server from it.`,
 		Example: "  signalbox recovery-kit save kit.age",
 	}

@@ -76,6 +76,7 @@ var topCommands = map[string]struct {
 	"recovery-kit":  {adminGroup, newRecoveryKitCommand},
 	"recover":       {adminGroup, newRecoverCommand},
 	"held":          {adminGroup, newHeldCommand},
+	"pruning":       {adminGroup, newPruningCommand},
 	"upgrade":       {adminGroup, newUpgradeCommand},
 	"db":            {adminGroup, newDBCommand},
 	"secret":        {adminGroup, newSecretCommand},

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/pruning"
 	"signalbox/store"
 )
 
@@ -49,6 +50,7 @@ type Options struct {
 	Audit   *audit.Log
 	Clock   clock.Clock
 	Disk    func() Disk
+	Pruning *pruning.Gate
 
 	Limit         config.SizeLimit // of the configuration, which wins over the stored choice
 	RetentionDays int

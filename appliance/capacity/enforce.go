@@ -75,7 +75,7 @@ func (s *Service) EnforceNow(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 	s.announce(context.WithoutCancel(ctx), r) // it is said only once
-	if !over || r.stuck && r.Used < last.used+r.LimitBytes/slack && s.o.Clock.Elapsed() < last.at+stuckPause {
+	if !over || s.o.Pruning.Paused() || r.stuck && r.Used < last.used+r.LimitBytes/slack && s.o.Clock.Elapsed() < last.at+stuckPause {
 		return nil
 	}
 	if err := s.shrink(deleting, r); err != nil && deleting.Err() == nil {

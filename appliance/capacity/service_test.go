@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/pruning"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -184,4 +185,17 @@ func TestReportHasThePresentDisk(t *testing.T) {
 	if got := testkit.Must(r.s.Report(t.Context())).UsageText(); !strings.HasPrefix(got, "Largest: other files 50") {
 		t.Error(got)
 	}
+}
+
+func TestLimitWaitsWhilePruningIsPaused(t *testing.T) {
+	gate := testkit.Must(pruning.Open(t.TempDir()))
+	testkit.NoError(t, gate.Pause("Stale."))
+	r := newRig(t, "task_bulk", "20GiB")
+	r.o.Pruning = gate
+	r.restart()
+	r.pass(1, 30*gib)
+	r.wantHappened("history_limit")
+	testkit.NoError(t, gate.Resume(func(string) error { return nil }))
+	r.pass(1, 0)
+	r.wantHappened("evict history_pruned")
 }

@@ -93,7 +93,7 @@ func (r *Rule) checkPattern() error {
 	switch r.Trigger {
 	case SystemTrouble:
 		names = []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive, TroubleTLS, TroubleBackup, TroubleDrill,
-			TroubleOffsite, TroubleReplica, TroubleReplaced, TroubleHistoryLimit, TroubleHistoryPruned, TroubleIngest}
+			TroubleOffsite, TroubleReplica, TroubleReplaced, TroubleHistoryLimit, TroubleHistoryPruned, TroubleIngest, TroublePruning}
 	case JobFailed, JobHeld:
 		names = []string{"transfer", "adopt", "evict"}
 	case DaemonOffline, RouteBroken:

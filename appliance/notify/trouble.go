@@ -17,6 +17,7 @@ const (
 	TroubleDisk     = "disk"     // space runs out
 	TroubleDatabase = "database" // writes fail
 	TroubleIngest   = "ingest"   // task events are held back
+	TroublePruning  = "pruning"  // nothing is pruned until an admin resumes it
 	TroubleDamage   = "damage"   // the database is damaged or its disk fails
 	TroubleArchive  = "archive"  // a purge waits, or the copy that it rests on is lost
 	TroubleTLS      = "tls"      // a certificate is missing, or its renewal is overdue
@@ -125,7 +126,8 @@ var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleD
 	TroubleReplica: "the Litestream replica may be out of date",
 	TroubleOffsite: "off-site backups are failing", TroubleReplaced: "another server has taken over",
 	TroubleHistoryLimit: "history is near its size limit", TroubleHistoryPruned: "old history was deleted to save space",
-	TroubleDamage: "the database is damaged", TroubleTLS: "a TLS certificate is missing or about to expire"}
+	TroublePruning: "pruning is paused",
+	TroubleDamage:  "the database is damaged", TroubleTLS: "a TLS certificate is missing or about to expire"}
 
 func troubleOf(projectNo int64, name, text string, at time.Time) Occurrence {
 	return Occurrence{ProjectNo: projectNo, Trigger: SystemTrouble, Name: name, GroupKey: name, Title: "Signalbox: " + troubleTitles[name],

@@ -39,10 +39,18 @@ type Kit struct {
 	Digest string `json:"digest"`
 	// ReplicaGeneration is that of the Litestream replica.
 	ReplicaGeneration int `json:"replica_generation"`
+	// Epoch is that of the database.
+	Epoch string `json:"epoch"`
+	// PruningPaused says that the settings were waiting to be confirmed.
+	PruningPaused bool `json:"pruning_paused"`
 
 	Settings map[string]string `json:"-"` // see config.Export; the master secret is always among them
 	Data     map[string]string `json:"-"` // files of the data directory
 	Files    map[string]string `json:"-"` // files that settings name, by setting
+}
+
+func emptyKit() *Kit {
+	return &Kit{Settings: map[string]string{}, Data: map[string]string{}, Files: map[string]string{}}
 }
 
 func (k *Kit) folders() map[string]map[string]string {
@@ -51,35 +59,42 @@ func (k *Kit) folders() map[string]map[string]string {
 
 // Encrypt returns the kit's file. The passphrase is normalised, because the machine that opens the kit may encode accents differently.
 func (k Kit) Encrypt(passphrase string) ([]byte, error) {
-	k.Format = format
-	manifest, err1 := json.MarshalIndent(k, "", "  ")
-	recipient, err2 := age.NewScryptRecipient(norm.NFC.String(passphrase))
-	if err := errors.Join(err1, err2); err != nil {
+	recipient, err := age.NewScryptRecipient(norm.NFC.String(passphrase))
+	if err != nil {
 		return nil, err
 	}
 	recipient.SetWorkFactor(workFactor)
+	var out bytes.Buffer
+	encrypted, err := age.Encrypt(&out, recipient)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(k.pack(encrypted), encrypted.Close())
+	return out.Bytes(), err
+}
+
+func (k Kit) pack(w io.Writer) error {
+	k.Format = format
+	manifest, err := json.MarshalIndent(k, "", "  ")
+	if err != nil {
+		return err
+	}
 	entries := map[string]string{manifestName: string(manifest) + "\n"}
 	for folder, files := range k.folders() {
 		for name, content := range files {
 			entries[folder+"/"+name] = content
 		}
 	}
-	var out bytes.Buffer
-	encrypted, err := age.Encrypt(&out, recipient)
-	if err != nil {
-		return nil, err
-	}
-	archive := tar.NewWriter(encrypted)
+	archive := tar.NewWriter(w)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		if err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(entries[name])), ModTime: k.CreatedAt}); err != nil {
-			return nil, err
+			return err
 		}
 		if _, err := io.WriteString(archive, entries[name]); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	err = errors.Join(archive.Close(), encrypted.Close())
-	return out.Bytes(), err
+	return archive.Close()
 }
 
 // Open decrypts a kit.
@@ -96,7 +111,7 @@ func Open(file io.Reader, passphrase string) (*Kit, error) {
 	} else if err != nil {
 		return nil, notAKit
 	}
-	k := &Kit{Settings: map[string]string{}, Data: map[string]string{}, Files: map[string]string{}}
+	k := emptyKit()
 	switch err := k.unpack(tar.NewReader(plain)); {
 	case k.Format > format:
 		return nil, fault.New(fault.Conflict, "it has format %d, which this version cannot read; install Signalbox %s or newer", k.Format, k.Version)

@@ -192,6 +192,7 @@ type Services struct {
 	Held          *held.Service
 	Proposals     *proposal.Service
 	Recovery      *recovery.Service
+	Pruning       Pruning
 	MasterSecret  *mastersecret.Service
 	Upkeep        Upkeep
 	Backups       backup.Directory

@@ -94,7 +94,7 @@ func (s section) of(rows ...route) []route {
 
 // routes returns the table.
 func routes() []route {
-	return slices.Concat(systemRoutes(), openAPIRoutes(), backupRoutes(), diskRoutes(), secretRoutes(), recoveryRoutes(), heldRoutes(), keyRoutes(), setupRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
+	return slices.Concat(systemRoutes(), openAPIRoutes(), backupRoutes(), diskRoutes(), pruningRoutes(), secretRoutes(), recoveryRoutes(), heldRoutes(), keyRoutes(), setupRoutes(), signInRoutes(), projectRoutes(), membershipRoutes(),
 		agentRoutes(), commandRoutes(), issueRoutes(),
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		brokerRoutes(), automationRoutes(), notificationRoutes(), mentionChannelRoutes(),

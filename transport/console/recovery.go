@@ -24,7 +24,7 @@ func recoveryKitForm(v *visit) (*form, error) {
 	passphrase := v.secret("passphrase").Reveal()
 	send := func(v *visit) error { return v.c.API.SendKit(v.w, v.Request, v.prove, passphrase) }
 	return &form{Title: "Save the recovery kit", Verb: "Download", Cancel: v.url("system"), CLI: cli("recovery-kit", "save", "kit.age"),
-		Text: []string{"The kit holds what no backup does: the master secret, the keys, the configuration, and access to the off-site backups. " +
+		Text: []string{"The kit holds what a new machine needs to find and open the backups: the master secret, the keys and the configuration. " +
 			"With it, one command brings this server back on a new machine.",
 			"Keep the file and its passphrase away from the server, for example in a password manager. The download is recorded in the audit log."},
 		Fields: []field{

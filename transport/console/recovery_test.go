@@ -7,8 +7,10 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/pruning"
 	"signalbox/appliance/recovery"
 	"signalbox/appliance/recovery/litestream"
 )
@@ -55,4 +57,21 @@ func TestBackupsOnThisMachineAndASilentReplicaAreShown(t *testing.T) {
 	}))
 	now.Advance(litestream.ReportDue)
 	adminAccount(t, s, "ada@example.org").get("/").shows("none is off-site", "replica may be out of date", "no recent report")
+}
+
+func TestAdminConfirmsTheSettings(t *testing.T) {
+	t.Parallel()
+	const page = "/system/pruning"
+	s := appliancetest.Start(t)
+	s.Stop()
+	testkit.NoError(t, testkit.Must(pruning.Open(s.Config.DataDir)).Pause("The kit is old."))
+	s.Restart()
+	operator, admin := signedIn(t, s, "operator"), signedIn(t, s, "admin")
+	operator.get("/").shows("is paused").lacks("Confirm settings")
+	operator.post(page).is(403)
+	admin.get("/").shows("Confirm settings")
+	admin.get("/system").shows("Confirm settings")
+	admin.get(page).shows("The kit is old.", "agent.event_retention_days = 30", "sign_in.passwords = true")
+	admin.post(page).shows("running normally").lacks("Confirm settings")
+	admin.get(page).shows("not paused")
 }

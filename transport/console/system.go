@@ -14,6 +14,7 @@ func systemRoutes() []route {
 	return []route{
 		show("/system", systemPage),
 		dialog("/system/limit", historyLimitForm),
+		dialog("/system/pruning", resumePruningForm),
 		dialog("/system/recovery-kit", askingAgain(recoveryKitForm)),
 		dialog("/system/backup", backupForm),
 		dialog("/system/download", askingAgain(downloadBackupForm)),
@@ -59,6 +60,10 @@ func systemPage(v *visit) (*page, error) {
 		p.State, p.Lead = "degraded", "Signalbox itself has "+count(n, "problem")+"."
 	}
 	p.Actions = []action{{Label: "Sessions", URL: v.url("sessions"), Link: true}}
+	paused := slices.ContainsFunc(data.Attention, func(c shape.Concern) bool { return c.Key == pruningConcern })
+	if paused && v.may(http.MethodPost, resumePruningPath) {
+		p.Actions = append(p.Actions, v.resumePruningAction())
+	}
 	if v.may(http.MethodPut, "/disk/limit") && !data.Disk.History.Configured {
 		p.Actions = append(p.Actions, action{Label: "Size limit…", URL: v.url("system", "limit")})
 	}

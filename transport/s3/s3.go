@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// maxObject bounds the memory that a store can make its reader use.
-	maxObject = 64 << 20
+	// MaxObject bounds the memory that a store can make its reader use.
+	MaxObject = 64 << 20
 	// callTimeout ends a transfer that has stalled. A few MiB pass in that time on a very slow line.
 	callTimeout = 10 * time.Minute
 )
@@ -65,8 +65,8 @@ func (b *Bucket) Close() { b.transport.CloseIdleConnections() }
 
 // Put stores the object whole or not at all; the store compares its checksums.
 func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
-	if len(content) > maxObject {
-		return fmt.Errorf("%s is larger than %d MiB", name, maxObject>>20)
+	if len(content) > MaxObject {
+		return fmt.Errorf("%s is larger than %d MiB", name, MaxObject>>20)
 	}
 	weak, strong := md5.Sum(content), sha256.Sum256(content)
 	return call(ctx, "write", func(ctx context.Context) error {
@@ -86,8 +86,8 @@ func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
 			return err
 		}
 		defer body.Close()
-		content.Grow(int(min(max(info.Size, 0), maxObject)) + bytes.MinRead)
-		_, err = content.ReadFrom(io.LimitReader(body, maxObject))
+		content.Grow(int(min(max(info.Size, 0), MaxObject)) + bytes.MinRead)
+		_, err = content.ReadFrom(io.LimitReader(body, MaxObject))
 		return err
 	})
 	return content.Bytes(), err

@@ -48,6 +48,9 @@ func (f *Fires) Expired(ctx context.Context) (n int, err error) {
 }
 
 func (f *Fires) boundExpiry(ctx context.Context) error {
+	if f.opts.Pruning.Paused() {
+		return nil
+	}
 	found := false
 	if err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		found, err = pendingExpiryAfter(tx, tx.Now().Add(f.opts.Retention))

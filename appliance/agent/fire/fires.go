@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/pruning"
 	"signalbox/appliance/refusal"
 	"signalbox/store"
 )
@@ -49,6 +50,8 @@ func (noNews) BreakerTripped(*store.Tx, schedule.Schedule, string) error { retur
 type Options struct {
 	// Retention is how long a fire waits in the buffer (agents K, pending fires retention).
 	Retention time.Duration
+	// Pruning, while it is paused, keeps Retention from shortening the wait of fires that are buffered already.
+	Pruning *pruning.Gate
 	// ReplayInterval is how often buffered fires are looked at besides the events that make replay possible.
 	ReplayInterval time.Duration
 	// Comeback is how long agents have to reconnect after a start before their fires count as missed; 0: no time at all.

@@ -13,6 +13,8 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/pruning"
 	"signalbox/store"
 )
 
@@ -291,4 +293,25 @@ func TestExplainOfEveryStatus(t *testing.T) {
 	if _, err := r.fires.Explain(context.Background(), r.project.No, uuid.New()); err == nil || !strings.Contains(err.Error(), "fire not found") {
 		t.Error(err)
 	}
+}
+
+func TestUnconfirmedRetentionDoesNotShortenTheWait(t *testing.T) {
+	t.Parallel()
+	gate := testkit.Must(pruning.Open(t.TempDir()))
+	testkit.NoError(t, gate.Pause("Stale."))
+	r := newRig(t, func(r *rig) { r.opts.Pruning = gate })
+	r.agent("a", agent.Offline, "celery")
+	r.slot(r.schedule("report", "celery", schedule.Skip), start)
+	r.exec(`UPDATE pending_fires SET expires_at = ?`, start.Add(10*retention).UnixMicro())
+	expires := func(want int) {
+		t.Helper()
+		testkit.Must(r.fires.Expired(t.Context()))
+		r.clock.Advance(retention)
+		if n, err := r.fires.Expired(t.Context()); n != want || err != nil {
+			t.Fatalf("%d expired, want %d: %v", n, want, err)
+		}
+	}
+	expires(0)
+	testkit.NoError(t, gate.Resume(func(string) error { return nil }))
+	expires(1)
 }

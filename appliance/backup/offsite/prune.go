@@ -12,6 +12,9 @@ import (
 
 // prune runs only when every upload is finished, because it takes parts without a manifest for leftovers.
 func (u *Uploader) prune(ctx context.Context, p plan) error {
+	if u.o.Pruning.Paused() {
+		return nil
+	}
 	if expired := u.expired(p); len(expired) > 0 {
 		if err := u.remove(ctx, expired); err != nil {
 			return err

@@ -41,6 +41,8 @@ const (
 )
 
 const (
+	folderPrefix = "signalbox-"
+
 	dirManifests   = "backups/"
 	dirDatabases   = "databases/"
 	dirAttachments = "attachments/"
@@ -61,7 +63,7 @@ func NewKey() secret.Text {
 
 // Store is one installation's folder in a bucket. Safe for concurrent use.
 type Store struct {
-	bucket   *s3.Bucket
+	bucket   objects
 	identity *age.X25519Identity
 	macKey   []byte
 	keyID    string
@@ -69,15 +71,23 @@ type Store struct {
 	location string
 }
 
-// Open makes no request.
-func Open(c config.Offsite, key secret.Text) (*Store, error) {
+func newStore(key secret.Text) (*Store, error) {
 	identity, err := age.ParseX25519Identity(key.Reveal())
 	if err != nil {
 		return nil, errors.New("the encryption key of off-site backups must be one line that begins with AGE-SECRET-KEY-1")
 	}
 	s := &Store{identity: identity, macKey: []byte("signalbox-offsite-v1:" + identity.String())}
 	s.keyID = s.blind("key", nil)[:16]
-	s.folder = path.Join(c.Prefix, "signalbox-"+s.keyID) + "/"
+	return s, nil
+}
+
+// Open makes no request.
+func Open(c config.Offsite, key secret.Text) (*Store, error) {
+	s, err := newStore(key)
+	if err != nil {
+		return nil, err
+	}
+	s.folder = path.Join(c.Prefix, folderPrefix+s.keyID) + "/"
 	s.location = strings.TrimSuffix(c.Endpoint, "/") + "/" + path.Join(c.Bucket, s.folder)
 	if s.bucket, err = s3.Open(c); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/pruning"
 )
 
 // idleEvery is the longest pause between two turns, also after failures.
@@ -22,6 +23,7 @@ type Options struct {
 	Epoch     string        // of the database
 	Every     time.Duration // of the schedule; 0 also turns the regular restore test off
 	Keep      backup.Keep
+	Pruning   *pruning.Gate
 	// Start starts the fetched backup at path, which it may use up, in the directory that it lies in.
 	Start func(ctx context.Context, path string) (backup.Drilled, error)
 }

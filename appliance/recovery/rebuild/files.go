@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/pruning"
 	"signalbox/transport/certs"
 )
 
@@ -35,7 +36,7 @@ func (r *run) checkLayout() error {
 func (r *run) installFiles() error {
 	files := r.planFiles()
 	// A first start on this machine made these, and they would pass for the recovered server's.
-	stale := []string{r.inData(appliance.SecretFile), r.inData(appliance.AdminKeyFile)}
+	stale := []string{r.inData(appliance.SecretFile), r.inData(appliance.AdminKeyFile), r.inData(pruning.File)}
 	if authority := files[r.inData(certs.Dir, certs.KeyFile)]; authority != "" {
 		for _, dir := range []string{r.inData(certs.Dir), r.cfg.Server.TLSTrustDir} {
 			if path := filepath.Join(dir, certs.CAFile); dir != "" && !strings.Contains(authority, contentOf(path)) {
@@ -45,7 +46,7 @@ func (r *run) installFiles() error {
 	}
 	for _, path := range stale {
 		if _, planned := files[path]; !planned {
-			if err := r.keep(path); err != nil {
+			if err := r.keep(path, os.Rename); err != nil {
 				return err
 			}
 		}
@@ -58,11 +59,14 @@ func (r *run) installFiles() error {
 	return nil
 }
 
-// planFiles fits the kit's configuration to this machine, and returns the content of every file by its path.
+// planFiles fits the configuration to this machine, and returns the content of every file by its path.
 func (r *run) planFiles() map[string]string {
 	c, files := *r.cfg, map[string]string{}
 	for name, content := range r.Kit.Data {
 		files[r.inData(name)] = content
+	}
+	if r.Settings.Stale != "" {
+		files[r.inData(pruning.File)] = "The recovered settings may be stale: " + r.Settings.Stale + ".\n"
 	}
 	aside := func(key, content string) string {
 		files[r.inData(filesDir, key)] = content
@@ -71,7 +75,7 @@ func (r *run) planFiles() map[string]string {
 	for key, path := range c.NamedFiles() {
 		if former := *path; contentOf(former) == "" {
 			*path = aside(key, r.Kit.Files[key])
-			r.Say("warning: %s now names the kit's copy of %s, which nothing renews: %s", key, former, *path)
+			r.Say("warning: %s now names a saved copy of %s, which nothing renews: %s", key, former, *path)
 		}
 	}
 	for _, path := range []*string{&c.Backup.Dir, &c.Server.AdminSocket, &c.Server.TLSTrustDir} {
@@ -95,7 +99,7 @@ func (r *run) planFiles() map[string]string {
 		c.DataDir = config.Default().DataDir
 	}
 	text := config.ExportTOML(&c, aside)
-	files[r.Config] = "# Recovered from a recovery kit. It may hold secrets.\n" + text
+	files[r.Config] = "# Written by signalbox recover. It may hold secrets.\n" + text
 	return files
 }
 
@@ -125,7 +129,7 @@ func (r *run) put(path, content string) error {
 		r.give(tmp)
 	}
 	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil && contentOf(path) != content {
-		err = r.keep(path)
+		err = r.keep(path, linkOrRename)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(tmp))
@@ -134,13 +138,21 @@ func (r *run) put(path, content string) error {
 	return cmp.Or(os.Rename(tmp, path), fsync.Path(dir))
 }
 
-func (r *run) keep(path string) error {
+// linkOrRename leaves the file in place where it can: after a kill, the next run reads the operator's credentials from it again.
+func linkOrRename(path, kept string) error {
+	if os.Link(path, kept) == nil {
+		return nil
+	}
+	return os.Rename(path, kept)
+}
+
+func (r *run) keep(path string, move func(path, kept string) error) error {
 	if !exists(path) {
 		return nil
 	}
 	kept := path + ".before-recovery-" + r.Now.UTC().Format("20060102T150405.000000Z")
 	r.Kept = append(r.Kept, kept)
-	return cmp.Or(os.Rename(path, kept), fsync.Path(filepath.Dir(path)))
+	return cmp.Or(move(path, kept), fsync.Path(filepath.Dir(path)))
 }
 
 // makeDir makes the data directory or one below it, for the server's user.

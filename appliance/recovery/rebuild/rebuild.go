@@ -12,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"signalbox/appliance"
@@ -21,7 +20,6 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
-	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/recovery"
 	"signalbox/appliance/recovery/litestream"
 	"signalbox/store"
@@ -30,9 +28,11 @@ import (
 // Options say what is recovered, and where to.
 type Options struct {
 	Kit *recovery.Kit
+	// Overrides win over the settings of the kit and of the copy.
+	Overrides config.StorageOverrides
 	Layout
-	From       string // a backup, or a directory of them, to take instead of those that the kit names
 	History    string // the ID of the history to take instead of the owner's
+	From       string // a backup, a directory of them or a copy of the bucket, to take instead of those that the kit names
 	Litestream string // the program; "" leaves the replica out
 	Env        []string
 	Replace    bool // a database that holds data
@@ -52,6 +52,7 @@ type Result struct {
 	Source             Source
 	Skipped            []string // newer copies, each with the reason
 	Kept               []string // what was in the way, by its new name
+	Settings           Settings
 	Database           string
 	MissingAttachments int
 	Claimed            bool // the off-site store names this server as its owner
@@ -66,21 +67,17 @@ type run struct {
 	work       string
 	catalog    offsite.Catalog
 	chosen     History
+
+	fromBucketCopy bool // From is a copy of the bucket, which bucket reads during the search
 }
 
 // Run recovers. store.InUse tells the error about a directory that is being served.
 func Run(ctx context.Context, o Options) (_ Result, err error) {
 	r := &run{Options: o, generation: o.Kit.ReplicaGeneration}
 	r.Database = r.inData(appliance.DatabaseFile)
-	if r.cfg, err = config.Import(o.Kit.Settings); err != nil {
-		return r.Result, fmt.Errorf("the kit's configuration: %w", err)
-	}
-	if c := r.cfg.Offsite; c.Enabled() {
-		key := cmp.Or(c.EncryptionKey.Reveal(), strings.TrimSpace(o.Kit.Data[offsite.KeyFile]))
-		if r.bucket, err = offsite.Open(c, secret.NewText(key)); err != nil {
-			return r.Result, err
-		}
-		defer r.bucket.Close()
+	defer r.closeBucket()
+	if err := r.openSources(); err != nil {
+		return r.Result, err
 	}
 	if err := r.makeDir(o.DataDir); err != nil {
 		return r.Result, err
@@ -146,7 +143,7 @@ func (r *run) prepare(ctx context.Context, marker string) (file string, err erro
 		return "", err
 	}
 	r.step()
-	if file, err = r.fetchNewest(ctx); err != nil {
+	if file, err = r.fetchWithSettings(ctx); err != nil {
 		return "", err
 	}
 	return file, r.Confirm(r.Source)

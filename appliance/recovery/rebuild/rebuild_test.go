@@ -55,6 +55,12 @@ func newLost(t *testing.T, change func(*config.Config)) *lost {
 	return &lost{s, t, testkit.Must(recovery.Open(bytes.NewReader(kit.File), "a long passphrase"))}
 }
 
+// newerKit dates the kit after the backups, so that a test's changes to it count.
+func (l *lost) newerKit() *recovery.Kit {
+	l.kit.CreatedAt = time.Now().Add(time.Minute)
+	return l.kit
+}
+
 func backUp(s *appliancetest.Server) string {
 	var b shape.Backup
 	s.Do("POST", "/backups", nil, 201, &b)
@@ -94,7 +100,7 @@ func TestTakesTheNewestGoodBackupOfAnotherDisk(t *testing.T) {
 	clear(content[len(content)/2:][:64<<10])
 	testkit.NoError(t, os.WriteFile(damaged, content, 0o600), os.Truncate(cut, 50))
 
-	l.kit.Host = "old-name"
+	l.newerKit().Host = "old-name"
 	o := l.into(filepath.Join(appliancetest.ShortDir(t), "new"))
 	r, err := Run(t.Context(), o)
 	if err != nil || r.Source.Name != good || len(r.Skipped) != 3 || r.MissingAttachments != 0 {
@@ -201,6 +207,9 @@ func TestCanBeCutAtEveryStep(t *testing.T) {
 		if testkit.NoError(t, err); finished {
 			break
 		}
+		if !exists(o.Config) {
+			t.Fatalf("after step %d, the file that may hold the operator's credentials is gone", cut)
+		}
 		if _, err := appliance.New(t.Context(), appliance.Options{Config: empty.Config}); err == nil || !strings.Contains(err.Error(), "unfinished") {
 			t.Fatalf("a start after step %d: %v", cut, err)
 		}
@@ -219,7 +228,7 @@ func TestRootLeavesEverythingToTheOwner(t *testing.T) {
 	l := newLost(t, func(c *config.Config) { c.Offsite, c.Backup.LitestreamReplica = bucket.Config(), "file:///replica" })
 	backUp(l.Server)
 	l.Stop()
-	l.kit.Settings["server.acme_ca_file"], l.kit.Files["server.acme_ca_file"] = "/gone/ca.pem", "a certificate"
+	l.newerKit().Settings["server.acme_ca_file"], l.kit.Files["server.acme_ca_file"] = "/gone/ca.pem", "a certificate"
 	home := t.TempDir()
 	testkit.NoError(t, os.Chown(home, 4711, 4712))
 	o := l.into(filepath.Join(home, "data"))
@@ -238,7 +247,7 @@ func TestRootLeavesEverythingToTheOwner(t *testing.T) {
 func TestBackupsGoOnWithoutTheOldDisk(t *testing.T) {
 	l := newLost(t, func(*config.Config) {})
 	file := backUp(l.Server)
-	l.kit.Settings["backup.dir"] = filepath.Join(t.TempDir(), "gone", "backups")
+	l.newerKit().Settings["backup.dir"] = filepath.Join(t.TempDir(), "gone", "backups")
 	o := l.into(appliancetest.ShortDir(t))
 	if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), "use a newer kit") {
 		t.Fatalf("without a backup: %v", err)

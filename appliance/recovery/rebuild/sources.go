@@ -118,6 +118,9 @@ func merge(first, second []Source) (all []Source) {
 }
 
 func (r *run) backups(ctx context.Context) ([]Source, error) {
+	if r.fromBucketCopy {
+		return r.inBucket(ctx)
+	}
 	if r.From != "" {
 		return r.inDirectory(ctx, r.From)
 	}
@@ -157,7 +160,7 @@ func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
 	}
 	r.catalog, err = r.bucket.Catalog(ctx, r.Now)
 	if err != nil {
-		return nil, fmt.Errorf("list the backups in %s: %w; try again, or name a backup on this machine with --from", r.bucket, err)
+		return nil, fmt.Errorf("list the backups in %s: %w. %s", r.bucket, err, otherAccess)
 	}
 	for _, b := range r.catalog.Backups {
 		if b.Problem != "" {

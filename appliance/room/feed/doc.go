@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/pruning"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -36,6 +37,7 @@ const DefaultCacheBytes = 16 << 20
 type Options struct {
 	Retained   int           // events kept for one agent, at least 1
 	Age        time.Duration // how long one is kept
+	Pruning    *pruning.Gate // while it is paused, neither limit applies
 	Start      time.Time     // when the server started: age runs from then at the earliest (rooms N.4); zero: now
 	Clock      clock.Clock   // nil: the system's
 	CacheBytes int64
@@ -67,6 +69,7 @@ type Feed struct {
 	clock         clock.Clock
 	retained      int64
 	age           time.Duration
+	pruning       *pruning.Gate
 	start         time.Time
 	tails         tails
 	ends          ends
@@ -99,7 +102,7 @@ func New(st store.Lane, o Options) *Feed {
 		o.Observer = nobody{}
 	}
 	f := &Feed{store: st, upkeep: o.Upkeep, clock: o.Clock, retained: int64(o.Retained), age: o.Age, start: o.Start,
-		bodies: newCache(o.CacheBytes), observer: o.Observer}
+		bodies: newCache(o.CacheBytes), observer: o.Observer, pruning: o.Pruning}
 	f.tails.init(min(maxTail, o.Retained))
 	return f
 }

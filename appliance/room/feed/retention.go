@@ -41,6 +41,9 @@ func (f *Feed) window(tx store.Reader, agentNo int64) (w window, err error) {
 // cutoff is the newest stored event that retention takes, 0 for none. Age takes only the oldest ones in a row: should the
 // clock have jumped back, an event stays as long as an older one does.
 func (f *Feed) cutoff(tx store.Reader, agentNo int64, st State, now time.Time) (cutoff int64, err error) {
+	if f.pruning.Paused() {
+		return 0, nil
+	}
 	if excess := st.Stored() - f.retained; excess > 0 {
 		if cutoff, err = selectNth(tx, agentNo, st, excess); err != nil {
 			return 0, err
@@ -65,7 +68,7 @@ func (f *Feed) cutoff(tx store.Reader, agentNo int64, st State, now time.Time) (
 
 // ageLimit is the time before which an event was queued that is past its age; false while none can be.
 func (f *Feed) ageLimit(now time.Time) (time.Time, bool) {
-	if now.Sub(f.start) <= f.age {
+	if now.Sub(f.start) <= f.age || f.pruning.Paused() {
 		return time.Time{}, false
 	}
 	return now.Add(-f.age), true
@@ -129,7 +132,7 @@ func (f *Feed) renumber(tx *store.Tx, agentNo int64, st State, n int64) error {
 // trim enforces the cap on an agent that has just got a number. It does so once in trimEvery numbers, and not for all
 // agents at the same ones: a room of a thousand must not remove for all its members in one transaction.
 func (f *Feed) trim(tx *store.Tx, p Placed) error {
-	if (p.AgentNo+p.Sequence)%trimEvery != 0 || p.Sequence <= f.retained {
+	if (p.AgentNo+p.Sequence)%trimEvery != 0 || p.Sequence <= f.retained || f.pruning.Paused() {
 		return nil
 	}
 	st, err := selectState(tx, p.AgentNo)
