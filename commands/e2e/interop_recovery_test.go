@@ -178,6 +178,7 @@ func (w *disaster) loseAndRecover(source string, safe int64, afterKill func()) {
 	died := time.Now()
 	afterKill()
 	testkit.NoError(w.t, os.RemoveAll(gone.dir))
+	w.recoverFromACopy(source)
 	w.eventually("a scheduled run comes due", func() (bool, any) { return time.Since(died) > 5*time.Second, nil })
 
 	w.server = newProcess(w.t, gone.binary)
@@ -202,6 +203,23 @@ func (w *disaster) loseAndRecover(source string, safe int64, afterKill func()) {
 	w.server.prints("", "held", "skip", "--all", "--yes")
 	w.server.prints("", "audit", "verify")
 	w.eventually("the room client is told of the gap", func() (bool, any) { return w.gaps.Load() > gaps, nil })
+}
+
+// recoverFromACopy wants a download of the bucket to give the same source, with its settings. The claim goes to another store.
+func (w *disaster) recoverFromACopy(source string) {
+	disk := w.t.TempDir()
+	for _, name := range w.bucket.Names("") {
+		path := filepath.Join(disk, name)
+		testkit.NoError(w.t, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, w.bucket.Get(name), 0o600))
+	}
+	cmd := newProcess(w.t, w.server.binary).withPassphrase(w.t.Context(), "recover", w.kit, w.litestream, "--from", disk, "--yes", "--json")
+	cmd.Env, cmd.Stderr = append(cmd.Env, s3test.Mock(w.t).Env()...), w.t.Output()
+	out, err := cmd.Output()
+	for _, want := range []string{`"source":"` + source, disk, `"settings_from":"backup"`, `"pruning_paused":false`, `"missing_attachments":0`} {
+		if !bytes.Contains(out, []byte(want)) {
+			w.t.Fatalf("want %s in %s: %v", want, out, err)
+		}
+	}
 }
 
 // packageRecovery loses all of the service but its second disk, and recovers over a new installation that has started once.

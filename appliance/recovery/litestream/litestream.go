@@ -59,6 +59,7 @@ type Replica struct {
 	program string
 	url     url.URL
 	env     []string
+	copyOf  string // see OpenCopy
 }
 
 // Open finds the program. An s3 replica without an endpoint of its own is in the off-site store, if there is one.
@@ -97,6 +98,9 @@ func (r *Replica) address(generation int) string {
 
 // Name is a generation's URL without its parameters.
 func (r *Replica) Name(generation int) string {
+	if r.copyOf != "" {
+		return r.copyOf + strings.TrimPrefix(r.address(generation), r.address(1))
+	}
 	name, _, _ := strings.Cut(r.address(generation), "?")
 	return name
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/recovery/litestream"
 )
 
 // otherAccess ends the error about a bucket that cannot be read.
@@ -39,6 +42,28 @@ func (r *run) openSources() (err error) {
 		}
 	}
 	return r.openBucket(r.cfg.Offsite)
+}
+
+// openReplica returns nil if a copy of the bucket lacks the replica.
+func (r *run) openReplica() (*litestream.Replica, error) {
+	if !r.fromBucketCopy {
+		return litestream.Open(r.cfg, r.Litestream, r.Env)
+	}
+	// The copy is laid out by the lost server's settings, whatever the overrides say.
+	address, err := url.Parse(r.Kit.Settings["backup.litestream_replica"])
+	if err != nil || address.Path == "" {
+		return nil, err
+	}
+	fromPrefix, err := filepath.Rel("/"+r.Kit.Settings["offsite.prefix"], address.Path)
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(r.bucket.String(), "..", fromPrefix)
+	replica, err := litestream.OpenCopy(path, filepath.Join(r.work, "replicas"), r.Litestream, r.Env)
+	if err == nil && replica == nil {
+		r.skip("the Litestream replica", "there is no copy of it at "+path)
+	}
+	return replica, err
 }
 
 func holdsBackups(path string) bool {

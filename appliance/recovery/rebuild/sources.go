@@ -15,7 +15,6 @@ import (
 	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/recovery"
-	"signalbox/appliance/recovery/litestream"
 	"signalbox/store"
 )
 
@@ -181,11 +180,11 @@ func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
 }
 
 func (r *run) replicas(ctx context.Context) (all []Source, err error) {
-	if r.cfg.Backup.LitestreamReplica == "" || r.Litestream == "" || r.From != "" {
+	if r.cfg.Backup.LitestreamReplica == "" || r.Litestream == "" || r.From != "" && !r.fromBucketCopy {
 		return nil, nil
 	}
-	replica, err := litestream.Open(r.cfg, r.Litestream, r.Env)
-	if err != nil {
+	replica, err := r.openReplica()
+	if err != nil || replica == nil {
 		return nil, err
 	}
 	var mixed []int
@@ -218,7 +217,7 @@ func (r *run) replicas(ctx context.Context) (all []Source, err error) {
 }
 
 func withoutReplica(err error) error {
-	return fmt.Errorf("the kit names a Litestream replica: %w. --no-litestream takes the last backup instead", err)
+	return fmt.Errorf("the settings name a Litestream replica: %w. --no-litestream takes the last backup instead", err)
 }
 
 // check reads all of a copy. One that has no time yet gets it from its content.
