@@ -52,6 +52,8 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			missed := slices.DeleteFunc(browser.Unvisited(all), isHeldPage) // only a restored server leads there: see TestHeldWorkIsRunAndSkipped
 			// The shop has lost nothing: see TestLostContentIsRestoredOrDismissed.
 			missed = slices.DeleteFunc(missed, func(page string) bool { return page == "/copies/dismiss" })
+			// Its pruning is not paused: see TestAdminConfirmsTheSettings.
+			missed = slices.DeleteFunc(missed, func(page string) bool { return page == "/system/pruning" })
 			if everyRole && c.data != "empty" && len(missed) > 0 {
 				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
 			}
