@@ -47,6 +47,13 @@ func selectStoppableRuns(tx store.Reader, roomNo, agentNo, threadNo int64) ([]Ru
 		AND u.state IN ('queued', 'running') ORDER BY u.thread_no, u.item_no`, roomNo, agentNo, threadNo)
 }
 
+// hasEndedRunSince reports whether the run, or a later one of its agent in its thread, ended without an answer.
+func hasEndedRunSince(tx store.Reader, r Run) (ended bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs WHERE thread_no = ? AND item_no >= ? AND room_agent_no = ? AND state = 'ended')`,
+		r.threadNo, r.itemNo, r.agentNo).Scan(&ended)
+	return ended, err
+}
+
 // selectBusyAgents lists the agents with a running or queued run in a thread.
 func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE thread_no = ? AND state IN ('queued', 'running')`,

@@ -19,15 +19,22 @@ func mayStop(cast *room.Cast, by room.Actor, agentNo int64) bool {
 }
 
 // StopRun ends a run, and drops those queued behind it in its thread, for a user who may read the room. The notice's event makes
-// the runner poll and kill the command. Stopping a run that has ended changes nothing.
+// the runner poll and kill the command. A run may answer just before the button is pressed, so Stop then reaches its successors,
+// but a repeated request does not reach what was asked since.
 func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) error {
 	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
 		r, err := selectRun(tx, id)
 		if fault.Is(err, fault.NotFound) || err == nil && r.roomNo != roomNo {
 			return fault.New(fault.NotFound, "this room has no run %s", id)
 		}
-		if err != nil || !r.running {
+		if err != nil {
 			return err
+		}
+		if !r.running {
+			ended, err := hasEndedRunSince(tx, r)
+			if err != nil || ended {
+				return err
+			}
 		}
 		cast, err := t.Cast(tx, roomNo)
 		if err != nil {

@@ -88,3 +88,26 @@ func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
 	r.next("@bot another room")
 	r.next("")
 }
+
+func TestStopThatCrossesTheAnswerReachesTheNextRun(t *testing.T) {
+	r := newRunRig(t)
+	first := r.ask(r.ann, "@bot deploy it")
+	r.follow(first, r.ann, "and restart the workers")
+	r.follow(first, r.ann, "no wait, stop")
+	r.post(r.replyOf(first))
+	second := r.next("and restart the workers")
+	stop := func() {
+		if err := r.log.StopRun(ctx, r.ann, r.in.No, first.ID); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stop()
+	if !r.hasEnded(second) {
+		t.Fatal("the next run goes on")
+	}
+	r.next("")
+
+	r.follow(first, r.ann, "@bot now deploy")
+	stop()
+	r.next("@bot now deploy")
+}
