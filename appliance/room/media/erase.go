@@ -39,9 +39,13 @@ func Detach(tx *store.Tx, it room.Item) (unused [][32]byte, kept int, err error)
 		if err != nil {
 			return nil, 0, err
 		}
-		if !has {
-			unused = append(unused, digest)
+		if has {
+			continue
 		}
+		if err := deleteOrphan(tx, digest); err != nil { // Erase removes the file, and its digest must not outlive it
+			return nil, 0, err
+		}
+		unused = append(unused, digest)
 	}
 	return unused, len(contents) - len(unused), nil
 }

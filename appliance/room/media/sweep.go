@@ -26,8 +26,8 @@ type Swept struct {
 	Bytes       int64
 }
 
-// Sweep does one bounded slice of the upkeep: rows older than a day that no message names, and files older than an hour
-// without a row. more tells that the pass over all of them has not ended. Uploads go on meanwhile.
+// Sweep does one bounded slice of the upkeep: rows older than a day that no message names, and files without a row
+// (see removeOrphan). more tells that the pass over all of them has not ended. Uploads go on meanwhile.
 func (m *Media) Sweep(ctx context.Context) (done Swept, more bool, err error) {
 	m.sweeping.Lock()
 	defer m.sweeping.Unlock()
@@ -138,30 +138,5 @@ func (m *Media) sweepShard(ctx context.Context, done *Swept) error {
 			return err
 		}
 	}
-	return nil
-}
-
-// removeOrphan removes the file of the digest unless a row has it.
-func (m *Media) removeOrphan(ctx context.Context, digest [32]byte, done *Swept) error {
-	m.placing.Lock()
-	defer m.placing.Unlock()
-	path := m.path(digest)
-	info, err := os.Stat(path)
-	if err != nil || m.o.Clock.Now().Sub(info.ModTime()) < fileGrace { // gone, or wanted again just now
-		return nil
-	}
-	var has bool
-	err = m.st.View(ctx, func(tx store.Reader) error {
-		has, err = hasContent(tx, digest)
-		return err
-	})
-	if err != nil || has {
-		return err
-	}
-	if err := os.Remove(path); err != nil {
-		return fmt.Errorf("media: remove a file: %w", err)
-	}
-	done.Files++
-	done.Bytes += info.Size()
 	return nil
 }

@@ -168,14 +168,20 @@ func (u *Upload) Count() int { return len(u.files) }
 
 // Save gives the files their names and commits their rows; it returns them in the order they were added, ready for a
 // message. They wait UnusedAge for one to name them.
-func (u *Upload) Save(ctx context.Context) ([]room.Attachment, error) {
+func (u *Upload) Save(ctx context.Context) (_ []room.Attachment, err error) {
 	if len(u.files) == 0 {
 		return nil, fault.Field("files", "at least one file is needed")
 	}
 	m := u.m
 	m.placing.RLock()
 	defer m.placing.RUnlock()
-	if err := m.place(u.files); err != nil {
+	added, err := m.place(u.files)
+	defer func() {
+		if err != nil && len(added) > 0 {
+			m.abandon(ctx, added)
+		}
+	}()
+	if err != nil {
 		return nil, err
 	}
 	saved := make([]Record, len(u.files))
@@ -187,7 +193,7 @@ func (u *Upload) Save(ctx context.Context) ([]room.Attachment, error) {
 		saved[i] = Record{ID: id, Digest: f.digest, Size: f.size, Mimetype: f.mimetype, Filename: f.filename,
 			SenderKind: u.by.Kind, SenderNo: u.by.No}
 	}
-	err := m.st.Update(ctx, "media_save", func(tx *store.Tx) error {
+	err = m.st.Update(ctx, "media_save", func(tx *store.Tx) error {
 		no, err := memberRoom(tx, u.by, u.roomID)
 		if err != nil {
 			return err
@@ -244,7 +250,7 @@ func (u *Upload) Close() {
 }
 
 // place gives the files their names, durably. A content that is there already is kept as it is.
-func (m *Media) place(files []received) error {
+func (m *Media) place(files []received) (added [][32]byte, err error) {
 	touched := map[string]bool{}
 	for _, f := range files {
 		path := m.path(f.digest)
@@ -256,20 +262,21 @@ func (m *Media) place(files []received) error {
 		}
 		if total := m.used.Add(f.size); m.o.MaxTotal > 0 && total > m.o.MaxTotal {
 			m.used.Add(-f.size)
-			return m.fullError()
+			return added, m.fullError()
 		}
 		if err := m.name(f.temp, path, dir); err != nil {
 			m.used.Add(-f.size)
-			return err
+			return added, err
 		}
 		touched[dir] = true
+		added = append(added, f.digest)
 	}
 	for dir := range touched {
 		if err := fsync.Path(dir); err != nil {
-			return diskError("force a directory to disk", err)
+			return added, diskError("force a directory to disk", err)
 		}
 	}
-	return nil
+	return added, nil
 }
 
 func (m *Media) name(temp, path, dir string) error {
