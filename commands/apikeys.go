@@ -17,10 +17,10 @@ import (
 func newAPIKeysCommand(opts *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "apikeys",
-		Short:   "Create, list and revoke API keys",
+		Short:   "Create, list, narrow and revoke API keys",
 		Example: "  signalbox apikeys list",
 	}
-	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysRevokeCommand(opts),
+	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysNarrowCommand(opts), newAPIKeysRevokeCommand(opts),
 		newSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", func(cmd *cobra.Command, arg string) (*client, string, error) {
 			c, err := opts.newClient()
 			if err != nil {
@@ -34,7 +34,7 @@ func newAPIKeysCommand(opts *options) *cobra.Command {
 
 func newAPIKeysCreateCommand(opts *options) *cobra.Command {
 	var (
-		role        string
+		role, rooms string
 		scopes      []string
 		expiresDays int
 		bound       bool
@@ -45,14 +45,21 @@ func newAPIKeysCreateCommand(opts *options) *cobra.Command {
 		Short: "Create an API key and print it once",
 		Long: `Create an API key. Only the key goes to stdout, and it is never shown again; everything else goes to stderr.
 
-With --bind the key works in one project only: the one of --project, or the default project.`,
-		Example: `  signalbox apikeys create ci --role operator --expires-in-days 90 > ci.key
+With --bind the key works in one project only: the one of --project, or the default project.
+
+Without --bind, --scope or --rooms, a key of any role can read private rooms and direct chats.`,
+		Example: `  signalbox apikeys create ci --role operator --rooms none --expires-in-days 90 > ci.key
   signalbox apikeys create dashboards --role viewer --project payments --bind --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.NewAPIKey{Name: args[0], Role: &role}
 			if len(scopes) > 0 {
 				body.Scopes = scopes
+			}
+			if cmd.Flags().Changed("rooms") {
+				if err := limitNewKey(&body, rooms, bound); err != nil {
+					return err
+				}
 			}
 			if cmd.Flags().Changed("expires-in-days") {
 				body.ExpiresInDays = &expiresDays
@@ -76,7 +83,7 @@ With --bind the key works in one project only: the one of --project, or the defa
 			if err := c.post(cmd.Context(), "/api-keys", body, &k); err != nil {
 				return err
 			}
-			opts.warnOfWideKey(cmd, scopes, bound)
+			opts.warnOfWideKey(cmd, k.V, scopes, bound)
 			if opts.json {
 				return opts.out.object("api_key", k)
 			}
@@ -87,6 +94,7 @@ With --bind the key works in one project only: the one of --project, or the defa
 	}
 	cmd.Flags().StringVar(&role, "role", "viewer", strings.Join(roles, ", "))
 	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "scope such as commands:write; repeatable (default: all of the role)")
+	addRoomsFlag(cmd, &rooms)
 	cmd.Flags().IntVar(&expiresDays, "expires-in-days", 0, "days until it expires, 1 to 3650 (default: never)")
 	cmd.Flags().BoolVar(&bound, "bind", false, "bind the key to one project")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
@@ -94,11 +102,12 @@ With --bind the key works in one project only: the one of --project, or the defa
 }
 
 func newAPIKeysListCommand(opts *options) *cobra.Command {
-	var revoked bool
+	var q shape.APIKeysQuery
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List API keys",
 		Example: `  signalbox apikeys list
+  signalbox apikeys list --private-rooms
   signalbox apikeys list --revoked --json`,
 		RunE: runList(opts, listing[shape.APIKey]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.APIKey], error) {
@@ -106,7 +115,11 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", keysQuery(revoked))
+				keys, err := fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", bind.Values(q))
+				if err == nil && !q.PrivateRooms && !opts.json {
+					opts.notePrivateReaders(keys.Items)
+				}
+				return keys, err
 			},
 			header: []string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"},
 			row: func(k shape.APIKey) []string {
@@ -115,7 +128,8 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 			},
 		}),
 	}
-	cmd.Flags().BoolVar(&revoked, "revoked", false, "list the revoked keys instead")
+	cmd.Flags().BoolVar(&q.PrivateRooms, "private-rooms", false, "only keys that can read private rooms and direct chats")
+	cmd.Flags().BoolVar(&q.Revoked, "revoked", false, "list the revoked keys instead")
 	return cmd
 }
 

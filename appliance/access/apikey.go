@@ -128,6 +128,22 @@ func (d *Directory) storeKey(tx *store.Tx, who Principal, k *APIKey, n NewAPIKey
 	return Record(tx, d.log, who, "api_key.created", project, "api_key", k.ID.String(), meta)
 }
 
+// recordKey audits a change of an API key, in the project that it is bound to.
+func (d *Directory) recordKey(tx *store.Tx, who Principal, action string, id uuid.UUID, meta map[string]any) error {
+	k, err := apiKeyByID(tx, id)
+	if err != nil {
+		return err
+	}
+	var p Project
+	if k.ProjectID != nil {
+		if p, err = ProjectByID(tx, *k.ProjectID); err != nil {
+			return err
+		}
+	}
+	meta["name"], meta["prefix"] = k.Name, k.Prefix
+	return Record(tx, d.log, who, action, p.No, "api_key", id.String(), meta)
+}
+
 // ListAPIKeys returns the keys that are not revoked and that the principal may see, by name.
 func (d *Directory) ListAPIKeys(ctx context.Context, who Principal) ([]APIKey, error) {
 	return d.listKeys(ctx, who, false)

@@ -122,7 +122,7 @@ func (r revocation) give(id uuid.UUID, heir string) error {
 	if err := setAPIKeyMaker(r.tx, id, heir); err != nil {
 		return err
 	}
-	return r.record("api_key.handed_over", id, map[string]any{"from": r.key.ID, "to": heir})
+	return r.d.recordKey(r.tx, r.who, "api_key.handed_over", id, map[string]any{"from": r.key.ID, "to": heir})
 }
 
 func (r revocation) revoke(id uuid.UUID) error {
@@ -140,23 +140,7 @@ func (r revocation) revoke(id uuid.UUID) error {
 	if id != r.key.ID {
 		meta["revoked_with"] = r.key.ID
 	}
-	return r.record("api_key.revoked", id, meta)
-}
-
-// record audits a change of an API key, in the project that it is bound to.
-func (r revocation) record(action string, id uuid.UUID, meta map[string]any) error {
-	k, err := apiKeyByID(r.tx, id)
-	if err != nil {
-		return err
-	}
-	var p Project
-	if k.ProjectID != nil {
-		if p, err = ProjectByID(r.tx, *k.ProjectID); err != nil {
-			return err
-		}
-	}
-	meta["name"], meta["prefix"] = k.Name, k.Prefix
-	return Record(r.tx, r.d.log, r.who, action, p.No, "api_key", id.String(), meta)
+	return r.d.recordKey(r.tx, r.who, "api_key.revoked", id, meta)
 }
 
 func (r revocation) recordRoomKeys(action string, ids []uuid.UUID, meta map[string]any) error {

@@ -37,11 +37,11 @@ var resourceAliases = map[string]string{"events": "tasks", "stats": "tasks", "de
 
 // AllScopes lists every scope that an API key can have.
 func AllScopes() []string {
-	out := make([]string, 0, 2*len(scopeResources)+1)
+	out := make([]string, 0, 2*len(scopeResources)+2)
 	for _, r := range scopeResources {
 		out = append(out, r+":read", r+":write")
 	}
-	return append(out, scopeAll)
+	return append(out, scopePublicRooms, scopeAll)
 }
 
 // DefaultScopes are the scopes of a key that asks for none: what its role is for. nil for an unknown role.
@@ -89,6 +89,9 @@ func hasScope(scopes []string, resource string, write bool) bool {
 		resource = alias
 	}
 	if slices.Contains(scopes, scopeAll) || slices.Contains(scopes, resource+":write") {
+		return true
+	}
+	if resource == PublicRooms && hasScope(scopes, "rooms", write) {
 		return true
 	}
 	return !write && slices.Contains(scopes, resource+":read")
@@ -189,9 +192,9 @@ func checkScopes(scopes []string) error {
 	}
 	for _, s := range scopes {
 		resource, verb, ok := strings.Cut(s, ":")
-		if s != scopeAll && (!ok || verb != "read" && verb != "write" || !slices.Contains(scopeResources, resource)) {
-			return fault.Field("scopes", "each must be <resource>:read, <resource>:write or %s, with a resource of %s",
-				scopeAll, strings.Join(scopeResources, ", "))
+		if s != scopeAll && s != scopePublicRooms && (!ok || verb != "read" && verb != "write" || !slices.Contains(scopeResources, resource)) {
+			return fault.Field("scopes", "each must be <resource>:read, <resource>:write, %s or %s, with a resource of %s",
+				scopePublicRooms, scopeAll, strings.Join(scopeResources, ", "))
 		}
 	}
 	return nil

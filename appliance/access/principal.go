@@ -136,8 +136,12 @@ func KeyPrincipal(tx store.Reader, id uuid.UUID) (Principal, error) {
 	return k.principal(tx)
 }
 
+func (k APIKey) validAt(now time.Time) bool {
+	return k.RevokedAt == nil && (k.ExpiresAt == nil || now.Before(*k.ExpiresAt))
+}
+
 func (k APIKey) principal(tx store.Reader) (Principal, error) {
-	if k.RevokedAt != nil || k.ExpiresAt != nil && !tx.Now().Before(*k.ExpiresAt) {
+	if !k.validAt(tx.Now()) {
 		return Principal{}, invalidKey()
 	}
 	who := Principal{Kind: KindAPIKey, ID: k.ID.String(), Name: k.Name, Role: k.Role, Scopes: k.Scopes, ProjectID: k.ProjectID,

@@ -55,6 +55,7 @@ const (
 	CommandWaiting notify.Trigger = "command_waiting"
 	RoomAgentDeaf  notify.Trigger = "room_agent_deaf"
 	RoomAgentLoop  notify.Trigger = "room_agent_loop"
+	KeyUnreviewed  notify.Trigger = "key_reads_private_rooms"
 	ChannelFailing notify.Trigger = "channel_failing"
 	DaemonPaused   notify.Trigger = "daemon_paused"
 	SetupFault     notify.Trigger = "setup_fault"
@@ -153,6 +154,9 @@ func (s *Service) List(ctx context.Context, q Query) (List, error) {
 	if q.Project == "" {
 		s.ofServer(q, &first)
 		if err := s.ofArchive(ctx, q, &first); err != nil {
+			return List{}, err
+		}
+		if err := s.ofKeys(ctx, q, &rest); err != nil {
 			return List{}, err
 		}
 		if err := s.ofRooms(ctx, q, &rest); err != nil {

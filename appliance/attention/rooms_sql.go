@@ -53,7 +53,7 @@ type message struct {
 func selectMessage(tx store.Reader, by room.Actor, itemNo int64) (m message, visible bool, err error) {
 	visible, err = store.Found(tx.QueryRow(`SELECT i.id, r.id, r.name FROM room_items i JOIN rooms r ON r.room_no = i.room_no
 		WHERE i.item_no = ? AND r.deleted_at IS NULL
-		AND (? OR EXISTS (SELECT 1 FROM room_people m WHERE m.room_no = r.room_no AND m.person_no = ?))`, itemNo, by.Admin, by.No).
+		AND `+room.MessagesReadableSQL, itemNo, by.PublicOnly, by.Admin, by.No).
 		Scan(&m.id, &m.roomID, &m.room))
 	return m, visible, err
 }

@@ -30,8 +30,8 @@ func countProject(tx store.Reader, projectNo int64) (ProjectSummary, error) {
 // countRooms counts the rooms that the actor sees and that are not archived.
 func countRooms(tx store.Reader, by room.Actor) (*int64, error) {
 	n := new(int64)
-	return n, tx.QueryRow(`SELECT count(*) FROM rooms r WHERE r.deleted_at IS NULL AND r.archived_at IS NULL AND (? OR `+room.VisibleSQL+`)`,
-		append([]any{by.Admin}, room.VisibleArgs(by)...)...).Scan(n)
+	return n, tx.QueryRow(`SELECT count(*) FROM rooms r WHERE r.deleted_at IS NULL AND r.archived_at IS NULL AND `+room.VisibleSQL,
+		room.VisibleArgs(by)...).Scan(n)
 }
 
 func countArchive(tx store.Reader) (*ArchiveCounts, error) {

@@ -49,7 +49,7 @@ func (r *accessRig) everyCaller() map[string]string {
 		key(role, `"scopes":["admin:*"],"role":"`+role+`"`, "key viewer "+implied+all+everywhere)
 	}
 	// One key reads everything. Key n writes the resources whose number has bit n, so that a few keys tell all scopes apart.
-	scoped := map[string][]string{"reader": regexp.MustCompile(`\w+:read`).FindAllString(all, -1)}
+	scoped := map[string][]string{"reader": regexp.MustCompile(`[\w-]+:read`).FindAllString(all, -1), "public": {"public-rooms:read"}}
 	for i, scope := range regexp.MustCompile(`\w+:write`).FindAllString(all, -1) {
 		for bit := 1; bit <= i+1; bit *= 2 {
 			if name := fmt.Sprint("writer ", bit); (i+1)&bit != 0 {
@@ -58,7 +58,7 @@ func (r *accessRig) everyCaller() map[string]string {
 		}
 	}
 	for name, scopes := range scoped {
-		words := strings.Join(scopes, " ")
+		words := strings.Replace(strings.Join(scopes, " "), "rooms:write", "rooms:write public-rooms:read", 1)
 		key(name, `"role":"admin","scopes":["`+strings.Join(scopes, `","`)+`"]`,
 			admin+words+" "+strings.ReplaceAll(words, ":write", ":read")+everywhere)
 	}
@@ -79,7 +79,7 @@ func (r *accessRig) everyCaller() map[string]string {
 	r.create("plaza", "local", `POST /api/v1/rooms {"name":"plaza"}`)
 	r.accept("guest", r.invite("local", "guest", `"room_id":"$plaza"`))
 	r.keyOf("guest", `"rooms:write"`)
-	has["guest"], has["guest_key"] = "person guest", admin+"guest rooms:read rooms:write"+everywhere
+	has["guest"], has["guest_key"] = "person guest", admin+"guest public-rooms:read rooms:read rooms:write"+everywhere
 	r.create("registrant", "ann", `POST /gateway/api-keys {"label":""}`)
 	r.create("registrant of disabled", "disabled", `POST /gateway/api-keys {"label":""}`)
 	r.want(200, "local", "POST /api/v1/people/$disabled/disable")

@@ -58,6 +58,9 @@ func TestMentionsGoToTheUsersChannel(t *testing.T) {
 	await("state = 'dead' AND last_error = 'you are no longer in the room'")
 
 	r.want(200, "ann", join)
+	r.want(200, "local", `POST /api/v1/api-keys/$ben_key/narrow {"scopes":["public-rooms:read"]}`)
+	r.says("ann", "@ben your key was narrowed")
+	await("state = 'dead' AND last_error LIKE '%can no longer read%'")
 	r.want(204, "local", "DELETE /api/v1/api-keys/$ben_key")
 	r.says("ann", "@ben your key was stolen")
 	await("state = 'dead' AND last_error LIKE '%no longer valid%'")

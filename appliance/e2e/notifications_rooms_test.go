@@ -35,7 +35,7 @@ func (r teamRig) responds(status int, caller, line, part string) {
 	}
 }
 
-func (r teamRig) counts(want int, from string) {
+func (r *accessRig) counts(want int, from string) {
 	r.t.Helper()
 	if got := r.Count(`SELECT count(*) FROM ` + from); got != want {
 		r.t.Errorf("%d of %s, want %d", got, from, want)

@@ -11,7 +11,7 @@ import (
 )
 
 // exported returns a reader of the entries of the room's export.
-func (r teamRig) exported(caller string) func(name string) string {
+func (r *accessRig) exported(caller string) func(name string) string {
 	body := r.want(200, caller, "GET /api/v1/rooms/$ops/export")
 	entries, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
 	must(r.t, err)

@@ -54,10 +54,14 @@ func (s *Service) NotifyMentioned(tx *store.Tx, m RoomMessage) error {
 
 // mayReachUser checks before each attempt that whoever set the channel up still has access, and that its user is still in the room.
 func mayReachUser(tx store.Reader, c *Channel, m Message) error {
-	if _, err := access.PrincipalByID(tx, c.SettingsBy); fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.Forbidden) {
+	who, err := access.PrincipalByID(tx, c.SettingsBy)
+	switch {
+	case fault.Is(err, fault.Unauthenticated), fault.Is(err, fault.Forbidden):
 		return &SendError{Msg: "the key or account that set up this channel is no longer valid; set the channel up again", Permanent: true}
-	} else if err != nil {
+	case err != nil:
 		return err
+	case who.PublicRoomsOnly(): // a mention names its room and sender
+		return &SendError{Msg: "the key that set up this channel can no longer read your rooms; set the channel up again", Permanent: true}
 	}
 	var b body
 	if err := json.Unmarshal(m.Body, &b); err != nil || Trigger(b.Type) != Mentioned {

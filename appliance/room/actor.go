@@ -26,6 +26,8 @@ type Actor struct {
 	OwnerNo int64 // whose rights it has: the agent's owner, the person itself; 0: nobody's
 	Admin   bool  // those rights are an admin's (rooms A.6)
 	Guest   bool  // they are a guest's: see permission.go
+
+	PublicOnly bool // acts through a key for public rooms, which overrides being an admin, an owner or a member
 }
 
 // Platform is the server itself.

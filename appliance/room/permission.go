@@ -15,8 +15,22 @@ func (r Room) MayWrite(a Actor) bool { return r.allows(a, r.WriteVisibility) }
 func (r Room) MayDelete(a Actor) bool { return r.allows(a, Private) }
 
 func (r Room) allows(a Actor, v Visibility) bool {
-	return !a.Guest && (a.Admin || v == Public || r.OwnerNo != 0 && a.OwnerNo == r.OwnerNo)
+	return !a.Guest && !r.HiddenFrom(a) && (a.Admin || v == Public || r.OwnerNo != 0 && a.OwnerNo == r.OwnerNo)
 }
+
+// HiddenFrom reports whether the actor's key rules the room out. A chat or a private channel is not public, whoever may see it.
+func (r Room) HiddenFrom(a Actor) bool {
+	return a.PublicOnly && (r.ReadVisibility != Public || r.Channel != ChannelPublic)
+}
+
+// ClosedTo reports whether the actor's key rules the room's messages out. Only members read messages, so they are public only
+// where every user may join.
+func (r Room) ClosedTo(a Actor) bool {
+	return r.HiddenFrom(a) || a.PublicOnly && r.WriteVisibility != Public
+}
+
+// ErrClosed is the response where ClosedTo holds for a room that is not hidden.
+var ErrClosed = fault.New(fault.Forbidden, "not every user may join this room, so reading its messages needs the scope rooms:read")
 
 // ErrGuest is the response to a guest who tries to create or change something.
 var ErrGuest = fault.New(fault.Forbidden, "a guest can only read and post in their rooms; an admin can promote them to user")

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
@@ -14,15 +16,19 @@ func keyRoutes() []route {
 			status: 201, lenient: true,
 			about: "Create an API key. Its `token` is shown only once. Nobody can grant more than they have (403)."},
 		route{at: "GET /api-keys/scopes", id: "listScopes", op: noInput[[]string]((*API).listScopes), about: "List all scopes."},
+		route{at: "POST /api-keys/{id:uuid}/narrow", id: "narrowAPIKey", op: withBody[shape.NarrowAPIKey, shape.APIKey]((*API).narrowKey),
+			about: "Reduce the scopes of an API key. Idempotent. Its token stays valid, and the keys that it created keep their scopes. " +
+				"422 for a scope that the key does not have; 409 if it is revoked."},
 		route{at: "DELETE /api-keys/{id:uuid}", id: "revokeAPIKey", op: withQuery[shape.RevokeKeyQuery, none]((*API).revokeKey),
 			about: "Revoke an API key. Idempotent. The API keys and registration keys that it created are revoked too, " +
 				"recursively, except the caller's own."},
 	)
 }
 
-func showKey(k *access.APIKey) shape.APIKey {
+func (a *API) showKey(k *access.APIKey) shape.APIKey {
 	out := shape.APIKey{ID: k.ID.String(), Name: k.Name, Prefix: k.Prefix, Role: string(k.Role), Scopes: texts(k.Scopes), CreatedBy: k.CreatedBy,
 		CreatedAt: shape.Time(k.CreatedAt), ExpiresAt: maybe(k.ExpiresAt), LastUsedAt: maybe(k.LastUsedAt), RevokedAt: maybe(k.RevokedAt)}
+	out.ReadsPrivateRooms = k.ReadsPrivateRooms(a.opts.Clock.Now())
 	if k.ProjectID != nil {
 		id := k.ProjectID.String()
 		out.ProjectID = &id
@@ -39,6 +45,9 @@ func (a *API) listKeys(c *call, q shape.APIKeysQuery) ([]shape.APIKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if q.PrivateRooms {
+		keys = slices.DeleteFunc(keys, func(k access.APIKey) bool { return !k.ReadsPrivateRooms(a.opts.Clock.Now()) })
+	}
 	var ids []string
 	for i := range keys {
 		ids = append(ids, keys[i].CreatedBy, keys[i].PersonID.String())
@@ -48,7 +57,7 @@ func (a *API) listKeys(c *call, q shape.APIKeysQuery) ([]shape.APIKey, error) {
 		return nil, err
 	}
 	return each(keys, func(k *access.APIKey) shape.APIKey {
-		out := showKey(k)
+		out := a.showKey(k)
 		out.CreatedByName, out.Person = names[k.CreatedBy], showNamed(k.PersonID, optional.Value(names[k.PersonID.String()]))
 		return out
 	}), nil
@@ -68,7 +77,23 @@ func (a *API) createKey(c *call, body deferred[shape.NewAPIKey]) (out shape.Mint
 		return out, err
 	}
 	k, token, err := a.Access.CreateAPIKey(c.Context(), c.who, n)
-	return shape.MintedAPIKey{APIKey: showKey(&k), Token: token.Reveal()}, err
+	out = shape.MintedAPIKey{APIKey: a.showKey(&k), Token: token.Reveal()}
+	if out.ReadsPrivateRooms {
+		out.Warning = privateRoomsWarning(c.who)
+	}
+	return out, err
+}
+
+func privateRoomsWarning(maker access.Principal) string {
+	if maker.Personal() && !maker.RoomAdmin {
+		return "this key can read your private rooms and direct chats"
+	}
+	return "this key can read everybody's private rooms and direct chats"
+}
+
+func (a *API) narrowKey(c *call, in shape.NarrowAPIKey) (shape.APIKey, error) {
+	k, err := a.Access.NarrowAPIKey(c.Context(), c.who, c.id("id"), in.Scopes)
+	return a.showKey(&k), err
 }
 
 func (a *API) listScopes(*call) ([]string, error) { return access.AllScopes(), nil }

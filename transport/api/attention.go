@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/attention"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
@@ -19,7 +18,7 @@ type Attention interface {
 func (a *API) attentionQuery(c *call, project string) (attention.Query, error) {
 	q := attention.Query{Who: c.who, Project: project}
 	switch {
-	case mayInRooms(c.who, false, access.Viewer) != nil:
+	case !seesRooms(c.who):
 	case c.who.Personal():
 		_, by, err := a.actor(c)
 		if err != nil {
@@ -27,7 +26,7 @@ func (a *API) attentionQuery(c *call, project string) (attention.Query, error) {
 		}
 		q.InRooms = &by
 	default: // not the operator person, whose first use is a write: the status must answer while writes fail
-		q.InRooms = &room.Actor{Admin: true}
+		q.InRooms = &room.Actor{Admin: true, PublicOnly: c.who.PublicRoomsOnly()}
 	}
 	return q, nil
 }

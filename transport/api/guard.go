@@ -112,13 +112,13 @@ func (rt route) authorize(who access.Principal, project uuid.UUID) error {
 // personal reports whether every person may use the route, whatever their memberships. Its handler holds them to what is theirs:
 // their rooms, their API keys, the list of their projects.
 func (rt route) personal() bool {
-	return rt.resource == roomsResource || strings.HasPrefix(rt.path, "/api-keys") || rt.method == http.MethodGet && rt.path == "/projects"
+	return rt.inRooms() || strings.HasPrefix(rt.path, "/api-keys") || rt.method == http.MethodGet && rt.path == "/projects"
 }
 
-// readmit proves the caller of a write again. A person's rights may have shrunk while the body arrived.
+// readmit proves the caller of a write again. Its permissions may have shrunk while the body arrived.
 func (a *API) readmit(c *call) error {
 	who, err := a.principal(c.Request)
-	if err != nil || !who.Personal() {
+	if err != nil {
 		return err
 	}
 	c.who = who.In(c.projectID())

@@ -26,16 +26,20 @@ func (rt route) held() bool {
 // serveHeld is serve for a route that is held. The admission is the first proof of the right, so holding costs no read.
 func (a *API) serveHeld(rt route, w http.ResponseWriter, r *http.Request) (*call, error) {
 	var c *call
+	var first access.Principal // a copy, because the handler may replace c.who while a proof runs
 	held, err := right.Hold(r.Context(), a.Hub, a.opts.Clock, access.AccessKey{}, func(ctx context.Context) (time.Time, error) {
 		admitted, err := a.admit(rt, r.WithContext(ctx))
-		if c == nil {
-			c = admitted
+		if c == nil && admitted != nil {
+			c, first = admitted, admitted.who
 		}
 		if err != nil {
 			return time.Time{}, err
 		}
-		if rt.resource == roomsResource && c.who.RoomAdmin && !admitted.who.RoomAdmin {
+		if rt.inRooms() && first.RoomAdmin && !admitted.who.RoomAdmin {
 			return time.Time{}, fault.New(fault.Forbidden, "you are no longer an admin of rooms")
+		}
+		if rt.inRooms() && !first.PublicRoomsOnly() && admitted.who.PublicRoomsOnly() {
+			return time.Time{}, fault.New(fault.Forbidden, "this key was narrowed to public rooms")
 		}
 		return admitted.who.ExpiresAt, nil
 	})

@@ -94,7 +94,7 @@ func TestEveryRouteAndMembership(t *testing.T) {
 		who, err := g.access.Principal(t.Context(), p.id)
 		g.must(err)
 		for _, rt := range routes() {
-			want := rt.where == anywhere || rt.resource == "rooms" || strings.HasPrefix(rt.path, "/api-keys") || rt.method+rt.path == "GET/projects"
+			want := rt.where == anywhere || rt.inRooms() || strings.HasPrefix(rt.path, "/api-keys") || rt.method+rt.path == "GET/projects"
 			for slug, role := range roles {
 				want = want || (slug != "two" || rt.where != inProject) && mayCall(rt, role, access.DefaultScopes(role), slug != "")
 			}

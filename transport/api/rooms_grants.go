@@ -65,7 +65,7 @@ func (a *API) revokeGrant(c *call) (none, error) {
 
 func (a *API) showGrants(c *call, grants []grant.Grant) (_ []shape.RoomGrant, err error) {
 	var rooms sight
-	if mayInRooms(c.who, false, access.Viewer) == nil {
+	if seesRooms(c.who) {
 		if rooms, err = a.sightOf(c); err != nil {
 			return nil, err
 		}

@@ -241,7 +241,7 @@ func (a *API) roomOfItem(ctx context.Context, by room.Actor, itemID uuid.UUID) (
 			return item, rooms[i], a.mayHear(ctx, by, rooms[i])
 		}
 	}
-	if !by.Admin { // word for word as for an id that names nothing
+	if !seesAllRooms(by) { // word for word as for an id that names nothing
 		return item, room.Room{}, fault.New(fault.NotFound, "message %s does not exist", itemID)
 	}
 	return item, room.Room{}, fault.New(fault.NotFound, "message not found: its room was deleted")

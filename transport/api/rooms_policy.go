@@ -128,7 +128,7 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		})
 	case "person":
 		m.anyCase = true
-		if !by.Admin && access.Authorize(c.who, "users", false, access.Viewer, nil) != nil {
+		if !seesAllRooms(by) && access.Authorize(c.who, "users", false, access.Viewer, nil) != nil {
 			if by.Guest { // adds nobody to a room, so has nobody to look up
 				return nil
 			}

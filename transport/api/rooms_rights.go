@@ -21,15 +21,30 @@ func (a *API) actor(c *call) (context.Context, room.Actor, error) {
 		from.KeyName = c.who.Name
 	}
 	ctx := room.WithOrigin(c.Context(), from)
-	if c.who.Personal() {
-		p, err := a.Rooms.Identity.Person(ctx, c.who.PersonID)
-		return ctx, p.Actor(), err
-	}
-	p, err := a.Rooms.Identity.Operator(ctx)
+	p, err := a.actingPerson(ctx, c.who)
 	by := p.Actor()
-	by.Admin = true
+	by.Admin = by.Admin || !c.who.Personal()
+	by.PublicOnly = c.who.PublicRoomsOnly()
 	return ctx, by, err
 }
+
+func (a *API) actingPerson(ctx context.Context, who access.Principal) (room.Person, error) {
+	if who.Personal() {
+		return a.Rooms.Identity.Person(ctx, who.PersonID)
+	}
+	return a.Rooms.Identity.Operator(ctx)
+}
+
+func (rt route) inRooms() bool {
+	return rt.resource == roomsResource || rt.resource == access.PublicRooms
+}
+
+// seesRooms reports whether the caller may read at least public rooms.
+func seesRooms(who access.Principal) bool {
+	return who.Kind == access.KindPerson || access.Authorize(who, access.PublicRooms, false, access.Viewer, nil) == nil
+}
+
+func seesAllRooms(by room.Actor) bool { return by.Admin && !by.PublicOnly }
 
 // mayInRooms checks a right in rooms. Only keys need one.
 func mayInRooms(who access.Principal, write bool, role access.Role) error {
@@ -64,6 +79,9 @@ func ownedBy(by room.Actor) int64 {
 
 // mayHear refuses the messages of a room to those who only know of it, as the gateway does.
 func (a *API) mayHear(ctx context.Context, by room.Actor, r room.Room) error {
+	if r.ClosedTo(by) {
+		return room.ErrClosed
+	}
 	if by.Admin {
 		return nil
 	}
@@ -87,13 +105,13 @@ func (a *API) hearing(c *call) (room.Room, error) {
 // sight is which rooms a caller may know of. Answers about agents and connections leave the others out.
 type sight struct {
 	by    room.Actor
-	rooms map[string]bool // by id; not read for an admin
+	rooms map[string]bool // by id; not read for a caller who sees all
 }
 
 func (a *API) sightOf(c *call) (sight, error) {
 	ctx, by, err := a.actor(c)
 	s := sight{by: by, rooms: map[string]bool{}}
-	if err != nil || by.Admin {
+	if err != nil || seesAllRooms(by) {
 		return s, err
 	}
 	rooms, err := a.Rooms.Directory.Rooms(ctx, by, allRooms)
@@ -103,10 +121,10 @@ func (a *API) sightOf(c *call) (sight, error) {
 	return s, err
 }
 
-func (s sight) sees(id uuid.UUID) bool { return s.by.Admin || s.rooms[id.String()] }
+func (s sight) sees(id uuid.UUID) bool { return seesAllRooms(s.by) || s.rooms[id.String()] }
 
 func (s sight) manages(g *room.Agent) bool {
-	return s.by.Admin || g.OwnerNo != 0 && g.OwnerNo == s.by.OwnerNo
+	return !s.by.PublicOnly && (s.by.Admin || g.OwnerNo != 0 && g.OwnerNo == s.by.OwnerNo)
 }
 
 // policy is whole for whoever may change it.

@@ -8,7 +8,8 @@ import (
 // Rows with a plain /rooms/{id} report other mistakes before a malformed room id, so they leave that check to inRoom.
 
 func roomsRoutes() []route {
-	return section{title: "Rooms", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Operator}.of(
+	return section{title: "Rooms", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
+		readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /resolve", id: "resolveName", op: withQuery[shape.ResolveNameQuery, shape.Matches]((*API).resolveNamed),
 			about: "Look up a room, room agent, user, connection or registration key. Returns at most 10 matches; id prefixes count only " +
 				"if nothing matches in full. Users match in any case. Registration keys need the admin role."},
@@ -64,7 +65,8 @@ func roomsRoutes() []route {
 }
 
 func saidRoutes() []route {
-	return section{title: "Messages", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Operator}.of(
+	return section{title: "Messages", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
+		readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /rooms/{id:late-uuid}/messages", id: "listMessages",
 			op:    withQuery[deferred[shape.MessagesQuery], shape.ItemPage]((*API).listItems),
 			about: "List a room's messages, oldest first. Without `after` or `before`, returns the newest page."},
@@ -112,7 +114,8 @@ func saidRoutes() []route {
 }
 
 func roomAgentRoutes() []route {
-	return section{title: "Room agents", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Admin}.of(
+	return section{title: "Room agents", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
+		readers: access.Viewer, writers: access.Admin}.of(
 		route{at: "GET /room-agents", id: "listRoomAgents",
 			op: withQuery[shape.RoomAgentsQuery, []shape.RoomAgent]((*API).listRoomAgents), about: "List room agents by name."},
 		route{at: "POST /room-agents", id: "registerRoomAgent",
@@ -134,7 +137,7 @@ func roomAgentRoutes() []route {
 				"`agents` are `*` (the default) or up to 1,000 ids; `owner` and `owner_agents` are booleans."},
 		route{at: "GET /registration-keys", id: "listRegistrationKeys",
 			op: withQuery[shape.RegistrationKeysQuery, []shape.RegistrationKey]((*API).listRegistrationKeys), role: access.Admin,
-			about: "List registration keys."},
+			resource: roomsResource, about: "List registration keys."},
 		route{at: "POST /registration-keys", id: "createRegistrationKey",
 			op: withBody[shape.NewRegistrationKey, shape.MintedRegistrationKey]((*API).mintRegistrationKey), status: 201, lenient: true,
 			about: "Create a registration key. Its `key` is shown only once."},
@@ -144,7 +147,7 @@ func roomAgentRoutes() []route {
 }
 
 func connectionRoutes() []route {
-	return section{title: "Room connections", where: everywhere, resource: roomsResource,
+	return section{title: "Room connections", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
 		readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "GET /connections", id: "listConnections",
 			op:    withQuery[shape.ConnectionsQuery, []shape.Connection]((*API).listConnections),

@@ -94,6 +94,8 @@ func mayCall(rt route, role access.Role, scopes []string, bound bool) bool {
 		resource = "tasks"
 	} else if resource == "rules" {
 		resource = "commands"
+	} else if resource == "public-rooms" {
+		resource = "rooms"
 	}
 	scoped := slices.Contains(scopes, "admin:*") || slices.Contains(scopes, resource+":write") ||
 		!rt.write && slices.Contains(scopes, resource+":read")

@@ -106,14 +106,14 @@ func TestShapes(t *testing.T) {
 		"/projects/one/queues":                                  "id project_id name engine broker_type broker_url_hint pending_count last_seen_at created_at reserved_count scheduled_count consumer_count counted_at",
 		"/projects/one/audit":                                   auditKeys,
 		"/audit":                                                auditKeys,
-		"/api-keys":                                             "id name prefix role scopes project_id created_by created_by_name created_at expires_at last_used_at",
+		"/api-keys":                                             "id name prefix role scopes project_id created_by created_by_name created_at expires_at last_used_at reads_private_rooms",
 	} {
 		a := g.ok(http.StatusOK, "GET", path, "", nil)
 		if got := keys(t, a.body); got != want {
 			t.Errorf("GET %s:\n got %s\nwant %s", path, got, want)
 		}
 	}
-	if got := keys(t, key.body); got != "id name prefix role scopes project_id created_by created_at expires_at last_used_at token" {
+	if got := keys(t, key.body); got != "id name prefix role scopes project_id created_by created_at expires_at last_used_at reads_private_rooms token warning" {
 		t.Errorf("new API key: %s", got)
 	}
 	if got := keys(t, minted.body); got != "agent token hmac_secret" {

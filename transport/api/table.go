@@ -60,6 +60,7 @@ type section struct {
 	title            string
 	where            where
 	resource         string
+	readResource     string // of GET rows, if not resource
 	readers, writers access.Role
 	healthCheck      bool             // needs no credential, and reports trouble in its usual response
 	enabled          func(*API) error // refuses every request if the plane is turned off; may be nil
@@ -77,6 +78,9 @@ func (s section) of(rows ...route) []route {
 			if name, ok := strings.CutSuffix(segment, ":uuid}"); ok {
 				rt.uuids = append(rt.uuids, name[1:])
 			}
+		}
+		if rt.method == http.MethodGet {
+			rt.resource = cmp.Or(rt.resource, s.readResource)
 		}
 		rt.where, rt.resource = cmp.Or(rt.where, s.where), cmp.Or(rt.resource, s.resource)
 		if rt.write = rt.method != http.MethodGet && !rt.readOnly; rt.write {

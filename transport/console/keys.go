@@ -15,6 +15,7 @@ func keyRoutes() []route {
 	return []route{
 		show("/keys", keysPage),
 		dialog("/keys/new", askingAgain(newKeyForm)),
+		dialog("/keys/{id}/narrow", narrowKeyForm),
 		dialog("/keys/{id}/revoke", revokeKeyForm),
 	}
 }
@@ -32,29 +33,16 @@ func (v *visit) keyRow(k shape.APIKey) keyRow {
 	if k.ProjectID != nil {
 		row.Project = cmp.Or(v.projectName(v.slugOfProject(k.ProjectID)), "an unavailable project")
 	}
-	switch usual := access.DefaultScopes(access.Role(k.Role)); {
-	case sameScopes(k.Scopes, usual):
-	case sameScopes(k.Scopes, withoutRooms(usual)):
-		row.Limits = "without rooms"
-	default:
-		row.Limits = "with " + strings.Join(k.Scopes, ", ")
-	}
+	row.Limits = keyLimits(k)
 	if v.may(http.MethodGet, "/audit") {
 		row.Actions = []action{{Label: "Activity", URL: query(v.url("audit"), "user_id", k.ID), Link: true}}
 	}
 	row.Actions = append(row.Actions, action{Label: "What it set up", URL: v.url("keys", k.ID, "setups"), Link: true})
 	if v.may(http.MethodDelete, path("api-keys", k.ID)) {
-		row.Actions = append(row.Actions, action{Label: "Revoke…", URL: v.url("keys", k.ID, "revoke")})
+		row.Actions = append(row.Actions, action{Label: "Narrow…", URL: v.url("keys", k.ID, "narrow")},
+			action{Label: "Revoke…", URL: v.url("keys", k.ID, "revoke")})
 	}
 	return row
-}
-
-func sameScopes(sorted, others []string) bool {
-	return slices.Equal(sorted, slices.Sorted(slices.Values(others)))
-}
-
-func withoutRooms(scopes []string) []string {
-	return slices.DeleteFunc(slices.Clone(scopes), func(s string) bool { return strings.HasPrefix(s, "rooms:") })
 }
 
 // slugOfProject is empty for a project that the visitor cannot open.
@@ -68,8 +56,12 @@ func (v *visit) slugOfProject(id *string) string {
 }
 
 func keysPage(v *visit) (*page, error) {
+	var q shape.APIKeysQuery
+	if err := v.readQuery(&q, "private_rooms"); err != nil {
+		return nil, err
+	}
 	var keys []shape.APIKey
-	if err := v.get("/api-keys", &keys); err != nil {
+	if err := v.get(apiQuery("/api-keys", q), &keys); err != nil {
 		return nil, err
 	}
 	var rows []keyRow
@@ -83,6 +75,11 @@ func keysPage(v *visit) (*page, error) {
 		CLI: cli("apikeys", "list"), Lead: count(len(rows), "key") + " for scripts and the command line."}
 	if person != "" {
 		p.Lead, p.Crumbs = "This user has "+count(len(rows), "key")+".", []link{{Label: "All keys", URL: v.url("keys")}}
+	}
+	p.Tabs = []link{{Label: "All", URL: query(v.here(), "person_id", person), Current: !q.PrivateRooms},
+		{Label: "Can read private rooms", URL: query(v.here(), "person_id", person, "private_rooms", true), Current: q.PrivateRooms}}
+	if q.PrivateRooms {
+		p.Lead, p.CLI = count(len(rows), "key")+" can read private rooms and direct chats.", cli("apikeys", "list", "--private-rooms")
 	}
 	if v.may(http.MethodPost, "/api-keys") && len(v.keyProjects()) > 0 {
 		p.Actions = []action{{Label: "New key…", URL: v.url("keys", "new"), Icon: "plus", Tone: "primary"}}
@@ -115,7 +112,7 @@ func (v *visit) keyRoleField() field {
 
 func newKeyForm(v *visit) (*form, error) {
 	f := &form{Title: "New API key", Verb: "Create key", Cancel: v.url("keys"), Do: v.createKey,
-		CLI: cli("apikeys", "create", "deploy", "--role", "viewer", "--expires-in-days", 90),
+		CLI: cli("apikeys", "create", "deploy", "--role", "viewer", "--rooms", "none", "--expires-in-days", 90),
 		Fields: []field{
 			{Name: "name", Label: "Name", Required: true, Placeholder: "deploy", Help: "What will use it. The audit log shows this name."},
 			v.keyRoleField(),
@@ -126,8 +123,9 @@ func newKeyForm(v *visit) (*form, error) {
 				Help: "Limits the key to these. Leave empty for all that the role allows."},
 		}}
 	if access.Reaches(v.who, nil) == nil {
-		f.Fields = append(f.Fields, field{Name: "rooms", Kind: "checkbox", Label: "Include rooms",
-			Help: "A key for all projects can then read every chat that you can, private ones too. Admin keys always include rooms."})
+		rooms := keyRoomsField(access.RoomsNone)
+		rooms.Help = "An admin key reads all rooms, private ones too, unless you list its scopes under More options."
+		f.Fields = append(f.Fields, rooms)
 	}
 	if v.who.Personal() {
 		f.Text = []string{"The key can never do more than you can, and stops working if your account is disabled."}
@@ -140,13 +138,11 @@ func newKeyForm(v *visit) (*form, error) {
 
 func (v *visit) createKey() (*page, error) {
 	days, err := v.wholeDays("expires_in_days")
+	scopes, scopesErr := v.newKeyScopes()
 	body := shape.NewAPIKey{Name: v.value("name"), Role: new(v.value("role")), ProjectID: shape.UUID(v.value("project_id")),
-		Scopes: strings.Fields(strings.ReplaceAll(v.value("scopes"), ",", " ")), ExpiresInDays: days}
-	if v.value("scopes")+v.value("rooms")+v.value("project_id") == "" { // a key for a board on a wall must not open private chats unasked
-		body.Scopes = withoutRooms(access.DefaultScopes(access.Role(v.value("role"))))
-	}
+		Scopes: scopes, ExpiresInDays: days}
 	var address shape.Address
-	if err := cmp.Or(err, v.get("/address", &address)); err != nil {
+	if err := cmp.Or(err, scopesErr, v.get("/address", &address)); err != nil {
 		return nil, err
 	}
 	var key shape.MintedAPIKey
@@ -154,7 +150,8 @@ func (v *visit) createKey() (*page, error) {
 		return nil, err
 	}
 	return &page{View: "key-made", Title: "Key " + key.Name + " is ready", Crumbs: []link{{Label: "API keys", URL: v.url("keys")}},
-		Data: struct{ Token, Use string }{key.Token, "SIGNALBOX_API_KEY_FILE=signalbox.key " + cli("projects", "list", "--server", address.URL)}}, nil
+		Data: struct{ ID, Token, Warning, Use string }{key.ID, key.Token, key.Warning,
+			"SIGNALBOX_API_KEY_FILE=signalbox.key " + cli("projects", "list", "--server", address.URL)}}, nil
 }
 
 func revokeKeyForm(v *visit) (*form, error) {

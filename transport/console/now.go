@@ -208,6 +208,11 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		l.Actions = append(l.Actions, v.resumePruningAction())
 	case of == "":
 		l.leadTo("View system", v.url("system"))
+	case of == "api_key":
+		l.URL = query(v.url("keys"), "private_rooms", true)
+		if v.may(http.MethodPost, path("api-keys", l.ID, "narrow")) {
+			l.Actions = append(l.Actions, action{Label: "Review…", URL: v.url("keys", l.ID, "narrow")})
+		}
 	case of == "room":
 		l.leadTo("View room", v.url("rooms", l.ID))
 	case of == "message":

@@ -83,7 +83,9 @@ func directChatForm(v *visit) (*form, error) {
 		}
 	}
 	return &form{Title: "Direct chat", Verb: "Open chat", Cancel: v.roomURL(), Fields: []field{with},
-		Text: []string{"Only the two of you and admins can read it. An agent needs no @ there."},
+		Text: []string{"The two of you can read it, as can any user or agent that is added later. So can admins, and whoever holds " +
+			"an API key for all rooms that one of you or an admin created.",
+			"In a chat with an agent, whoever runs the agent and its model can read it too. The agent needs no @ there."},
 		Do: func() (*page, error) {
 			id := v.value("with")
 			if !slices.ContainsFunc(with.Options, func(o option) bool { return o.Value == id }) {

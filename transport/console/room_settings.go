@@ -88,7 +88,7 @@ func roomFields(r shape.Room) []field {
 		{Name: "description", Label: "Description", Value: r.Description},
 		{Name: "read_visibility", Label: "Visible to", Kind: "radio", Value: r.ReadVisibility, Options: []option{
 			{"public", "Everybody but guests of other rooms", "They see its name and members, and may join it unless you say otherwise under More options."},
-			{"private", "Only its members and admins", ""}}},
+			{"private", "Its members and admins", "Also their agents, and the API keys for all rooms that they create."}}},
 		{Name: "write_visibility", Label: "Who may join it and change it", Kind: "radio", Value: r.WriteVisibility, Advanced: true,
 			Options: []option{{"public", "Everybody who can see it, except guests", ""}, {"private", "Its owner, its managers and admins", ""}}},
 		{Name: "instructions", Label: "Instructions for agents", Kind: "textarea", Value: r.Instructions, Advanced: true,

@@ -20,7 +20,8 @@ func (s *Shop) FillTasks() {
 	s.t.Helper()
 	s.Call("PATCH", project, object{"name": s.name("Shop"), "description": s.name("Orders, billing and mail")}, nil)
 	s.create("/projects", object{"slug": "staging", "name": s.name("Staging"), "environment": "staging"})
-	s.create("/api-keys", object{"name": s.name("Wall display"), "role": "viewer"})
+	s.create("/api-keys", object{"name": s.name("Wall display"), "role": "viewer",
+		"scopes": []string{"home:read", "projects:read", "tasks:read", "workers:read", "queues:read", "public-rooms:read"}})
 	s.notifications()
 	s.automation()
 

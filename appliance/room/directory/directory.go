@@ -144,7 +144,7 @@ func Readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
 		return r, err
 	}
 	in, err := isIn(tx, r.No, by)
-	if err == nil && !in {
+	if err == nil && (!in || r.HiddenFrom(by)) {
 		err = room.NotFound(id)
 	}
 	return r, err

@@ -79,7 +79,7 @@ func (d *Directory) Find(ctx context.Context, by room.Actor, text string) (r roo
 				if may, err = isIn(tx, c.No, by); err != nil {
 					return err
 				}
-				if !may {
+				if !may || c.HiddenFrom(by) {
 					continue
 				}
 			}

@@ -77,7 +77,7 @@ func selectRooms(tx store.Reader, q RoomQuery) ([]room.Room, error) {
 	case q.PersonNo != 0:
 		from = ` FROM room_people m JOIN rooms r ON r.room_no = m.room_no` + roomJoins
 		where, args = append(where, `m.person_no = ?`), append(args, q.PersonNo)
-	case !q.By.Admin:
+	default:
 		where, args = append(where, room.VisibleSQL), append(args, room.VisibleArgs(q.By)...)
 	}
 	if q.GroupNo != 0 {

@@ -1,6 +1,7 @@
 package media
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,6 +157,9 @@ func memberRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error)
 	}
 	if err != nil {
 		return 0, err
+	}
+	if closed, err := selectClosed(tx, no, by); err != nil || closed {
+		return 0, cmp.Or(err, room.RefuseOutsider(tx, by, roomID, room.ErrClosed))
 	}
 	in, err := selectMember(tx, no, by.Kind, by.No)
 	if err == nil && !in {

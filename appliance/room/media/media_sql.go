@@ -124,3 +124,8 @@ func deleteUnlessNamed(tx *store.Tx, m Record, itemNo int64) error {
 		m.No, m.RoomNo, itemNo, `"mxc":"`+m.ID.String())
 	return err
 }
+
+func selectClosed(tx store.Reader, roomNo int64, by room.Actor) (closed bool, err error) {
+	err = tx.QueryRow(`SELECT NOT `+room.NotClosedSQL+` FROM rooms r WHERE r.room_no = ?`, by.PublicOnly, roomNo).Scan(&closed)
+	return closed, err
+}

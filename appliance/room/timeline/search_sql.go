@@ -7,17 +7,17 @@ import (
 	"signalbox/store"
 )
 
-// sqlSearchable holds for the items of room ?3 (0: any) that user ?2 may read; ?1 is true for an admin. The plus keeps SQLite on the
-// item numbers.
-const sqlSearchable = `+room_no IN (SELECT r.room_no FROM rooms r WHERE r.deleted_at IS NULL AND ?3 IN (0, r.room_no)
-	AND (?1 OR EXISTS (SELECT 1 FROM room_people m WHERE m.room_no = r.room_no AND m.person_no = ?2)))`
+// sqlSearchable holds for the items of a room (0: any) that a user may read. The plus keeps SQLite on the item numbers.
+const sqlSearchable = `+room_no IN (SELECT r.room_no FROM rooms r WHERE r.deleted_at IS NULL AND ` + room.MessagesReadableSQL + `
+	AND ? IN (0, r.room_no))`
 
 // selectSearchStart is the item number below which a search begins.
 func selectSearchStart(tx store.Reader, by room.Actor, q SearchQuery) (no int64, err error) {
 	if q.Before == uuid.Nil {
 		err = tx.QueryRow(`SELECT coalesce(max(item_no), 0) + 1 FROM room_items`).Scan(&no)
 	} else {
-		err = tx.QueryRow(`SELECT item_no FROM room_items WHERE `+sqlSearchable+` AND id = ?4`, by.Admin, by.No, q.RoomNo, q.Before).Scan(&no)
+		err = tx.QueryRow(`SELECT item_no FROM room_items WHERE `+sqlSearchable+` AND id = ?`,
+			by.PublicOnly, by.Admin, by.No, q.RoomNo, q.Before).Scan(&no)
 	}
 	return no, err
 }
@@ -34,8 +34,8 @@ func eachSearchable(tx store.Reader, by room.Actor, roomNo, from, to int64, fn f
 		return fn(no, room.ShownBody(sender, text))
 	}, `SELECT item_no, sender_kind, iif(attachments IS NULL, body,
 			concat(body, ' ', (SELECT group_concat(value ->> 'filename', ' ') FROM json_each(attachments))))
-		FROM room_items WHERE `+sqlSearchable+` AND item_no BETWEEN ?4 AND ?5 AND kind <> 'room_join' AND deleted_at IS NULL
-		ORDER BY item_no DESC`, by.Admin, by.No, roomNo, from, to)
+		FROM room_items WHERE `+sqlSearchable+` AND item_no BETWEEN ? AND ? AND kind <> 'room_join' AND deleted_at IS NULL
+		ORDER BY item_no DESC`, by.PublicOnly, by.Admin, by.No, roomNo, from, to)
 }
 
 func selectHit(tx store.Reader, itemNo int64) (h Hit, err error) {

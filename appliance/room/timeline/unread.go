@@ -31,7 +31,7 @@ type Unread struct {
 // Unread lists the rooms that the person is in and that are not archived, by name.
 func (t *Timeline) Unread(ctx context.Context, p room.Actor) (all []Unread, err error) {
 	err = t.store.View(ctx, func(tx store.Reader) error {
-		if all, err = selectMarks(tx, p.No); err != nil {
+		if all, err = selectMarks(tx, p); err != nil {
 			return err
 		}
 		for i := range all {

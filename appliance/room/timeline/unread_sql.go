@@ -1,14 +1,18 @@
 package timeline
 
-import "signalbox/store"
+import (
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
 
-func selectMarks(tx store.Reader, personNo int64) ([]Unread, error) {
+func selectMarks(tx store.Reader, p room.Actor) ([]Unread, error) {
 	return store.List(tx, func(row *store.Row) (u Unread, err error) {
 		err = row.Scan(&u.RoomNo, &u.RoomID, &u.RoomName, &u.Head, &u.Read)
 		return u, err
 	}, `SELECT r.room_no, r.id, r.name, r.last_position, max(m.read_position, m.joined_position)
 		FROM room_people m JOIN rooms r ON r.room_no = m.room_no
-		WHERE m.person_no = ? AND r.archived_at IS NULL ORDER BY r.name COLLATE NOCASE, r.room_no`, personNo)
+		WHERE m.person_no = ? AND r.archived_at IS NULL AND `+room.NotClosedSQL+`
+		ORDER BY r.name COLLATE NOCASE, r.room_no`, p.No, p.PublicOnly)
 }
 
 // eachUnread gives the newest messages of others above a position. A body that can mention nobody is given as "".

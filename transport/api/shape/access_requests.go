@@ -2,7 +2,8 @@ package shape
 
 // APIKeysQuery filters the list of API keys.
 type APIKeysQuery struct {
-	Revoked bool `json:"revoked" doc:"List the revoked keys instead"`
+	Revoked      bool `json:"revoked" doc:"List the revoked keys instead"`
+	PrivateRooms bool `json:"private_rooms" doc:"Only keys that can read private rooms"`
 }
 
 // NewAPIKey creates an API key.
@@ -12,6 +13,11 @@ type NewAPIKey struct {
 	Scopes        []string `json:"scopes,omitzero" check:"max=1000" limit:"max=64" doc:"Default: those of the role"`
 	ProjectID     UUID     `json:"project_id,omitzero" doc:"Binds the key to one project"`
 	ExpiresInDays *int     `json:"expires_in_days,omitzero" limit:"min=1,max=3650" doc:"Default: never"`
+}
+
+// NarrowAPIKey reduces a key's scopes.
+type NarrowAPIKey struct {
+	Scopes []string `json:"scopes" check:"required,max=1000" limit:"max=64" doc:"The scopes to keep"`
 }
 
 // RevokeKeyQuery says what happens to the keys that a revoked key created.

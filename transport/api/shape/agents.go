@@ -139,12 +139,15 @@ type APIKey struct {
 	ExpiresAt     *Time    `json:"expires_at"`
 	LastUsedAt    *Time    `json:"last_used_at"`
 	RevokedAt     *Time    `json:"revoked_at,omitempty"`
+
+	ReadsPrivateRooms bool `json:"reads_private_rooms" doc:"Includes direct chats. A personal key reads only those that its user can"`
 }
 
 // MintedAPIKey is a new key with its token, which is shown once.
 type MintedAPIKey struct {
 	APIKey
-	Token string `json:"token"`
+	Token   string `json:"token"`
+	Warning string `json:"warning,omitempty" doc:"Set if the key can read private rooms"`
 }
 
 // Membership is a person's role in a project, or with a null project in all.
