@@ -1038,8 +1038,11 @@ CREATE TABLE archive_preview_files (
   warning       TEXT    NOT NULL DEFAULT '',
   kind          INTEGER NOT NULL DEFAULT 0, -- FileKind
   change        TEXT    NOT NULL DEFAULT '', -- new, changed, gone, attributes, left_out or empty
+  old_bytes     INTEGER,                    -- size of the file that a refresh removes, or replaces with other content
   PRIMARY KEY (preview_no, file_index)
 ) STRICT, WITHOUT ROWID;
+CREATE INDEX archive_previews_by_job ON archive_previews (job_no) WHERE job_no IS NOT NULL;
+CREATE INDEX archive_preview_files_changed ON archive_preview_files (preview_no) WHERE change <> '';
 
 CREATE TABLE archive_jobs (
   job_no            INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -1081,7 +1084,8 @@ CREATE TABLE archive_jobs (
   restore           INTEGER NOT NULL DEFAULT 0 CHECK (restore IN (0, 1, 2)), -- EVICT: 1 a person wants the content back, 2 it is back
   intent            INTEGER NOT NULL DEFAULT 0 CHECK (intent IN (0, 1, 2)), -- 1 stopped: it deletes nothing at the source, 2 resumed after that
   evict_job_no      INTEGER REFERENCES archive_jobs (job_no), -- the evict that a move went on with
-  held_at           INTEGER                 -- EVICT: it was open at a restore of the database then; see job.SQLOnHold
+  held_at           INTEGER,                -- EVICT: it was open at a restore of the database then; see job.SQLOnHold
+  undo_job_no       INTEGER REFERENCES archive_jobs (job_no) -- of a refresh: the last job that was to undo it
 ) STRICT;
 
 CREATE INDEX archive_jobs_open ON archive_jobs (state, job_no) WHERE state < 90;
@@ -1503,6 +1507,19 @@ CREATE TABLE archive_policy_content (
   missing_at  INTEGER,          -- since when the source has not listed it
   dropped     INTEGER NOT NULL CHECK (dropped IN (0, 1)), -- and it is not merely being hashed
   PRIMARY KEY (content, batch_no)
+) STRICT, WITHOUT ROWID;
+
+-- Refreshes of policies that wait for approval.
+CREATE TABLE archive_held_refreshes (
+  batch_no         INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
+  resource_id      TEXT    NOT NULL, -- at the source
+  target_daemon_no INTEGER NOT NULL,
+  content          TEXT    NOT NULL, -- what the source had at the preview; empty: preview it again
+  preview_no       INTEGER NOT NULL REFERENCES archive_previews (preview_no),
+  why              TEXT    NOT NULL,
+  held_at          INTEGER NOT NULL,
+  approved         INTEGER NOT NULL CHECK (approved IN (0, 1)),
+  PRIMARY KEY (batch_no, resource_id, target_daemon_no)
 ) STRICT, WITHOUT ROWID;
 
 -- ---------------------------------------------------------------------------------------------------------------------

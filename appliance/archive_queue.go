@@ -34,6 +34,9 @@ func (p *archiveControl) buildQueue() {
 		Tell: func(tx *store.Tx, unmet *policy.Policy) error {
 			return p.notify.Began(tx, notify.PolicyConcern(unmet.ID, unmet.Name))
 		},
+		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
+			return p.notify.Began(tx, notify.HeldRefreshConcern(held.ID, held.Name))
+		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})
 }

@@ -17,7 +17,7 @@ func newJobsRefreshCommand(opts *options, preview bool) *cobra.Command {
 		Use:   "refresh SOURCE RESOURCE TARGET",
 		Short: "Update an existing copy from its source; old versions stay in the target's trash",
 		Long: `Update an existing copy from its source. Only new and changed files are transferred. What is changed or gone at the source goes
-to the target's trash and stays there until you remove it; jobs show prints where. Give --root and --dir as for the transfer that
+to the target's trash and stays there until you remove it; jobs restore puts it back. Give --root and --dir as for the transfer that
 made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,

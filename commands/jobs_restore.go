@@ -22,24 +22,27 @@ func newJobsRestoreCommand(opts *options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "restore JOB|SOURCE [RESOURCE]",
-		Short: "Restore evicted content from the source's trash",
+		Short: "Restore evicted content from the source's trash, or undo a refresh",
 		Long: `Restore evicted content from the source's trash, at any time before it is purged. The job may be waiting or held,
 and its target may be offline. From then on the job purges nothing; it ends as cancelled when every file is back.
 
 Name the eviction by its job, or by source and resource as for jobs evict.
 
-Nothing is replaced: when the name of a file is taken, the job is held. Move that file away and restore again.`,
+Nothing is replaced: when the name of a file is taken, the job is held. Move that file away and restore again.
+
+For a refresh, a new job restores the copy to its state before it, which also undoes later refreshes. Newer versions go to the
+target's trash, and the source is not touched. Name the refresh by its job, or the last one by its target and resource.`,
 		Example: `  signalbox jobs restore nas shows --watch
   signalbox jobs restore 0193a2b4c5d6 --reason 'the disk of attic failed' --yes --json`,
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true, Operation: "evict"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			c, j, err := opts.theEviction(ctx, args)
+			c, j, err := opts.jobToRestore(ctx, args)
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Restore %s from the trash of %s, and end the eviction?", j.V.Title, jobWay(&j.V.Job))); err != nil {
+			if err := confirm.ask(opts, restoreQuestion(&j.V.Job)); err != nil {
 				return err
 			}
 			body := shape.JobReason{Reason: reason}
@@ -65,9 +68,43 @@ Nothing is replaced: when the name of a file is taken, the job is held. Move tha
 	return cmd
 }
 
-// theEviction finds the job that the arguments mean. Content in the trash is in no inventory, so its name is looked for among
+func restoreQuestion(j *shape.Job) string {
+	if j.Refresh && j.Target != nil {
+		return fmt.Sprintf("Restore %s at %s to its state before refresh %s? This also undoes later refreshes; newer versions go to the trash.",
+			j.Title, j.Target.Name, shortID(j.ID))
+	}
+	return fmt.Sprintf("Restore %s from the trash of %s, and end the eviction?", j.Title, jobWay(j))
+}
+
+// lastRefresh finds the latest refresh of the copy of that name at a daemon.
+func (o *options) lastRefresh(ctx context.Context, c *client, daemonID, daemon, name string) (*client, record[shape.JobDetail], error) {
+	const searched = 2000
+	var none record[shape.JobDetail]
+	query := bind.Values(shape.JobsQuery{State: "completed", Operation: "transfer", Daemon: shape.UUID(daemonID)})
+	jobs, _, err := list[shape.Job](ctx, c, "/jobs", query, searched)
+	if err != nil {
+		return nil, none, err
+	}
+	var ids []string
+	seen := map[string]bool{}
+	for _, j := range values(jobs) {
+		if j.Refresh && !j.Mend && j.Title == name && j.Target != nil && j.Target.DaemonID == daemonID && !seen[j.ResourceID] {
+			seen[j.ResourceID] = true
+			ids = append(ids, j.ID)
+		}
+	}
+	switch len(ids) {
+	case 0:
+		return nil, none, notFound("no open eviction of %q at %s, and no recent refresh; `signalbox jobs list` shows the jobs", name, daemon)
+	case 1:
+		return o.theJob(ctx, ids[0])
+	}
+	return nil, none, ambiguous("refresh", name, ids)
+}
+
+// jobToRestore finds the job that the arguments mean. Content in the trash is in no inventory, so its name is looked for among
 // the source's open evictions, and its key or path among the copies.
-func (o *options) theEviction(ctx context.Context, args []string) (*client, record[shape.JobDetail], error) {
+func (o *options) jobToRestore(ctx context.Context, args []string) (*client, record[shape.JobDetail], error) {
 	if len(args) == 1 {
 		return o.theJob(ctx, args[0])
 	}
@@ -96,7 +133,7 @@ func (o *options) theEviction(ctx context.Context, args []string) (*client, reco
 	}
 	switch len(found) {
 	case 0:
-		return nil, none, notFound("no open eviction of %q at %s; `signalbox jobs list --operation evict` shows the evictions", name, source.Name)
+		return o.lastRefresh(ctx, c, source.ID, source.Name, name)
 	case 1:
 		return o.theJob(ctx, found[0].V.ID)
 	}
@@ -118,18 +155,19 @@ func evicts(j *shape.Job, c *shape.Content) bool {
 
 // contentBack is the goal of a restore.
 func contentBack(j *shape.Job) string {
-	if !j.Restored() {
+	undone := len(j.Undoes) > 0 && j.State == "completed"
+	if !j.Restored() && !undone {
 		return ""
 	}
 	return fmt.Sprintf("%s is restored at %s", j.Title, j.Source.Name)
 }
 
-// restoreWarning names the settings that a torrent client has not taken back with the content.
+// restoreWarning names the settings that a torrent client has not taken back with the content, or what an undo left out.
 func restoreWarning(j *shape.JobDetail) string {
 	for _, s := range j.StepList {
-		var e struct{ Restore struct{ Warning string } }
-		if s.Step == "restore" && json.Unmarshal(s.Evidence.Raw, &e) == nil {
-			return e.Restore.Warning
+		var e struct{ Restore, Materialize struct{ Warning string } }
+		if (s.Step == "restore" || s.Step == "materialize") && json.Unmarshal(s.Evidence.Raw, &e) == nil {
+			return e.Restore.Warning + e.Materialize.Warning
 		}
 	}
 	return ""

@@ -22,9 +22,11 @@ func jobState(j *shape.Job) string {
 	return j.State
 }
 
-// jobOperation tells the two transfers apart that replace files.
+// jobOperation tells apart the jobs that replace files.
 func jobOperation(j *shape.Job) string {
 	switch {
+	case len(j.Undoes) > 0:
+		return "restore"
 	case j.Mend:
 		return "mend"
 	case j.Refresh:
@@ -64,7 +66,7 @@ func keepFreeText(bytes uint64) string {
 func jobQualifiers(ctx context.Context, c *client, jobs []record[shape.Job]) map[string]string {
 	first, asked, byResource := map[string]string{}, map[string]bool{}, map[string]string{}
 	for _, j := range values(jobs) {
-		if j.ResourceID == "" || asked[j.Title] {
+		if j.ResourceID == "" || asked[j.Title] || len(j.Undoes) > 0 { // an undo has the id of the same content at the target
 			continue
 		}
 		if first[j.Title] = cmp.Or(first[j.Title], j.ResourceID); first[j.Title] == j.ResourceID {

@@ -34,7 +34,7 @@ Its items are a batch with the policy's id, so batches pause, order and items wo
   signalbox policies show finished --verdict unmet`,
 	}
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
-		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts),
+		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts), newPoliciesApproveCommand(opts),
 		opts.policyVerb("disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
 		opts.policyVerb("retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
 		opts.policyVerb("forget", "Stop tracking evicted content without an intact copy, and unmet content that the source dropped",
@@ -288,6 +288,11 @@ func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {
 		o.out.text("")
 		if err := o.out.table([]string{"NAME", "SIZE", "AT", "VERDICT", "NEXT STEP", "WHY"}, rows); err != nil {
 			return err
+		}
+	}
+	for _, d := range v.Items {
+		for _, h := range d.Held {
+			o.out.text("held: %s at %s; `signalbox jobs preview show %s` lists the changes", oneLine(d.Name), oneLine(h.Target), h.PreviewID)
 		}
 	}
 	for _, note := range v.Notes {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 
 // policyFlags are the flags that say a policy's rule.
 type policyFlags struct {
+	refreshLimit                  string
 	from, keepFree, hours         string
 	selection                     shape.ResourceFilter
 	copies                        int
@@ -44,6 +46,7 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
 	durationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
 	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
+	f.StringVar(&r.refreshLimit, "refresh-limit", "", "hold refreshes that remove or replace more of a copy within a week, from 1% to 100% (default 30%)")
 	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
@@ -74,8 +77,8 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 	if r.given("copies") || rule.Copies == 0 {
 		rule.Copies = r.copies
 	}
-	if r.given("refresh") {
-		rule.Refresh = r.refresh
+	if err := r.applyRefresh(rule); err != nil {
+		return err
 	}
 	if r.given("leave-stopped") {
 		rule.LeaveStopped = r.leaveStopped
@@ -112,6 +115,27 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 		rule.To, err = c.policyPlaces(ctx, r.to)
 	}
 	return err
+}
+
+func (r *policyFlags) applyRefresh(rule *shape.PolicyRule) error {
+	if r.given("refresh") {
+		rule.Refresh = r.refresh
+	}
+	if !rule.Refresh || r.given("refresh-limit") {
+		rule.RefreshLimitPercent = 0
+	}
+	if r.refreshLimit == "" {
+		return nil
+	}
+	percent, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(r.refreshLimit, "%")))
+	switch {
+	case err != nil || percent < 1 || percent > 100:
+		return usagef("--refresh-limit: must be a whole percentage from 1%% to 100%%, got %q", r.refreshLimit)
+	case !rule.Refresh:
+		return usagef("--refresh-limit is for a policy that refreshes its copies; add --refresh")
+	}
+	rule.RefreshLimitPercent = percent
+	return nil
 }
 
 func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {

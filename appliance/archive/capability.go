@@ -37,7 +37,7 @@ const (
 // CapTorrentState gates share limits, seeding facts, whether a torrent was stopped, and the traits of a torrent client.
 const CapTorrentState = "backend.torrent_state"
 
-var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse,
+var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse, CapDisks, CapUndoRefresh,
 	CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
@@ -72,6 +72,12 @@ const CapReadState = "content.read_state"
 
 // CapUnhashed gates what a list of resources says of those that it leaves out.
 const CapUnhashed = "inventory.unhashed"
+
+// CapDisks gates what a content tree says about its root and mounts.
+const CapDisks = "content.disks"
+
+// CapUndoRefresh gates jobs that undo refreshes.
+const CapUndoRefresh = "content.undo_refresh"
 
 // CapTrace gates footprints and traces, with which a daemon checks on disk whether a resource is gone.
 const CapTrace = "inventory.trace"

@@ -258,7 +258,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 		archive.CapUnhashed: true, archive.CapBackendProblem: h.o.Config.Backend.IsClient(), archive.CapRootProblem: h.o.Config.Backend.IsClient(),
 		archive.CapLimitAction: true, archive.CapReadState: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
 		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",
-		archive.CapGroups: true, archive.CapTorrentDetails: true, archive.CapExtendSelection: true,
+		archive.CapGroups: true, archive.CapTorrentDetails: true, archive.CapExtendSelection: true, archive.CapDisks: true, archive.CapUndoRefresh: true,
 		archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
 		archive.CapEviction:    h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
 		if there {

@@ -90,7 +90,7 @@ func TestJobWarnsOfLinksThatAPoolForbids(t *testing.T) {
 	g.seeds(g.to, "pack", "linked")
 }
 
-// A refresh cannot tell the files of an unmounted disk from deleted ones, so their copies must outlast every retention.
+// The files of an unmounted disk stay in the copy, and in its trash if a user approves the refresh all the same.
 func TestPolicyRefreshKeepsTheFilesOfAnUnmountedDisk(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
@@ -122,14 +122,13 @@ func TestPolicyRefreshKeepsTheFilesOfAnUnmountedDisk(t *testing.T) {
 			r.rest()
 			must(t, kernel.Detach(disk))
 			kept := func() bool { return strings.Contains(fmt.Sprint(trash(t, r.to.machine)), "papers/scans/deed:precious") }
-			r.Eventually("the refresh", func() bool {
-				r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
-				var jobs shape.Page[shape.Job]
-				r.Do("GET", "/jobs?state=completed", nil, 200, &jobs)
-				return len(jobs.Items) == 2
-			})
-			r.rest() // no job is left open that could purge
-			r.plans("papers met")
+			mirror := mirrorRig{r}
+			previews := mirror.heldFor(1, "is no longer mounted")
+			if mirror.papers(r.to)["scans/deed"] != "precious" {
+				t.Fatal("the copy has lost the files of the disk")
+			}
+			mirror.approve(previews, 200)
+			mirror.mirrored() // no job is left open that could purge
 			if !kept() {
 				t.Error("the last reachable copy is gone")
 			}

@@ -74,6 +74,13 @@ func PolicyConcern(id uuid.UUID, label string) Concern {
 		Title: "archive policy " + short(id) + " cannot be met", Next: "signalbox policies show " + id.String()}
 }
 
+// HeldRefreshConcern is a policy whose refresh waits for approval.
+func HeldRefreshConcern(id uuid.UUID, label string) Concern {
+	c := PolicyConcern(id, label)
+	c.Group, c.Title = "refresh-", "archive policy "+short(id)+" has held a refresh: check the source before you approve it"
+	return c
+}
+
 // AlertConcern is what ArchiveTrouble has told of, for the status.
 func AlertConcern(job uuid.UUID, label, title string) Concern {
 	c := JobConcern(job, label, TroubleArchive, false)

@@ -39,13 +39,14 @@ const (
 	Scrub              = "(signalbox copies scrub)"
 	RetryPolicy        = "`signalbox policies retry NAME`"
 	RefreshPolicy      = "`signalbox policies update NAME --refresh`"
+	ApproveRefresh     = "`signalbox policies approve NAME`"
 	ForgetContent      = "`signalbox policies forget NAME`"
 	Repair             = "(signalbox copies repair)"
 	RepairContent      = "`signalbox copies repair CONTENT`"
 )
 
 // Hints lists them all, the longer of two with the same prefix first.
-var Hints = []string{KeepDir, LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, AllowUnchecked, DropPieces, LeaveStoppedPolicy, LeaveStopped,
+var Hints = []string{ApproveRefresh, KeepDir, LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, AllowUnchecked, DropPieces, LeaveStoppedPolicy, LeaveStopped,
 	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent}
 
 // Role names stand for daemons in the reason why a transport does not work: its author, the target, does not know the source's

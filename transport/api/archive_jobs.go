@@ -112,8 +112,24 @@ func (a *API) cancelJob(c *call, in shape.JobReason) (shape.JobDetail, error) {
 	return a.changeJob(c, func(id uuid.UUID) error { return a.Archive.Jobs.Cancel(c.Context(), id, in.Reason, by(c)) })
 }
 
-func (a *API) restoreJob(c *call, in shape.JobReason) (shape.JobDetail, error) {
-	return a.changeJob(c, func(id uuid.UUID) error { return a.Archive.Jobs.Restore(c.Context(), id, in.Reason, by(c)) })
+func (a *API) restoreJob(c *call, in shape.JobReason) (out shape.JobDetail, err error) {
+	id, err := c.pathID("id")
+	if err != nil {
+		return out, err
+	}
+	d, err := a.Archive.Jobs.Show(c.Context(), id)
+	if err != nil {
+		return out, err
+	}
+	if d.IsRefresh() {
+		id, err = a.Archive.Jobs.UndoRefresh(c.Context(), id, in.Reason, by(c))
+	} else {
+		err = a.Archive.Jobs.Restore(c.Context(), id, in.Reason, by(c))
+	}
+	if err != nil {
+		return out, err
+	}
+	return a.jobDetail(c, id)
 }
 
 func (a *API) retryJob(c *call, in shape.JobRetry) (shape.JobDetail, error) {

@@ -62,6 +62,7 @@ func showJob(l *job.Listed) shape.Job {
 	}
 	req := j.Asked()
 	out.ResourceID, out.RouteID, out.EvictAfter, out.Refresh = req.ResourceID, idOrNull(req.Route), req.EvictAfter, req.Refresh
+	out.Undoes = req.Undoes.Strings()
 	out.Mend, out.EvictJobID = req.Mend != "", idOrNull(l.Evict)
 	out.Reason, out.BatchID, out.PolicyID = optional.Of(req.Origin.Reason), idOrNull(req.Origin.Batch), idOrNull(req.Origin.Policy)
 	return out
@@ -120,8 +121,9 @@ func showExplained(x *job.Explanation) shape.ArchiveExplanation {
 }
 
 // showOldVersions is nil until the job is committed or taken as completed: before that, a failure puts the old versions back.
+// So does an undo.
 func showOldVersions(d *job.Detail) *shape.OldVersions {
-	if !d.Job.Committed && d.Job.State != pb.JobState_JOB_STATE_COMPLETED {
+	if !d.Job.Committed && d.Job.State != pb.JobState_JOB_STATE_COMPLETED || d.UndoJob != uuid.Nil {
 		return nil
 	}
 	for _, s := range d.Steps {
@@ -145,6 +147,7 @@ func showDetail(d *job.Detail) shape.JobDetail {
 	out := shape.JobDetail{Job: showJob(&d.Listed), PreviewID: idOrNull(d.Preview), Participants: each(d.Participants, showParticipant),
 		StepList: each(d.Steps, showStep), Commands: showCommands(d), Alerts: each(d.Alerts, showAlert),
 		Explanation: showExplained(&d.Explanation), Decisions: each(d.Offers, showOffer), OldVersions: showOldVersions(d)}
+	out.UndoJobID = idOrNull(d.UndoJob)
 	out.KeepsSource, out.CancelEffect = d.Intent == decide.Stopped, optional.Of(d.CancelEffect)
 	if d.Definition != nil {
 		out.Definition = shape.Opaque{Value: showMessage(d.Definition)}

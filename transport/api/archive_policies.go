@@ -49,6 +49,9 @@ func policyRoutes() []route {
 		route{at: "POST /archive/policies/{id}/retry", id: "retryArchivePolicy",
 			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("retry", (*policy.Service).Retry)), bodyOptional: true,
 			about: "Retry the failed and cancelled steps of a policy."},
+		route{at: "POST /archive/policies/{id}/approve", id: "approveHeldRefreshes",
+			op:    withBody[shape.RefreshApproval, shape.ArchivePolicy]((*API).approveRefreshes),
+			about: "Approve held refreshes. 409 if a preview is no longer that of a held refresh."},
 		route{at: "POST /archive/policies/{id}/forget", id: "forgetLostContent",
 			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("forget", (*policy.Service).Forget)), bodyOptional: true,
 			about: "Stop tracking evicted content that has no intact copy left, and unmet content that the source has dropped."},
@@ -62,7 +65,7 @@ func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
 	place := func(p *shape.PolicyPlace) policy.Place { return policy.Place{Daemon: p.Daemon.ID(), Root: p.Root} }
 	r := policy.Rule{Source: in.Source.ID(), Selection: selection(shape.BatchSelection(in.Select), "rule.select", checks),
 		Copies: in.Copies, On: each(in.On, place), To: each(in.To, place), Refresh: in.Refresh, KeepFree: uint64(in.KeepFreeBytes),
-		LeaveStopped: in.LeaveStopped, Hours: in.Hours, Every: duration(in.EverySeconds)}
+		LeaveStopped: in.LeaveStopped, Hours: in.Hours, Every: duration(in.EverySeconds), RefreshLimit: in.RefreshLimitPercent}
 	if g := in.GiveUp; g != nil {
 		r.GiveUp = &policy.GiveUp{Seeded: duration(g.SeededSeconds), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
 		if g.RetentionSeconds != nil {
@@ -79,6 +82,7 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 	}
 	out := shape.PolicyRule{Source: shape.UUID(r.Source.String()), Copies: r.Copies, On: each(r.On, places), To: each(r.To, places),
 		Refresh: r.Refresh, LeaveStopped: r.LeaveStopped, KeepFreeBytes: int64(r.KeepFree), Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
+	out.RefreshLimitPercent = r.RefreshLimit
 	s := r.Selection
 	out.Select.ResourceFilter = shape.ResourceFilter{All: s.All, Labels: s.Labels, Categories: s.Categories, Paths: s.Paths, Trackers: s.Trackers,
 		Exclude: s.Exclude}
@@ -178,6 +182,15 @@ func (a *API) enablePolicy(c *call, body deferred[shape.PolicyRevision]) (out sh
 	return a.getArchivePolicy(c)
 }
 
+func (a *API) approveRefreshes(c *call, in shape.RefreshApproval) (out shape.ArchivePolicy, err error) {
+	const audited = 50 // more ids would not fit into an audit entry
+	ctx := a.auditedPolicy(c, "approve", map[string]any{"count": len(in.Previews), "previews": in.Previews[:min(len(in.Previews), audited)]})
+	if err := a.Archive.Policies.Approve(ctx, c.PathValue("id"), shape.IDs(in.Previews)); err != nil {
+		return out, err
+	}
+	return a.getArchivePolicy(c)
+}
+
 type policyAction func(s *policy.Service, ctx context.Context, ref string) error
 
 func policyVerb(verb string, do policyAction) func(*API, *call, shape.NoFields) (shape.ArchivePolicy, error) {
@@ -239,6 +252,9 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict), Why: d.Why,
 		Qualifier: d.Qualifier, RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped}
+	for _, h := range d.Held {
+		out.Held = append(out.Held, shape.HeldRefresh{PreviewID: h.Preview.String(), Target: h.Target, Why: h.Why, Since: shape.Time(h.Since)})
+	}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),
 			Reason: s.Request.Origin.Reason}

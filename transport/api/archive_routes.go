@@ -117,7 +117,8 @@ func jobRoutes() []route {
 			about:        "Cancel a job. A committed move keeps both copy and source; see `cancel_effect`. 409 if its state does not allow it."},
 		route{at: "POST /jobs/{id:late-uuid}/restore", id: "restoreJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).restoreJob),
 			bodyOptional: true,
-			about:        "Restore evicted content from the trash. The job ends as cancelled. 409 if there is nothing to restore."},
+			about: "Restore evicted content from the trash. The job ends as cancelled. For a refresh, start and return a job " +
+				"that undoes it and the later refreshes of that copy. 409 if there is nothing to restore."},
 		route{at: "POST /jobs/{id:late-uuid}/retry", id: "retryJob", op: withBody[shape.JobRetry, shape.JobDetail]((*API).retryJob),
 			bodyOptional: true,
 			about:        "Retry a waiting job and allow more attempts. 409 if its state does not allow it."},

@@ -57,6 +57,7 @@ type ArchiveJobs interface {
 	Start(ctx context.Context, previewID uuid.UUID, o job.StartOptions, by job.By) (uuid.UUID, error)
 	Cancel(ctx context.Context, id uuid.UUID, reason string, by job.By) error
 	Restore(ctx context.Context, id uuid.UUID, reason string, by job.By) error
+	UndoRefresh(ctx context.Context, id uuid.UUID, reason string, by job.By) (uuid.UUID, error)
 	Retry(ctx context.Context, id uuid.UUID, attempts int, by job.By) error
 	Resolve(ctx context.Context, id uuid.UUID, d job.Decision, reason string, by job.By) error
 

@@ -57,6 +57,8 @@ func (j jobRow) Purpose() string {
 	unknown := &shape.JobPeer{Name: "an unknown daemon"}
 	source, target := cmp.Or(j.Source, unknown).Name, cmp.Or(j.Target, unknown).Name
 	switch {
+	case len(j.Undoes) > 0:
+		return "Undo a refresh on " + target
 	case j.Operation == "adopt":
 		return "Adopt on " + target
 	case j.Operation == "evict":

@@ -26,6 +26,8 @@ func heldDecisions(j shape.JobDetail) []jobDecision {
 	abandon := jobDecision{Name: "abandon", Verb: "Abandon", Final: true, Effect: "The job ends as failed, and the daemons forget it.",
 		Files: "Every file stays where it is, for you to inspect and remove."}
 	switch {
+	case len(j.Undoes) > 0:
+		resume.Files = undoDecision.Files
 	case j.Operation == "adopt":
 		resume.Files = "The files are only read."
 	case j.EvictAfter && !j.KeepsSource:
@@ -47,7 +49,17 @@ var (
 		Files: "The source stays as it was. Nothing that the job made at the target is left."}
 	restoreDecision = jobDecision{Name: "restore", Verb: "Restore", Effect: "The job deletes nothing from now on, and ends when every file is back.",
 		Files: "The files move from the trash to their places. Nothing is replaced: if a name is taken, the job is held."}
+	undoDecision = jobDecision{Name: "restore", Verb: "Restore",
+		Effect: "A new job undoes this refresh and all later ones of the copy. A policy then refreshes the copy only with your approval.",
+		Files:  "The old versions move from the trash to their places, and the newer ones go to the trash. The source is not touched."}
 )
+
+func restoreOf(j shape.JobDetail) jobDecision {
+	if j.Refresh {
+		return undoDecision
+	}
+	return restoreDecision
+}
 
 // cancelOf says what is left for a cancel to do once a move can no longer undo its copy.
 func cancelOf(j shape.JobDetail) jobDecision {
@@ -61,7 +73,7 @@ func cancelOf(j shape.JobDetail) jobDecision {
 
 // jobDecisions puts the server's into words. One that is barred is shown with the reason, and without a button.
 func jobDecisions(j shape.JobDetail) (all []jobDecision) {
-	known := append(heldDecisions(j), restoreDecision, cancelOf(j))
+	known := append(heldDecisions(j), restoreOf(j), cancelOf(j))
 	for _, offered := range j.Decisions {
 		i := slices.IndexFunc(known, func(d jobDecision) bool { return d.Name == offered.Name })
 		if i < 0 {
@@ -93,7 +105,9 @@ func (v *visit) jobActions(j shape.JobDetail) (actions []action) {
 	for _, d := range jobDecisions(j) {
 		actions = append(actions, action{Label: d.Verb + "…", URL: v.url("jobs", j.ID, d.Name)})
 	}
-	if j.State == "failed" && j.Operation != "evict" && !j.Foreign && j.Source != nil {
+	if j.State == "failed" && len(j.Undoes) > 0 {
+		actions = append(actions, action{Label: "Start again…", Icon: "rotate-cw", URL: v.url("jobs", j.Undoes[0], "restore")})
+	} else if j.State == "failed" && j.Operation != "evict" && !j.Foreign && j.Source != nil {
 		actions = append(actions, action{Label: "Start again…", Icon: "rotate-cw", URL: query(v.url("jobs", "new"),
 			"what", whatOf(j.Source.DaemonID, j.ResourceID), "operation", jobRow{j.Job}.choice(), "route", plain(j.RouteID))})
 	}
@@ -132,7 +146,7 @@ func jobDecisionForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: d.Verb + ": " + clip(80, row.Name()), Text: []string{row.Purpose() + ".", d.Effect, d.Files}, Verb: d.Verb, Danger: d.Final,
 		Fields: []field{{Name: "reason", Label: "Reason", Help: "Kept in the audit log."}}, Cancel: v.url("jobs", j.ID), CLI: cli("jobs", d.Name, j.ID)}
-	if d.Name != cancelDecision.Name && d != restoreDecision {
+	if d.Name != cancelDecision.Name && d.Name != restoreDecision.Name {
 		verb, body = "resolve", shape.JobResolution{Decision: shape.Resolution(d.Name), Reason: v.value("reason")}
 		f.Fields[0].Required = true
 		f.CLI = cli("jobs", "resolve", j.ID, "--"+d.Name, "--reason", "WHY")
@@ -142,7 +156,7 @@ func jobDecisionForm(v *visit) (*form, error) {
 	}
 	f.Do = func() (*page, error) {
 		err := v.call(http.MethodPost, path("jobs", j.ID, verb), body, &j)
-		return done(f.Cancel, strings.TrimSpace("The job is now "+words(jobRow{j.Job}.Status())+". "+plain(j.CancelEffect))), err
+		return done(v.url("jobs", j.ID), strings.TrimSpace("The job is now "+words(jobRow{j.Job}.Status())+". "+plain(j.CancelEffect))), err
 	}
 	return f, nil
 }

@@ -16,6 +16,7 @@ func policyRoutes() []route {
 		show("/policies/{id}", policyPage),
 		archiveDialog("/policies/{id}/edit", policyEditor),
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
+		archiveDialog("/policies/{id}/approve", approveRefreshForm),
 		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
 		act("/policies/{id}/dry-run", changePolicy("dry-run", "The inventory and the plan were refreshed.")),
 		act("/policies/{id}/routes", policyRoutesAction),
@@ -96,6 +97,9 @@ func policyPage(v *visit) (*page, error) {
 	actions = append(actions, action{Label: "Refresh inventory", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
+	if slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return len(d.Held) > 0 }) {
+		remedies = append(remedies, action{Label: "Approve refresh…", URL: here + "/approve"})
+	}
 	// What a person has cancelled only waits, and is not counted as unmet.
 	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return d.CalledOff }) {
 		remedies = append(remedies, action{Label: "Try again", URL: here + "/retry", Post: true})
@@ -122,7 +126,9 @@ func policyPage(v *visit) (*page, error) {
 }
 
 // lost reports content of which a policy knows no sound copy, or that lacks a copy since its source dropped it.
-func lost(d shape.PolicyDecision) bool { return d.Verdict == "unmet" && (d.Copies == 0 || d.Dropped) }
+func lost(d shape.PolicyDecision) bool {
+	return d.Verdict == "unmet" && len(d.Held) == 0 && (d.Copies == 0 || d.Dropped)
+}
 
 func changePolicy(verb, said string) handler {
 	return func(v *visit) (*page, error) {
@@ -146,6 +152,36 @@ func enablePolicyForm(v *visit) (*form, error) {
 	f.Do = func() (*page, error) {
 		body := shape.PolicyRevision{Revision: int64((&amounts{v: v}).whole("revision"))}
 		return done(f.Cancel, "The policy is enabled."), v.call(http.MethodPost, v.policyPath("enable"), body, nil)
+	}
+	return f, nil
+}
+
+// approveRefreshForm sends the previews that it listed, so that a source which has changed since is not approved unseen.
+func approveRefreshForm(v *visit) (*form, error) {
+	held := field{Name: "previews", Label: "Held refreshes", Kind: "checkboxes"}
+	if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
+		for _, d := range unmet {
+			for _, h := range d.Held {
+				held.Options = append(held.Options, option{Value: h.PreviewID, Label: shape.Qualified(clip(60, d.Name), d.Qualifier) + " on " + h.Target + ": " + h.Why})
+			}
+		}
+		return false
+	}); err != nil {
+		return nil, err
+	}
+	f := &form{Title: "Approve refresh", Text: []string{"No refresh is held."}, Cancel: v.url("policies", v.PathValue("id")),
+		CLI: cli("policies", "approve", v.PathValue("id"))}
+	if len(held.Options) == 0 {
+		return f, nil
+	}
+	f.Text = []string{"Check the source first. The copies that you choose are made equal to it, and their old versions go to the trash."}
+	f.Fields, f.Verb, f.Danger = []field{held}, "Approve", true
+	f.Do = func() (*page, error) {
+		body := shape.RefreshApproval{Previews: shape.UUIDs(v.PostForm["previews"])}
+		if len(body.Previews) == 0 {
+			return nil, fault.Field("previews", "choose at least one")
+		}
+		return done(f.Cancel, "Approved."), v.call(http.MethodPost, v.policyPath("approve"), body, nil)
 	}
 	return f, nil
 }

@@ -76,6 +76,10 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 	if g.RetentionSeconds != nil {
 		retention = typedSpan(*g.RetentionSeconds)
 	}
+	limit := ""
+	if r.RefreshLimitPercent != 0 {
+		limit = plain(r.RefreshLimitPercent)
+	}
 	hours.Value, hours.Advanced = r.Hours, true
 	return slices.Concat([]field{{Name: "rule.source", Label: "Content of", Kind: "select", Options: daemons, Value: string(r.Source), Required: true}},
 		selectionFields("rule.select.", r.Select.ResourceFilter), []field{
@@ -90,6 +94,8 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 				Value: tickedIf(g.AllowLibraryLinks), Advanced: true},
 			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
 			{Name: "rule.refresh", Label: labelRefreshCopies, Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
+			{Name: "rule.refresh_limit_percent", Label: "Hold updates above this percentage", Kind: "number", Placeholder: "30", Value: limit,
+				Help: "Updates that remove or replace more of a copy within a week wait for your approval.", Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
 			{Name: "rule.every_seconds", Label: "Refresh inventory every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
@@ -112,6 +118,12 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 		On: places("rule.on", was.On), To: places("rule.to", was.To),
 		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: a.bytes("rule.keep_free_bytes", input.Size), Hours: v.value("rule.hours"),
 		EverySeconds: a.seconds("rule.every_seconds"), LeaveStopped: v.value("rule.leave_stopped") != ""}
+	if r.Refresh || !was.Refresh { // turning refreshes off drops their limit
+		r.RefreshLimitPercent = a.whole("rule.refresh_limit_percent")
+	}
+	if r.Refresh && r.RefreshLimitPercent == 0 && v.value("rule.refresh_limit_percent") != "" {
+		return r, fault.Field("rule.refresh_limit_percent", "must be 1 to 100")
+	}
 	selected, err := v.selection("rule.select.")
 	if err != nil {
 		return r, err

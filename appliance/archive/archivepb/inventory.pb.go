@@ -429,7 +429,9 @@ type ContentTree struct {
 	// The torrent client will delete the files when the torrent reaches its share limit; only with backend.limit_deletion.
 	DeletedAtLimit bool `protobuf:"varint,34,opt,name=deleted_at_limit,json=deletedAtLimit,proto3" json:"deleted_at_limit,omitempty"`
 	// Absent unless the files of a torrent are shared with other torrents or a trash; only with content.groups.
-	Group         *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
+	Group *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
+	// What a plain tree is stored on; only with content.disks.
+	Disks         *Disks `protobuf:"bytes,60,opt,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,6 +571,78 @@ func (x *ContentTree) GetGroup() *FileGroup {
 	return nil
 }
 
+func (x *ContentTree) GetDisks() *Disks {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+// Disks lets control tell a replaced or unmounted disk from deleted files.
+type Disks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Changes whenever the root gets a new owner file; empty if an earlier version wrote that. At most 512 bytes.
+	RootMark string `protobuf:"bytes,1,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
+	// Identifies a read-only root, which has no owner file. At most 512 bytes.
+	RootFingerprint string `protobuf:"bytes,2,opt,name=root_fingerprint,json=rootFingerprint,proto3" json:"root_fingerprint,omitempty"`
+	// The mount points in the tree, as in FileEntry, and the absolute ones of the disks of its pool. At most 200, each cut
+	// to 1024 bytes.
+	Mounts        []string `protobuf:"bytes,3,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Disks) Reset() {
+	*x = Disks{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Disks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Disks) ProtoMessage() {}
+
+func (x *Disks) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Disks.ProtoReflect.Descriptor instead.
+func (*Disks) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Disks) GetRootMark() string {
+	if x != nil {
+		return x.RootMark
+	}
+	return ""
+}
+
+func (x *Disks) GetRootFingerprint() string {
+	if x != nil {
+		return x.RootFingerprint
+	}
+	return ""
+}
+
+func (x *Disks) GetMounts() []string {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
+}
+
 // FileGroup says who else has the files of a torrent.
 type FileGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -586,7 +660,7 @@ type FileGroup struct {
 
 func (x *FileGroup) Reset() {
 	*x = FileGroup{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +672,7 @@ func (x *FileGroup) String() string {
 func (*FileGroup) ProtoMessage() {}
 
 func (x *FileGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[2]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +685,7 @@ func (x *FileGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileGroup.ProtoReflect.Descriptor instead.
 func (*FileGroup) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FileGroup) GetMembers() []*GroupMember {
@@ -667,7 +741,7 @@ type TorrentFacts struct {
 
 func (x *TorrentFacts) Reset() {
 	*x = TorrentFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +753,7 @@ func (x *TorrentFacts) String() string {
 func (*TorrentFacts) ProtoMessage() {}
 
 func (x *TorrentFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[3]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +766,7 @@ func (x *TorrentFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TorrentFacts.ProtoReflect.Descriptor instead.
 func (*TorrentFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TorrentFacts) GetMetaVersion() uint32 {
@@ -770,7 +844,7 @@ type PartfileFacts struct {
 
 func (x *PartfileFacts) Reset() {
 	*x = PartfileFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -782,7 +856,7 @@ func (x *PartfileFacts) String() string {
 func (*PartfileFacts) ProtoMessage() {}
 
 func (x *PartfileFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[4]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -795,7 +869,7 @@ func (x *PartfileFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartfileFacts.ProtoReflect.Descriptor instead.
 func (*PartfileFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartfileFacts) GetPresent() bool {
@@ -854,7 +928,7 @@ type ContentTotals struct {
 
 func (x *ContentTotals) Reset() {
 	*x = ContentTotals{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +940,7 @@ func (x *ContentTotals) String() string {
 func (*ContentTotals) ProtoMessage() {}
 
 func (x *ContentTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[5]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +953,7 @@ func (x *ContentTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTotals.ProtoReflect.Descriptor instead.
 func (*ContentTotals) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ContentTotals) GetLogical() uint64 {
@@ -994,7 +1068,7 @@ type ResourceSummary struct {
 
 func (x *ResourceSummary) Reset() {
 	*x = ResourceSummary{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1080,7 @@ func (x *ResourceSummary) String() string {
 func (*ResourceSummary) ProtoMessage() {}
 
 func (x *ResourceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[6]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1093,7 @@ func (x *ResourceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSummary.ProtoReflect.Descriptor instead.
 func (*ResourceSummary) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ResourceSummary) GetResource() *ResourceRef {
@@ -1242,7 +1316,7 @@ type Footprint struct {
 
 func (x *Footprint) Reset() {
 	*x = Footprint{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1328,7 @@ func (x *Footprint) String() string {
 func (*Footprint) ProtoMessage() {}
 
 func (x *Footprint) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[7]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1341,7 @@ func (x *Footprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Footprint.ProtoReflect.Descriptor instead.
 func (*Footprint) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{7}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Footprint) GetRootId() string {
@@ -1313,7 +1387,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1399,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1412,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Trace) GetBytes() uint64 {
@@ -1377,7 +1451,7 @@ type SeedingFacts struct {
 
 func (x *SeedingFacts) Reset() {
 	*x = SeedingFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1463,7 @@ func (x *SeedingFacts) String() string {
 func (*SeedingFacts) ProtoMessage() {}
 
 func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1476,7 @@ func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedingFacts.ProtoReflect.Descriptor instead.
 func (*SeedingFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SeedingFacts) GetRatio() float64 {
@@ -1466,7 +1540,7 @@ type BackendTraits struct {
 
 func (x *BackendTraits) Reset() {
 	*x = BackendTraits{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1552,7 @@ func (x *BackendTraits) String() string {
 func (*BackendTraits) ProtoMessage() {}
 
 func (x *BackendTraits) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1565,7 @@ func (x *BackendTraits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTraits.ProtoReflect.Descriptor instead.
 func (*BackendTraits) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BackendTraits) GetKind() string {
@@ -1630,7 +1704,7 @@ type StorageEntry struct {
 
 func (x *StorageEntry) Reset() {
 	*x = StorageEntry{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1716,7 @@ func (x *StorageEntry) String() string {
 func (*StorageEntry) ProtoMessage() {}
 
 func (x *StorageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1729,7 @@ func (x *StorageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageEntry.ProtoReflect.Descriptor instead.
 func (*StorageEntry) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StorageEntry) GetRootId() string {
@@ -1760,7 +1834,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1846,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1859,7 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Publishing) GetFileMode() uint32 {
@@ -1873,7 +1947,7 @@ type InventoryQuery struct {
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1959,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +1972,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -1990,7 +2064,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2076,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2089,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -2095,7 +2169,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2181,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2194,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -2304,7 +2378,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2390,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2403,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -2365,7 +2439,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2451,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2464,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -2439,7 +2513,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2525,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2538,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -2489,7 +2563,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2575,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2588,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -2549,7 +2623,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +2635,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +2648,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -2595,7 +2669,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2681,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2694,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -2641,7 +2715,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2727,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2740,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -2715,7 +2789,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tlink_text\x18\x17 \x01(\tR\blinkText\x12\x1d\n" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
-	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\xf9\x05\n" +
+	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\xaa\x06\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -2733,7 +2807,12 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\ftouched_last\x18\f \x01(\tR\vtouchedLast\x12%\n" +
 	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevision\x12(\n" +
 	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimit\x123\n" +
-	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05groupJ\x06\b\x84\a\x10\xe8\a\"\xd2\x01\n" +
+	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12/\n" +
+	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disksJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x05Disks\x12\x1b\n" +
+	"\troot_mark\x18\x01 \x01(\tR\brootMark\x12)\n" +
+	"\x10root_fingerprint\x18\x02 \x01(\tR\x0frootFingerprint\x12\x16\n" +
+	"\x06mounts\x18\x03 \x03(\tR\x06mountsJ\x06\b\x84\a\x10\xe8\a\"\xd2\x01\n" +
 	"\tFileGroup\x129\n" +
 	"\amembers\x18\x01 \x03(\v2\x1f.archive_control.v1.GroupMemberR\amembers\x12!\n" +
 	"\fmember_count\x18\x02 \x01(\rR\vmemberCount\x12\x1c\n" +
@@ -2957,109 +3036,111 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(Privacy)(0),                  // 0: archive_control.v1.Privacy
 	(ReadState)(0),                // 1: archive_control.v1.ReadState
 	(*FileEntry)(nil),             // 2: archive_control.v1.FileEntry
 	(*ContentTree)(nil),           // 3: archive_control.v1.ContentTree
-	(*FileGroup)(nil),             // 4: archive_control.v1.FileGroup
-	(*TorrentFacts)(nil),          // 5: archive_control.v1.TorrentFacts
-	(*PartfileFacts)(nil),         // 6: archive_control.v1.PartfileFacts
-	(*ContentTotals)(nil),         // 7: archive_control.v1.ContentTotals
-	(*ResourceSummary)(nil),       // 8: archive_control.v1.ResourceSummary
-	(*Footprint)(nil),             // 9: archive_control.v1.Footprint
-	(*Trace)(nil),                 // 10: archive_control.v1.Trace
-	(*SeedingFacts)(nil),          // 11: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 12: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 13: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 14: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 15: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 16: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 17: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 18: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 19: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 20: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 21: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 22: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 23: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 24: archive_control.v1.StorageList
-	(FileKind)(0),                 // 25: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 27: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 28: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 29: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 30: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 31: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 32: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 33: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 34: archive_control.v1.Reread
-	(RootKind)(0),                 // 35: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 36: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 37: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 38: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 39: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 40: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 41: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 42: archive_control.v1.RouteSnapshot
+	(*Disks)(nil),                 // 4: archive_control.v1.Disks
+	(*FileGroup)(nil),             // 5: archive_control.v1.FileGroup
+	(*TorrentFacts)(nil),          // 6: archive_control.v1.TorrentFacts
+	(*PartfileFacts)(nil),         // 7: archive_control.v1.PartfileFacts
+	(*ContentTotals)(nil),         // 8: archive_control.v1.ContentTotals
+	(*ResourceSummary)(nil),       // 9: archive_control.v1.ResourceSummary
+	(*Footprint)(nil),             // 10: archive_control.v1.Footprint
+	(*Trace)(nil),                 // 11: archive_control.v1.Trace
+	(*SeedingFacts)(nil),          // 12: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 13: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 14: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 15: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 16: archive_control.v1.InventoryQuery
+	(*ResourceFilter)(nil),        // 17: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 18: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 19: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 20: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 21: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 22: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 23: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 24: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 25: archive_control.v1.StorageList
+	(FileKind)(0),                 // 26: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 28: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 29: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 30: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 31: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 32: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 33: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 34: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 35: archive_control.v1.Reread
+	(RootKind)(0),                 // 36: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 37: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 38: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 39: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 40: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 41: archive_control.v1.ResourceIdentity
+	(*JobCursor)(nil),             // 42: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 43: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	25, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	26, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	27, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	28, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	29, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	5,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	26, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	27, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	28, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	29, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	30, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	6,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	2,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	6,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	7,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	30, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	4,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
-	31, // 11: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	32, // 12: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	29, // 13: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	30, // 14: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	26, // 15: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	33, // 16: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	11, // 17: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	1,  // 18: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	26, // 19: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
-	0,  // 20: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	32, // 21: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
-	9,  // 22: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	34, // 23: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	34, // 24: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	35, // 25: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	36, // 26: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	37, // 27: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	14, // 28: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	12, // 29: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	38, // 30: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	39, // 31: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	16, // 32: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	9,  // 33: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	30, // 34: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	40, // 35: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	37, // 36: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	18, // 37: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	10, // 38: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	20, // 39: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	21, // 40: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	22, // 41: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	23, // 42: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	24, // 43: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	19, // 44: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	8,  // 45: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 46: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 47: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	41, // 48: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	42, // 49: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	13, // 50: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	7,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	8,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	31, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	5,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
+	4,  // 11: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
+	32, // 12: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	33, // 13: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	30, // 14: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	31, // 15: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	27, // 16: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	34, // 17: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	12, // 18: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	1,  // 19: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	27, // 20: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	0,  // 21: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
+	33, // 22: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	10, // 23: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
+	35, // 24: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	35, // 25: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	36, // 26: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	37, // 27: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	38, // 28: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	15, // 29: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	13, // 30: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	39, // 31: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	40, // 32: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	17, // 33: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	10, // 34: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	31, // 35: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	41, // 36: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	38, // 37: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	19, // 38: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	11, // 39: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	21, // 40: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	22, // 41: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	23, // 42: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	24, // 43: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	25, // 44: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	20, // 45: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	9,  // 46: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 47: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 48: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	42, // 49: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	43, // 50: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	14, // 51: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	52, // [52:52] is the sub-list for method output_type
+	52, // [52:52] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3071,7 +3152,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[15].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[16].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -3084,7 +3165,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

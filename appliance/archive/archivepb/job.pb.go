@@ -204,7 +204,7 @@ type TreePlan struct {
 	SourceShapeRevision string `protobuf:"bytes,1,opt,name=source_shape_revision,json=sourceShapeRevision,proto3" json:"source_shape_revision,omitempty"`
 	// Every directory is part of the job; otherwise those above requested files.
 	AllDirectories bool `protobuf:"varint,2,opt,name=all_directories,json=allDirectories,proto3" json:"all_directories,omitempty"`
-	// Only for a TRANSFER of a plain tree, or one that mends.
+	// Only for a TRANSFER of a plain tree, one that mends, or an ADOPT that undoes refreshes.
 	Refresh *Refresh `protobuf:"bytes,3,opt,name=refresh,proto3" json:"refresh,omitempty"`
 	// Only for an EVICT that gives up empty directories: control's digest of the directories of the copy, which it compares
 	// before PURGE. 64 lowercase hex digits, or empty.
@@ -287,7 +287,9 @@ type Refresh struct {
 	Mends []*FileFinding `protobuf:"bytes,5,rep,name=mends,proto3" json:"mends,omitempty"`
 	// Of a mend: the retired files whose inodes COMMIT overwrites if other names or resources use them. Only with
 	// content.repair_in_place.
-	InPlace       *IndexSet `protobuf:"bytes,6,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
+	InPlace *IndexSet `protobuf:"bytes,6,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
+	// Makes an ADOPT restore the copy to its state before these refreshes: job IDs, oldest first. Only with content.undo_refresh.
+	Undoes        []string `protobuf:"bytes,20,rep,name=undoes,proto3" json:"undoes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -360,6 +362,13 @@ func (x *Refresh) GetMends() []*FileFinding {
 func (x *Refresh) GetInPlace() *IndexSet {
 	if x != nil {
 		return x.InPlace
+	}
+	return nil
+}
+
+func (x *Refresh) GetUndoes() []string {
+	if x != nil {
+		return x.Undoes
 	}
 	return nil
 }
@@ -1643,7 +1652,9 @@ type MaterializeEvidence struct {
 	// Files and links that a refresh put into the trash.
 	FilesRetired uint32 `protobuf:"varint,9,opt,name=files_retired,json=filesRetired,proto3" json:"files_retired,omitempty"`
 	// Their sizes.
-	RetiredBytes  uint64 `protobuf:"varint,10,opt,name=retired_bytes,json=retiredBytes,proto3" json:"retired_bytes,omitempty"`
+	RetiredBytes uint64 `protobuf:"varint,10,opt,name=retired_bytes,json=retiredBytes,proto3" json:"retired_bytes,omitempty"`
+	// What the undo of a refresh could not restore, at most 1024 bytes.
+	Warning       string `protobuf:"bytes,20,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1746,6 +1757,13 @@ func (x *MaterializeEvidence) GetRetiredBytes() uint64 {
 		return x.RetiredBytes
 	}
 	return 0
+}
+
+func (x *MaterializeEvidence) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // VerifyEvidence proves a verification.
@@ -2521,7 +2539,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
 	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefresh\x126\n" +
-	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xac\x02\n" +
+	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xc4\x02\n" +
 	"\aRefresh\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12)\n" +
@@ -2529,7 +2547,8 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x0eshape_revision\x18\x03 \x01(\tR\rshapeRevision\x126\n" +
 	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretired\x125\n" +
 	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mends\x127\n" +
-	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlaceJ\x06\b\x84\a\x10\xe8\a\"\xe7\x01\n" +
+	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlace\x12\x16\n" +
+	"\x06undoes\x18\x14 \x03(\tR\x06undoesJ\x06\b\x84\a\x10\xe8\a\"\xe7\x01\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
@@ -2633,7 +2652,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x05files\x18\x03 \x01(\rR\x05files\x12#\n" +
 	"\rlogical_bytes\x18\x04 \x01(\x04R\flogicalBytes\x12'\n" +
 	"\x0fallocated_bytes\x18\x05 \x01(\x04R\x0eallocatedBytes\x12%\n" +
-	"\x0ecarrier_detail\x18\x06 \x01(\tR\rcarrierDetailJ\x06\b\x84\a\x10\xe8\a\"\xb7\x04\n" +
+	"\x0ecarrier_detail\x18\x06 \x01(\tR\rcarrierDetailJ\x06\b\x84\a\x10\xe8\a\"\xd1\x04\n" +
 	"\x13MaterializeEvidence\x12+\n" +
 	"\x11provenance_sha256\x18\x01 \x01(\tR\x10provenanceSha256\x12N\n" +
 	"\amethods\x18\x02 \x03(\v24.archive_control.v1.MaterializeEvidence.MethodsEntryR\amethods\x12#\n" +
@@ -2647,7 +2666,8 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"sparseLost\x12#\n" +
 	"\rfiles_retired\x18\t \x01(\rR\ffilesRetired\x12#\n" +
 	"\rretired_bytes\x18\n" +
-	" \x01(\x04R\fretiredBytes\x1a:\n" +
+	" \x01(\x04R\fretiredBytes\x12\x18\n" +
+	"\awarning\x18\x14 \x01(\tR\awarning\x1a:\n" +
 	"\fMethodsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01J\x06\b\x84\a\x10\xe8\a\"\xd5\x03\n" +

@@ -80,6 +80,9 @@ func (s *session) fit(m proto.Message) {
 			m.Backend.DeletingCategories, m.Backend.KeepingCategories = nil, nil
 		}
 	case *pb.ContentTree:
+		if m != nil && !s.accepts(archive.CapDisks) {
+			m.Disks = nil
+		}
 		if m != nil && !s.accepts(archive.CapGroups) {
 			m.Group = nil
 		}

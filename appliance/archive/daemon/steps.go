@@ -54,6 +54,8 @@ type Job struct {
 	Record *CommitRecord
 	// Journal is the job's own journal.
 	Journal Journal
+	// JournalOf returns that of another job, for reading. It is empty once the daemon has forgotten the job.
+	JournalOf func(uuid.UUID) Journal
 	// Evidence returns the evidence of the latest STEP_COMPLETED of the step that this daemon made for this job, nil
 	// when there is none. It reads the database.
 	Evidence func(ctx context.Context, step pb.JobStep) (*pb.StepEvidence, error)

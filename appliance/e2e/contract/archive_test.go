@@ -105,6 +105,7 @@ var archiveRoutes = []route{
 	{request: "POST /archive/policies/{policy}/enable", body: `{"revision":1}`},
 	{request: "POST /archive/policies/{policy}/disable", body: `{}`},
 	{request: "POST /archive/policies/{policy}/retry", body: `{}`},
+	{request: "POST /archive/policies/{policy}/approve", body: `{"previews":["{policy}"]}`, refused: 409},
 	{request: "POST /archive/policies/{policy}/forget", body: `{}`},
 	{request: "POST /archive/policies", body: `{"name":"{n}","rule":` + policyRule + `}`, fields: policyFields, reset: deleteCreated},
 	{request: "PUT /archive/policies/{policy}",

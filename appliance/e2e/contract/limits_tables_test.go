@@ -74,6 +74,7 @@ var companions = fieldTable{
 	{"/inventory", "resource", `{"scope":"content_tree"}`},
 	{"", "select.exclude", `{"select":{"all":true}}`},
 	{"", "select", `{"select":{}}`},
+	{"/policies", "refresh_limit_percent", `{"refresh":true}`},
 	{"/policies", "on", `{"on":[{"daemon":"{target}"}],"to":null}`},
 	{"/policies", "to", `{"to":[{"daemon":"{target}"}]}`},
 	{"/routes", "ssh", `{"kind":"rsync_ssh","ssh":{"host":"127.0.0.1","user":"u",` +

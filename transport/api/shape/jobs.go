@@ -60,6 +60,7 @@ type Job struct {
 	EvictJobID    *string       `json:"evict_job_id" doc:"The eviction that continues a move"`
 	Refresh       bool          `json:"refresh"`
 	Mend          bool          `json:"mend" doc:"A repair: a refresh of corrupt files only"`
+	Undoes        []string      `json:"undoes,omitempty" doc:"The refreshes that this adoption undoes, oldest first"`
 	Reason        *string       `json:"reason" doc:"Why it was created, unless a user started it directly"`
 	BatchID       *string       `json:"batch_id"`
 	PolicyID      *string       `json:"policy_id"`
@@ -215,6 +216,7 @@ type JobDetail struct {
 	Explanation  ArchiveExplanation `json:"explanation"`
 	Decisions    []JobDecision      `json:"decisions" doc:"What a user can do now"`
 	OldVersions  *OldVersions       `json:"old_versions" doc:"Of a committed refresh"`
+	UndoJobID    *string            `json:"undo_job_id,omitempty" doc:"The job that undoes this refresh"`
 	KeepsSource  bool               `json:"keeps_source" doc:"It, its batch or its policy was stopped, so it evicts nothing"`
 	CancelEffect *string            `json:"cancel_effect" doc:"What a cancel did, if the state does not show it"`
 	Policy       *JobPolicy         `json:"policy" doc:"The policy that created it, if that still exists"`

@@ -29,6 +29,8 @@ type PolicyRule struct {
 	KeepFreeBytes int64           `json:"keep_free_bytes,omitempty" check:"min=1"`
 	Hours         string          `json:"hours,omitempty" limit:"bytes=256"`
 	EverySeconds  int64           `json:"every_seconds,omitempty" check:"min=1" limit:"min=60,max=604800" doc:"Default 3600"`
+
+	RefreshLimitPercent int `json:"refresh_limit_percent,omitempty" check:"min=1,max=100" doc:"Share of a copy that refreshes may remove or replace within a week without approval; default 30"`
 }
 
 // ArchivePolicy keeps copies by itself.
@@ -89,6 +91,21 @@ type PolicyDecision struct {
 	RetryAt   *Time       `json:"retry_at"`
 	CalledOff bool        `json:"called_off" doc:"A user cancelled its step; retrying the policy allows it again"`
 	Dropped   bool        `json:"dropped" doc:"The source no longer has it, and no policy evicted it"`
+
+	Held []HeldRefresh `json:"held,omitempty" doc:"Its refreshes that wait for approval"`
+}
+
+// HeldRefresh is a refresh of a policy that waits for approval.
+type HeldRefresh struct {
+	PreviewID string `json:"preview_id"`
+	Target    string `json:"target" doc:"Name of the daemon"`
+	Why       string `json:"why"`
+	Since     Time   `json:"since"`
+}
+
+// RefreshApproval approves held refreshes.
+type RefreshApproval struct {
+	Previews []UUID `json:"previews" check:"max=10000" limit:"required,min=1" doc:"The preview_id of each, from the plan"`
 }
 
 // PolicyWork sums up the steps of one kind at one daemon: where copies are made or verified, or given up.

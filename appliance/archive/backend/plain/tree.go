@@ -131,6 +131,8 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		if err := s.readDirectories(); err != nil {
 			return nil, err
 		}
+	} else if h.Disks, err = s.disks(); err != nil {
+		return nil, err
 	}
 	return &backend.Tree{Header: h, Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},

@@ -27,6 +27,8 @@ type Agreed struct {
 	Warnings  []string         `json:"warnings,omitempty"`
 
 	WarningCodes []string `json:"warning_codes,omitempty"` // absent or empty in rows of older versions
+
+	Approved bool `json:"approved,omitempty"` // a policy's refresh that a user has approved
 }
 
 func agreedOf(p *preflight.Preview) Agreed {

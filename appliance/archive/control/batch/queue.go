@@ -52,6 +52,8 @@ type Routes interface {
 type Warden interface {
 	// Prepare asks the daemons for what Admit will judge by. Its error puts the item off.
 	Prepare(ctx context.Context, it *Item) error
+	// Review reports whether a refresh must wait for approval. It has then taken the item out of the queue.
+	Review(ctx context.Context, it *Item, p *preflight.Preview) (held bool, err error)
 	// Admit runs in the transaction that makes the item's job. An item that is not admitted is put off, until its policy drops it.
 	Admit(tx *store.Tx, it *Item, jobNo int64) (bool, error)
 }

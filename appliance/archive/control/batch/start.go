@@ -48,6 +48,9 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		return q.setBack(ctx, it, p.Error)
 	}
 	if b.Operation == OfPolicy {
+		if held, err := q.warden.Review(ctx, it, &p); err != nil || held {
+			return err
+		}
 		if err := q.warden.Prepare(ctx, it); err != nil {
 			return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: fault.Message(err)})
 		}

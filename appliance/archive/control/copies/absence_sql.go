@@ -141,8 +141,17 @@ func digestIn(key string) []byte {
 func changedByJob(tx store.Reader, p place, key string) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE state < 90
 		AND (operation = ?1 AND source_daemon_no = ?3 AND restore <> 2 AND instr(definition, ?4) > 0
-			OR operation = ?2 AND target_daemon_no = ?3 AND committed = 0 AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
+			OR (operation = ?2 OR request -> 'undoes' IS NOT NULL) AND target_daemon_no = ?3 AND committed = 0
+				AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
 		int32(pb.JobOperation_JOB_OPERATION_EVICT), int32(pb.JobOperation_JOB_OPERATION_TRANSFER), p.daemonNo, digestIn(key), []byte(p.resource)).Scan(&is)
+	return is, err
+}
+
+// replacedByUndo reports content that a user has taken out of a copy on purpose, by undoing the refresh that brought it.
+func replacedByUndo(tx store.Reader, p place, key string) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.verified_key NOT IN ('', ?) AND j.request -> 'undoes' IS NOT NULL
+			AND instr(j.definition, ?) > 0)`, p.daemonNo, p.resource, key, digestIn(key)).Scan(&is)
 	return is, err
 }
 

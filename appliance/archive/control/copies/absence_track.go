@@ -48,6 +48,9 @@ func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
 	if ours, err := changedByJob(tx, a.place, a.key); err != nil || ours {
 		return err
 	}
+	if undone, err := replacedByUndo(tx, a.place, a.key); err != nil || undone {
+		return err
+	}
 	return insertAbsence(tx, a)
 }
 

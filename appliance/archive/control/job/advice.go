@@ -161,6 +161,9 @@ func (jt *jobTx) adviceFailed(d Detail) term.Sentence {
 		return term.Say("Check the daemon's own directories for files of the job.")
 	}
 	asked := d.Asked()
+	if len(asked.Undoes) > 0 {
+		return jt.does("Fix the cause, then undo the refresh again: %s.", "jobs restore", asked.Undoes[0].String())
+	}
 	again := "Fix the cause, then preview it again: %s. A retry is a new job."
 	if jt.view.EndedByPerson {
 		again = "Check the files that the abandoned job left in place. Only if you still want its work done, preview a new job: %s."

@@ -106,6 +106,7 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 			x.Summary = term.Say("The job has failed.")
 		}
 		jt.explainLinks(x, d)
+		jt.explainUndo(x, d)
 		if j.Restore == decide.Restored {
 			x.say("The content was restored at daemon %s.", jt.peers[j.SourceNo].Name)
 			for _, s := range d.Steps {

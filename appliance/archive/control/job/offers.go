@@ -21,7 +21,7 @@ func (jt *jobTx) offers(d Detail) (all []Offer) {
 	if takes(decide.OperatorGrant{Attempts: 1}) && d.PurgeHold.Code == "" {
 		all = append(all, Offer{Name: "retry"})
 	}
-	if jt.view.MayRestore() == nil && (held || jt.row.Restore == decide.NoRestore) {
+	if jt.view.MayRestore() == nil && (held || jt.row.Restore == decide.NoRestore) || jt.row.mayUndo(d.UndoJob) == nil {
 		all = append(all, Offer{Name: "restore"})
 	}
 	cancels := takes(decide.OperatorCancel{})

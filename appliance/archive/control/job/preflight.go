@@ -105,6 +105,8 @@ type Request struct {
 	Selection string
 	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
 	Mend string
+	// Undoes has an ADOPT first restore the copy to its state before these refreshes, oldest first.
+	Undoes uuid.UUIDs
 
 	Origin Origin
 }
@@ -139,6 +141,7 @@ type requestJSON struct {
 	AddOnly           bool            `json:"add_only,omitempty"`
 	Selection         string          `json:"selection,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
+	Undoes            uuid.UUIDs      `json:"undoes,omitempty"`
 	Origin            Origin          `json:"origin,omitzero"`
 }
 
@@ -147,7 +150,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, Selection: r.Selection, Mend: r.Mend, Origin: r.Origin}
+		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, Selection: r.Selection, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -180,7 +183,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly,
-		Selection: in.Selection, Mend: in.Mend, Origin: in.Origin}
+		Selection: in.Selection, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -10,8 +10,8 @@ const SQLSucceeded = `WITH succeeded AS MATERIALIZED (
 // SQLRedone is true of a row named failure, with the columns request and ended_at, if a later job has done at least that work.
 // Route, destination and policies may differ, because changing them is how a failure is usually fixed.
 const SQLRedone = `EXISTS (SELECT 1 FROM succeeded s WHERE s.resource_id = failure.request ->> 'resource_id' AND s.at > failure.ended_at
-	AND json_extract(s.request, '$.operation', '$.source', '$.target', '$.mend')
-		= json_extract(failure.request, '$.operation', '$.source', '$.target', '$.mend')
+	AND json_extract(s.request, '$.operation', '$.source', '$.target', '$.mend', '$.undoes[0]')
+		= json_extract(failure.request, '$.operation', '$.source', '$.target', '$.mend', '$.undoes[0]')
 	AND (s.request -> 'requested' IS NULL OR s.request -> 'requested' = failure.request -> 'requested')
 	AND (s.request -> 'add_only' IS NULL OR failure.request ->> 'add_only')
 	AND (failure.request -> 'evict_after' IS NULL OR s.request ->> 'evict_after')

@@ -110,6 +110,9 @@ func (jt *jobTx) wanted() ([]Reservation, error) {
 			}
 		}
 	}
+	if def == nil && len(jt.row.Asked().Undoes) > 0 {
+		def = &pb.JobDefinition{Source: &pb.ResourceRef{ResourceId: jt.row.Asked().ResourceID}}
+	}
 	if def == nil && jt.row.ParentNo != 0 {
 		parent, commit, err := jt.parent()
 		if err != nil {

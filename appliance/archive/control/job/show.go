@@ -21,6 +21,7 @@ type Detail struct {
 	Error        *pb.ErrorDetail   // why it failed, waits or is held; nil: nothing
 	Progress     *pb.Progress      // nil before the first
 	Preview      uuid.UUID         // uuid.Nil: none
+	UndoJob      uuid.UUID         // of a refresh: the job that undoes or has undone it
 	Participants []Side
 	Steps        []Step
 	Commands     []Sent // oldest first
@@ -150,6 +151,9 @@ func (e *Engine) detail(tx store.Reader, row Job) (d Detail, err error) {
 		d.Commands = append(d.Commands, s)
 	}
 	if d.Reservations, err = selectReservations(tx, row.No); err != nil {
+		return d, err
+	}
+	if d.UndoJob, err = selectUndoJob(tx, row.No); err != nil {
 		return d, err
 	}
 	d.Offers, d.CancelEffect = jt.offers(d), jt.cancelEffect(&d.Listed)

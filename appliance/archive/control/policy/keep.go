@@ -117,8 +117,8 @@ func rotten(daemon string) outcome {
 	return problemf("the copy at %s is corrupt; "+term.RepairContent+" fixes that", daemon)
 }
 
-// better prefers a daemon that is online; then one that has a part of the selection; then the one that is queued already,
-// so that a plan holds still; then the order of To, or without that the most room.
+// better prefers a daemon that is online; then one with a copy to refresh or a part of the selection; then the one that is
+// queued already, so that a plan holds still; then the order of To, or without that the most room.
 func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	queued := func(s *Step) bool {
 		return slices.ContainsFunc(pl.attempts[c.Key], func(t attempt) bool {
@@ -132,6 +132,8 @@ func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	switch {
 	case a.Target.Online != b.Target.Online:
 		return a.Target.Online
+	case a.Request.Refresh != b.Request.Refresh:
+		return a.Request.Refresh
 	case hasPart(a) != hasPart(b):
 		return hasPart(a)
 	case queued(a) != queued(b):
@@ -251,6 +253,10 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		s.Bytes -= min(s.Bytes, old.Bytes)
 		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && !isTorrent(c)
 		s.Request.AddOnly = !pl.p.Rule.Refresh && !isTorrent(c)
+	}
+	hold := pl.blockingHold(c, s)
+	if hold != nil {
+		return outcome{problem: hold.problem()}
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
 		return problemf("daemon %s has no space for %s below root %s", target.Name, human.Size(s.Bytes), s.Root)

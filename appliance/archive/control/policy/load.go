@@ -26,6 +26,9 @@ func loadPolicies(tx store.Reader) (w *world, err error) {
 	if w.restore.since, err = selectRestored(tx); err != nil {
 		return w, err
 	}
+	if w.refreshHolds, err = selectRefreshHolds(tx); err != nil {
+		return w, err
+	}
 	w.machines, err = batch.Machines(tx)
 	return w, err
 }
@@ -99,8 +102,10 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 	})
 	if err == nil {
 		w.unstored = map[int64][]memberChange{}
+		w.endedHolds = map[int64][]*HeldRefresh{}
 		for _, p := range w.policies {
 			w.unstored[p.No] = w.track(p)
+			w.endedHolds[p.No] = w.endObsoleteHolds(p)
 		}
 	}
 	return w, err

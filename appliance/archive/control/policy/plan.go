@@ -56,6 +56,8 @@ type Decision struct {
 	CalledOff bool      // a person has cancelled its step, which only a retry of the policy allows again
 	Dropped   bool      // the source no longer has it, and no policy has evicted it
 
+	Held []*HeldRefresh
+
 	seeder *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
 
@@ -105,8 +107,10 @@ func (w *world) plan(p *Policy) Plan {
 	source := w.machine(p.Rule.Source)
 	for _, r := range w.unhashed[source.No].Named {
 		if p.Rule.Selection.Fits(r) {
-			plan.Decisions = append(plan.Decisions, Decision{Name: inventory.NameOf(r), Bytes: r.GetLogicalBytes(), Verdict: Waiting,
-				Why: fmt.Sprintf("daemon %s has not hashed it yet", source.Name)})
+			d := Decision{Name: inventory.NameOf(r), Bytes: r.GetLogicalBytes(), Verdict: Waiting,
+				Why: fmt.Sprintf("daemon %s has not hashed it yet", source.Name)}
+			d.hold(w.awaitingApproval(sourceResource{p.No, r.GetResource().GetResourceId()}))
+			plan.Decisions = append(plan.Decisions, d)
 		}
 	}
 	for key, list := range w.givenUp {
@@ -224,6 +228,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 			d.Why += "; the source stays: " + why
 		}
 	}
+	d.hold(pl.heldRefreshes(c))
 	return d
 }
 
@@ -241,7 +246,7 @@ func (pl *planner) next(c *copies.Content) outcome {
 		}
 		return o
 	}
-	if due, _ := pl.due(c); due {
+	if due, _ := pl.due(c); due && len(pl.heldRefreshes(c)) == 0 {
 		return pl.giveUp(c)
 	}
 	return outcome{}

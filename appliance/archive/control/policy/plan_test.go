@@ -240,6 +240,8 @@ func TestPlan(t *testing.T) {
 		{"which root", func(s *scene) { s.rule.Copies, s.roots[attic] = 1, []*pb.StorageEntry{{RootId: "a"}, {RootId: "b"}} }, Unmet, "-", "as attic:a"},
 		{"a stranger in its place", func(s *scene) { s.rule.Copies, s.rule.Refresh = 1, true; s.put(s.content("film"), attic) }, Unmet, "-", "other content exists"},
 		{"an older version is added to", func(s *scene) { s.commit(s.put(s.content("film"), attic)) }, Due, "transfer box>attic", ""},
+		{"a refresh comes before a new copy", func(s *scene) { s.rule.On, s.rule.Refresh = nil, true; s.commit(s.put(s.content("film"), shed)) },
+			Due, "refresh box>shed", ""},
 		{"or refreshed", func(s *scene) { s.rule.Refresh = true; s.commit(s.put(s.content("film"), attic)) }, Due, "refresh box>attic", ""},
 		{"but not one that is kept", func(s *scene) {
 			old := s.content("film")

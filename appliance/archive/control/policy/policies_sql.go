@@ -5,6 +5,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/store"
 )
 
@@ -57,20 +58,21 @@ func ofContent(column, key string) (condition string, args []any) {
 	return " AND " + column + " = ?", []any{key}
 }
 
+// selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed.
 func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	all := map[string][]attempt{}
 	only, args := ofContent("i.content", key)
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.selection)
+			&a.addOnly, &a.refresh, &a.selection)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.state = 92, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
-			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'selection', '')
+			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'selection', '')
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
-		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at)`+only+`
+		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+job.SQLUndone+only+`
 		ORDER BY i.item_no`, args...)
 }
 

@@ -58,6 +58,7 @@ type Rule struct {
 	To           []Place         `json:"to,omitempty"`            // where further ones may go; empty: wherever a route leads
 	GiveUp       *GiveUp         `json:"give_up,omitempty"`       // nil: never
 	Refresh      bool            `json:"refresh,omitempty"`       // copies follow a source that changes
+	RefreshLimit int             `json:"refresh_limit,omitempty"` // percent; 0: the default, see unusual
 	LeaveStopped bool            `json:"leave_stopped,omitempty"` // torrents are not started at their copies
 	KeepFree     uint64          `json:"keep_free,omitempty"`
 	Hours        string          `json:"hours,omitempty"`
@@ -111,6 +112,10 @@ func (r *Rule) complete() error {
 		return fault.Field("copies", "must be 1 to %d", MaxCopies)
 	case r.Every < time.Minute || r.Every > 7*day:
 		return fault.Field("every_seconds", "must be from a minute to 7 days")
+	case r.RefreshLimit < 0 || r.RefreshLimit > 100:
+		return fault.Field("refresh_limit_percent", "must be 1 to 100")
+	case r.RefreshLimit != 0 && !r.Refresh:
+		return fault.Field("refresh_limit_percent", "applies only to a policy that refreshes its copies")
 	case g == nil:
 	case g.Seeded < 0 || g.Seeded > 3650*day:
 		return fault.Field("give_up.seeded_seconds", "must be from 0 to 10 years")
@@ -161,6 +166,9 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	}
 	if r.Refresh {
 		text += "; refresh them when the source changes"
+	}
+	if r.RefreshLimit != 0 {
+		text += fmt.Sprintf(", by up to %d%% without approval", r.RefreshLimit)
 	}
 	if r.LeaveStopped {
 		text += "; leave the copies stopped"

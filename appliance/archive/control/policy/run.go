@@ -115,7 +115,7 @@ func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item
 		list := w.attempts[d.Key]
 		if i := slices.IndexFunc(list, func(a attempt) bool {
 			return a.policyNo == p.No && a.state == batch.Queued && a.operation == s.Request.Operation && a.sourceNo == s.Source.No &&
-				a.targetNo == s.Target.No && a.resourceID == s.Request.ResourceID
+				a.targetNo == s.Target.No && a.resourceID == s.Request.ResourceID && a.refresh == s.Request.Refresh
 		}); i >= 0 {
 			keep[list[i].itemNo] = true
 			continue
@@ -150,6 +150,11 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			}
 			return err
 		}); err != nil {
+			return err
+		}
+	}
+	for _, h := range w.endedHolds[p.No] {
+		if err := write(func(tx *store.Tx, _ *Policy) error { return deleteRefreshHold(tx, h) }); err != nil {
 			return err
 		}
 	}
@@ -214,6 +219,7 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 	if err := w.loadHistory(tx, c.Key); err != nil || !w.planner(w.policies[at]).admits(c, it) {
 		return false, err
 	}
+	err = w.endHold(tx, it)
 	for _, q := range w.policies {
 		if it.Request.Operation == evict && w.covers(q, c) {
 			err = cmp.Or(err, insertGivenUp(tx, q.No, c.Key, jobNo))

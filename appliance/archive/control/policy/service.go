@@ -29,8 +29,10 @@ type Options struct {
 	Inventory     batch.Inventory
 	Routes        batch.Routes
 	// Tell has people told of a policy that cannot be met, once the transaction has committed.
-	Tell    func(tx *store.Tx, p *Policy) error
-	Trouble func(error)
+	Tell func(tx *store.Tx, p *Policy) error
+	// NotifyHeld is Tell for a refresh that waits for approval.
+	NotifyHeld func(tx *store.Tx, p *Policy) error
+	Trouble    func(error)
 }
 
 // Service keeps policies and carries them out. Safe for concurrent use.
@@ -189,6 +191,9 @@ func setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 			return err
 		}
 	}
+	if err := deleteRefreshHolds(tx, p.No); err != nil { // the new rule judges them again
+		return err
+	}
 	p.Rule, p.Enabled = r, false
 	p.Revision++
 	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)
@@ -265,10 +270,13 @@ func (s *Service) Disable(ctx context.Context, ref string) error {
 	})
 }
 
-// Retry ends every wait that earlier failures and cancellations have caused.
+// Retry ends every wait that earlier failures and cancellations have caused. It approves no held refresh.
 func (s *Service) Retry(ctx context.Context, ref string) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		if err := forgive(tx, p.No); err != nil {
+			return err
+		}
+		if err := recheckRefreshHolds(tx, p.No); err != nil {
 			return err
 		}
 		return batch.Hurry(tx, p.No)

@@ -37,6 +37,9 @@ type world struct {
 	members  map[heldKey]member
 	unstored map[int64][]memberChange // by policy: how members differs from the database
 
+	refreshHolds map[sourceResource][]*HeldRefresh
+	endedHolds   map[int64][]*HeldRefresh // by policy: obsolete, and still in the database
+
 	places map[spot]*copies.Content // made by the first look
 }
 
@@ -64,7 +67,7 @@ type attempt struct {
 	resourceID         string
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
 	selection          string          // as in job.Request
-	addOnly            bool
+	addOnly, refresh   bool
 	detail             string
 	tries              int
 	jobNo              int64

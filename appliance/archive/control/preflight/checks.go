@@ -105,6 +105,9 @@ func needed(f *Facts) (both, sourceOnly, targetOnly []string) {
 	if f.Operation == transfer && f.Policies.GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_REQUIRE {
 		both = append(both, archive.CapSparse)
 	}
+	if len(f.Undoes) > 0 {
+		both = append(both, archive.CapUndoRefresh)
+	}
 	if f.WithTree || f.Refresh {
 		both = append(both, archive.CapTree)
 	}

@@ -45,6 +45,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	f.AllowUnchecked, f.AddOnly, f.OfPolicy = o.request.AllowUnchecked, o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
+	f.Undoes = o.request.Undoes
 	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge

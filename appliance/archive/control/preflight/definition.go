@@ -45,6 +45,10 @@ func draft(f *Facts) *pb.JobDefinition {
 	if f.WithTree {
 		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, KeptDirectoriesSha256: f.keptDirectories()}
 	}
+	if len(f.Undoes) > 0 {
+		def.Tree = &pb.TreePlan{Refresh: &pb.Refresh{ResourceId: h.GetResource().GetResourceId(), ContentRevision: f.SourceTree.Revision,
+			ShapeRevision: h.GetShapeRevision(), Undoes: f.Undoes.Strings()}}
+	}
 	if f.extends() {
 		def.Tree.Refresh = &pb.Refresh{ResourceId: f.TargetResource.GetResource().GetResourceId(), ContentRevision: f.TargetTree.Revision,
 			ShapeRevision: f.TargetTree.Header.GetShapeRevision()}

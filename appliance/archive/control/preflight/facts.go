@@ -112,6 +112,8 @@ type Facts struct {
 
 	groupFacts
 
+	Undoes uuid.UUIDs // the refreshes that an adoption undoes first
+
 	Mend string // the resource at the target whose rotten files are replaced; Refresh is set too
 	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.
 	SourceReport, TargetReport *pb.CopyReport

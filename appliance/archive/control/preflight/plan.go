@@ -33,6 +33,8 @@ type PlannedFile struct {
 	Warning string      // for LeftOut the reason
 	Kind    pb.FileKind // 0 in previews of earlier releases
 	Change  Change      // "": none
+	// OldBytes is the size of the file that a refresh removes, or replaces with other content; nil: there is none.
+	OldBytes *int64
 }
 
 // RefreshSummary counts the entries of a refresh by their change, directories too.
@@ -97,6 +99,7 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 		p := PlannedFile{Index: s.Index, Path: s.Path, Kind: s.Kind, Logical: s.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT}
 		if f.Refresh && f.takes(s) {
 			p.Change = f.compared.change(f, s)
+			p.OldBytes = displacedBytes(s, f.compared.at[s.Path])
 		}
 		switch o, omitted := f.leftOut[s.Index]; {
 		case omitted:
@@ -132,7 +135,8 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 	}
 	for i := 0; f.Refresh && i < len(f.compared.gone); i++ {
 		t := f.compared.gone[i]
-		if !yield(PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone}) {
+		if !yield(PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone,
+			OldBytes: displacedBytes(nil, t)}) {
 			return
 		}
 	}

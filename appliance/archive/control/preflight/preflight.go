@@ -293,6 +293,7 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 		v.FinishedAt = tx.Now()
 		v.SourceRev, v.TargetRev, v.PlanSHA256 = stated.SourceRev, stated.TargetRev, stated.PlanSHA256
 		v.Summary, v.Warnings, v.WarningCodes = stated.Summary, stated.Warnings, stated.WarningCodes
+		v.Baseline = stated.Baseline
 		if detail != nil {
 			v.State, v.Error = Failed, detail
 		} else {

@@ -40,6 +40,7 @@ type Preview struct {
 	FinishedAt time.Time
 
 	WarningCodes []string // one for each warning
+	Baseline     Baseline
 
 	// For SavedAfter; not stored.
 	shared map[string]archive.IndexSet // by member: the files to carry that it has too
@@ -49,6 +50,7 @@ type Preview struct {
 func (p *Preview) describe(f *Facts) {
 	p.Summary = summarize(f)
 	p.describeGroup(f)
+	p.Baseline = baselineOf(f)
 	all := warnings(f)
 	p.Warnings, p.WarningCodes = all.Texts(), all.Codes()
 }

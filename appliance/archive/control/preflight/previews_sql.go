@@ -130,6 +130,7 @@ const previewSelect = `SELECT preview_no, id, operation, request, state, created
 type storedSummary struct {
 	Summary
 	WarningCodes []string `json:"warning_codes,omitempty"`
+	Baseline     Baseline `json:"baseline,omitzero"`
 }
 
 func scanPreview(row *store.Row) (p Preview, err error) {
@@ -150,6 +151,7 @@ func scanPreview(row *store.Row) (p Preview, err error) {
 		return p, err
 	}
 	p.Summary, p.WarningCodes = stored.Summary, term.WarningCodes(p.Warnings, stored.WarningCodes)
+	p.Baseline = stored.Baseline
 	if draft != nil {
 		p.Draft = &pb.JobDefinition{}
 		if _, err := archive.ReadStored(draft, p.Draft); err != nil {
@@ -211,8 +213,19 @@ func PreviewFiles(tx store.Reader, previewNo, after int64, limit int, changes ..
 		previewNo, after, len(changes), only, limit)
 }
 
+// ChangedFiles returns the files that a refresh adds, removes or replaces, with only their path, change and sizes.
+func ChangedFiles(tx store.Reader, previewNo int64) ([]PlannedFile, error) {
+	return store.All(tx, func(row *store.Row) (f PlannedFile, err error) {
+		var logical int64
+		err = row.Scan(&f.Path, &f.Change, &logical, &f.OldBytes)
+		f.Logical = uint64(logical)
+		return f, err
+	}, `SELECT path, change, logical_bytes, old_bytes FROM archive_preview_files INDEXED BY archive_preview_files_changed
+		WHERE preview_no = ? AND change <> '' AND (change = 'new' OR old_bytes IS NOT NULL)`, previewNo)
+}
+
 func insertPreview(tx *store.Tx, p *Preview) error {
-	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
+	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes, p.Baseline})
 	if err != nil {
 		return err
 	}
@@ -231,7 +244,7 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	if err != nil {
 		return err
 	}
-	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes})
+	summary, err := store.JSONText(storedSummary{p.Summary, p.WarningCodes, p.Baseline})
 	if err != nil {
 		return err
 	}
@@ -248,11 +261,15 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	return err
 }
 
-var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change", 1, "")
+var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change, old_bytes", 1, "")
 
 func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 	return store.ExecMany(tx, sqlInsertFiles, []any{previewNo}, files, func(args []any, f PlannedFile) []any {
-		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change))
+		var old any
+		if f.OldBytes != nil {
+			old = *f.OldBytes
+		}
+		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change), old)
 	}, nil)
 }
 
@@ -261,9 +278,10 @@ func dropFiles(tx *store.Tx, previewNo int64) error {
 	return err
 }
 
-// prunePreviews deletes up to limit finished previews that were made before the time and that no job names.
+// prunePreviews deletes up to limit finished previews that were made before the time and that no job or held refresh names.
 func prunePreviews(tx *store.Tx, before time.Time, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM archive_previews WHERE preview_no IN (SELECT preview_no FROM archive_previews
-		WHERE job_no IS NULL AND state <> 'running' AND created_at < ? ORDER BY preview_no LIMIT ?)`, before, limit)
+		WHERE job_no IS NULL AND state <> 'running' AND created_at < ?
+			AND preview_no NOT IN (SELECT preview_no FROM archive_held_refreshes) ORDER BY preview_no LIMIT ?)`, before, limit)
 	return res.RowsAffected(), err
 }

@@ -17,6 +17,9 @@ import (
 // materialize gives the requested files their final names on the content root's file system (archive 3.2, 7.4,
 // 7.6): built in the job's work area, then published without replacing anything. ADOPT finds them in place.
 func (w *Worker) materialize(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
+	if undoes(t.Job) {
+		return w.undoRefreshes(ctx, t)
+	}
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
 		return w.adopt(ctx, t)
 	}

@@ -78,6 +78,9 @@ func (w *Worker) committed(ctx context.Context, job *daemon.Job, tree *backend.T
 	if w.o.Committed == nil {
 		return nil
 	}
+	if undoes(job) {
+		return w.committedUndo(ctx, job, tree)
+	}
 	if job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT {
 		want, err := requestedSet(job)
 		if err != nil {

@@ -158,6 +158,8 @@ func (j stopping) Put(ctx context.Context, list ...daemon.JournalEntry) error {
 
 // side is one machine: directories that last, and a process over them that can be started anew.
 type side struct {
+	earlier daemon.Journal // of the refresh that the job undoes
+
 	t        testing.TB
 	id       uuid.UUID
 	dir      string
@@ -392,6 +394,7 @@ func (r *rig) job(s *side) *daemon.Job {
 		j.Role = pb.ParticipantRole_PARTICIPANT_ROLE_TARGET
 	}
 	j.RouteSide = j.Role
+	j.JournalOf = func(uuid.UUID) daemon.Journal { return s.earlier }
 	if s.stop != nil {
 		j.Journal = stopping{s.journal, s.stop}
 	}

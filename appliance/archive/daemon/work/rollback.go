@@ -52,6 +52,9 @@ func (w *Worker) Close(ctx context.Context, job *daemon.Job) error {
 		pb.JobStep_JOB_STEP_VERIFY); err != nil {
 		return outcome(err)
 	}
+	if err := w.removeEmptiedTrash(ctx, job); err != nil {
+		return outcome(err)
+	}
 	return outcome(w.followSourceLinks(ctx, job))
 }
 
@@ -124,6 +127,9 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 		return err
 	}
 	if refreshed {
+		if err := w.returnToTrash(ctx, job); err != nil {
+			return err
+		}
 		return w.unretire(ctx, job)
 	}
 	return w.revert(ctx, job, true)

@@ -323,7 +323,7 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 		identity = job.Definition.GetEviction().GetTargetCommit().GetResource().GetIdentity()
 	}
 	want := identity.GetTreeFingerprint()
-	if want == "" {
+	if want == "" || undoes(job) { // the definition of an undo names the content that it replaces
 		return nil
 	}
 	var files []*pb.ManifestFile

@@ -18,11 +18,12 @@ const ControlDir = ".archive-control"
 const OwnerFile = ControlDir + "/owner"
 
 const (
-	maxOwner   = 512 // bytes of an owner file
+	maxOwner   = 1024 // bytes of an owner file
 	maxOwnerID = 255
 	ownPerm    = 0o600
 	ownDirPerm = 0o700
 	ofDaemon   = "daemon " // before the daemon's ID, in the second line
+	ofMark     = "mark "   // before a random value, in the third line
 )
 
 // Owner is whom a root belongs to. Root IDs are alike on many machines, so the daemon is named too. The zero value is
@@ -47,11 +48,11 @@ func (r *Root) Claim(o Owner, create bool) error {
 	err := r.checkOwner(o)
 	switch {
 	case create && errors.Is(err, ErrNoOwner):
-		if err = r.writeOwner(o, false); err == nil || CodeOf(err) == PathConflict {
+		if err = r.writeOwner(o, random(), false); err == nil || CodeOf(err) == PathConflict {
 			err = r.checkOwner(o)
 		}
 	case !create && errors.Is(err, errNoDaemon):
-		if err = r.writeOwner(o, true); err == nil {
+		if err = r.writeOwner(o, "", true); err == nil {
 			err = r.checkOwner(o)
 		}
 	}
@@ -76,7 +77,7 @@ func (r *Root) Accept(o Owner) (was Owner, err error) {
 	}
 	err = r.checkOwner(o)
 	if errors.Is(err, ErrOtherDaemon) || errors.Is(err, errNoDaemon) || errors.Is(err, ErrNoOwner) {
-		err = r.writeOwner(o, true)
+		err = r.writeOwner(o, random(), true)
 	}
 	return was, err
 }
@@ -106,6 +107,14 @@ func (r *Root) Owner() (Owner, error) {
 	return Owner{Root: root, Daemon: id}, nil
 }
 
+// Mark returns the value that the root got when it was first claimed or last accepted; "" if an earlier version did that.
+// NOT_FOUND: there is no owner file.
+func (r *Root) Mark() (string, error) {
+	b, err := r.ReadFile(OwnerFile, maxOwner)
+	_, mark, _ := strings.Cut(string(b), "\n"+ofMark)
+	return strings.TrimSpace(mark), err
+}
+
 // ErrNoOwner is in the chain when a root has no owner file.
 var ErrNoOwner = errors.New("no owner file: the file system that belongs here may not be mounted")
 
@@ -131,7 +140,7 @@ func (r *Root) checkOwner(o Owner) error {
 }
 
 // writeOwner writes the file whole: the temporary one is flushed before it gets the name.
-func (r *Root) writeOwner(o Owner, replace bool) error {
+func (r *Root) writeOwner(o Owner, mark string, replace bool) error {
 	if _, err := r.MkdirAll(ControlDir, ownDirPerm); err != nil {
 		return err
 	}
@@ -140,7 +149,11 @@ func (r *Root) writeOwner(o Owner, replace bool) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt([]byte(o.Root+"\n"+ofDaemon+o.Daemon+"\n"), 0)
+	text := o.Root + "\n" + ofDaemon + o.Daemon + "\n"
+	if mark != "" {
+		text += ofMark + mark + "\n"
+	}
+	_, err = f.WriteAt([]byte(text), 0)
 	if err == nil {
 		err = f.Sync()
 	}

@@ -89,6 +89,7 @@ func MaterializeEvidence(m *pb.MaterializeEvidence) error {
 
 func (c *checker) materializeEvidence(m *pb.MaterializeEvidence) {
 	c.hash("provenance_sha256", m.ProvenanceSha256)
+	c.size("warning", m.Warning, 0, MaxDetailValue)
 	c.methods(m.Methods)
 	known(c, "partfile_result", m.PartfileResult, pb.PartfileMode_name)
 }

@@ -55,6 +55,7 @@ func (c *checker) tree(m *pb.ContentTree) {
 		c.spelled("touched_last", m.TouchedLast)
 	}
 	c.hashOrEmpty("shape_revision", m.ShapeRevision)
+	optional(c, "disks", m.Disks, (*checker).disks)
 	optional(c, "group", m.Group, (*checker).fileGroup)
 }
 

@@ -48,7 +48,11 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	}
 	optional(c, "eviction", m.Eviction, (*checker).eviction)
 	optional(c, "tree", m.Tree, func(c *checker, t *pb.TreePlan) { c.treePlan(t, archive.ExtendsSelection(m)) })
-	c.must(m.Tree.GetRefresh() == nil || m.Operation == transfer, "tree.refresh", "must be set for TRANSFER only")
+	if len(m.Tree.GetRefresh().GetUndoes()) > 0 {
+		c.must(m.Operation == adopt, "tree.refresh.undoes", "must be set for ADOPT only")
+	} else {
+		c.must(m.Tree.GetRefresh() == nil || m.Operation == transfer, "tree.refresh", "must be set for TRANSFER only")
+	}
 }
 
 // EvictionBasis checks what an EVICT rests on.

@@ -230,6 +230,8 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).traits)
 	case *pb.TreePlan:
 		return run(m, func(c *checker, t *pb.TreePlan) { c.treePlan(t, false) })
+	case *pb.Disks:
+		return run(m, (*checker).disks)
 	case *pb.Refresh:
 		return run(m, func(c *checker, r *pb.Refresh) { c.refresh(r, false) })
 	case *pb.ManifestDirectory:

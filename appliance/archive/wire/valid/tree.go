@@ -45,6 +45,9 @@ func (c *checker) refresh(m *pb.Refresh, extends bool) {
 		c.hash("shape_revision", m.ShapeRevision)
 	}
 	c.findings("mends", m.Mends)
+	for _, id := range m.Undoes {
+		c.uuid("undoes", id)
+	}
 	optional(c, "retired", m.Retired, (*checker).indices)
 	optional(c, "in_place", m.InPlace, (*checker).indices)
 }
@@ -53,4 +56,14 @@ func (c *checker) manifestDirectory(m *pb.ManifestDirectory) {
 	c.spelled("path", m.Path)
 	required(c, "ownership", m.Ownership, (*checker).ownership)
 	c.fileTime("mtime", m.Mtime)
+}
+
+// MaxMounts is the most mount points that a content tree names.
+const MaxMounts = 200
+
+func (c *checker) disks(m *pb.Disks) {
+	c.size("root_mark", m.RootMark, 0, 512)
+	c.size("root_fingerprint", m.RootFingerprint, 0, 512)
+	c.must(len(m.Mounts) <= MaxMounts, "mounts", "must have at most "+itoa(MaxMounts)+" elements")
+	c.sizes("mounts", m.Mounts, 1, MaxDetailValue)
 }

@@ -1,0 +1,208 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/term"
+	"signalbox/store"
+)
+
+// HeldRefresh is a refresh that waits for approval. It belongs to the source's resource and not to its content, so further
+// edits do not end it: they only renew its preview.
+type HeldRefresh struct {
+	Target  string // name of the daemon
+	Preview uuid.UUID
+	Why     string
+	Since   time.Time
+
+	sourceResource
+	targetNo, previewNo int64
+	content             string // key of what was previewed
+	approved            bool
+}
+
+// sourceResource is a resource at the source of a policy.
+type sourceResource struct {
+	policyNo   int64
+	resourceID string
+}
+
+func (h *HeldRefresh) problem() string {
+	return fmt.Sprintf("the refresh of the copy at %s is held: %s; review it with "+term.ApproveRefresh, h.Target, h.Why)
+}
+
+// hold makes the content unmet while any of its refreshes waits for approval.
+func (d *Decision) hold(list []*HeldRefresh) {
+	if len(list) > 0 {
+		d.Held, d.Verdict, d.Why = list, Unmet, list[0].problem()
+	}
+}
+
+// refreshHold is nil if the refresh of that copy is neither held nor approved.
+func (w *world) refreshHold(of sourceResource, targetNo int64) *HeldRefresh {
+	for _, h := range w.refreshHolds[of] {
+		if h.targetNo == targetNo {
+			return h
+		}
+	}
+	return nil
+}
+
+// awaitingApproval lists the held refreshes of a resource.
+func (w *world) awaitingApproval(of sourceResource) []*HeldRefresh {
+	return slices.DeleteFunc(slices.Clone(w.refreshHolds[of]), func(h *HeldRefresh) bool { return h.approved })
+}
+
+// heldRefreshes lists those that would bring the content to a copy.
+func (pl *planner) heldRefreshes(c *copies.Content) []*HeldRefresh {
+	source := pl.p.source(c)
+	if source == nil {
+		return nil
+	}
+	return pl.awaitingApproval(sourceResource{pl.p.No, source.ResourceID})
+}
+
+// blockingHold is the hold that rules a step out; nil if none does. Each refresh is judged by itself, but suspect content gets no
+// new copies, which would make it look safe.
+func (pl *planner) blockingHold(c *copies.Content, s *Step) *HeldRefresh {
+	for _, h := range pl.heldRefreshes(c) {
+		if !s.Request.Refresh || h.targetNo == s.Target.No && h.content == c.Key {
+			return h
+		}
+	}
+	return nil
+}
+
+// endObsoleteHolds takes out of the world, and returns, the holds that have nothing left to refresh: the copy equals the source
+// again, the source or the target daemon is gone, or an approved refresh is no longer needed.
+func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
+	if len(w.refreshHolds) == 0 {
+		return nil
+	}
+	selected := map[string]*copies.Content{}
+	for _, c := range w.contents {
+		source := p.source(c)
+		if source != nil {
+			selected[source.ResourceID] = c
+		}
+	}
+	members := map[sourceResource]bool{}
+	for k, m := range w.members {
+		if !m.dropped {
+			members[sourceResource{k.policyNo, m.resourceID}] = true
+		}
+	}
+	obsolete := func(h *HeldRefresh) bool {
+		c := selected[h.resourceID]
+		switch {
+		case w.machines[h.targetNo] == nil:
+			return true
+		case c == nil:
+			return !members[h.sourceResource] && !mayBeHashing(w.unhashed[w.machine(p.Rule.Source).No], h.resourceID)
+		}
+		return c.At(h.targetNo) != nil || h.approved && w.planner(p).keep(c) == outcome{}
+	}
+	for of, list := range w.refreshHolds {
+		if of.policyNo != p.No {
+			continue
+		}
+		w.refreshHolds[of] = nil
+		for _, h := range list {
+			if obsolete(h) {
+				ended = append(ended, h)
+			} else {
+				w.refreshHolds[of] = append(w.refreshHolds[of], h)
+			}
+		}
+	}
+	return ended
+}
+
+// Review implements batch.Warden.
+func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight.Preview) (held bool, err error) {
+	if !it.Request.Refresh {
+		return false, nil
+	}
+	h := &HeldRefresh{sourceResource: sourceResource{it.BatchNo, it.Request.ResourceID}, targetNo: it.TargetNo, Since: s.o.Clock.Now()}
+	var judged *Policy
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		judged, _ = w.find(it.Request.Origin.Policy.String())
+		if judged == nil {
+			return nil // it was removed with its queue, so the item cannot start
+		}
+		h = cmp.Or(w.refreshHold(h.sourceResource, h.targetNo), h)
+		h.Why, err = refreshRisk(tx, &judged.Rule, it.SourceNo, h, preview)
+		return err
+	})
+	if err != nil || h.Why == "" {
+		return false, err
+	}
+	h.previewNo = preview.No
+	h.content = copies.KeyOf(preview.Draft.GetSource().GetIdentity())
+	return true, s.update(ctx, func(tx *store.Tx, w *world) error {
+		if err := batch.Drop(tx, it.BatchNo, it.No); err != nil {
+			return err
+		}
+		p, _ := w.find(judged.ID.String())
+		stored := w.refreshHold(h.sourceResource, h.targetNo)
+		if p == nil || p.Revision != judged.Revision || stored != nil && stored.approved != h.approved {
+			return nil // a user has decided something meanwhile; the next plan has it judged again
+		}
+		return s.holdRefresh(tx, w, p, h)
+	})
+}
+
+// holdRefresh stores a hold, and notifies once for all copies of a resource.
+func (s *Service) holdRefresh(tx *store.Tx, w *world, p *Policy, h *HeldRefresh) error {
+	if err := putRefreshHold(tx, h); err != nil || len(w.awaitingApproval(h.sourceResource)) > 0 {
+		return err
+	}
+	p.ToldAt = tx.Now() // instead of a second message that the policy is unmet
+	if err := putPolicy(tx, p); err != nil {
+		return err
+	}
+	return s.o.NotifyHeld(tx, p)
+}
+
+// endHold is for a transfer that starts: an approval covers one job.
+func (w *world) endHold(tx *store.Tx, it *batch.Item) error {
+	h := w.refreshHold(sourceResource{it.BatchNo, it.Request.ResourceID}, it.TargetNo)
+	if h == nil {
+		return nil
+	}
+	it.Agreed.Approved = h.approved
+	return deleteRefreshHold(tx, h)
+}
+
+// Approve lets the held refreshes with these previews run. Conflict: one of them is not, or no longer, that of a held refresh.
+func (s *Service) Approve(ctx context.Context, ref string, previews []uuid.UUID) error {
+	if len(previews) == 0 {
+		return fault.Field("previews", "must name the preview of at least one held refresh")
+	}
+	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
+		for _, id := range previews {
+			found, err := approveRefreshHold(tx, p.No, id)
+			if err != nil {
+				return err
+			}
+			if !found {
+				return fault.New(fault.Conflict, "no held refresh has preview %s; the source may have changed again, so review the policy once more", id)
+			}
+		}
+		return nil
+	})
+}

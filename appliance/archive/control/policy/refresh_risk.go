@@ -1,0 +1,187 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+const (
+	// defaultRefreshLimit is the percentage of a copy that refreshes may remove or replace within the window.
+	defaultRefreshLimit = 30
+	// By default, so few files and lost bytes count as ordinary edits even in a small folder.
+	fewFiles = 3
+	fewBytes = 1 << 20
+)
+
+// refreshWindow is how long the changes of refreshes add up. It is shorter than batch.Kept, since items record approvals.
+func (r *Rule) refreshWindow() time.Duration { return max(7*day, 4*r.Every) }
+
+// turnover compares an earlier state of a copy with the result of a planned refresh, by the paths that changed in between.
+// A file counts once however often it was edited, and not at all if the earlier state lacked it.
+type turnover struct {
+	paths     map[string]sizeChange
+	refreshes int
+	before    preflight.Baseline
+}
+
+type sizeChange struct {
+	before *int64 // nil: the file did not exist
+	after  int64
+}
+
+// rewind goes back to the state before one more refresh.
+func (t *turnover) rewind(before preflight.Baseline, changes []preflight.PlannedFile) {
+	if t.paths == nil {
+		t.paths = map[string]sizeChange{}
+	}
+	for _, f := range changes {
+		size, seen := t.paths[f.Path]
+		if !seen && f.Change != preflight.Gone {
+			size.after = int64(f.Logical)
+		}
+		size.before = f.OldBytes
+		t.paths[f.Path] = size
+	}
+	t.before = before
+	t.refreshes++
+}
+
+// unusual says how the turnover exceeds a rule's limit; "" if it does not. Only bytes that are removed or cut off count, because
+// one large database that changes daily would otherwise always be held.
+func (t *turnover) unusual(limit int) string {
+	var files, lost int64
+	for _, size := range t.paths {
+		if size.before != nil {
+			files++
+			lost += max(0, *size.before-size.after)
+		}
+	}
+	percent := int64(cmp.Or(limit, defaultRefreshLimit))
+	allAtOnce := t.refreshes == 1 && files == t.before.CopyFiles
+	few := limit == 0 && files <= fewFiles
+	var what string
+	switch {
+	case percent == 100 || t.before.CopyFiles == 0: // previews of earlier versions have no baseline
+		return ""
+	case files*100 > percent*t.before.CopyFiles && (!few || allAtOnce && files > 1):
+		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(t.before.CopyFiles, "file"))
+	case lost*100 > percent*t.before.CopyBytes && (!few || allAtOnce || lost > fewBytes):
+		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(t.before.CopyBytes)))
+	default:
+		return ""
+	}
+	if t.refreshes > 1 {
+		what += ", counting " + human.Plural(t.refreshes-1, "earlier refresh", "earlier refreshes")
+	}
+	return fmt.Sprintf("it would %s (the limit is %d%%)", what, percent)
+}
+
+// diskChange says how the source's disks differ from those of an earlier transfer; "" if nothing is known to.
+func diskChange(was, now *preflight.Disks) string {
+	if now == nil {
+		return ""
+	}
+	was = cmp.Or(was, &preflight.Disks{}) // versions that report no disks write no marks either
+	if now.RootMark != was.RootMark || was.RootFingerprint != "" && now.RootFingerprint != was.RootFingerprint {
+		return "the source's root was accepted anew, so it may be another disk"
+	}
+	for _, mount := range was.Mounts {
+		if !slices.Contains(now.Mounts, mount) {
+			return fmt.Sprintf("%q is no longer mounted at the source", mount)
+		}
+	}
+	return ""
+}
+
+// refreshRisk says why a refresh needs approval; "" if it does not. h is its hold so far, or else the one that it would get.
+func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview) (string, error) {
+	changes, err := preflight.ChangedFiles(tx, p.No)
+	if err != nil {
+		return "", err
+	}
+	if h.approved {
+		return beyondApproval(tx, r, h, p, changes)
+	}
+	history, err := selectTransfers(tx, sourceNo, h, p.Draft.GetDestination())
+	if err != nil {
+		return "", err
+	}
+	if why, err := changeSinceMirrored(tx, history, p); err != nil || why != "" {
+		return why, err
+	}
+	var t turnover
+	t.rewind(p.Baseline, changes)
+	since := h.Since.Add(-r.refreshWindow()) // from the start of the hold, so that waiting does not end it
+	for _, past := range history {
+		if t.unusual(r.RefreshLimit) != "" || past.endedAt.Before(since) || past.mirrored && !past.unattended {
+			break
+		}
+		if !past.mirrored {
+			continue
+		}
+		earlier, _, err := preflight.PreviewByNo(tx, past.previewNo)
+		if err != nil {
+			return "", err
+		}
+		if changes, err = preflight.ChangedFiles(tx, past.previewNo); err != nil {
+			return "", err
+		}
+		t.rewind(earlier.Baseline, changes)
+	}
+	return t.unusual(r.RefreshLimit), nil
+}
+
+// changeSinceMirrored looks for an undo or a change of disks since the copy last equalled its source. A transfer that only added
+// files from a new disk does not make that disk trusted.
+func changeSinceMirrored(tx store.Reader, history []pastTransfer, p *preflight.Preview) (string, error) {
+	for _, past := range history {
+		if past.undone {
+			return "a user has undone the last refresh", nil
+		}
+		earlier, _, err := preflight.PreviewByNo(tx, past.previewNo)
+		if err != nil {
+			return "", err
+		}
+		why := diskChange(earlier.Baseline.Disks, p.Baseline.Disks)
+		if why != "" || past.mirrored || !earlier.Draft.GetBaseline().GetBackendHasResource() {
+			return why, nil
+		}
+	}
+	return "", nil
+}
+
+// beyondApproval judges only what the approved preview did not show, so that a folder in daily use can be approved at all.
+func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Preview, changes []preflight.PlannedFile) (string, error) {
+	approved, _, err := preflight.PreviewByNo(tx, h.previewNo)
+	if err != nil {
+		return "", err
+	}
+	shown, err := preflight.ChangedFiles(tx, h.previewNo)
+	if err != nil {
+		return "", err
+	}
+	agreed := make(map[string]preflight.PlannedFile, len(shown))
+	rest := p.Baseline
+	for _, f := range shown {
+		agreed[f.Path] = f
+		if f.Change == preflight.Gone {
+			rest.CopyFiles = max(1, rest.CopyFiles-1)
+			rest.CopyBytes = max(0, rest.CopyBytes-int64(f.Logical))
+		}
+	}
+	var t turnover
+	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
+		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical == f.Logical
+	}))
+	why := cmp.Or(diskChange(approved.Baseline.Disks, p.Baseline.Disks), t.unusual(r.RefreshLimit))
+	if why == "" {
+		return "", nil
+	}
+	return "beyond what was approved, " + why, nil
+}

@@ -1,0 +1,76 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/archive/control/preflight"
+)
+
+func TestUnusualTurnover(t *testing.T) {
+	type refreshes = [][]preflight.PlannedFile
+	const mib = 1 << 20
+	files := func(change preflight.Change, from, to int, before *int64, after uint64) (list []preflight.PlannedFile) {
+		for i := from; i < to; i++ {
+			list = append(list, preflight.PlannedFile{Path: fmt.Sprint(i), Change: change, OldBytes: before, Logical: after})
+		}
+		return list
+	}
+	edit := func(from, to int) []preflight.PlannedFile {
+		return files(preflight.Changed, from, to, new(int64(mib)), mib)
+	}
+	remove := func(from, to int) []preflight.PlannedFile {
+		return files(preflight.Gone, from, to, new(int64(mib)), mib)
+	}
+	for _, c := range []struct {
+		name    string
+		files   int64 // of 1 MiB each, before the first refresh
+		limit   int
+		history refreshes
+		want    string
+	}{
+		{"at the limit", 100, 0, refreshes{edit(0, 30)}, ""},
+		{"above it", 100, 0, refreshes{edit(0, 31)}, "31 of 100 files"},
+		{"the same files daily", 100, 0, refreshes{edit(0, 20), edit(0, 20), edit(0, 20)}, ""},
+		{"other files daily", 100, 0, refreshes{edit(0, 20), remove(20, 40)}, "40 of 100 files, counting 1 earlier refresh"},
+		{"temporary files", 100, 0, refreshes{files(preflight.Added, 100, 140, nil, mib), remove(100, 140)}, ""},
+		{"a small folder", 4, 0, refreshes{edit(0, 3)}, ""},
+		{"all of it at once", 2, 0, refreshes{edit(0, 2)}, "2 of 2 files"},
+		{"all of it in turn", 2, 0, refreshes{edit(0, 1), edit(1, 2)}, ""},
+		{"one database", 1, 0, refreshes{edit(0, 1)}, ""},
+		{"truncated", 1, 0, refreshes{files(preflight.Changed, 0, 1, new(int64(mib)), 0)}, "remove 1"},
+		{"few but large", 4, 0, refreshes{remove(0, 2)}, "remove 2"},
+		{"a low limit is exact", 20, 5, refreshes{edit(0, 2)}, "the limit is 5%"},
+		{"no limit", 20, 100, refreshes{remove(0, 20)}, ""},
+	} {
+		var sum turnover
+		for _, changes := range slices.Backward(c.history) {
+			sum.rewind(preflight.Baseline{CopyFiles: c.files, CopyBytes: c.files * mib}, changes)
+		}
+		if got := sum.unusual(c.limit); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestDiskChange(t *testing.T) {
+	type disks = preflight.Disks
+	for _, c := range []struct {
+		name     string
+		was, now *disks
+		held     bool
+	}{
+		{"an upgrade", nil, &disks{RootFingerprint: "a", Mounts: []string{"m"}}, false},
+		{"accepted after an upgrade", nil, &disks{RootMark: "a"}, true},
+		{"a downgrade", &disks{RootMark: "a"}, nil, false},
+		{"another read-only root", &disks{RootFingerprint: "a"}, &disks{RootFingerprint: "b"}, true},
+		{"a mount more", &disks{Mounts: []string{"m"}}, &disks{Mounts: []string{"l", "m"}}, false},
+		{"a mount less", &disks{Mounts: []string{"l", "m"}}, &disks{Mounts: []string{"l"}}, true},
+	} {
+		if got := diskChange(c.was, c.now); (got != "") != c.held {
+			t.Errorf("%s: got %q", c.name, got)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package preflight
+
+// Baseline is what a transfer of a plain tree started from. Policies judge later refreshes against it.
+type Baseline struct {
+	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
+	CopyFiles int64  `json:"copy_files,omitempty"`
+	CopyBytes int64  `json:"copy_bytes,omitempty"`
+}
+
+// Disks is the stored form of the message of that name.
+type Disks struct {
+	RootMark        string   `json:"root_mark,omitempty"`
+	RootFingerprint string   `json:"root_fingerprint,omitempty"`
+	Mounts          []string `json:"mounts,omitempty"`
+}
+
+func baselineOf(f *Facts) (b Baseline) {
+	d := f.SourceTree.Header.GetDisks()
+	if d != nil {
+		b.Disks = &Disks{RootMark: d.GetRootMark(), RootFingerprint: d.GetRootFingerprint(), Mounts: d.GetMounts()}
+	}
+	if f.compared == nil {
+		return b
+	}
+	for i := range f.compared.tree.Files {
+		b.CopyFiles++
+		b.CopyBytes += int64(f.compared.tree.Files[i].Logical)
+	}
+	return b
+}
+
+// displacedBytes is PlannedFile.OldBytes for the entries that the source and the copy have under one name; either may be nil.
+func displacedBytes(source, copied *File) *int64 {
+	if copied == nil || copied.other() || source != nil && sameContent(source, copied) {
+		return nil
+	}
+	return new(int64(copied.Logical))
+}
