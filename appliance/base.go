@@ -98,6 +98,10 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrati
 	if err != nil {
 		return err
 	}
+	b.pruning.Date, err = pruning.OpenDateCheck(ctx, b.db, b.clock)
+	if err != nil {
+		return err
+	}
 	b.auditLog = audit.New(b.master.AuditKeys())
 	if err := errors.Join(b.checkSecret(ctx), b.checkAuditEnd(ctx)); err != nil {
 		return err

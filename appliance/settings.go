@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -27,20 +28,28 @@ func buildSettings(_ context.Context, b *base, s *services) (plane, error) {
 	s.settings = p
 	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroublePruning, Check: p.pauseTrouble})
 	return plane{
-		metrics: []prometheus.Collector{boolGauge("signalbox_pruning_paused", "1 while nothing is pruned until `signalbox pruning resume`.", b.pruning.Paused)},
+		metrics: []prometheus.Collector{boolGauge("signalbox_pruning_paused", "1 while pruning waits for `signalbox pruning resume`.", b.pruning.RetentionPaused)},
 		workers: []worker{{"stored settings", time.Minute, p.save}}, // for renewed files, and after a write that failed
 		start: func() {
 			p.saveNow()
-			if b.pruning.Paused() {
+			if b.pruning.RetentionPaused() {
 				b.log.Warn().Msg(p.pauseTrouble())
+			}
+		},
+		close: func(ctx context.Context) {
+			if err := b.pruning.Date.Save(ctx); err != nil {
+				b.log.Warn().Err(err).Msg("the date of this shutdown was not stored")
 			}
 		},
 	}, nil
 }
 
 func (p *settings) pauseTrouble() string {
-	if !p.pruning.Paused() {
+	if !p.pruning.RetentionPaused() {
 		return ""
+	}
+	if !p.pruning.Paused() {
+		return p.pruning.Reason() + " No history is deleted by age. Correct the clock or, if it is right, run `signalbox pruning resume`."
 	}
 	return p.pruning.Reason() + " No history or backup is pruned, so the disk may fill. Check the settings with `signalbox pruning show`, " +
 		"then run `signalbox pruning resume`."
@@ -53,8 +62,13 @@ func (p *settings) saveNow() {
 	}
 }
 
-// save writes the settings if they have changed.
 func (p *settings) save(ctx context.Context) (int, error) {
+	n, err := p.saveSettings(ctx)
+	return n, errors.Join(err, p.pruning.Date.Save(ctx))
+}
+
+// saveSettings writes the settings if they have changed.
+func (p *settings) saveSettings(ctx context.Context) (int, error) {
 	p.storing.Lock()
 	defer p.storing.Unlock()
 	// A file that cannot be read must not keep the other settings out of the backups. There is no kit under a wrong master secret.
@@ -107,7 +121,7 @@ func (p *settings) compareWithRestored(restored *recovery.Kit) error {
 
 // State implements api.Pruning.
 func (p *settings) State() (paused bool, reason string, toConfirm []config.Entry) {
-	return p.pruning.Paused(), p.pruning.Reason(), p.effect.Load().ToConfirm()
+	return p.pruning.RetentionPaused(), p.pruning.Reason(), p.effect.Load().ToConfirm()
 }
 
 // Resume implements api.Pruning.

@@ -14,7 +14,7 @@ func newPruningCommand(opts *options) *cobra.Command {
 		Use:   "pruning",
 		Short: "Confirm the settings and resume paused pruning",
 		Long: `If the settings may be stale after a recovery or restore, the server prunes no history and no backups until an admin
-has confirmed them.`,
+has confirmed them. After the date has jumped ahead by over a week, it likewise deletes no history by age.`,
 		Example: "  signalbox pruning show",
 	}
 	cmd.AddCommand(newPruningResumeCommand(opts), &cobra.Command{

@@ -134,8 +134,8 @@ func column(db *sql.DB, query string, args ...any) (values []string, err error) 
 
 func digest(db *sql.DB, table string) (string, error) {
 	query := "SELECT * FROM " + table
-	if table == "meta" { // the stamp and packing follow earlier changes by their own timers
-		query += " WHERE key NOT IN ('rooms_starts', 'events_packed')"
+	if table == "meta" { // the stamp, packing and the date are written by their own timers
+		query += " WHERE key NOT IN ('rooms_starts', 'events_packed', 'trusted_date')"
 	}
 	rows, err := db.Query(query)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
@@ -23,6 +24,9 @@ const File = "pruning.paused"
 
 // Gate is safe for concurrent use.
 type Gate struct {
+	// Date, if set before the first use, also pauses what Guard wraps. Limits of size and count need no date, so they go on.
+	Date *DateCheck
+
 	path   string
 	change sync.Mutex
 	reason atomic.Pointer[string] // nil: not paused
@@ -47,6 +51,16 @@ func (g *Gate) Paused() bool { return g != nil && g.reason.Load() != nil }
 
 // Reason has a sentence for each cause of the pause.
 func (g *Gate) Reason() string {
+	reason := g.storedReason()
+	gap := g.dateGap()
+	if gap > 0 {
+		reason += fmt.Sprintf(" The date has jumped ahead by %.0f days: the clock is wrong, the server was off, or an old backup was restored.",
+			gap.Hours()/24)
+	}
+	return strings.TrimSpace(reason)
+}
+
+func (g *Gate) storedReason() string {
 	reason := g.reason.Load()
 	if reason == nil {
 		return ""
@@ -54,10 +68,20 @@ func (g *Gate) Reason() string {
 	return *reason
 }
 
-// Guard returns prune, skipped while pruning is paused.
+// RetentionPaused reports whether deleting by age must wait, because of the settings or of the date.
+func (g *Gate) RetentionPaused() bool { return g.Paused() || g.dateGap() > 0 }
+
+func (g *Gate) dateGap() time.Duration {
+	if g == nil || g.Date == nil {
+		return 0
+	}
+	return g.Date.Gap()
+}
+
+// Guard returns prune, skipped while retention is paused.
 func (g *Gate) Guard(prune func(context.Context) (int, error)) func(context.Context) (int, error) {
 	return func(ctx context.Context) (int, error) {
-		if g.Paused() {
+		if g.RetentionPaused() {
 			return 0, nil
 		}
 		return prune(ctx)
@@ -68,7 +92,7 @@ func (g *Gate) Guard(prune func(context.Context) (int, error)) func(context.Cont
 func (g *Gate) Pause(cause string) error {
 	g.change.Lock()
 	defer g.change.Unlock()
-	reason := g.Reason()
+	reason := g.storedReason()
 	if !strings.Contains(reason, cause) {
 		reason = strings.TrimSpace(reason + " " + cause)
 	}
@@ -80,7 +104,7 @@ func (g *Gate) Pause(cause string) error {
 func (g *Gate) Resume(audit func(reason string) error) error {
 	g.change.Lock()
 	defer g.change.Unlock()
-	if !g.Paused() {
+	if !g.RetentionPaused() {
 		return fault.New(fault.Conflict, "pruning is not paused")
 	}
 	if err := audit(g.Reason()); err != nil {
@@ -90,5 +114,8 @@ func (g *Gate) Resume(audit func(reason string) error) error {
 		return err
 	}
 	g.reason.Store(nil)
+	if g.Date != nil {
+		g.Date.confirm()
+	}
 	return fsync.Path(filepath.Dir(g.path))
 }
