@@ -161,10 +161,14 @@ CREATE TABLE tasks (
   reconcile_answers INTEGER NOT NULL DEFAULT 0, -- answers to reconcile_task that left the task started
   reconcile_next_at INTEGER,                    -- it is not asked about before this
   history           BLOB,                       -- receipts, starts and ends (task/history_encoding.go); NULL: stored before this column
-  lost_run    INTEGER,                      -- the started_at that the next three hold for, while the state is 'started'
+  lost_run    INTEGER,                      -- the started_at that the next seven hold for (task/lost.go)
   missed_by   TEXT,                         -- pid/uptime of the first list of its worker's active tasks that lacked it
   lost_at     INTEGER,
   lost_reason TEXT,
+  missing_at    INTEGER,                    -- set while its result backend is being asked about it
+  probed_at     INTEGER,
+  backend_state TEXT,                       -- the last response to reconcile_task
+  ack_mode      INTEGER,                    -- 1: its message was acknowledged at its start; 2: acks_late
   UNIQUE (project_no, id)
 ) STRICT;
 
@@ -175,6 +179,7 @@ CREATE INDEX tasks_failed ON tasks (project_no, id) WHERE state = 'failure';
 -- Few tasks run at a time; those that run for too long are asked about.
 CREATE INDEX tasks_started ON tasks (started_at, task_no, worker_name) WHERE state = 'started';
 CREATE INDEX tasks_lost ON tasks (project_no, lost_at) WHERE lost_at IS NOT NULL;
+CREATE INDEX tasks_missing ON tasks (missing_at) WHERE missing_at IS NOT NULL;
 CREATE INDEX tasks_root ON tasks (project_no, root_task_id) WHERE root_task_id IS NOT NULL;
 
 -- The log of events, in arrival order. id is the identity of agents D.5; being random it never leads an index.
@@ -357,6 +362,7 @@ CREATE TABLE commands (
   task_finished_at INTEGER, -- of a retry: its task's finished_at when it was issued, which tells that failure from the next
   succeeded_late  INTEGER NOT NULL DEFAULT 0 CHECK (succeeded_late IN (0, 1)), -- the agent reported success after a timeout or cancel
   on_hold         INTEGER NOT NULL DEFAULT 0, -- it was open at a restore, and nobody has chosen to run it
+  probe_no        INTEGER, -- of the retry of a missing task: the reconcile_task command that must end first
   CHECK ((status IN ('completed', 'failed', 'timeout', 'cancelled')) = (completed_at IS NOT NULL)),
   CHECK (status <> 'dispatched' OR dispatched_at IS NOT NULL)
 ) STRICT;
@@ -1783,6 +1789,7 @@ CREATE TABLE automation_rules (
   stopped_why TEXT    NOT NULL,
   created_at  INTEGER NOT NULL,
   updated_at  INTEGER NOT NULL,
+  needs_review INTEGER NOT NULL DEFAULT 0,  -- an upgrade changed what it does, and nobody has saved it since
   UNIQUE (project_no, name)
 ) STRICT;
 

@@ -117,6 +117,7 @@ func (p *agents) buildServices() (err error) {
 		RedispatchMinInterval: g.RedispatchMinInterval.Std(),
 		Clock:                 p.clock,
 		PurgeToken:            p.purgeToken,
+		RecordEnd:             p.recordEnd,
 		Observer:              p.metrics,
 	})
 	p.commands.AddHook(timedOutCommands{p.notify})
@@ -126,7 +127,6 @@ func (p *agents) buildServices() (err error) {
 		Observer:      p.metrics,
 		OnFailure:     p.onFailure,
 		OnNamedLate:   p.onNamedLate,
-		OnLost:        p.onLost,
 		OnDepths:      p.onDepths,
 		OnSnapshot:    p.onSnapshot,
 		OnBrokers:     p.onBrokerHealth,
@@ -250,5 +250,5 @@ func (p *agents) prepare(ctx context.Context) error {
 	} else if n > 0 {
 		p.log.Info().Int("workers", n).Msg("the last run left workers connected; waiting for them to reconnect")
 	}
-	return nil
+	return p.logRulesToReview(ctx)
 }

@@ -20,6 +20,7 @@ func (p *agents) runners(own *offsite.Ownership) []runner {
 		{"fires", own.While(func(ctx context.Context) error { p.fires.Run(ctx); return nil })},
 		{"automation", own.While(p.rules.Run)},
 		{"automation of absent agents", p.rules.WatchAgents},
+		{"missing tasks", p.watchMissing},
 		{"brokers", p.brokers.Run},
 		{"scheduler", own.While(p.scheduler.Run)},
 		{"deleted schedules", p.upkeep.schedules.RunPurge},

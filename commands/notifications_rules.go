@@ -18,7 +18,7 @@ import (
 
 var notificationTriggers = []string{"task_failed", "agent_offline", "fire_buffered", "fire_expired", "command_timeout", "circuit_breaker",
 	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken", "automation_stopped", "worker_offline", "queue_unserved",
-	"schedule_overdue", "broker_unreachable"}
+	"schedule_overdue", "broker_unreachable", "task_lost"}
 
 func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule], err error) {
 	err = s.get(ctx, s.path("notifications", "rules"), nil, &rows)

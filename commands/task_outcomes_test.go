@@ -21,7 +21,7 @@ func TestLostAndExpiredTasksSaySo(t *testing.T) {
 	s.Stop()
 	now, run := s.Now().UnixMicro(), uuid.New()
 	s.Write(`INSERT INTO tasks (id, project_no, engine, task_id, name, priority, state, started_at, lost_run, lost_at, lost_reason, created_at, updated_at)
-		SELECT randomblob(16), 1, 'celery', key, key, 'normal', value, ?1, ?1, iif(key LIKE 'gone%', ?1, NULL), 'not_active', ?1, ?1
+		SELECT randomblob(16), 1, 'celery', key, key, 'normal', value, ?1, ?1, iif(key LIKE 'gone%', ?1, NULL), 'worker_restarted', ?1, ?1
 		FROM json_each('{"gone":"started","gone2":"started","runs":"started","late":"revoked","cancelled":"revoked"}')`, now)
 	s.Write(`INSERT INTO events (id, project_no, agent_no, task_no, engine, task_id, kind, occurred_at, time_replaced, payload)
 		SELECT randomblob(16), 1, 1, task_no, engine, task_id, 'task.revoked', ?1, 0, iif(task_id = 'late', '{"expired":true}', '{"expired":false}')

@@ -252,7 +252,7 @@ func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []strin
 func (s *scope) targetTask(ctx context.Context, o *options, given taskRef) (task taskRef, lost bool, err error) {
 	found, err := s.findTask(ctx, given)
 	if err == nil {
-		return taskRef{found.V.Engine, found.V.TaskID}, found.V.LostAt != nil, nil
+		return taskRef{found.V.Engine, found.V.TaskID}, found.V.LostAt != nil || found.V.Orphaned, nil
 	}
 	task = given.split()
 	switch {

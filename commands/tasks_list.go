@@ -25,7 +25,7 @@ type taskFilters struct {
 }
 
 func (f *taskFilters) add(cmd *cobra.Command) {
-	f.addState(cmd, append(task.States(), task.Lost)...)
+	f.addState(cmd, task.FilterStates()...)
 	f.addSince(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
@@ -100,6 +100,10 @@ func taskState(t shape.Task) string {
 	switch {
 	case t.LostAt != nil:
 		return t.State + " (lost)"
+	case t.Orphaned:
+		return t.State + " (orphaned)"
+	case t.State == task.Unknown:
+		return t.State + " (ended without a result)"
 	case t.Expired:
 		return t.State + " (expired)"
 	case t.WorkerOffline:
@@ -113,7 +117,7 @@ func (o *options) taskRuntime(t shape.Task) string {
 	switch {
 	case t.RuntimeMS != nil:
 		return human.DecimalSpan(float64(*t.RuntimeMS) / 1000)
-	case t.StartedAt == nil || t.LostAt != nil:
+	case t.StartedAt == nil || t.LostAt != nil || t.Orphaned:
 	case t.State == task.Started:
 		return human.Span(max(0, o.now().Sub(t.StartedAt.Std())).Truncate(time.Second)) + " so far"
 	case t.FinishedAt != nil && !t.FinishedAt.Std().Before(t.StartedAt.Std()):
@@ -163,7 +167,7 @@ func newTasksCountCommand(opts *options) *cobra.Command {
 				return opts.out.document(field{"total", total}, field{"states", states})
 			}
 			var rows [][]string
-			for _, state := range append(task.States(), task.Lost) {
+			for _, state := range task.FilterStates() {
 				if states[state] > 0 {
 					rows = append(rows, []string{state, itoa(states[state])})
 				}
@@ -214,7 +218,7 @@ func newTasksExportCommand(opts *options) *cobra.Command {
 	f.add(cmd)
 	f.addSort(cmd)
 	cmd.Flags().Var(&oneOf{into: &export.Format, words: []string{"csv", "json", "xlsx"}}, "format", "csv, json or xlsx")
-	cmd.Flags().StringVar(&export.Fields, "fields", "", "columns, separated by commas (default: all but lost_at, lost_reason, worker_offline and expired)")
+	cmd.Flags().StringVar(&export.Fields, "fields", "", "columns, separated by commas (default: all but lost_at, lost_reason, worker_offline, orphaned and expired)")
 	cmd.Flags().BoolVar(&export.BOM, "bom", false, "begin a CSV file with a byte order mark, which Excel needs to read UTF-8")
 	return cmd
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/rule"
 	"signalbox/store"
 )
 
@@ -28,6 +29,8 @@ type rehearsalResult struct {
 	NeededBytes     int64   `json:"needed_bytes"`
 	FreeBytes       int64   `json:"free_bytes"`
 	Fits            bool    `json:"fits"`
+
+	ChangedRules []string `json:"changed_rules,omitempty"`
 }
 
 func newUpgradeRehearseCommand(opts *options) *cobra.Command {
@@ -70,20 +73,31 @@ Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade 
 			case err != nil:
 				return err
 			}
-			return opts.showRehearsal(r)
+			var rules []string
+			err = store.ReadCopy(cmd.Context(), database, func(tx store.Reader) (err error) {
+				rules, err = rule.ChangedByUpgrade(tx)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return opts.showRehearsal(r, rules)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "copy-dir", "", "directory for the copy (default: the data directory, whose disk gives the true time)")
 	return cmd
 }
 
-func (o *options) showRehearsal(r store.Rehearsal) (err error) {
+func (o *options) showRehearsal(r store.Rehearsal, rules []string) (err error) {
+	for _, name := range rules {
+		o.out.say("warning: the upgrade changes automation rule %s. %s", name, rule.ReviewNotice)
+	}
 	took, fits := r.SnapshotTime+r.MigrationTime, r.NeededBytes() <= r.FreeBytes
 	switch {
 	case o.json:
 		err = o.out.object("rehearsal", rehearsalResult{FromSchema: r.From, ToSchema: r.To, Seconds: took.Seconds(),
 			SnapshotSeconds: r.SnapshotTime.Seconds(), SnapshotBytes: r.SnapshotBytes, NeededBytes: r.NeededBytes(),
-			FreeBytes: r.FreeBytes, Fits: fits})
+			FreeBytes: r.FreeBytes, Fits: fits, ChangedRules: rules})
 	case r.From == r.To:
 		o.out.text("nothing to migrate: the database has schema %d, as this version does", r.To)
 	default:

@@ -88,3 +88,19 @@ func TestDayAndTime(t *testing.T) {
 		}
 	}
 }
+
+func TestADryRunNamesTheRulesThatTheUpgradeChanges(t *testing.T) {
+	t.Parallel()
+	r := &run{dir: appliancetest.ShortDir(t)}
+	unpackReleased(t, "schema-56/server.db.gz", filepath.Join(r.dir, "signalbox.db"))
+	schema, err := os.ReadFile("../schema.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts, _, talk := r.options("", false)
+	opts.assets.Schema = string(schema)
+	code := opts.execute(t.Context(), []string{"upgrade", "dry-run"})
+	if code != ExitOK || !regexp.MustCompile(`rule default/retry-lost\..*unknown_outcome`).MatchString(talk.String()) {
+		t.Errorf("exit code %d: %s", code, talk)
+	}
+}

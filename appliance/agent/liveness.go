@@ -52,6 +52,7 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 		}
 		connectedAt = tx.Now()
 		tx.Hint(func() { d.hub.Wake(AgentsOnline(p.ProjectNo)) })
+		tx.Hint(func() { d.hub.Wake(MissingTasks{}) })
 		return SetSlotOnline(tx, p.AgentNo, slot, h)
 	})
 	return connectedAt, err
@@ -62,6 +63,7 @@ func (d *Directory) MarkOnline(ctx context.Context, p Peer, h Hello) (connectedA
 // connected since.
 func (d *Directory) WorkerOffline(ctx context.Context, p Peer, lastSlot bool, connectedAt time.Time, why EndReason) error {
 	return d.st.Update(ctx, "worker offline", func(tx *store.Tx) error {
+		tx.Hint(func() { d.hub.Wake(MissingTasks{}) })
 		if err := setSlotOffline(tx, p.AgentNo, p.Worker, connectedAt, why); err != nil || !lastSlot {
 			return err
 		}

@@ -19,3 +19,7 @@ type AgentsOffline struct{}
 
 // SweepKey is woken when a command got a deadline earlier than the one the time-out sweep sleeps until.
 type SweepKey struct{}
+
+// MissingTasks is woken when there may be news of tasks that their workers no longer run: a connection began or ended, a heartbeat
+// lacked a task, or a result backend responded.
+type MissingTasks struct{}

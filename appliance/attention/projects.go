@@ -41,7 +41,7 @@ func (s *Service) ofProjects(ctx context.Context, q Query, l *List) error {
 				resource string
 				find     func() error
 			}{{"failures", v.failures}, {"agents", v.agents}, {"schedules", v.fires}, {"schedules", v.schedules},
-				{"schedules", v.overdueSchedules}, {"tasks", v.lost},
+				{"schedules", v.overdueSchedules}, {"tasks", v.lost}, {"commands", v.rulesToReview},
 				{"rules", v.rules}, {"workers", v.workers}, {"queues", v.queues}, {"queues", v.brokers}, {"notifications", v.channels}} {
 				if !q.reads(part.resource, &p.ID) {
 					continue

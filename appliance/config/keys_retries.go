@@ -21,7 +21,7 @@ func bindAgentRetries(a *Agent) []binding {
 			"Number of tasks above which a bulk retry must say how many it means to retry.",
 			"Lower it where a retry is costly; 0 asks always."),
 		key("agent.reconcile_sweep", durationValue{&a.ReconcileSweep, seconds(30), seconds(3600)},
-			"Interval at which long-running and lost tasks are checked, at most 100 at a time.",
+			"Interval at which long-running tasks are checked, at most 100 at a time.",
 			"Lower it to find unreported results sooner.", z4j("Z4J_RECONCILIATION_SWEEP_SECONDS")),
 		key("agent.reconcile_after", durationValue{&a.ReconcileAfter, seconds(60), seconds(86400)},
 			"How long a task runs before its engine is asked for its state.",

@@ -24,7 +24,7 @@ type Guard interface {
 func (t Trigger) MayRead(who access.Principal, project uuid.UUID) error {
 	resource, in := "notifications", &project
 	switch t {
-	case TaskFailed:
+	case TaskFailed, TaskLost:
 		resource = "tasks"
 	case AgentOffline:
 		resource = "agents"

@@ -25,6 +25,8 @@ func Page(t Trigger, project string, data map[string]string) string {
 			return in + "/tasks?state=failure&name=" + name
 		}
 		return one(in+"/failures", "failure_id")
+	case TaskLost:
+		return in + "/tasks?state=" + url.QueryEscape(data["state"])
 	case AgentOffline:
 		return one(in+"/agents", "agent_id")
 	case WorkerOffline:

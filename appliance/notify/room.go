@@ -38,7 +38,8 @@ type Post struct {
 }
 
 var headlines = map[Trigger]string{
-	TaskFailed: "Task failed", AgentOffline: "Agent offline", WorkerOffline: "Worker offline", QueueUnserved: "Queue has no worker",
+	TaskFailed: "Task failed", TaskLost: "Task lost or orphaned",
+	AgentOffline: "Agent offline", WorkerOffline: "Worker offline", QueueUnserved: "Queue has no worker",
 	FireBuffered: "Scheduled run waiting", FireExpired: "Scheduled run expired", CommandTimeout: "Command timed out",
 	CircuitBreaker: "Schedule disabled", ScheduleOverdue: "Schedule overdue", SystemTrouble: "System problem",
 	JobFailed: "Archive job failed", JobHeld: "Archive job needs a decision", DaemonOffline: "Archive daemon offline",

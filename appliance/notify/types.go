@@ -13,6 +13,7 @@ type Trigger string
 // The triggers of rules. The last four are none: they mark messages of automation rules, for trial, of Send, and to a user.
 const (
 	TaskFailed        Trigger = "task_failed"        // a task failed; names are those of tasks
+	TaskLost          Trigger = "task_lost"          // a task is lost or orphaned; names are those of tasks
 	AgentOffline      Trigger = "agent_offline"      // an agent is offline for longer than the grace; names are those of agents
 	WorkerOffline     Trigger = "worker_offline"     // a worker is down for longer than the grace; names are those of workers
 	QueueUnserved     Trigger = "queue_unserved"     // a queue has no worker for longer than the grace; names are those of queues
@@ -38,7 +39,7 @@ const (
 func Triggers() []Trigger {
 	return []Trigger{TaskFailed, AgentOffline, FireBuffered, FireExpired, CommandTimeout, CircuitBreaker, SystemTrouble,
 		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped, WorkerOffline, QueueUnserved, ScheduleOverdue,
-		BrokerUnreachable}
+		BrokerUnreachable, TaskLost}
 }
 
 func (t Trigger) valid() bool { return slices.Contains(Triggers(), t) }

@@ -26,3 +26,14 @@ func (s *Service) QueueUnserved(tx *store.Tx, projectNo int64, q task.UnservedQu
 		Title: "queue " + q.Name + " has no worker", Detail: detail, At: tx.Now(),
 		Links: map[string]string{"queue_id": q.ID.String(), "queue": q.Name, "engine": q.Engine}})
 }
+
+// TaskLost collects a task that is lost or orphaned. Those of one worker make one message.
+func (s *Service) TaskLost(tx *store.Tx, projectNo int64, t *task.LostTask) error {
+	state := task.Orphaned
+	if t.IsLost() {
+		state = task.Lost
+	}
+	return s.Collect(tx, Occurrence{ProjectNo: projectNo, Trigger: TaskLost, Name: t.Name, GroupKey: state + " " + t.Worker,
+		Title: "task " + t.Name + " " + t.Fate(), Detail: t.Assessment(), At: t.LostAt,
+		Links: map[string]string{"engine": t.Engine, "task_id": t.TaskID, "task_name": t.Name, "worker": t.Worker, "state": state}})
+}

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,19 +35,20 @@ const (
 
 // rig is a server and a worker of a task queue whose agent is to find it.
 type rig struct {
-	t          *testing.T
-	transport  string
-	engine     string   // celery or rq
-	workerEnv  []string // added to the worker's environment
-	serverArgs []string // added to the server's flags
-	diskBytes  int64    // of a file system for the server alone; 0: none
-	server     *process
-	tools      tools
-	agent      minting
-	dir        string // of all that is not the server's
-	caFile     string // what signed the server's certificate, when it has one
-	worker     *daemon
-	driver     *driver
+	t           *testing.T
+	transport   string
+	engine      string   // celery or rq
+	workerEnv   []string // added to the worker's environment
+	serverArgs  []string // added to the server's flags
+	diskBytes   int64    // of a file system for the server alone; 0: none
+	concurrency int      // of the Celery worker; 0 is 1
+	server      *process
+	tools       tools
+	agent       minting
+	dir         string // of all that is not the server's
+	caFile      string // what signed the server's certificate, when it has one
+	worker      *daemon
+	driver      *driver
 }
 
 // minting is what `agents mint --json` answers.
@@ -130,7 +132,7 @@ func (r *rig) startWorker() {
 	}
 	// Not python -m celery: the agent starts in a program of the name celery only.
 	r.worker = r.startDaemon("worker", filepath.Join(bin, "celery"), env, "-A", "app", "worker",
-		"--loglevel", "info", "--concurrency", "1", "--hostname", "w1@%h")
+		"--loglevel", "info", "--concurrency", strconv.Itoa(max(r.concurrency, 1)), "--hostname", "w1@%h")
 	r.awaitLog(begun+1, eventsFlow)
 }
 

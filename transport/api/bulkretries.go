@@ -66,7 +66,7 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 	if req.DryRun {
 		c.status = http.StatusOK
 		plan := showBulkPlan(&started.Plan)
-		if req.Filter.State == task.Lost && plan.Count > 0 {
+		if task.IsMissing(req.Filter.State) && plan.Count > 0 {
 			plan.Warning = task.LostRetryWarning
 		}
 		return out, c.respondOrBadFilter(plan, err)

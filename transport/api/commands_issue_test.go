@@ -96,7 +96,7 @@ func TestTaskQueueTagsMatchTheDomains(t *testing.T) {
 		enum    []string
 		most    int64
 	}{
-		{shape.TaskFilter{}, "state", append(task.States(), task.Lost), 0},
+		{shape.TaskFilter{}, "state", task.FilterStates(), 0},
 		{shape.TaskFilter{}, "priority", task.Priorities(), 0},
 		{shape.DeleteTasks{}, "filter_state", task.States(), 0},
 		{shape.FailuresQuery{}, "state", failure.States(), 0},

@@ -51,7 +51,8 @@ func (c columns) onRequest(name string) columns {
 }
 
 var (
-	taskColumns  = columnsOf(shape.Task{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired")
+	taskColumns = columnsOf(shape.Task{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired").
+			onRequest("orphaned")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 

@@ -28,7 +28,7 @@ func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief]
 				State: b.State, WorkerName: optional.Of(b.Worker), Exception: optional.Of(b.Exception), RuntimeMS: b.RuntimeMS,
 				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt), Retry: c.showRetry(b.Retry),
 				Arguments: optional.Of(b.Arguments), StartedAt: maybe(b.StartedAt), LostAt: maybe(optional.Of(b.LostAt)),
-				LostReason: optional.Of(b.LostReason), WorkerOffline: b.WorkerOffline, Expired: b.Expired}
+				LostReason: optional.Of(b.LostReason), WorkerOffline: b.WorkerOffline, Orphaned: b.Orphaned, Expired: b.Expired}
 		},
 		place: task.BriefCursor, fixed: true,
 	}

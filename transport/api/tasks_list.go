@@ -135,7 +135,7 @@ func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, er
 		for _, n := range s.Rows {
 			out.Total += n.Tasks
 			out.States[n.State] += n.Tasks
-			if n.State == task.Lost {
+			if task.IsMissing(n.State) {
 				out.States[task.Started] += n.Tasks
 			}
 		}

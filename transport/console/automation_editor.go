@@ -29,8 +29,9 @@ var (
 		"exception": "Exception", "message": "Message", "agent": "Agent", "failures": "Number of failures", "within": "Time window",
 		"depth": "Depth", "for": "Duration", "hours": "Hours", "times": "Number of retries", "backoff": "Initial delay",
 		"recorded_arguments": "Use the recorded arguments if the engine has not kept the original ones", "grow_by": "Processes to add",
-		"skip_steps": "Skip known steps of a Celery chain or chord, which a retry would run alone",
-		"ceiling":    "Ceiling", "channels": "Channels", "budget_per_hour": "Budget per hour", "stop_after": "Circuit breaker"}
+		"skip_steps":      "Skip known steps of a Celery chain or chord, which a retry would run alone",
+		"unknown_outcome": "Also retry tasks whose outcome is unknown, which may run them twice",
+		"ceiling":         "Ceiling", "channels": "Channels", "budget_per_hour": "Budget per hour", "stop_after": "Circuit breaker"}
 
 	blankHints = map[string]string{"name": "smtp-hiccups", "task": "anything", "queue": "anything", "engine": "any", "exception": "any",
 		"message": "anything", "agent": "anything", "hours": "any time"}

@@ -14,6 +14,7 @@ import (
 
 var ruleTriggers = []option{
 	{Value: "task_failed", Label: "A task fails"},
+	{Value: "task_lost", Label: "A task is lost or orphaned"},
 	{Value: "agent_offline", Label: "An agent goes offline"},
 	{Value: "worker_offline", Label: "A worker goes offline without a shutdown"},
 	{Value: "queue_unserved", Label: "A queue has no worker"},

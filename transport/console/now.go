@@ -182,8 +182,8 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 	case "schedule":
 		l.leadTo("See why", url("schedules", l.ID))
 		offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
-	case "project": // its lost tasks
-		l.leadTo("View tasks", query(url("tasks"), "state", "lost"))
+	case "project": // its lost or orphaned tasks
+		l.leadTo("View tasks", query(url("tasks"), "state", strings.TrimPrefix(l.Trigger, "task_")))
 	case "rule":
 		l.leadTo("See why", url("automation", l.ID))
 	case "worker":

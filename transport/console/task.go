@@ -52,7 +52,7 @@ func taskPage(v *visit) (*page, error) {
 	if err := view.read(v); err != nil {
 		return nil, err
 	}
-	p := &page{View: "task", Data: view, Title: t.Name, State: shownState(t.State, t.LostAt, t.Expired), Lead: view.lead(), Live: true,
+	p := &page{View: "task", Data: view, Title: t.Name, State: shownState(t.State, t.LostAt, t.Orphaned, t.Expired), Lead: view.lead(), Live: true,
 		Crumbs: []link{{Label: "Tasks", URL: v.projectURL("tasks")}}, CLI: v.cli("tasks", "show", t.Engine+":"+t.TaskID)}
 	if v.may(http.MethodPost, v.api("commands", "retry-task")) {
 		retry := action{Label: "Retry…", Icon: "rotate-cw", URL: v.here() + "/retry"}

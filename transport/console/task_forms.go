@@ -168,7 +168,9 @@ func retryEffect(t shape.Task, last *shape.TaskRetry) string {
 		return "A retry by " + retrier(last) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
 		return "The last retry timed out. If it did go through, the task runs twice."
-	case t.LostAt != nil:
+	case t.State == task.Unknown:
+		return "This task ended without a result. Retrying does its work a second time."
+	case t.LostAt != nil, t.Orphaned:
 		return task.LostRetryWarning
 	case !task.Terminal(t.State):
 		return "This task has not ended. Retry it only if it is lost, or it runs twice."

@@ -67,7 +67,7 @@ func tasksPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	view.Exports = v.taskExports()
-	mayRetry := (task.Terminal(view.State) || view.State == task.Lost) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
+	mayRetry := (task.Terminal(view.State) || task.IsMissing(view.State)) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
 	failed := 0
 	for _, t := range view.List.Items {
 		row := v.taskRow(t)
@@ -103,10 +103,13 @@ func tasksPage(v *visit) (*page, error) {
 }
 
 func (v *visit) taskRow(t shape.TaskBrief) taskRow {
-	state := shownState(t.State, t.LostAt, t.Expired)
+	state := shownState(t.State, t.LostAt, t.Orphaned, t.Expired)
 	row := taskRow{ID: t.ID, URL: v.projectURL("tasks", t.Engine, t.TaskID), Name: breakable(clip(80, t.Name)), Short: short(t.TaskID),
 		State: state, Tone: tone(state), Queue: clip(24, t.Queue), Worker: clip(24, t.WorkerName), Runtime: millis(t.RuntimeMS),
 		Exception: plain(t.Exception), Arguments: readable(t.Arguments), Note: retryLabel(t.Retry), At: instant(cmp.Or(t.ReceivedAt, &t.CreatedAt))}
+	if state == task.Unknown {
+		row.Note = "Ended without a result"
+	}
 	if state == task.Started {
 		if row.Running = instant(t.StartedAt); t.WorkerOffline {
 			row.Note = "Its worker is offline"
@@ -116,10 +119,12 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 }
 
 // shownState is the word on a task's badge.
-func shownState(state string, lostAt *shape.Time, expired bool) string {
+func shownState(state string, lostAt *shape.Time, orphaned, expired bool) string {
 	switch {
 	case lostAt != nil:
 		return task.Lost
+	case orphaned:
+		return task.Orphaned
 	case expired:
 		return "expired"
 	}
@@ -169,7 +174,8 @@ func (v *visit) taskFilters() (filters, error) {
 	fields := []field{
 		{Name: "search", Label: "Search", Kind: "search", Placeholder: "Name or ID"},
 		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any text"},
-		oneOf("state", "State", task.Failure, task.Lost, task.Success, task.Started, task.Received, task.Retry, task.Revoked, task.Pending),
+		oneOf("state", "State", task.Failure, task.Lost, task.Orphaned, task.Success, task.Started, task.Received, task.Retry, task.Revoked,
+			task.Pending, task.Unknown),
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},
 		{Name: "worker", Label: "Worker", Placeholder: "Any", Options: suggest(workers)},

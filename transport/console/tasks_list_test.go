@@ -34,6 +34,9 @@ func TestLostTasksInTheConsole(t *testing.T) {
 			`{"adapter_health":{"celery.worker_details":"{\"web@vm\":{\"stats\":{\"pid\":1,\"uptime\":2},\"active\":[]}}"}}`)); err != nil {
 		t.Fatal(err)
 	}
+	running := agentclient.ResultPayload(true, `{"engine_state":"started"}`, "")
+	r.answerWith("reconcile_task", running)
+	r.answerWith("reconcile_task", running)
 	r.s.Eventually("a task is lost", func() bool { return r.s.Count(`SELECT count(lost_at) FROM tasks`) == 1 })
 	r.get("/").shows("1 task was lost", "shop.export, on web@vm")
 	if p := r.get(tasksAt).shows("Started 2", "Lost 1", "runs · Its worker is offline"); strings.Count(p.html, `data-ago="elapsed"`) != 1 {
@@ -45,6 +48,7 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.get("/p/default/bulk-retries/new?state=lost&task=runs").is(http.StatusUnprocessableEntity, "cannot be retried")
 	r.get("/p/default/bulk-retries/new?state=lost&containing=8").shows("Nothing to retry")
 	r.confirm(r.get("/p/default/bulk-retries/new?state=lost&containing=7").shows("Retry 1 task?", "acks_late"))
+	r.answerWith("reconcile_task", running)
 	r.answer(`"gone"`, "again", "")
 	r.get("/").lacks("was lost")
 	r.get(tasksAt + "?state=lost").shows("gone · Retried by operator")
@@ -55,8 +59,14 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.s.Stop()
 	r.s.Write(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at, acked_at, finished_at, task_id)
 		SELECT randomblob(16), randomblob(16), schedule_no, 1, 'trigger', 'acked_success', ?1, ?1, ?1, ?1, 'gone' FROM schedules`, r.s.Now().UnixMicro())
+	r.s.Write(`UPDATE tasks SET lost_at = missing_at WHERE task_id = 'runs'`) // saves the minute in which its worker may return
 	r.s.Restart()
 	r.get("/p/default/fires").shows("lost").lacks("running")
+	r.get("/").shows("1 task was orphaned", "shop.export, on away@vm")
+	r.get(tasksAt+"?state=orphaned").shows("1 matching task", "Orphaned 1", "Retry all that match")
+	r.get(tasksAt+"/celery/runs").shows("It is orphaned", "Its outcome is unknown")
+	r.post("/p/default/automation/new", "name", "again", "trigger", "task_lost", "action_task_lost", "retry", "unknown_outcome", "on")
+	r.get("/p/default/automation").shows("even if its outcome is unknown")
 }
 
 func TestSearchTotalsOrderAndExportOfTasks(t *testing.T) {

@@ -33,7 +33,7 @@ func (v *visit) taskTotals(filters url.Values) (t taskTotals, err error) {
 	links.Del("state")
 	chosen := filters.Get("state")
 	t.Links = []link{{Label: "All " + number(counts.Total), URL: withQuery(v.here(), links), Current: chosen == ""}}
-	for _, state := range append(task.States(), task.Lost) {
+	for _, state := range task.FilterStates() {
 		if n := counts.States[state]; n > 0 || state == chosen {
 			links.Set("state", state)
 			t.Links = append(t.Links, link{Label: capitalized(state) + " " + number(n), URL: withQuery(v.here(), links), Current: state == chosen})

@@ -134,7 +134,7 @@ func (v *visit) whyTask(slug, engine, taskID string) (*why, error) {
 	if err := v.get(path("projects", slug, "tasks", engine, taskID, "explain"), &e); err != nil {
 		return nil, err
 	}
-	w := newWhy(tone(shownState(e.Task.State, e.Task.LostAt, e.Task.Expired)), e.Summary, e.Sentences, shape.NextStep{})
+	w := newWhy(tone(shownState(e.Task.State, e.Task.LostAt, e.Task.Orphaned, e.Task.Expired)), e.Summary, e.Sentences, shape.NextStep{})
 	w.Advice = plain(e.Advice)
 	switch plain(e.WaitingFor) {
 	case "eta":

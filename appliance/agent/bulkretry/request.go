@@ -219,7 +219,7 @@ func (f *Filter) settle(state, status, failure string) (err error) {
 	if f.State == "" {
 		f.State = task.Failure
 	}
-	if f.State != task.Lost && !slices.Contains(task.States(), f.State) {
+	if !slices.Contains(task.FilterStates(), f.State) {
 		return fault.Field("filter.state", "must be a state of a task, such as failure")
 	}
 	return nil

@@ -137,7 +137,7 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 	switch {
 	case !found:
 		return t, "is unknown", nil
-	case t.State != f.State && (f.State != task.Lost || t.State != task.Started): // the rest of the filter tells lost from running
+	case t.State != f.State && (!task.IsMissing(f.State) || t.State != task.Started): // the rest of the filter tells lost from running
 		return t, "is in the state " + t.State + ", not " + f.State, nil
 	case f.Queue != "" && t.Queue != f.Queue:
 		return t, "is not of the queue " + f.Queue, nil

@@ -64,6 +64,8 @@ type Options struct {
 	PurgeToken func(projectID uuid.UUID, queue string, depth int64) string
 	Observer   Observer      // nil counts nothing
 	Refused    *refusal.Book // for Explain; may be nil
+	// RecordEnd stores an end that reconcile_task has found: task.Router.RecordEnd.
+	RecordEnd func(tx *store.Tx, from agent.Peer, end task.End) error
 }
 
 // Commands issues, hands over and ends commands, and keeps the ledger that Explain reads (agents E). Safe for

@@ -16,7 +16,7 @@ const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent
 	coalesce(c.timeout_seconds, 0), c.on_hold, ` + task.SQLRuleName + `, ` + sqlOfLostTask
 
 const sqlOfLostTask = `iif(c.action = 'retry_task', EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = c.project_no AND t.engine = c.retry_engine
-	AND t.task_id = substr(c.target_id, length(c.retry_engine) + 2) AND ` + task.SQLLost + `), 0)`
+	AND t.task_id = substr(c.target_id, length(c.retry_engine) + 2) AND ` + task.SQLMissing + `), 0)`
 
 // retriesLostTask reads Command.OfLostTask.
 func retriesLostTask(tx store.Reader, commandNo int64) (lost bool, err error) {
@@ -130,7 +130,7 @@ var (
 	// SQLite cannot read JSON that is nested very deeply, and such a payload must not stop all deliveries.
 	sqlAdapter = `coalesce(iif(json_valid(payload), payload ->> iif(action IN ` + sqlList(schedulerActions) + `, 'scheduler', 'engine'), NULL), '')`
 	sqlNeed    = `action || ' ' || ` + sqlAdapter
-	sqlServed  = ` AND iif(retry_engine IS NOT NULL, retry_engine IN (SELECT value FROM json_each(?, '$.retries')),
+	sqlServed  = ` AND iif(retry_engine IS NOT NULL, retry_engine IN (SELECT value FROM json_each(?, '$.retries')) AND NOT ` + sqlAwaitsProbe + `,
 		` + sqlAdapter + ` NOT IN (SELECT value FROM json_each(?, '$.leaves'))
 		AND (? OR ` + sqlNeed + ` IN (SELECT value FROM json_each(?, '$.serves'))))
 		ORDER BY issued_at, command_no LIMIT ?`

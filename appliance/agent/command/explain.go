@@ -75,6 +75,9 @@ func (c *Commands) Explain(ctx context.Context, projectNo int64, id uuid.UUID) (
 		if in.rule, err = ruleOfCommand(tx, cmd.No); err != nil {
 			return err
 		}
+		if in.awaitsProbe, err = awaitsProbe(tx, cmd.No); err != nil {
+			return err
+		}
 		in.agent, err = agentByNo(tx, cmd.AgentNo)
 		if fault.Is(err, fault.NotFound) { // a command without an agent
 			err = nil
@@ -96,6 +99,7 @@ type explainInput struct {
 	agent               Agent
 	bulk                BulkStanding
 	rule                ruleRun
+	awaitsProbe         bool
 	sessions            []SessionInfo
 	refused             []string // why the agent was turned away lately
 	deliveries          []Delivery

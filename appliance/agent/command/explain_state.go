@@ -49,6 +49,8 @@ func (e *explanation) whyPending() (waits, summary string) {
 		return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which is refused while its project is archived.", a.Name)
 	case len(e.sessions) == 0:
 		return e.whyAbsent()
+	case e.awaitsProbe:
+		return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s to check in the result backend that the task has not succeeded.", a.Name)
 	case e.ready():
 		return WaitsForAgent, fmt.Sprintf("It is about to be delivered to agent %s, which is connected.", a.Name)
 	}

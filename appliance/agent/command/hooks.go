@@ -18,6 +18,11 @@ type Hook interface {
 func (c *Commands) AddHook(h Hook) { c.hooks = append(c.hooks, h) }
 
 func (c *Commands) ended(tx *store.Tx, cmd Command) error {
+	if cmd.Action == "reconcile_task" {
+		if err := c.probeEnded(tx, cmd); err != nil {
+			return err
+		}
+	}
 	for _, h := range c.hooks {
 		if err := h.CommandEnded(tx, cmd); err != nil {
 			return err

@@ -34,6 +34,8 @@ type IssueRequest struct {
 	ParentNo int64
 	// Timeout sets the command's deadline, in whole seconds up to MaxTimeout; 0 leaves it to the setting.
 	Timeout time.Duration
+	// Probed says that the caller has just asked the result backend about the missing task that it retries.
+	Probed bool
 }
 
 // MaxTimeout is the longest deadline that a request may ask for.
@@ -193,6 +195,12 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	}
 	if err := c.record(tx, cmd, EventIssued, nil); err != nil {
 		return Issued{}, err
+	}
+	if cmd.OfLostTask && !d.req.Probed {
+		taskID, _ := d.doc.Root().Get("task_id").Str()
+		if err := c.probeBefore(tx, cmd, taskID); err != nil {
+			return Issued{}, err
+		}
 	}
 	tx.AfterCommit(func() { c.opts.Observer.CommandIssued(cmd.ProjectID, cmd.Action) })
 	return Issued{Command: cmd}, nil

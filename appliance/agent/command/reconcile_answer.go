@@ -3,11 +3,11 @@ package command
 import (
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
 
@@ -21,18 +21,10 @@ type AskedTask struct {
 	Wait      ReconcileWait
 }
 
-// TaskCorrection is what an answer changes of a task. Nil leaves what is stored.
-type TaskCorrection struct {
-	State      string
-	StartedAt  *time.Time
-	FinishedAt *time.Time
-	Exception  *string // of a failure; any other state has none
-}
-
 // answeredState is the engine_state of a result; unknown when it may be about an earlier attempt. Huey keeps the error of one
 // attempt, without a time, while the next runs. A success needs no time: no attempt follows it.
 func (t *AskedTask) answeredState(result rawjson.Value) string {
-	state, _ := result.Get("engine_state").Str()
+	state := engineState(result)
 	if !t.Retried || !task.Terminal(state) {
 		return state
 	}
@@ -50,8 +42,8 @@ func (t *AskedTask) correctedBy(answer string, asked time.Time) bool {
 	case answer == t.State:
 		return false
 	case answer == task.Started:
-		// A result store goes on saying started of a task whose worker was killed.
-		return !task.Terminal(t.State) && !overtaken
+		// A result store goes on saying started of a task whose worker was killed, or that ended without a result.
+		return !task.Terminal(t.State) && t.State != task.Unknown && !overtaken
 	case answer == task.Failure && t.State == task.Revoked:
 		return false // agents have no other word for revoked
 	case answer == task.Success, answer == task.Failure:
@@ -64,7 +56,7 @@ func (t *AskedTask) correctedBy(answer string, asked time.Time) bool {
 
 // reconcile acts on the answer to a reconcile_task command: it corrects the task, or puts off the next question about one
 // that stays started. A command that failed has no result, which counts as unknown.
-func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) error {
+func (c *Commands) reconcile(tx *store.Tx, from agent.Peer, cmd Command, result rawjson.Value) error {
 	if cmd.Action != "reconcile_task" {
 		return nil
 	}
@@ -87,6 +79,9 @@ func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) er
 		asked = *cmd.DispatchedAt
 	}
 	state := t.answeredState(result)
+	if err := setBackendState(tx, t.No, state); err != nil {
+		return err
+	}
 	if !t.correctedBy(state, asked) {
 		// Questions by hand during a wait do not make it longer.
 		if t.State == task.Started && t.Wait.over(t.StartedAt, tx.Now()) {
@@ -94,7 +89,12 @@ func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) er
 		}
 		return nil
 	}
-	if err := correctTask(tx, t.No, t.correction(state, result, asked)); err != nil {
+	if state == task.Started {
+		err = setStarted(tx, t.No, asked)
+	} else {
+		state, err = c.recordEnd(tx, from, task.End{ID: cmd.ID, Engine: engine, TaskID: taskID, State: state}, result)
+	}
+	if err != nil {
 		return err
 	}
 	target := engine + ":" + taskID
@@ -105,18 +105,18 @@ func (c *Commands) reconcile(tx *store.Tx, cmd Command, result rawjson.Value) er
 		TargetID: &target, Result: audit.Success, Outcome: audit.Allow, Metadata: meta})
 }
 
-// correction reads from a result what goes with the new state.
-func (t *AskedTask) correction(state string, result rawjson.Value, asked time.Time) TaskCorrection {
-	c := TaskCorrection{State: state}
-	if state == task.Started && t.StartedAt.IsZero() {
-		c.StartedAt = &asked // the sweep finds tasks by their start
+// recordEnd passes on the end that an answer reports.
+func (c *Commands) recordEnd(tx *store.Tx, from agent.Peer, end task.End, result rawjson.Value) (state string, err error) {
+	end.At, _ = result.Get("finished_at").Time()
+	end.Exception, _ = result.Get("exception").Str()
+	if end.State == task.Failure && end.Exception == "" { // which is also how agents report a revoked task
+		cancelled, err := wasCancelled(tx, from.ProjectNo, end.Engine, end.TaskID)
+		if err != nil {
+			return "", err
+		}
+		if cancelled {
+			end.State = task.Revoked
+		}
 	}
-	if at, ok := result.Get("finished_at").Time(); ok && task.Terminal(state) {
-		c.FinishedAt = &at
-	}
-	if text, ok := result.Get("exception").Str(); ok && state == task.Failure {
-		text = truncate.Runes(text, maxResultError)
-		c.Exception = &text
-	}
-	return c
+	return end.State, c.opts.RecordEnd(tx, from, end)
 }

@@ -12,13 +12,14 @@ import (
 const sqlTasksStarted = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.started_at,
 		t.reconcile_run, t.reconcile_answers, t.reconcile_next_at
 		FROM tasks t INDEXED BY tasks_started JOIN projects p ON p.project_no = +t.project_no
-		WHERE t.state = 'started' AND (t.started_at < ?1 OR ` + task.SQLLost + `)
+		WHERE t.state = 'started' AND t.started_at < ?1 AND t.missing_at IS NULL
 		AND t.started_at >= ?2 AND (t.started_at > ?2 OR t.task_no > ?3)
 		AND p.is_active = 1 ORDER BY t.started_at, t.task_no LIMIT ?4`
 
-const sqlOpenTargets = `SELECT project_no, coalesce(target_id, '') FROM commands WHERE ` + ActiveCommands + ` AND action = ?`
+const sqlOpenTargets = `SELECT project_no, coalesce(payload ->> 'engine', ''), coalesce(payload ->> 'task_id', '') FROM commands
+WHERE ` + ActiveCommands + ` AND action = ? AND json_valid(payload)`
 
-// startedTasks lists tasks of active projects that are still started, and began before the cutoff or are lost, by the time they
+// startedTasks lists tasks of active projects that are still started, and began before the cutoff, but not those of task.LossWatch, by the time they
 // began, behind a place. The plus keeps it on the index of started tasks, which holds what runs now.
 func startedTasks(tx store.Reader, before, at time.Time, after int64, limit int) ([]StartedTask, error) {
 	return store.All(tx, func(row *store.Row) (t StartedTask, err error) {
@@ -41,19 +42,42 @@ func microsOrZero(t time.Time) int64 {
 	return t.UnixMicro()
 }
 
-// openTargets returns the targets of the open commands of an action, with their projects.
-func openTargets(tx store.Reader, action string) (map[string]bool, error) {
-	out := map[string]bool{}
-	err := store.Each(tx, func(row *store.Row) error {
-		var project int64
-		var target string
-		if err := row.Scan(&project, &target); err != nil {
-			return err
-		}
-		out[OpenTarget(project, target)] = true
-		return nil
-	}, sqlOpenTargets, action)
-	return out, err
+func openProbes(tx store.Reader) (map[task.Probe]bool, error) {
+	open := map[task.Probe]bool{}
+	return open, store.Each(tx, func(row *store.Row) error {
+		var p task.Probe
+		err := row.Scan(&p.ProjectNo, &p.Engine, &p.TaskID)
+		open[p] = true
+		return err
+	}, sqlOpenTargets, "reconcile_task")
+}
+
+// sqlAwaitsProbe holds for a retry that waits for the result backend.
+const sqlAwaitsProbe = `(probe_no IS NOT NULL AND EXISTS (SELECT 1 FROM commands q WHERE q.command_no = commands.probe_no AND ` + ActiveCommands + `))`
+
+func awaitsProbe(tx store.Reader, no int64) (waits bool, err error) {
+	err = tx.QueryRow(`SELECT `+sqlAwaitsProbe+` FROM commands WHERE command_no = ?`, no).Scan(&waits)
+	return waits, err
+}
+
+func setProbe(tx *store.Tx, retryNo, probeNo int64) error {
+	_, err := tx.Exec(`UPDATE commands SET probe_no = ? WHERE command_no = ?`, probeNo, retryNo)
+	return err
+}
+
+// retryBehind finds the pending retry that waits for the probe; 0 if none does.
+func retryBehind(tx store.Reader, probe Command) (no int64, err error) {
+	err = tx.QueryRow(`SELECT command_no FROM commands INDEXED BY commands_retries WHERE project_no = ? AND action = 'retry_task'
+		AND target_id = ? AND probe_no = ? AND status = 'pending'`, probe.ProjectNo, probe.TargetID, probe.No).Scan(&no)
+	return no, store.NoRowIsZero(err)
+}
+
+// wasCancelled reports whether an agent has cancelled the task. No index finds that, so only the latest commands are searched.
+func wasCancelled(tx store.Reader, projectNo int64, engine, taskID string) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM (SELECT action, target_id, status FROM commands WHERE project_no = ?
+		ORDER BY command_no DESC LIMIT 5000) WHERE action = 'cancel_task' AND target_id = ? AND status = 'completed')`,
+		projectNo, engine+":"+taskID).Scan(&found)
+	return found, err
 }
 
 // askedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.
@@ -65,11 +89,15 @@ func askedTask(tx store.Reader, projectNo int64, engine, taskID string) (t Asked
 	return t, err
 }
 
-// correctTask gives a task the state that its engine knows.
-func correctTask(tx *store.Tx, taskNo int64, c TaskCorrection) error {
-	_, err := tx.Exec(`UPDATE tasks SET state = ?1, started_at = coalesce(?2, started_at), finished_at = coalesce(?3, finished_at),
-		exception = CASE WHEN ?1 = 'failure' THEN coalesce(?4, exception) END, updated_at = ?5 WHERE task_no = ?6`,
-		c.State, store.TimeOrNull(c.StartedAt), store.TimeOrNull(c.FinishedAt), c.Exception, tx.Now(), taskNo)
+// setStarted marks a task as started, at the given time if it has none: the sweep finds tasks by their start.
+func setStarted(tx *store.Tx, taskNo int64, at time.Time) error {
+	_, err := tx.Exec(`UPDATE tasks SET state = 'started', started_at = coalesce(started_at, ?), exception = NULL, updated_at = ?
+		WHERE task_no = ?`, at, tx.Now(), taskNo)
+	return err
+}
+
+func setBackendState(tx *store.Tx, taskNo int64, state string) error {
+	_, err := tx.Exec(`UPDATE tasks SET backend_state = ? WHERE task_no = ?`, state, taskNo)
 	return err
 }
 

@@ -6,10 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/access"
-	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/rawjson"
-	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -41,7 +38,7 @@ type startedPlace struct {
 	after int64
 }
 
-// SweepStarted asks about `started` tasks that began before the cutoff or are lost: each gets a reconcile_task command,
+// SweepStarted asks about `started` tasks that began before the cutoff: each gets a reconcile_task command,
 // whose answer corrects the task (agents E.2). It asks about no more than 100 tasks and looks at no more than
 // 1000, goes on behind them the next time, and returns how many commands it issued. A task that the answer leaves started is
 // asked about again after its ReconcileWait.
@@ -57,12 +54,12 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 	for range reconcilePages {
 		limit := maxReconcile - len(due)
 		var tasks []StartedTask
-		open := map[string]bool{}
+		var open map[task.Probe]bool
 		err = c.st.View(ctx, func(tx store.Reader) error {
 			if tasks, err = startedTasks(tx, before, c.started.at, c.started.after, limit); err != nil || len(tasks) == 0 {
 				return err
 			}
-			open, err = openTargets(tx, "reconcile_task")
+			open, err = openProbes(tx)
 			return err
 		})
 		if err != nil {
@@ -85,17 +82,15 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 	if len(due) == 0 {
 		return 0, nil
 	}
-	by := access.Principal{Kind: "sweep", Name: "the appliance", Role: access.Operator}
 	err = c.st.Update(ctx, "ask about started tasks", func(tx *store.Tx) error {
 		n = 0
 		for _, question := range due {
-			_, err := c.IssueIn(tx, by, question)
-			switch {
-			case err == nil:
-				n++
-			case fault.Is(err, fault.NotFound), fault.Is(err, fault.Invalid): // it changed since: the next sweep sees
-			default:
+			no, err := c.tryProbe(tx, question)
+			if err != nil {
 				return err
+			}
+			if no != 0 {
+				n++
 			}
 		}
 		return nil
@@ -107,12 +102,13 @@ func (c *Commands) SweepStarted(ctx context.Context, before time.Time) (n int, e
 type ableAgents map[[2]string][]Standing
 
 // answerable makes the commands for the tasks that somebody can answer for and that are due.
-func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map[string]bool, known ableAgents) ([]IssueRequest, error) {
+func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map[task.Probe]bool, known ableAgents) ([]IssueRequest, error) {
 	var due []IssueRequest
 	now := c.opts.Clock.Now()
 	for i := range tasks {
 		t := &tasks[i]
-		if !t.Wait.over(t.StartedAt, now) || open[OpenTarget(t.ProjectNo, t.Engine+":"+t.TaskID)] {
+		probe := task.Probe{ProjectNo: t.ProjectNo, Engine: t.Engine, TaskID: t.TaskID}
+		if !t.Wait.over(t.StartedAt, now) || open[probe] {
 			continue
 		}
 		key := [2]string{strconv.FormatInt(t.ProjectNo, 10), t.Engine}
@@ -128,9 +124,7 @@ func (c *Commands) answerable(ctx context.Context, tasks []StartedTask, open map
 		if !ok {
 			continue
 		}
-		payload := rawjson.AppendString([]byte(`{"engine":`), t.Engine)
-		payload = append(rawjson.AppendString(append(payload, `,"task_id":`...), t.TaskID), '}')
-		due = append(due, IssueRequest{ProjectNo: t.ProjectNo, AgentID: target.ID, Action: "reconcile_task", Payload: payload})
+		due = append(due, ProbeRequest(probe, target.ID))
 	}
 	return due, nil
 }
@@ -151,9 +145,4 @@ func whoAnswers(list []Standing, t *StartedTask) (Standing, bool) {
 		return able[0], true
 	}
 	return Standing{}, false
-}
-
-// OpenTarget is the key of a target within its project.
-func OpenTarget(projectNo int64, targetID string) string {
-	return strconv.FormatInt(projectNo, 10) + " " + truncate.Runes(targetID, maxTargetID)
 }

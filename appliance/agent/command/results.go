@@ -128,9 +128,9 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 		return err
 	}
 	if !r.success {
-		return c.reconcile(tx, cmd, rawjson.Value{})
+		return c.reconcile(tx, p, cmd, rawjson.Value{})
 	}
-	return c.reconcile(tx, cmd, r.result)
+	return c.reconcile(tx, p, cmd, r.result)
 }
 
 // stored is the result as it is kept. The agents of Dramatiq and RQ call the task that a retry made task_id. It is added as

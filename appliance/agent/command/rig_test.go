@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -130,7 +131,11 @@ func newCommandRig(t testing.TB, opts ...storetest.Option) *commandRig {
 func (r *commandRig) startService() {
 	r.st = &watchedStore{Lane: r.db}
 	master := secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))
-	r.cmds = command.New(r.st, r.presence, audit.New(audit.NewKeys(master)), r.hub, command.Options{
+	router, err := task.NewRouter(r.db, nil, r.hub, task.RouterOptions{Clock: r.clock})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.cmds = command.New(r.st, r.presence, audit.New(audit.NewKeys(master)), r.hub, command.Options{RecordEnd: router.RecordEnd,
 		Timeout: time.Minute, RedispatchWindow: time.Minute, RedispatchMinInterval: 10 * time.Second, Clock: r.clock, Observer: r.counts,
 		PurgeToken: func(project uuid.UUID, queue string, depth int64) string {
 			return secret.PurgeToken(secret.ProjectSecret(master.Reveal(), project), queue, depth)

@@ -78,6 +78,7 @@ type Definition struct {
 	Backoff           string   `json:"backoff,omitempty"`
 	RecordedArguments bool     `json:"recorded_arguments,omitempty"`
 	SkipSteps         bool     `json:"skip_steps,omitempty"`
+	UnknownOutcome    bool     `json:"unknown_outcome,omitempty"`
 	GrowBy            int      `json:"grow_by,omitempty"`
 	Ceiling           int      `json:"ceiling,omitempty"`
 	Channels          []string `json:"channels,omitempty"` // names or ids when given, ids when stored, names when shown
@@ -150,6 +151,9 @@ var fields = []Field{
 	{Name: "skip_steps", Kind: Flag, actions: []string{Retry},
 		Help: "skip known steps of a Celery chain or chord, which a retry would run alone",
 		in:   func(d *Definition) any { return &d.SkipSteps }},
+	{Name: "unknown_outcome", Kind: Flag, triggers: []string{TaskLost}, actions: []string{Retry},
+		Help: "also retry lost and orphaned tasks whose outcome is unknown, which may run them twice",
+		in:   func(d *Definition) any { return &d.UnknownOutcome }},
 	{Name: "grow_by", Kind: Number, Default: 1, Min: 1, Max: 100, actions: []string{GrowPool}, Help: "processes to add each time",
 		in: func(d *Definition) any { return &d.GrowBy }},
 	{Name: "ceiling", Kind: Number, Required: true, Min: 2, Max: 1000, actions: []string{GrowPool}, Help: "maximum processes per worker",

@@ -2,6 +2,8 @@ package rule
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/pattern"
@@ -9,51 +11,98 @@ import (
 	"signalbox/store"
 )
 
-// OnLost lets the rules see tasks that were found lost, in the transaction that marks them.
-func (s *Service) OnLost(tx *store.Tx, projectNo, agentNo int64, lost []task.LostTask) error {
+// ReviewNotice explains Rule.NeedsReview.
+const ReviewNotice = "Since 0.4.0 it retries a lost task only if its process has ended, the result backend says started " +
+	"(task_track_started), and acks_late is off. Set unknown_outcome to retry without that proof, or save the rule as it is."
+
+// OnLost lets the rules see tasks that were found lost or orphaned, in the transaction that marks them.
+func (s *Service) OnLost(tx *store.Tx, projectNo int64, lost []task.LostTask) error {
 	if !s.watches(projectNo, TaskLost) {
 		return nil
 	}
 	rules, err := rulesInForce(tx, projectNo, TaskLost)
+	rules = slices.DeleteFunc(rules, func(r Rule) bool { return !r.hours().Open(tx.Now()) })
+	unretried := slices.DeleteFunc(slices.Clone(lost), func(t task.LostTask) bool {
+		return slices.ContainsFunc(rules, func(r Rule) bool { return r.retries(&t) })
+	})
 	for i := 0; err == nil && i < len(rules); i++ {
-		if rules[i].hours().Open(tx.Now()) {
-			err = (&firing{Service: s, tx: tx, rule: &rules[i]}).onLost(agentNo, lost)
-		}
+		err = (&firing{Service: s, tx: tx, rule: &rules[i]}).onLost(lost, unretried)
 	}
 	return err
 }
 
-// onLost retries each task, or notifies once of all: a worker loses its tasks together.
-func (x *firing) onLost(agentNo int64, lost []task.LostTask) error {
+func (x *firing) onLost(lost, unretried []task.LostTask) error {
 	for _, run := range x.rule.runsForLost(lost) {
-		run.agentNo = agentNo
 		if err := x.fire(run); err != nil {
+			return err
+		}
+	}
+	if x.rule.Action == Retry {
+		if err := x.decline(unretried); err != nil {
 			return err
 		}
 	}
 	return x.close()
 }
 
-func (d *Definition) runsForLost(lost []task.LostTask) (runs []Run) {
+// decline records one skipped run for each reason why tasks are not retried. It has no target, so that better evidence can still
+// lead to a retry.
+func (x *firing) decline(lost []task.LostTask) error {
+	byReason := map[string][]task.LostTask{}
 	for _, t := range lost {
-		if d.fitsEngine(t.Engine) && pattern.Matches(d.Task, t.Name) && pattern.Matches(d.Queue, t.Queue) {
-			runs = append(runs, Run{Engine: t.Engine, Subject: t.Name, Target: t.TaskID, failedAt: t.StartedAt,
-				Reason: fmt.Sprintf("task %s (%s) was lost on worker %s", truncate.Runes(t.Name, maxText), t.TaskID, t.Worker)})
+		if x.rule.fitsLost(&t) {
+			why := x.rule.objection(&t)
+			byReason[why] = append(byReason[why], t)
 		}
 	}
-	if d.Action == Retry || len(runs) == 0 {
-		return runs
+	for _, why := range slices.Sorted(maps.Keys(byReason)) {
+		run := runAbout(byReason[why]...)
+		if _, err := x.insert(&run); err != nil {
+			return err
+		}
+		if err := (turn{x.Service, x.tx, x.rule, &run}).leaveToUser(why); err != nil {
+			return err
+		}
 	}
-	run := Run{Engine: runs[0].Engine, Subject: runs[0].Subject, Reason: runs[0].Reason}
-	if len(runs) > 1 {
-		run.Reason += fmt.Sprintf(", and %d more", len(runs)-1)
+	return nil
+}
+
+func (d *Definition) fitsLost(t *task.LostTask) bool {
+	return d.fitsEngine(t.Engine) && pattern.Matches(d.Task, t.Name) && pattern.Matches(d.Queue, t.Queue)
+}
+
+func (d *Definition) retries(t *task.LostTask) bool {
+	return d.Action == Retry && d.fitsLost(t) && d.objection(t) == ""
+}
+
+// runsForLost retries each task, or notifies once of all: a worker loses its tasks together.
+func (d *Definition) runsForLost(lost []task.LostTask) (runs []Run) {
+	lost = slices.DeleteFunc(slices.Clone(lost), func(t task.LostTask) bool { return !d.fitsLost(&t) })
+	if d.Action != Retry && len(lost) > 0 {
+		return []Run{runAbout(lost...)}
 	}
-	return []Run{run}
+	for _, t := range lost {
+		if d.retries(&t) {
+			run := runAbout(t)
+			run.Target, run.failedAt = t.TaskID, t.StartedAt
+			runs = append(runs, run)
+		}
+	}
+	return runs
+}
+
+func runAbout(lost ...task.LostTask) Run {
+	t := &lost[0]
+	reason := fmt.Sprintf("task %s (%s) %s", truncate.Runes(t.Name, maxText), t.TaskID, t.Fate())
+	if len(lost) > 1 {
+		reason += fmt.Sprintf(", and %d more", len(lost)-1)
+	}
+	return Run{Engine: t.Engine, Subject: t.Name, Reason: reason, agentNo: t.AgentNo}
 }
 
 func replayLost(tx store.Reader, r *Rule, out *DryRun) (causes []Example, err error) {
 	lost, err := task.LostSince(tx, r.project.No, out.Since, maxReplayed)
-	out.Notes = append(out.Notes, "Only tasks that are still lost are replayed.")
+	out.Notes = append(out.Notes, "Only tasks that are still lost or orphaned are replayed.")
 	if len(lost) == maxReplayed {
 		out.Notes = append(out.Notes, fmt.Sprintf("Only %d tasks were replayed, so the true number may be higher.", maxReplayed))
 	}

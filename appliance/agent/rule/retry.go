@@ -50,6 +50,12 @@ func (t turn) retry() error {
 	if now.Before(due) {
 		return t.wait(due, "waiting "+human.CompactDuration(t.rule.wait(run.step))+" before "+what)
 	}
+	ofLostTask := t.rule.Trigger == TaskLost
+	if ofLostTask {
+		if ok, err := t.confirmLost(due); !ok {
+			return err
+		}
+	}
 	payload, err := json.Marshal(map[string]string{"engine": run.Engine, "task_id": run.Target})
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode a retry")
@@ -63,7 +69,7 @@ func (t turn) retry() error {
 			return t.fail("the task's arguments were not fully recorded")
 		}
 	}
-	return t.issue("retry_task", payload, recorded, due, "issued "+what)
+	return t.issue("retry_task", payload, recorded || ofLostTask, due, "issued "+what)
 }
 
 // settled says why the failure needs no retry any more; "" while it does.
@@ -78,6 +84,8 @@ func (t turn) settled() (string, error) {
 		return "the task is no longer lost: its state is " + now.state, nil
 	case t.rule.Trigger != TaskLost && now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
+	case now.state == task.Failure && now.mayBeRevoked:
+		return "the result backend has no exception for it, so it may have been cancelled", nil
 	case now.isStep && t.rule.SkipSteps: // its parent was reported after its failure
 		return "it is a step of a workflow", nil
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
@@ -141,7 +149,7 @@ func (t turn) retryRefused(cmd command.Command) error {
 	if err != nil {
 		return err
 	}
-	if n, err := commandsOf(t.tx, t.run.No); err != nil {
+	if n, err := commandsOf(t.tx, t.run.No, "retry_task"); err != nil {
 		return err
 	} else if n > 1 || payload == nil {
 		return t.fail(lacks + ", and they were not fully recorded")
@@ -175,7 +183,7 @@ func (t turn) judgeRetry(cmd command.Command) error {
 		made.state = task.Pending
 	}
 	failed := " failed"
-	if id != run.Target && !made.lostRun.IsZero() { // a task that kills its worker must reach the circuit breaker
+	if id != run.Target && made.isLost { // a task that kills its worker must reach the circuit breaker
 		made.state, failed = task.Failure, " was lost"
 	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {
@@ -197,6 +205,8 @@ func (t turn) judgeRetry(cmd command.Command) error {
 		return t.strike(NoHelp, what+failed)
 	case made.state == task.Revoked:
 		return t.end(Done, what+" was cancelled")
+	case made.state == task.Unknown:
+		return t.end(Done, what+" ended without a result")
 	case age >= followFor:
 		return t.end(Done, what+" was queued, and no result was reported")
 	default:

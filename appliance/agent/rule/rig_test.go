@@ -41,6 +41,7 @@ type rig struct {
 	db      *store.DB
 	clock   *clock.Fake
 	router  *task.Router
+	missing *task.LossWatch
 	bulk    *bulkretry.Service
 	project access.Project
 	worker  agent.Agent
@@ -75,13 +76,15 @@ func newRig(t testing.TB, options ...storetest.Option) *rig {
 func (r *rig) build() {
 	hub, log := wake.New(), audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
 	cmds := command.New(r.db, r, log, hub, command.Options{Timeout: time.Minute, RedispatchWindow: time.Minute,
-		RedispatchMinInterval: 10 * time.Second, Clock: r.clock})
+		RedispatchMinInterval: 10 * time.Second, Clock: r.clock,
+		RecordEnd: func(tx *store.Tx, p agent.Peer, end task.End) error { return r.router.RecordEnd(tx, p, end) }})
 	r.bulk = bulkretry.New(r.db, cmds, hub, bulkretry.Options{MaxInFlight: 2, ParentTimeout: time.Hour, ScanBatch: 10, ConfirmAbove: 100, Clock: r.clock})
 	r.Service = testkit.Must(New(r.t.Context(), Options{Store: r.db, Commands: cmds, Trends: trend.New(r.db), Teller: r, Audit: log, Hub: hub,
 		Clock: r.clock, Trouble: func(op string, err error) { r.t.Errorf("%s: %v", op, err) },
 		Ended: func(_ uuid.UUID, action, state string) { r.ended = append(r.ended, action+" "+state) }}))
+	r.missing = task.NewLossWatch(r.db, r.clock, cmds, nil, r.OnLost)
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
-	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths, OnLost: r.OnLost,
+	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
 		OnNamedLate: func(tx *store.Tx, again []task.FailedTask) error {
 			failed, groups, err := recorder.Recall(tx, again)
 			if err != nil || len(failed) == 0 {
@@ -231,6 +234,12 @@ func (r *rig) pass(d time.Duration) {
 		r.clock.Advance(d)
 		testkit.Must(r.lookForAgents(r.t.Context()))
 		testkit.Must(r.carryOn(r.t.Context()))
+	}
+}
+
+func (r *rig) checkMissing() {
+	if err := r.missing.Check(r.t.Context()); err != nil {
+		r.t.Fatal(err)
 	}
 }
 

@@ -82,7 +82,7 @@ func (s *Service) carryOn(ctx context.Context) (next time.Time, err error) {
 
 // CommandEnded implements command.Hook: the run that issued the command is due.
 func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
-	if !slices.Contains([]string{"retry_task", "pool_grow", "restart_worker"}, cmd.Action) || len(*s.armed.Load()) == 0 {
+	if !slices.Contains([]string{"retry_task", "reconcile_task", "pool_grow", "restart_worker"}, cmd.Action) || len(*s.armed.Load()) == 0 {
 		return nil
 	}
 	due, err := makeDue(tx, cmd.No)
@@ -353,15 +353,25 @@ func (t turn) giveUp(why string) error {
 	return err
 }
 
-// issue gives a command to the agent that reported the cause, or else, unless only that one will do, to any that can take it.
-// since is from when the run could have acted.
+// issue gives a command to the agent that withAgent chooses.
 func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.Time, what string) error {
+	return t.withAgent(action, onlyWitness, since, func(who access.Principal, agentID uuid.UUID) error {
+		return t.issueTo(who, agentID, action, payload, what)
+	})
+}
+
+// withAgent calls do with the agent that reported the cause, or else, unless only that one will do, with any that can take the action.
+// since is from when the run could have acted.
+func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do func(access.Principal, uuid.UUID) error) error {
 	return t.act(func(who access.Principal) error {
 		agents, err := t.o.Commands.AbleIn(t.tx, t.run.ProjectNo, action, t.run.Engine)
 		if err != nil {
 			return err
 		}
 		at := slices.IndexFunc(agents, func(a command.Standing) bool { return a.No == t.run.agentNo })
+		if at < 0 && onlyWitness && len(agents) > 1 { // any of the others may serve another application
+			return t.fail("the agent that reported it was revoked")
+		}
 		if at < 0 || !agents[at].Able && !onlyWitness && agents[0].Able {
 			at = 0
 		}
@@ -373,12 +383,13 @@ func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.
 		case !agents[at].Able:
 			return t.wait(t.tx.Now().Add(lookAgain), "waiting for an agent: "+agents[at].Reason)
 		}
-		return t.issueTo(who, agents[at].ID, action, payload, what)
+		return do(who, agents[at].ID)
 	})
 }
 
 func (t turn) issueTo(who access.Principal, agentID uuid.UUID, action string, payload []byte, what string) error {
-	issued, err := t.o.Commands.IssueIn(t.tx, who, command.IssueRequest{ProjectNo: t.run.ProjectNo, AgentID: agentID, Action: action, Payload: payload})
+	issued, err := t.o.Commands.IssueIn(t.tx, who, command.IssueRequest{ProjectNo: t.run.ProjectNo, AgentID: agentID, Action: action, Payload: payload,
+		Probed: true})
 	if refused(err) {
 		return t.fail(fault.Message(err))
 	}

@@ -119,8 +119,9 @@ func linkCommand(tx *store.Tx, runNo, commandNo int64) error {
 	return err
 }
 
-func commandsOf(tx store.Reader, runNo int64) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM automation_commands WHERE run_no = ?`, runNo).Scan(&n)
+func commandsOf(tx store.Reader, runNo int64, action string) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM automation_commands CROSS JOIN commands USING (command_no) WHERE run_no = ? AND action = ?`,
+		runNo, action).Scan(&n)
 	return n, err
 }
 

@@ -47,6 +47,9 @@ func (d *Definition) then() string {
 		if lengthOf(d.Backoff).Hours()*float64(int(1)<<(d.Times-1)) > maxBackoff.Hours() {
 			text += " (" + human.CompactDuration(maxBackoff) + " at most)"
 		}
+		if d.UnknownOutcome {
+			text += ", even if its outcome is unknown"
+		}
 		if d.SkipSteps {
 			text += ", unless it is a known step of a workflow"
 		}

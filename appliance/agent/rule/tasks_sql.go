@@ -15,13 +15,16 @@ type taskNow struct {
 	state, queue, worker string
 	finishedAt           time.Time
 	isStep               bool
-	lostRun              time.Time // the start that was lost; zero: it is not lost
+	lostRun              time.Time // the start that was lost; zero: it is not missing
+	isLost               bool      // or orphaned
+	mayBeRevoked         bool      // reconciliation found a failure without an exception
 }
 
 func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t taskNow, err error) {
 	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+task.SQLIsStep+`,
-iif(`+task.SQLLost+`, started_at, NULL) FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
-		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun)
+iif(`+task.SQLMissing+`, started_at, NULL), `+task.SQLMissing+` AND lost_at IS NOT NULL, backend_state IS 'failure' AND exception IS NULL
+FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
+		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun, &t.isLost, &t.mayBeRevoked)
 	return t, err
 }
 
@@ -91,7 +94,7 @@ AND t.engine = u.engine AND t.task_id = u.target WHERE u.run_no = ? AND u.failed
 
 const sqlStepOfUnanswered = `SELECT coalesce(max(u.step), 0) FROM automation_rules r CROSS JOIN automation_runs u ON u.rule_no = r.rule_no
 CROSS JOIN automation_commands uc ON uc.run_no = u.run_no CROSS JOIN commands c ON c.command_no = uc.command_no
-WHERE r.project_no = ? AND u.acted_at BETWEEN ? AND ? AND u.action = 'retry' AND u.engine = ? AND u.subject = ?
+WHERE r.project_no = ? AND u.acted_at BETWEEN ? AND ? AND u.action = 'retry' AND u.engine = ? AND u.subject = ? AND c.action = 'retry_task'
 AND (c.status IN ('timeout', 'cancelled') OR iif(json_valid(c.result), c.result ->> 'indeterminate', 0)) AND c.dispatched_at IS NOT NULL`
 
 // stepOfUnanswered is the highest number of a retry of such a task, in the hour before the run, that an agent took and never answered,

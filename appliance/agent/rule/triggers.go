@@ -64,6 +64,9 @@ func onFailure(tx *store.Tx, rules []*firing, event *task.FailedTask, g *failure
 		if !r.fitsKind(&f) || retried && r.Action == Retry {
 			continue
 		}
+		if r.Action == RestartWorker && tx.Now().Sub(event.OccurredAt) > r.period()+time.Minute { // a minute for clocks that differ
+			continue // it says nothing about the worker as it is now
+		}
 		if !read { // most agents name queue and worker in other events than the last
 			t, err := selectTask(tx, event.ProjectNo, f.engine, f.taskID)
 			if err != nil {

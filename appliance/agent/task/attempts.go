@@ -12,7 +12,7 @@ import (
 type Attempt struct {
 	Number     int
 	Worker     string // "": no report named it
-	State      string // Started while it has no end, else Retry, Success, Failure or Revoked
+	State      string // Started while it has no end, else Retry, Success, Failure, Revoked or Unknown
 	StartedAt  *time.Time
 	FinishedAt *time.Time
 	RuntimeMS  *int64
@@ -43,10 +43,14 @@ func attemptsOf(tx store.Reader, projectNo int64, engine, taskID string) (Attemp
 	h := historyOf(engine, &t)
 	c := h.counts()
 	unused := c.receipts - c.attempts()
-	if !Terminal(t.State) && t.State != Started {
+	if !Terminal(t.State) && t.State != Started && t.State != Unknown {
 		unused-- // it waits for its turn
 	}
-	return Attempts{List: h.attempts(), Receipts: c.receipts, Ambiguous: hasCopies(engine) && (h.guessed || unused > 0 && !h.seeded)}, nil
+	list := h.attempts()
+	if t.State == Unknown && len(list) > 0 {
+		list[len(list)-1].State = Unknown
+	}
+	return Attempts{List: list, Receipts: c.receipts, Ambiguous: hasCopies(engine) && (h.guessed || unused > 0 && !h.seeded)}, nil
 }
 
 // RunsAgain reports whether the engine has taken the task up again after its last failure.

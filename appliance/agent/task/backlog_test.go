@@ -75,9 +75,10 @@ func TestNoTaskIsLostWhileItsEndMayBeHeldBack(t *testing.T) {
 	g := newIngestRig(t)
 	p := g.boot("w@vm", 7)
 	p.report("started", 0)
-	for _, want := range []string{"held back", "It is lost"} {
+	for _, want := range []string{"held back", "It ended without a result"} {
 		g.holding = !g.holding
 		p.beat(28)
+		g.judgeMissing()
 		if got := testkit.Must(g.records.ExplainTask(t.Context(), 1, "celery", "t")).Summary; !strings.Contains(got, want) {
 			t.Errorf("%s; want %q", got, want)
 		}

@@ -77,7 +77,7 @@ func (r *Records) ListBriefs(ctx context.Context, projectNo int64, f Filter, pag
 			return err
 		}
 		for i := range list.Rows {
-			if b := &list.Rows[i]; b.State == Failure || !b.LostAt.IsZero() {
+			if b := &list.Rows[i]; b.State == Failure || !b.LostAt.IsZero() || b.Orphaned {
 				if b.Retry, err = LatestRetry(tx, projectNo, b.Engine, b.TaskID); err != nil {
 					return err
 				}

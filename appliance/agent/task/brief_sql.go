@@ -31,7 +31,7 @@ func scanBrief(row *store.Row) (b Brief, err error) {
 	var class, message string
 	var received, started sql.NullInt64
 	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &started,
-		&b.CreatedAt, &b.Arguments, &b.LostAt, &b.LostReason, &b.WorkerOffline, &b.Expired)
+		&b.CreatedAt, &b.Arguments, &b.LostAt, &b.LostReason, &b.Orphaned, &b.WorkerOffline, &b.Expired)
 	b.Exception, b.Arguments = truncate.Runes(Headline(WithMessage(class, message)), briefChars), truncate.Excerpt(b.Arguments, briefChars)
 	b.ReceivedAt, b.StartedAt = optionalTime(received), optionalTime(started)
 	return b, err

@@ -61,6 +61,7 @@ type explanation struct {
 	broker  brokerView
 	moving  queueSet
 	expired *bool
+	missing LostTask
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -76,6 +77,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		}
 		e.now, e.queue = tx.Now(), optional.Value(e.Task.Queue)
 		if e.news, err = selectNews(tx, e.Task.No); err != nil {
+			return err
+		}
+		if e.missing, err = SelectMissing(tx, projectNo, engine, taskID); store.NoRowIsZero(err) != nil {
 			return err
 		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
@@ -109,6 +113,8 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		e.revoked()
 	case Started:
 		e.started()
+	case Unknown:
+		e.withoutResult()
 	default:
 		e.unstarted()
 	}
@@ -152,7 +158,7 @@ func (e *explanation) history() {
 }
 
 func (e *explanation) started() {
-	if !e.Task.LostAt.IsZero() {
+	if !e.missing.LostAt.IsZero() {
 		e.lost()
 		return
 	}

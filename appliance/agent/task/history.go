@@ -79,6 +79,10 @@ const (
 	soleReporter = 0
 	// formerReporter made the steps that were seeded from a task's columns.
 	formerReporter = 1
+	// backendReporter is the result backend, which is asked for ends that no event has brought.
+	backendReporter = 2
+	// firstProcess is the least hash of a real process.
+	firstProcess = 3
 )
 
 // sighting is an event as the history takes it.
@@ -150,7 +154,7 @@ func (h *history) dating(s *step) *report {
 	}
 	counted := &s.reports[0]
 	best := counted
-	for i := 1; i < len(s.reports) && counted.process != soleReporter; i++ {
+	for i := 1; i < len(s.reports) && counted.process != soleReporter && counted.process != backendReporter; i++ {
 		r := &s.reports[i]
 		if a, b := took(r), took(best); a && !b || a == b && apart(r.at, s.heard) < apart(best.at, s.heard) {
 			best = r
@@ -184,27 +188,39 @@ type effect struct {
 	step    *step // nil: nothing changed. Valid until the next step is added
 	added   bool  // it was no copy
 	located bool  // it was the first to name the step's worker
+	details bool  // it is the worker's first report of a reconciled end
 }
 
 func (h *history) record(in *sighting) effect {
+	if in.process == backendReporter { // reconciliation reports only an end that the task does not have
+		return h.add(in)
+	}
 	mayBeCopy := in.process != soleReporter || !in.stored
 	if h.knows(in.event) || mayBeCopy && in.heard <= h.horizon {
 		return effect{}
 	}
 	s, passedOver := h.match(in)
+	if s == nil {
+		s = h.reconciledEnd(in)
+	}
 	switch {
 	case s != nil && len(s.reports) == maxReports:
 		return effect{}
 	case s != nil:
-		located := s.worker == "" && in.worker != ""
+		located, details := s.worker == "" && in.worker != "", s.onlyReconciled()
+		s.kind = in.kind
 		if s.reports, s.heard = append(s.reports, in.report), min(s.heard, in.heard); located {
 			s.worker = in.worker
 		}
-		return effect{step: s, located: located}
+		return effect{step: s, located: located, details: details}
 	case !h.admits(in):
 		return effect{}
 	}
 	h.guessed = h.guessed || passedOver && in.sinceIsWeak
+	return h.add(in)
+}
+
+func (h *history) add(in *sighting) effect {
 	h.steps = append(h.steps, step{kind: in.kind, worker: in.worker, heard: in.heard, reports: []report{in.report}})
 	return effect{step: &h.steps[len(h.steps)-1], added: true, located: in.worker != ""}
 }
@@ -219,7 +235,7 @@ func (h *history) match(in *sighting) (found *step, passedOver bool) {
 	owns := !in.backlog && h.last(func(s *step) bool { return s.kind == stepReceived && s.reportOf(in.sender) != nil }) != nil
 	for i := range h.steps {
 		switch s := &h.steps[i]; {
-		case s.kind != in.kind || s.reportOf(in.process) != nil:
+		case s.kind != in.kind || s.reportOf(in.process) != nil || s.onlyReconciled():
 		case in.worker != "" && s.worker != "" && s.worker != in.worker:
 		case received && s.reports[0].process == formerReporter:
 		case owns && s.heard < in.since:

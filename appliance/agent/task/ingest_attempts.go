@@ -19,7 +19,7 @@ func processOf(p agent.Peer) uint32 {
 	if p.Transport == agent.LongPoll {
 		name = p.Session
 	}
-	return max(crc32.ChecksumIEEE(binary.AppendVarint([]byte(name), p.AgentNo)), formerReporter+1)
+	return max(crc32.ChecksumIEEE(binary.AppendVarint([]byte(name), p.AgentNo)), firstProcess)
 }
 
 // sight prepares an event for its task's history. id is the one that the agent gave it, if any.
@@ -73,6 +73,9 @@ func (w *ingest) project(row *taskRow, ev *ingestEvent) {
 			row.set |= FieldHistory
 			row.follow(e, ev)
 		}
+		if e.details && e.step == row.log.last(func(s *step) bool { return s.kind.ends() }) {
+			row.addDetails(e.step, ev)
+		}
 	}
 	if ev.verdict.happened {
 		var set Fields
@@ -103,6 +106,9 @@ func (row *taskRow) follow(e effect, ev *ingestEvent) {
 		if s.kind.terminal() {
 			row.dateStart(start, ev.sighting.process)
 		}
+	}
+	if s.onlyReconciled() {
+		ev.task.Order = Current
 	}
 	if s.kind.ends() {
 		s.pending, s.runtimeMS = ev, runtimeMS(t, ev)

@@ -4,7 +4,7 @@ import "github.com/google/uuid"
 
 // heartbeat stores the gauges of a heartbeat (agents D.3).
 func (w *ingest) heartbeat(h *Heartbeat) error {
-	if err := w.findLost(h); err != nil {
+	if err := w.findMissing(h); err != nil {
 		return err
 	}
 	project := w.g.peer.ProjectNo

@@ -34,5 +34,5 @@ func (d *eventDecoder) checkOrder(s *sighting) {
 		d.newest = s.at
 		return
 	}
-	s.process, s.backlog = max(^d.process, formerReporter+1), true
+	s.process, s.backlog = max(^d.process, firstProcess), true
 }

@@ -40,7 +40,7 @@ func stretchOf(tx store.Reader, projectNo int64, f Filter, page agent.Page) (few
 		page.Among = page.EdgeOffset()/groupCost + 1
 	case f.State == Started:
 		few, err = store.AtMost(tx, fewRows, sqlStarted)
-	case f.State == Lost:
+	case IsMissing(f.State):
 		few, err = store.AtMost(tx, fewRows, sqlOnceLost, projectNo)
 	}
 	if err == nil && !few {
@@ -74,7 +74,8 @@ func countTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) (s 
 	rows, err := store.All(tx, func(row *store.Row) (c StateCount, err error) {
 		err = row.Scan(&c.State, &c.Tasks)
 		return c, err
-	}, q.Text(`SELECT CASE WHEN t.state = 'started' AND `+SQLLost+` THEN 'lost' ELSE t.state END, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
+	}, q.Text(`SELECT CASE WHEN t.state <> 'started' THEN t.state WHEN `+SQLLost+` THEN 'lost' WHEN `+sqlOrphaned+` THEN 'orphaned'
+ELSE t.state END, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
 	return agent.Stretch[StateCount]{Rows: rows, Reached: edge}, err
 }
 
@@ -126,7 +127,7 @@ func tasksOfStretch(projectNo int64, f Filter, few bool, page agent.Page, edge a
 	switch {
 	case few && f.Failure != uuid.Nil:
 		q.And(`t.id IN (`+sqlOfGroup+`)`, f.Failure)
-	case few && f.State == Lost:
+	case few && IsMissing(f.State):
 		q.And(`t.id IN (`+sqlOnceLost+`)`, projectNo)
 	case few:
 		q.And(`t.id IN (` + sqlStarted + `)`)

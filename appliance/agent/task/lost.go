@@ -1,192 +1,130 @@
 package task
 
 import (
-	"fmt"
 	"time"
 
-	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
-// A started task is lost when its worker's own reports show that it no longer runs there. A closed socket is no such report. The
-// mark is made for one start, so any later event of the task ends it and ingest need not know of it.
+// A started task is missing when its worker no longer lists it, or has gone away. Most missing tasks have finished, so LossWatch asks
+// the result backend first. If that has no result, the task
+//
+//   - has ended without one, and gets the state Unknown, if it left a living worker;
+//   - is lost if a new process runs under its worker's name;
+//   - is orphaned otherwise.
+//
+// The mark is made for one start, so any later event of the task voids it and ingest need not know of it.
 
-// Lost selects lost tasks in place of a state. Their state stays Started.
-const Lost = "lost"
+// Lost and Orphaned select tasks in place of a state. Their state stays Started.
+const (
+	Lost     = "lost"
+	Orphaned = "orphaned"
+)
 
-// Why a task is lost.
+// FilterStates lists what a filter accepts as a state.
+func FilterStates() []string { return append(States(), Lost, Orphaned) }
+
+// IsMissing reports whether a filter's state selects some of the started tasks.
+func IsMissing(state string) bool { return state == Lost || state == Orphaned }
+
+// Why a task is missing. The values are stored.
 const (
 	WorkerRestarted = "worker_restarted" // the worker's present process is younger than the task's start
-	NotActive       = "not_active"       // two lists of the worker's active tasks, both taken after the start, lack it
+	workerShutDown  = "worker_shutdown"  // its process closed its connection in order
+	workerGone      = "worker_gone"      // its worker is offline for any other reason
+	notActive       = "not_active"       // it left a living worker
+	missedOnce      = "missed_once"      // not missing yet: one list of a living worker's active tasks lacked it
 )
 
-// LostRetryWarning goes with every way of retrying a lost task.
-const LostRetryWarning = "A lost task may have done some or all of its work, and with acks_late the broker delivers it again by itself. " +
+// LostRetryWarning goes with every way of retrying a lost or orphaned task.
+const LostRetryWarning = "A lost or orphaned task may have done some or all of its work, and with acks_late the broker delivers it again by itself. " +
 	"Retry it only if it is safe to run twice."
 
-const (
-	// snapshotLifetime is the minute for which an agent repeats a snapshot, and some seconds for the heartbeat's way to us.
-	snapshotLifetime = 65 * time.Second
-	// maxClockSkew is the protocol's bound: frames of an agent whose clock is further off are refused.
-	maxClockSkew = time.Minute
-)
-
-// LostTask is a task that has just been found lost.
+// LostTask is a task that is lost or orphaned.
 type LostTask struct {
 	Engine, TaskID, Name, Queue, Worker string
 	StartedAt, LostAt                   time.Time
+	AgentNo                             int64 // that shares its result backend and broker; 0: unknown
+	Evidence
 }
 
 // LostHook is called in the transaction that marks the tasks. It returns none but the store's errors.
-type LostHook func(tx *store.Tx, projectNo, agentNo int64, lost []LostTask) error
+type LostHook func(tx *store.Tx, projectNo int64, lost []LostTask) error
 
-// snapshot is what a Celery worker said of itself at one moment. The heartbeat does not say when that was.
-type snapshot struct {
-	id     string // pid and uptime, the same in every repeat
-	uptime time.Duration
-	active map[string]bool // task ids; nil: not reported, as by an agent outside the worker
-}
+// ackMode says when a task's message is acknowledged. It is stored.
+type ackMode int
 
-// readSnapshot reads an entry of celery.worker_details; nil when it has no uptime.
-func readSnapshot(details rawjson.Value) *snapshot {
-	pid, _ := details.Get("stats").Get("pid").Int64()
-	uptime, ok := details.Get("stats").Get("uptime").Int64()
-	if !ok || uptime < 0 || uptime >= 1<<32 {
-		return nil
-	}
-	s := &snapshot{id: fmt.Sprintf("%d/%d", pid, uptime), uptime: time.Duration(uptime) * time.Second}
-	if active := details.Get("active"); active.Kind() == rawjson.Array {
-		s.active = map[string]bool{}
-		for _, entry := range active.Each() {
-			id, ok := entry.Get("id").Str()
-			if !ok { // an entry that cannot be read may be any task
-				s.active = nil
-				break
-			}
-			s.active[id] = true
-		}
-	}
-	return s
-}
-
-// heartbeatAge bounds from below, by the server's clock, when a heartbeat was made and when its snapshots were taken. Zero is unknown.
-type heartbeatAge struct {
-	madeAfter, takenAfter time.Time
-	connected             time.Time // when its sender first connected
-}
-
-// ageOf dates a heartbeat, which may have waited in a buffer, even in that of a dead process. sent is stamped when the frame leaves
-// and flushed when it was made, both by the agent's clock. connected is when the sending process first connected; zero is unknown.
-func ageOf(now, sent time.Time, flushed rawjson.Value, connected time.Time) heartbeatAge {
-	made := now
-	if at, ok := flushed.Time(); ok {
-		made = now.Add(-max(0, sent.Sub(at)))
-	} else if flushed.IsNull() { // the process had sent nothing yet
-		made = connected
-	}
-	if made.IsZero() {
-		return heartbeatAge{}
-	}
-	taken := made.Add(-snapshotLifetime)
-	if !made.Before(connected) && taken.Before(connected) { // an agent takes no snapshot before it has connected
-		taken = connected
-	}
-	return heartbeatAge{made, taken, connected}
-}
+const (
+	ackUnknown ackMode = iota
+	ackEarly
+	ackLate
+)
 
 // lossMark is the evidence about one start of a task.
 type lossMark struct {
-	missedBy string // id of the first snapshot that lacked it
-	lostAt   time.Time
-	reason   string
+	missedBy  string // id of the first snapshot that lacked it
+	reason    string
+	ack       ackMode
+	missingAt time.Time // zero: LossWatch is not following it
+	probedAt  time.Time // when LossWatch last asked the result backend
+	backend   string    // the backend's last response; "": none
+	lostAt    time.Time // when LossWatch reached its verdict
 }
 
-// startedTask is a task in the state started.
-type startedTask struct {
+// isOver reports whether further snapshots that lack the task add nothing.
+func (m lossMark) isOver() bool {
+	return m.reason == WorkerRestarted || m.reason == workerShutDown || m.reason == notActive
+}
+
+// missing starts over with a new reason, because the task may have finished since the backend was last asked.
+func (m lossMark) missing(reason string, now time.Time) lossMark {
+	return lossMark{reason: reason, ack: m.ack, missingAt: now}
+}
+
+// departed is missing for a task whose process p has gone away.
+func (m lossMark) departed(reason string, p process, now time.Time) lossMark {
+	switch {
+	case m.reason == missedOnce:
+		reason = notActive
+	case p.end == agent.EndShutdown:
+		reason = workerShutDown
+	}
+	return m.missing(reason, now)
+}
+
+// endedWithoutResult reports whether the task left a living worker. A warm shutdown waits for its tasks, and a cold one changes the
+// backend's state of those that it cancels.
+func (m lossMark) endedWithoutResult() bool {
+	return m.reason == notActive || m.reason == workerShutDown && m.backend == Started
+}
+
+// watchedTask is a task with its mark.
+type watchedTask struct {
 	LostTask
-	no        int64
-	updatedAt time.Time
-	mark      lossMark
+	no, projectNo int64
+	state         string
+	updatedAt     time.Time
+	history       []byte
+	mark          lossMark // zero if it was made for an earlier start
+	followed      bool     // its row has missing_at, for whichever start
+	workerIsBack  bool     // its worker is online through a connection that it had before the task went missing
 }
 
-// judge returns the task's mark after a snapshot of its worker.
-func (t *startedTask) judge(s *snapshot, age heartbeatAge, now time.Time) lossMark {
-	// The start was reported by some agent's clock, and stored by ours.
-	startedBy := t.StartedAt.Add(maxClockSkew)
-	if t.updatedAt.Before(startedBy) {
-		startedBy = t.updatedAt
-	}
-	switch m := t.mark; {
-	case s.active[t.TaskID] && !age.madeAfter.Before(m.lostAt):
-		return lossMark{}
-	case s.active[t.TaskID], !m.lostAt.IsZero(), !startedBy.Before(age.takenAfter):
-	case startedBy.Before(age.takenAfter.Add(-s.uptime - time.Second/2)): // uptime is rounded; a pid proves less, as it repeats in containers
-		return lossMark{lostAt: now, reason: WorkerRestarted}
-	case s.active == nil:
-	case startedBy.Before(age.connected) && startedBy.Before(now.Add(-s.uptime)):
-		// An agent's first inspection often times out, and the next snapshot dates the process only roughly. But the task is older
-		// than this process's connection too, so any end that the process knew of has come before this list.
-		return lossMark{lostAt: now, reason: WorkerRestarted}
-	case m.missedBy == "": // its end may be on the way
-		return lossMark{missedBy: s.id}
-	case m.missedBy != s.id:
-		return lossMark{lostAt: now, reason: NotActive}
-	}
-	return t.mark
-}
-
-// findLost holds the started tasks of the heartbeat's workers against their snapshots. Repeats count too: each shows that its
-// snapshot is younger than was known.
-func (w *ingest) findLost(h *Heartbeat) error {
-	snapshots := map[string]*snapshot{}
-	for i := range h.Workers {
-		if d := &h.Workers[i]; d.snapshot != nil {
-			snapshots[d.Name] = d.snapshot
-		}
-	}
-	if len(snapshots) == 0 || w.r.backlog.Pending() {
-		return nil
-	}
-	if err := w.flushTasks(); err != nil { // ends that came just before the heartbeat
-		return err
-	}
-	peer := w.g.peer
-	tasks, err := startedOn(w.tx, peer.ProjectNo, snapshots)
-	if err != nil || len(tasks) == 0 {
-		return err
-	}
-	connected, err := firstConnect(w.tx, peer)
-	if err != nil {
-		return err
-	}
-	age := ageOf(w.now, h.frame.At, h.frame.Payload.Get("last_flush_at"), connected)
-	var lost []LostTask
-	for i := range tasks {
-		t := &tasks[i]
-		mark := t.judge(snapshots[t.Worker], age, w.now)
-		if mark == t.mark {
-			continue
-		}
-		if err := setLossMark(w.tx, t.no, mark); err != nil {
-			return err
-		}
-		if t.LostAt = mark.lostAt; !t.LostAt.IsZero() {
-			lost = append(lost, t.LostTask)
-		}
-	}
-	if len(lost) == 0 || w.r.lost == nil {
-		return nil
-	}
-	return w.r.lost(w.tx, peer.ProjectNo, peer.AgentNo, lost)
-}
-
-// lost explains a task that is lost.
+// lost explains a task that is lost or orphaned.
 func (e *explanation) lost() {
-	why := "twice reported its running tasks without this one"
-	if e.Task.LostReason == WorkerRestarted {
-		why = "was restarted before it reported a result"
+	t := &e.missing
+	if t.IsLost() {
+		e.conclude(Lost, "It is lost: its worker %s was restarted before it reported a result.", t.Worker)
+	} else {
+		e.conclude(WaitsForWorker, "It is orphaned: its worker %s went away without reporting a result.", t.Worker)
 	}
-	e.conclude(Lost, "It is lost: its worker %s %s.", *e.Task.WorkerName, why)
+	e.say("%s", t.Assessment())
 	e.say("If a result still arrives, the task gets that state.")
 	e.Advice = LostRetryWarning
+}
+
+func (e *explanation) withoutResult() {
+	e.conclude(WaitsForNothing, "It ended without a result: it left its worker while that was still running.")
+	e.say("Celery reports no end for a task that raises `Ignore` or replaces itself. It is not lost, and no rule retries it.")
 }

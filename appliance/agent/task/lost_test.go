@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/store"
 )
 
 // celeryProcess sends heartbeats as the published agent does: one every 10 s, with a snapshot that is renewed after a minute.
@@ -79,8 +82,25 @@ func (p *celeryProcess) beat(n int) {
 
 // report sends an event of the task t, dated by a clock that is off.
 func (p *celeryProcess) report(kind string, skew time.Duration) {
+	p.g.peer.Worker = "" // no connection is known, so the snapshots alone decide
 	p.g.dispatch(batch(p.g.t, event("task."+kind, "t", p.g.clock.Now().Sub(ingestStart)+skew, `{"worker":"`+p.name+`"}`)))
 	p.g.clock.Advance(time.Second)
+}
+
+// noAgents is a task.Prober that has nobody to ask.
+type noAgents struct{ task.Prober }
+
+func (noAgents) OpenProbes(store.Reader) (map[task.Probe]bool, error) { return nil, nil }
+
+func (noAgents) ProbeAgent(store.Reader, task.Probe, int64) (uuid.UUID, error) { return uuid.Nil, nil }
+
+// judgeMissing reaches verdicts from the heartbeats alone.
+func (g *ingestRig) judgeMissing() {
+	watch := task.NewLossWatch(g.db, g.clock, noAgents{}, g.backlog, func(*store.Tx, int64, []task.LostTask) error { return nil })
+	g.clock.Advance(time.Minute)
+	if err := watch.Check(g.t.Context()); err != nil {
+		g.t.Fatal(err)
+	}
 }
 
 func TestEvidenceOfLoss(t *testing.T) {
@@ -111,7 +131,7 @@ func TestEvidenceOfLoss(t *testing.T) {
 			p := g.boot("w@vm", 8)
 			p.peer.Worker, p.peer.Transport = "", agent.LongPoll
 			p.beat(3 * minute)
-		}, "started not_active"},
+		}, "started worker_restarted"},
 		"back, and running it again": {func(g *ingestRig, _ *celeryProcess) {
 			p := g.boot("w@vm", 8)
 			p.running = []string{"t"}
@@ -122,7 +142,7 @@ func TestEvidenceOfLoss(t *testing.T) {
 			p.running = nil
 			p.beat(3 + minute)
 		}, "started"},
-		"two lists lack it": {func(_ *ingestRig, p *celeryProcess) { p.running = nil; p.beat(3 + minute + 1) }, "started not_active"},
+		"two lists lack it": {func(_ *ingestRig, p *celeryProcess) { p.running = nil; p.beat(3 + minute + 1) }, "unknown"},
 		"lists that lack it are not in a row": {func(_ *ingestRig, p *celeryProcess) {
 			for _, running := range [][]string{nil, {"t"}, nil} {
 				p.running = running
@@ -181,6 +201,7 @@ func TestEvidenceOfLoss(t *testing.T) {
 				p.report("started", min(skew, 0))
 				p.running = []string{"t"}
 				c.then(g, p)
+				g.judgeMissing()
 				got := testkit.Must(g.records.GetTask(t.Context(), 1, "celery", "t"))
 				g.want("the task", strings.TrimSpace(got.State+" "+got.LostReason), c.want)
 				listed := testkit.Must(g.records.ListBriefs(t.Context(), 1, task.Filter{State: task.Lost}, agent.Page{Limit: 5})).Rows
@@ -196,6 +217,7 @@ func TestStartByAClockThatIsAhead(t *testing.T) {
 	g := newIngestRig(t)
 	g.boot("w@vm", 7).report("started", 30*time.Second)
 	g.boot("w@vm", 8).beat(1)
+	g.judgeMissing()
 	g.want("reason", testkit.Must(g.records.GetTask(t.Context(), 1, "celery", "t")).LostReason, task.WorkerRestarted)
 	e := testkit.Must(g.records.ExplainTask(t.Context(), 1, "celery", "t"))
 	g.want("explanation", e.WaitingFor+" "+e.Advice, task.Lost+" "+task.LostRetryWarning)

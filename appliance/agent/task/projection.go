@@ -20,7 +20,7 @@ const (
 	Retry    = "retry"    // in by task.retried
 	Revoked  = "revoked"  // in by task.revoked; terminal
 	Rejected = "rejected"
-	Unknown  = "unknown"
+	Unknown  = "unknown" // it ended without a result; see LossWatch
 )
 
 // States lists the states a task row may have, for filters and help texts.

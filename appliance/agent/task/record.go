@@ -63,6 +63,7 @@ type Task struct {
 type Running struct {
 	LostAt        time.Time // zero: it is not lost
 	LostReason    string
+	Orphaned      bool
 	WorkerOffline bool // which proves nothing: the task may run on
 }
 

@@ -62,8 +62,8 @@ type Filter struct {
 }
 
 func (f *Filter) check() error {
-	if f.State != "" && f.State != Lost && !slices.Contains(States(), f.State) {
-		return fault.Field("state", "must be one of %v", append(States(), Lost))
+	if f.State != "" && !slices.Contains(FilterStates(), f.State) {
+		return fault.Field("state", "must be one of %v", FilterStates())
 	}
 	if f.Priority != "" && !slices.Contains(Priorities(), f.Priority) {
 		return fault.Field("priority", "must be one of %v", Priorities())

@@ -125,7 +125,6 @@ type RouterOptions struct {
 	Observer      Observer     // nil: none
 	OnFailure     FailureHook  // nil: none
 	OnNamedLate   FailureHook  // nil: none; for failures whose task gets its name or queue after them
-	OnLost        LostHook     // nil: none
 	OnDepths      DepthHook    // nil: none
 	OnBrokers     BrokerHook   // nil: none
 	OnSnapshot    SnapshotHook // nil: none
@@ -144,7 +143,6 @@ type Router struct {
 	failed    FailureHook
 	namedLate FailureHook
 	depths    DepthHook
-	lost      LostHook
 	snapshot  SnapshotHook
 	brokers   BrokerHook
 	backlog   *Backlog
@@ -164,7 +162,7 @@ func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOpti
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redactor,
-		namedLate: opts.OnNamedLate, depths: opts.OnDepths, lost: opts.OnLost, trends: opts.Trends,
+		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends,
 		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}

@@ -13,7 +13,7 @@ import (
 // Totals and the slowest tasks have no index, which ingest would pay for. Like a filter, each reads one stretch of the list at a
 // time, and the caller puts the stretches together.
 
-// StateCount is how many tasks of a stretch have a state. Lost tasks are counted apart from the other started ones.
+// StateCount is how many tasks of a stretch have a state. Lost and orphaned tasks are counted apart from the other started ones.
 type StateCount struct {
 	State string
 	Tasks int64

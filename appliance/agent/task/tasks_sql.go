@@ -136,8 +136,8 @@ func MatchTasks(q *store.Where, projectNo int64, f Filter) {
 	switch f.State {
 	case Failure:
 		q.And("t.state = 'failure'") // as a literal it may use the index of failures
-	case Lost:
-		q.And("+" + SQLLost) // the plus keeps the planner on the index that gives the order
+	case Lost, Orphaned:
+		q.And("+" + sqlMissingAs[f.State]) // the plus keeps the planner on the index that gives the order
 	default:
 		q.Equal("t.state", f.State)
 	}
@@ -253,7 +253,8 @@ func scanTask(row *store.Row) (t Task, err error) {
 	var eta, received, started, finished sql.NullInt64
 	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
-		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.WorkerOffline, &t.Expired)
+		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.Orphaned,
+		&t.WorkerOffline, &t.Expired)
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),
 		optionalTime(finished)
 	return t, err

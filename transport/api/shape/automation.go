@@ -20,6 +20,7 @@ type RuleDefinition struct {
 	Backoff           string   `json:"backoff,omitempty" toml:"backoff,omitempty"`
 	RecordedArguments bool     `json:"recorded_arguments,omitempty" toml:"recorded_arguments,omitempty"`
 	SkipSteps         bool     `json:"skip_steps,omitempty" toml:"skip_steps,omitempty"`
+	UnknownOutcome    bool     `json:"unknown_outcome,omitempty" toml:"unknown_outcome,omitempty"`
 	GrowBy            int      `json:"grow_by,omitempty" toml:"grow_by,omitempty"`
 	Ceiling           int      `json:"ceiling,omitempty" toml:"ceiling,omitempty"`
 	Channels          []string `json:"channels,omitempty" toml:"channels,omitempty"`

@@ -116,15 +116,16 @@ type Task struct {
 	UpdatedAt    Time            `json:"updated_at"`
 
 	LostAt        *Time   `json:"lost_at" doc:"Set while the task is lost; its state stays started"`
-	LostReason    *string `json:"lost_reason" doc:"worker_restarted or not_active"`
+	LostReason    *string `json:"lost_reason" doc:"worker_restarted"`
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
+	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
 }
 
 // TaskCounts are totals by state.
 type TaskCounts struct {
 	Total          int64            `json:"total"`
-	States         map[string]int64 `json:"states" doc:"States without tasks are left out. Tasks under lost are also under started"`
+	States         map[string]int64 `json:"states" doc:"States without tasks are left out. Tasks under lost and orphaned are also under started"`
 	SearchedBackTo *Time            `json:"searched_back_to" doc:"Set if older tasks were not counted"`
 	NextCursor     *string          `json:"next_cursor" doc:"Counts the older tasks"`
 }
@@ -142,13 +143,14 @@ type TaskBrief struct {
 	RuntimeMS  *int64     `json:"runtime_ms"`
 	ReceivedAt *Time      `json:"received_at"`
 	CreatedAt  Time       `json:"created_at"`
-	Retry      *TaskRetry `json:"retry" doc:"Newest retry of a failed or lost task; needs commands:read"`
+	Retry      *TaskRetry `json:"retry" doc:"Newest retry of a failed, lost or orphaned task; needs commands:read"`
 
 	Arguments     *string `json:"arguments" doc:"The beginning of args and kwargs as JSON text"`
 	StartedAt     *Time   `json:"started_at"`
 	LostAt        *Time   `json:"lost_at" doc:"Set while the task is lost; its state stays started"`
-	LostReason    *string `json:"lost_reason" doc:"worker_restarted or not_active"`
+	LostReason    *string `json:"lost_reason" doc:"worker_restarted"`
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
+	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
 }
 
@@ -183,7 +185,7 @@ type TaskRelated struct {
 // TaskAttempt is one run of a task, however many agents reported it.
 type TaskAttempt struct {
 	Number     int     `json:"number"`
-	State      string  `json:"state"` // started while no end is reported, else retry, success, failure or revoked
+	State      string  `json:"state"` // started while no end is reported, else retry, success, failure, revoked or unknown
 	WorkerName *string `json:"worker_name"`
 	StartedAt  *Time   `json:"started_at"`
 	FinishedAt *Time   `json:"finished_at"`

@@ -14,6 +14,7 @@ gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collect
 
 import z4j_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
+from celery.exceptions import Ignore
 from celery.worker.control import control_command
 from z4j_celery.engine import CeleryEngineAdapter
 
@@ -99,6 +100,27 @@ def slow(self, seconds):
     ran(self, seconds)
     time.sleep(seconds)
     return seconds
+
+
+def gated(self, key):
+    ran(self, key)
+    while not app.backend.client.blpop(f"release:{key}", timeout=1):
+        pass
+    if key == "bad":
+        raise ValueError(key)
+
+
+app.task(name="app.gated", bind=True)(gated)
+app.task(name="app.untracked", bind=True, ignore_result=True)(gated)
+
+
+@app.task(name="app.endless", bind=True)
+def endless(self, how):
+    ran(self, how)
+    if how == "ignore":
+        raise Ignore()
+    if how == "replace":
+        self.replace(endless.s("replacement").set(queue="later"))
 
 
 @app.task(name="app.held", bind=True, track_started=False)  # Celery's default: the backend says PENDING while it runs
