@@ -19,3 +19,11 @@ func TestOlderServerIsNotSentWhatALimitDeletes(t *testing.T) {
 		t.Errorf("%v, %v", tree, root)
 	}
 }
+
+func TestOlderServerIsNotSentDisks(t *testing.T) {
+	tree := &pb.ContentTree{Disks: &pb.Disks{RootMark: "a"}}
+	(&session{accepted: []string{archive.CapTree}}).fit(tree)
+	if tree.Disks != nil {
+		t.Errorf("%v", tree)
+	}
+}

@@ -308,8 +308,14 @@ func TestRootOfAnotherDaemon(t *testing.T) {
 	const other = "11111111-1111-4111-8111-111111111111"
 	dir := t.TempDir()
 	file := filepath.Join(dir, beneath.ControlDir, "owner")
+	var marks []string
 	says := func(want string) {
 		t.Helper()
+		mark, _ := beneathtest.Open(t, dir).Mark()
+		marks = append(marks, mark)
+		if mark != "" {
+			want += "mark " + mark + "\n"
+		}
 		if text, err := os.ReadFile(file); string(text) != want || err != nil {
 			t.Fatalf("the owner file says %q, want %q, %v", text, want, err)
 		}
@@ -352,6 +358,9 @@ func TestRootOfAnotherDaemon(t *testing.T) {
 	must(t, os.WriteFile(file, []byte("content\n"), 0o600))
 	if was, err := r.Accept(mine); was != (beneath.Owner{Root: "content"}) || err != nil {
 		t.Fatal(was, err)
+	}
+	if marks[0] == "" || marks[1] != marks[0] || marks[2] == "" || marks[2] == marks[0] || marks[3] != "" {
+		t.Errorf("marks %q, want a new one only from the first claim and from the takeover", marks)
 	}
 	bare := beneathtest.Open(t, t.TempDir())
 	if _, err := bare.Accept(mine); err != nil || bare.Claim(mine, false) != nil {

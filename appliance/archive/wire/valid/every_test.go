@@ -23,6 +23,7 @@ func samples() map[string]proto.Message {
 	}
 	out["manifest"], out["marker"] = validtest.Manifest(), validtest.Marker()
 	maps.Copy(out, treeSamples())
+	maps.Copy(out, refreshSamples())
 	maps.Copy(out, groupSamples())
 	maps.Copy(out, torrentStateSamples())
 	return out
