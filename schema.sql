@@ -1403,6 +1403,15 @@ CREATE TABLE archive_absences (
 CREATE INDEX archive_absences_by_content ON archive_absences (content);
 CREATE INDEX archive_absences_alerts ON archive_absences (alert, daemon_no, since) WHERE alert <> '';
 
+-- The version of a folder that a refresh found in the copy. Once the job has completed, `jobs restore` can bring it back.
+CREATE TABLE archive_replaced (
+  job_no  INTEGER PRIMARY KEY REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
+  content TEXT NOT NULL, -- its key
+  summary BLOB NOT NULL  -- ResourceSummary
+) STRICT;
+
+CREATE INDEX archive_replaced_by_content ON archive_replaced (content);
+
 CREATE TABLE daemon_hardware (
   daemon_no INTEGER PRIMARY KEY REFERENCES daemons (daemon_no) ON DELETE CASCADE,
   hardware  BLOB NOT NULL -- Hardware

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -29,8 +30,9 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		Hub:       p.hub,
 		Scrubbed:  func(r *pb.CopyReport) { scrubs.WithLabelValues(scrubResult(r)).Inc() },
 		Trouble:   func(err error) { p.metrics.Trouble("copies", err) },
-		OnAlert: func(tx *store.Tx, daemon uuid.UUID, alert copies.Alert) error {
-			concern := notify.AbsenceConcern(daemon, "", alert == copies.AlertLost)
+		OnAccept:  policy.ForgetFailures,
+		OnAlert: func(tx *store.Tx, daemon uuid.UUID, alert copies.Alert, onlyInTrash bool) error {
+			concern := notify.AbsenceConcern(daemon, "", alert == copies.AlertLost, onlyInTrash)
 			tx.AfterCommit(func() { log.Error().Stringer("daemon", daemon).Str("next", concern.Next).Msg(concern.Title) })
 			return p.notify.Began(tx, concern)
 		},

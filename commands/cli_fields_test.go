@@ -98,6 +98,7 @@ var ownOf = map[string][]string{
 	"jobs evict":                          {"daemon", "state"}, // it looks for the transfer
 	"jobs preview evict":                  {"daemon", "state"},
 	"copies scrub":                        {"wait"},    // for the inventories that --all begins with
+	"copies accept":                       {"files"},   // the number that it has shown
 	"copies dismiss":                      {"missing"}, // for --all
 	"schedules show":                      {"status"},  // it lists the unfinished runs
 	"tasks count":                         {"partial"}, // it adds up the parts

@@ -50,7 +50,7 @@ func newCopiesCommand(opts *options) *cobra.Command {
   signalbox copies scrub holiday --watch
   signalbox copies repair holiday`
 	cmd.AddCommand(newCopiesListCommand(opts), newCopiesShowCommand(opts), newCopiesScrubCommand(opts), newCopiesMendCommand(opts),
-		newCopiesDismissCommand(opts))
+		newCopiesAcceptCommand(opts), newCopiesDismissCommand(opts))
 	return cmd
 }
 

@@ -195,6 +195,9 @@ func (o *options) showCopies(r record[shape.Content]) error {
 	if c.Verdict == "rotten" {
 		o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
 			"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
+		if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Acceptable }) {
+			o.out.say("if all of them were edited on purpose, `signalbox copies accept %s` keeps them instead", shortKey(c.Key))
+		}
 	} else if remedy := c.Remedy(); remedy != "" {
 		o.out.say("%s", oneLine(remedy))
 	}

@@ -38,13 +38,16 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse, CapDisks, CapUndoRefresh,
-	CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
+	CapAccept, CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning}
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"
+
+// CapAccept gates naming suspect files to a daemon, and accepting corrupt files of a plain tree as edits.
+const CapAccept = "content.accept"
 
 // CapRepairInPlace gates the hard links of findings, and repairs that reach them.
 const CapRepairInPlace = "content.repair_in_place"

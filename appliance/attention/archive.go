@@ -59,7 +59,7 @@ func (s *Service) ofArchive(ctx context.Context, q Query, l *List) error {
 	if err := a.rot(ctx, named, add); err != nil {
 		return err
 	}
-	if err := a.absences(ctx, add); err != nil {
+	if err := a.absences(ctx, named, add); err != nil {
 		return err
 	}
 	if err := a.machines(ctx, add); err != nil {
@@ -169,7 +169,7 @@ func (a *Archive) rot(ctx context.Context, named bool, add func(Concern)) error 
 }
 
 // absences finds lost content and missing files. They are summed up by daemon, because one accident can take thousands.
-func (a *Archive) absences(ctx context.Context, add func(Concern)) error {
+func (a *Archive) absences(ctx context.Context, named bool, add func(Concern)) error {
 	sums, err := a.Copies.Alerts(ctx)
 	for _, s := range sums {
 		if s.Repeated {
@@ -180,9 +180,12 @@ func (a *Archive) absences(ctx context.Context, add func(Concern)) error {
 			label += fmt.Sprintf(" and %d more", s.Count-1)
 		}
 		label += " at " + s.Daemon
-		concern := notify.AbsenceConcern(s.DaemonID, label, s.Alert == copies.AlertLost)
+		concern := notify.AbsenceConcern(s.DaemonID, label, s.Alert == copies.AlertLost, s.Restore != uuid.Nil)
 		c := told(concern, AtRisk, s.Since, label)
 		c.Key, c.Count = concern.Group+s.DaemonID.String(), s.Count
+		if named && s.Count == 1 && s.Restore != uuid.Nil {
+			c.Next = "signalbox jobs restore " + s.Restore.String()
+		}
 		add(c)
 	}
 	return err

@@ -254,7 +254,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 	}
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone, archive.CapRepairInPlace: true,
 		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
-		archive.CapTrace:    true,
+		archive.CapTrace: true, archive.CapAccept: true,
 		archive.CapUnhashed: true, archive.CapBackendProblem: h.o.Config.Backend.IsClient(), archive.CapRootProblem: h.o.Config.Backend.IsClient(),
 		archive.CapLimitAction: true, archive.CapReadState: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
 		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",

@@ -37,6 +37,22 @@ const (
 func TestArchivePlaneProperties(t *testing.T) {
 	t.Parallel()
 	first, runs := sweep.Size(3, sweep.Length[uint64](2, 1)), sweep.Size(1, sweep.Length[uint64](2, 40)) // the third replaces databases too
+	eachPropertySeed(t, first, runs, func(t *testing.T, seed uint64) {
+		f := newPropFleet(t, seed)
+		for _, phase := range []struct {
+			name string
+			run  func()
+		}{{"begin", f.begin}, {"trouble", func() { f.trouble(seed%3 == 0) }}, {"peace", f.peace}, {"judge", f.judge}} {
+			at, messages := time.Now(), f.traffic.Load()
+			phase.run()
+			t.Logf("%s: %v, %d moves, %v by the clock", phase.name, time.Since(at).Round(time.Millisecond), f.traffic.Load()-messages,
+				f.Clock.Now().Sub(epoch).Round(time.Second))
+		}
+	})
+}
+
+// eachPropertySeed plays the given seeds, or those that the environment names.
+func eachPropertySeed(t *testing.T, first, runs uint64, play func(*testing.T, uint64)) {
 	for name, to := range map[string]*uint64{"ARCHIVE_PROPERTY_SEED": &first, "ARCHIVE_PROPERTY_RUNS": &runs} {
 		if text := os.Getenv(name); text != "" {
 			n, err := strconv.ParseUint(text, 10, 32)
@@ -52,16 +68,7 @@ func TestArchivePlaneProperties(t *testing.T) {
 	for seed := first; seed < first+runs; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			f := newPropFleet(t, seed)
-			for _, phase := range []struct {
-				name string
-				run  func()
-			}{{"begin", f.begin}, {"trouble", func() { f.trouble(seed%3 == 0) }}, {"peace", f.peace}, {"judge", f.judge}} {
-				at, messages := time.Now(), f.traffic.Load()
-				phase.run()
-				t.Logf("%s: %v, %d moves, %v by the clock", phase.name, time.Since(at).Round(time.Millisecond), f.traffic.Load()-messages,
-					f.Clock.Now().Sub(epoch).Round(time.Second))
-			}
+			play(t, seed)
 		})
 	}
 }

@@ -95,11 +95,18 @@ func RotConcern(daemon uuid.UUID, label string) Concern {
 }
 
 // AbsenceConcern is content whose last copy is gone from a daemon, or else a copy there that is gone or lacks files.
-func AbsenceConcern(daemon uuid.UUID, label string, lost bool) Concern {
+func AbsenceConcern(daemon uuid.UUID, label string, lost, onlyInTrash bool) Concern {
 	c := Concern{Trigger: SystemTrouble, Name: TroubleArchive, Of: "daemon", ID: daemon, Label: label, Group: "missing-",
 		Title: "a copy in the archive is no longer complete", Next: "signalbox copies --missing"}
 	if lost {
 		c.Group, c.Title, c.Next = "lost-", "content is lost: its last copy was deleted, or its disk is not mounted", "signalbox copies --verdict lost"
+	}
+	switch {
+	case onlyInTrash && lost:
+		c.Group, c.Title = "lost-trash-", "content is lost unless you restore it: it survives only in a trash "+
+			"(its last copy was deleted, or its disk is not mounted)"
+	case onlyInTrash:
+		c.Group, c.Title = "missing-trash-", c.Title+": the whole content survives only in a trash, from which you can restore it"
 	}
 	return c
 }

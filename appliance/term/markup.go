@@ -42,12 +42,13 @@ const (
 	ApproveRefresh     = "`signalbox policies approve NAME`"
 	ForgetContent      = "`signalbox policies forget NAME`"
 	Repair             = "(signalbox copies repair)"
+	Accept             = "(signalbox copies accept)"
 	RepairContent      = "`signalbox copies repair CONTENT`"
 )
 
 // Hints lists them all, the longer of two with the same prefix first.
 var Hints = []string{ApproveRefresh, KeepDir, LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, AllowUnchecked, DropPieces, LeaveStoppedPolicy, LeaveStopped,
-	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent}
+	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent, Accept}
 
 // Role names stand for daemons in the reason why a transport does not work: its author, the target, does not know the source's
 // name. They are part of the daemons' protocol and cannot change.

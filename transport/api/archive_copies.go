@@ -31,6 +31,9 @@ func copyRoutes() []route {
 		route{at: "POST /copies/{key}/dismiss", id: "dismissContent", op: noInput[none]((*API).dismissContent),
 			about: "Forget the copies of one piece of content that are gone, lack files or are unlisted, and end their alerts. No file " +
 				"is changed. 409 if there is no such copy."},
+		route{at: "POST /copies/{key}/accept", id: "acceptContent", op: withBody[shape.AcceptRequest, shape.Copy]((*API).acceptContent), status: 202,
+			about: "Accept the corrupt files of a folder as edits, so that refreshes copy them. No file is changed. Returns the copy as it " +
+				"was. 409 if nothing is corrupt or it cannot be an edit, 503 if the daemon is offline."},
 		route{at: "POST /copies/{key}/mend", id: "previewRepair",
 			op: withBody[shape.RepairRequest, shape.MendPreview]((*API).previewMend), status: 202,
 			about: "Preview the repair of a corrupt copy. Nothing changes until the preview is started as a job. 409 if nothing is " +
@@ -65,6 +68,14 @@ func showHolder(machine **copies.Machine) shape.Holder {
 
 func (a *API) dismissContent(c *call) (none, error) {
 	return none{}, a.Archive.Copies.Dismiss(a.audited(c, "content.dismiss", "content", nil), c.PathValue("key"))
+}
+
+func (a *API) acceptContent(c *call, in shape.AcceptRequest) (out shape.Copy, err error) {
+	x, err := a.Archive.Copies.Accept(a.audited(c, "content.accept", "content", nil), c.PathValue("key"), in.Daemon.ID(), in.Files)
+	if err != nil {
+		return out, err
+	}
+	return showCopy(x), nil
 }
 
 func (a *API) getContent(c *call, q shape.ContentQuery) (out shape.Content, err error) {
@@ -169,7 +180,7 @@ func showCopy(x *copies.Copy) shape.Copy {
 	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: x.CanScrub, ResourceID: x.ResourceID,
 		Root: x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
 		Complete: x.Complete, Verifying: x.Verifying, Downloading: x.Downloading(), Claimed: x.Claimed && x.Complete,
-		SinceRead: optional.Of(string(x.SinceRead)), ChangedFile: optional.Of(x.ChangedFile),
+		SinceRead: optional.Of(string(x.SinceRead)), ChangedFile: optional.Of(x.ChangedFile), Acceptable: x.Acceptable(),
 		ReadAt: instant(x.ReadAt), ReadByJob: idOrNull(x.ReadBy), RottenFiles: x.Damaged, RottenSince: instant(x.DamagedSince)}
 	if r := x.Report; r != nil {
 		out.Scrub = &shape.Scrub{Running: r.GetScrubbing(), DoneBytes: r.GetDoneBytes(), TotalBytes: r.GetTotalBytes(), EndedAt: stampOrNull(r.GetEndedAt()),

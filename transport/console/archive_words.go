@@ -43,6 +43,7 @@ var pageTerms = map[string]string{
 	term.RetryPolicy:        "“Try again”",
 	term.RefreshPolicy:      inQuotes(labelRefreshCopies) + " in the policy",
 	term.ForgetContent:      "“Forget lost content”",
+	term.Accept:             "(“Accept as edited…” on the Copies page)",
 	term.RepairContent:      "“Preview repair” on its page",
 }
 

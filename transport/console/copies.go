@@ -19,6 +19,7 @@ func copyRoutes() []route {
 		show("/copies/{key}", contentPage),
 		act("/copies/{key}/scrub", scrubContent),
 		act("/copies/{key}/mend", mendContent),
+		archiveDialog("/copies/{key}/accept", acceptContentForm),
 		archiveDialog("/copies/dismiss", dismissContentForm),
 		archiveDialog("/copies/{key}/give-up", giveUpForm),
 	}
@@ -118,7 +119,11 @@ func contentPage(v *visit) (*page, error) {
 	}
 	here := v.url("copies", c.Key)
 	var actions []action
-	if c.Verdict == "rotten" && len(c.Copies) > 1 && len(rottenCopies(c)) == 1 {
+	if c.RestoreJob() != "" {
+		actions = append(actions, action{Label: "Restore…", URL: v.url("jobs", c.RestoreJob(), "restore"), Tone: "primary"})
+	}
+	// A folder can also be repaired from an earlier version, which is listed as other content.
+	if len(rottenCopies(c)) == 1 && (len(c.Copies) > 1 || strings.HasPrefix(c.Key, "tree:")) {
 		actions = append(actions, action{Label: "Preview repair", URL: here + "/mend", Post: true, Tone: "primary"})
 	}
 	if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Online && x.CanScrub }) {

@@ -54,6 +54,8 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			missed = slices.DeleteFunc(missed, func(page string) bool { return page == "/copies/dismiss" })
 			// Its pruning is not paused: see TestAdminConfirmsTheSettings.
 			missed = slices.DeleteFunc(missed, func(page string) bool { return page == "/system/pruning" })
+			// Its corrupt copy may not have been hashed again: see TestRetaggedSourceIsAccepted.
+			missed = slices.DeleteFunc(missed, func(page string) bool { return page == "/copies/{key}/accept" })
 			if everyRole && c.data != "empty" && len(missed) > 0 {
 				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
 			}

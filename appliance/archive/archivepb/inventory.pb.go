@@ -185,7 +185,9 @@ type FileEntry struct {
 	// Regular files of a plain tree with equal values share one inode; 0 for none.
 	LinkGroup uint32 `protobuf:"varint,24,opt,name=link_group,json=linkGroup,proto3" json:"link_group,omitempty"`
 	// What a person should know of it, at most 256 bytes; for UNCARRIED the reason.
-	Note          string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
+	Note string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
+	// Its bytes replaced others of the same size and mtime on purpose. Sent only to a control that accepts content.accept.
+	Accepted      bool `protobuf:"varint,26,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -393,6 +395,13 @@ func (x *FileEntry) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *FileEntry) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
 }
 
 // ContentTree is the full file list of one resource.
@@ -2754,7 +2763,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf0\x06\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\a\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -2789,7 +2798,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tlink_text\x18\x17 \x01(\tR\blinkText\x12\x1d\n" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
-	"\x04note\x18\x19 \x01(\tR\x04noteJ\x06\b\x84\a\x10\xe8\a\"\xaa\x06\n" +
+	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
+	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xaa\x06\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +

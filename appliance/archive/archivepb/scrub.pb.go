@@ -622,7 +622,12 @@ type ScrubCopies struct {
 	// 1 to 1000.
 	ResourceIds []string `protobuf:"bytes,1,rep,name=resource_ids,json=resourceIds,proto3" json:"resource_ids,omitempty"`
 	// Also outside the hours of scrubs.
-	AtOnce        bool `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	AtOnce bool `protobuf:"varint,2,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
+	// Files of a plain tree that have found_sha256, while a copy has sha256 under the same size and mtime. At most 200. This and
+	// the next field need exactly one resource, and content.accept.
+	Suspects []*FileFinding `protobuf:"bytes,3,rep,name=suspects,proto3" json:"suspects,omitempty"`
+	// Records the present bytes of the rotten files as correct, unless there are more of them than this.
+	AcceptCount   uint32 `protobuf:"varint,4,opt,name=accept_count,json=acceptCount,proto3" json:"accept_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -669,6 +674,20 @@ func (x *ScrubCopies) GetAtOnce() bool {
 		return x.AtOnce
 	}
 	return false
+}
+
+func (x *ScrubCopies) GetSuspects() []*FileFinding {
+	if x != nil {
+		return x.Suspects
+	}
+	return nil
+}
+
+func (x *ScrubCopies) GetAcceptCount() uint32 {
+	if x != nil {
+		return x.AcceptCount
+	}
+	return 0
 }
 
 var File_archive_control_v1_scrub_proto protoreflect.FileDescriptor
@@ -723,10 +742,12 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x16\n" +
 	"\x06drives\x18\x03 \x03(\tR\x06drives\x12\x16\n" +
 	"\x06remote\x18\x04 \x01(\bR\x06remote\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04nameJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
+	"\x04name\x18\x05 \x01(\tR\x04nameJ\x06\b\x84\a\x10\xe8\a\"\xb1\x01\n" +
 	"\vScrubCopies\x12!\n" +
 	"\fresource_ids\x18\x01 \x03(\tR\vresourceIds\x12\x17\n" +
-	"\aat_once\x18\x02 \x01(\bR\x06atOnceJ\x06\b\x84\a\x10\xe8\a*\x94\x01\n" +
+	"\aat_once\x18\x02 \x01(\bR\x06atOnce\x12;\n" +
+	"\bsuspects\x18\x03 \x03(\v2\x1f.archive_control.v1.FileFindingR\bsuspects\x12!\n" +
+	"\faccept_count\x18\x04 \x01(\rR\vacceptCountJ\x06\b\x84\a\x10\xe8\a*\x94\x01\n" +
 	"\vFindingKind\x12\x1c\n" +
 	"\x18FINDING_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13FINDING_KIND_ROTTEN\x10\x01\x12\x1b\n" +
@@ -771,11 +792,12 @@ var file_archive_control_v1_scrub_proto_depIdxs = []int32{
 	4,  // 6: archive_control.v1.CopyReport.findings:type_name -> archive_control.v1.FileFinding
 	0,  // 7: archive_control.v1.FileFinding.kind:type_name -> archive_control.v1.FindingKind
 	6,  // 8: archive_control.v1.Hardware.roots:type_name -> archive_control.v1.RootDisk
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	4,  // 9: archive_control.v1.ScrubCopies.suspects:type_name -> archive_control.v1.FileFinding
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_scrub_proto_init() }

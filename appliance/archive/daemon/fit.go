@@ -17,6 +17,7 @@ func (s *session) accepts(capability string) bool { return slices.Contains(s.acc
 func (s *session) fit(m proto.Message) {
 	switch m := m.(type) {
 	case *pb.FileEntry:
+		m.Accepted = m.Accepted && s.accepts(archive.CapAccept)
 		if m.GetMtime().GetSeconds() < archive.EarliestClock && !s.accepts(archive.CapAnyDate) {
 			m.Mtime = nil
 		}

@@ -334,10 +334,18 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (li
 			return listing{}, err
 		}
 	}
+	accepted, err := d.accepted(ctx, tree)
+	if err != nil {
+		return listing{}, err
+	}
 	files := tree.Files.Len()
 	l := listing{n: files, header: header, entry: func(i int) proto.Message {
 		if i < files {
-			return tree.Files.Entry(i)
+			e := tree.Files.Entry(i)
+			if digest, ok := accepted[e.GetPath()]; ok {
+				e.Accepted = digest == e.GetSha256()
+			}
+			return e
 		}
 		return tree.Others.Entry(i - files)
 	}}

@@ -24,6 +24,8 @@ type Scrubs interface {
 	// Check replaces the summaries of copies that were read by ones that say how their files differ since, and queues scrubs of
 	// those that do. For a routine query it may go by what it has seen lately.
 	Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error
+	// Accepted returns, by path, the digests that have replaced others under the same size and mtime on purpose.
+	Accepted(ctx context.Context, resourceID string) (map[string]string, error)
 	// Report tells of every copy, and then of each change, until ctx ends or tell fails. tell returns when control has stored
 	// the reports.
 	Report(ctx context.Context, client string, tell func(*pb.CopyReports) (*pb.CopyReportsAck, error)) error
@@ -57,6 +59,14 @@ func (d *Daemon) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb.
 		return nil
 	}
 	return d.o.Scrubs.Check(ctx, list, routine)
+}
+
+// accepted is Scrubs.Accepted for a daemon that may have no scrubs.
+func (d *Daemon) accepted(ctx context.Context, tree *backend.Tree) (map[string]string, error) {
+	if d.o.Scrubs == nil || tree.Header.GetTorrent() != nil {
+		return nil, nil
+	}
+	return d.o.Scrubs.Accepted(ctx, tree.Header.GetResource().GetResourceId())
 }
 
 // Refreshing returns the resources in which a job may have exchanged files that it may still put back.

@@ -69,6 +69,7 @@ var archiveRoutes = []route{
 	{request: "POST /copies/scrub", body: `{}`, fields: "daemon in_hours", refused: 503},
 	{request: "POST /copies/{content}/scrub", body: `{}`, fields: "daemon", refused: 503},
 	{request: "POST /copies/{content}/dismiss", refused: 409},
+	{request: "POST /copies/{content}/accept", body: `{}`, fields: "daemon files", refused: 409},
 	{request: "POST /copies/{content}/mend", body: `{}`, fields: "daemon from", refused: 409},
 	{request: "POST /job-previews",
 		body: `{"operation":"transfer","source":{"daemon":"{source}","resource":"{resource}"},"target":{"daemon":"{target}"},` +

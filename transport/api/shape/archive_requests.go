@@ -92,6 +92,12 @@ type RepairRequest struct {
 	From   UUID `json:"from,omitzero" doc:"The daemon to repair from"`
 }
 
+// AcceptRequest accepts corrupt files as edits.
+type AcceptRequest struct {
+	Daemon UUID `json:"daemon,omitzero" doc:"The daemon with the corrupt copy"`
+	Files  int  `json:"files,omitzero" doc:"The rotten_files that you have reviewed; 409 if the number has changed"`
+}
+
 // RoutesQuery filters the list of routes.
 type RoutesQuery struct {
 	IncludeRemoved bool `json:"include_removed"`

@@ -1,6 +1,7 @@
 package shape
 
 import (
+	"fmt"
 	"slices"
 
 	"signalbox/appliance/archive/control/copies"
@@ -35,7 +36,7 @@ type AbsentCopy struct {
 	Cause       string  `json:"cause,omitempty" doc:"With lacking, when the files may be intact: other_folder (its torrent client looks elsewhere) or client_incomplete. With trash, when it may be empty: ended_at_source"`
 	Alert       *string `json:"alert" doc:"lost or missing"`
 	Since       Time    `json:"since"`
-	JobID       *string `json:"job_id" doc:"The eviction that can restore it from the trash"`
+	JobID       *string `json:"job_id" doc:"The eviction or refresh that can restore it from the trash"`
 	PurgeAt     *Time   `json:"purge_at" doc:"Earliest time at which the trash is emptied"`
 }
 
@@ -63,6 +64,15 @@ func (a AbsentCopy) Label() string {
 // Dismissible reports whether the content has an absent copy that stays until it is back or dismissed.
 func (c Content) Dismissible() bool {
 	return slices.ContainsFunc(c.Absent, func(a AbsentCopy) bool { return copies.AbsentState(a.State).Dismissible() })
+}
+
+// RestoreJob is a job that can bring back content which survives only in a trash; "" for other content.
+func (c Content) RestoreJob() string {
+	i := slices.IndexFunc(c.Absent, func(a AbsentCopy) bool { return a.JobID != nil && a.Cause == "" })
+	if i < 0 || !c.Dismissible() || c.Independent > 0 {
+		return ""
+	}
+	return *c.Absent[i].JobID
 }
 
 // AbsenceOf returns the absence of a copy; nil if it has none.
@@ -158,6 +168,7 @@ type Copy struct {
 	ChangedFile *string `json:"changed_file" doc:"The first such file, if known"`
 	RottenFiles int     `json:"rotten_files"`
 	RottenSince *Time   `json:"rotten_since"`
+	Acceptable  bool    `json:"acceptable" doc:"Its corrupt files may be edits that kept size and mtime, and can be accepted"`
 	Scrub       *Scrub  `json:"scrub"`
 }
 
@@ -183,6 +194,20 @@ func (x Copy) ChangeText() string {
 			"counts, but no eviction relies on it until it is read again"
 	}
 	return ""
+}
+
+// CorruptFiles names the corrupt files, and counts those that its report has no room for.
+func (x Copy) CorruptFiles() (names []string) {
+	if x.Scrub == nil {
+		return nil
+	}
+	for _, f := range x.Scrub.Findings[:min(len(x.Scrub.Findings), x.RottenFiles)] {
+		names = append(names, f.Path)
+	}
+	if len(names) < x.RottenFiles {
+		names = append(names, fmt.Sprintf("and %d more", x.RottenFiles-len(names)))
+	}
+	return names
 }
 
 // ScrubQueued reports a copy that is to be read again because of a change, and whose daemon has not begun to.

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"encoding/json"
 	"strings"
 	"time"
 
@@ -52,11 +53,6 @@ func selectDue(tx store.Reader, daemon uuid.UUID, when due, limit int) ([]*absen
 func selectDaemonsToAsk(tx store.Reader) ([]uuid.UUID, error) {
 	return store.Column[uuid.UUID](tx, `SELECT id `+tracingDaemons+`
 		AND EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = d.daemon_no AND a.due > 0)`)
-}
-
-func canTrace(tx store.Reader, daemonNo int64) (can bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, archive.CapTrace).Scan(&can)
-	return can, err
 }
 
 func selectDaemonID(tx store.Reader, daemonNo int64) (id uuid.UUID, err error) {
@@ -181,18 +177,19 @@ func selectFreshTransfer(tx store.Reader, p place, by time.Time) (jobNo int64, f
 	return jobNo, found, err
 }
 
-// trashed is an open eviction that has moved its content to the trash.
+// trashed is content that an open eviction or a refresh has moved to the trash.
 type trashed struct {
 	daemonNo   int64
 	job        uuid.UUID
 	source     *pb.ResourceRef
-	release    *pb.ReleaseEvidence
+	bytes      uint64
+	files      uint32
 	at, purges time.Time
 	ended      bool // its source no longer has the job open, which a restored server learns late
 }
 
-// selectTrash reads those that may be of a key, or all for "".
-func selectTrash(tx store.Reader, key string) ([]trashed, error) {
+// selectEvicted reads those that may be of a key, or all for "".
+func selectEvicted(tx store.Reader, key string) ([]trashed, error) {
 	return store.All(tx, func(row *store.Row) (t trashed, err error) {
 		var definition, evidence []byte
 		if err := row.Scan(&t.daemonNo, &t.job, &definition, &evidence, &t.at, &t.purges, &t.ended); err != nil {
@@ -202,7 +199,7 @@ func selectTrash(tx store.Reader, key string) ([]trashed, error) {
 		if _, err = archive.ReadStored(definition, def); err == nil {
 			_, err = archive.ReadStored(evidence, proof)
 		}
-		t.source, t.release = def.GetSource(), proof.GetRelease()
+		t.source, t.bytes, t.files = def.GetSource(), proof.GetRelease().GetTrashBytes(), proof.GetRelease().GetTrashEntries()
 		return t, err
 	}, `SELECT j.source_daemon_no, j.id, j.definition, e.evidence, e.stored_at, j.retain_until,
 			EXISTS (SELECT 1 FROM archive_participants p WHERE p.job_no = j.job_no AND p.role = 1 AND (p.absent OR p.closed OR p.state >= 90))
@@ -211,18 +208,23 @@ func selectTrash(tx store.Reader, key string) ([]trashed, error) {
 			AND (?2 OR instr(j.definition, ?3) > 0)`, int32(pb.JobStep_JOB_STEP_RELEASE), key == "", digestIn(key))
 }
 
-// selectAlerts sums the alerts up by kind and daemon, each with the name of its oldest content.
-func selectAlerts(tx store.Reader) ([]AlertSum, error) {
+// selectAlerts sums the alerts up by kind and daemon, each with the name of its oldest content. Restorable content is summed apart.
+func selectAlerts(tx store.Reader, restorable map[string]uuid.UUID) ([]AlertSum, error) {
+	inTrash, err := json.Marshal(restorable)
+	if err != nil {
+		return nil, err
+	}
 	return store.All(tx, func(row *store.Row) (a AlertSum, err error) {
 		var b []byte
 		if err := row.Scan(&a.Alert, &a.DaemonID, &a.Daemon, &a.Count, &a.Since, &b, &a.Repeated); err != nil {
 			return a, err
 		}
 		a.First, err = readSummary(b)
+		a.Restore = restorable[keyOfSummary(a.First)]
 		return a, err
 	}, `SELECT a.alert, d.id, d.name, count(*), min(a.since), a.summary, a.alert = 'lost' AND EXISTS (SELECT 1 FROM archive_absences b
 			WHERE b.content = a.content AND b.alert = 'lost'
 				AND (b.since, b.daemon_no, b.resource_id) > (a.since, a.daemon_no, a.resource_id)) AS repeated
 		FROM archive_absences a CROSS JOIN daemons d USING (daemon_no)
-		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no, repeated`)
+		WHERE a.alert <> '' GROUP BY a.alert, a.daemon_no, repeated, a.content IN (SELECT key FROM json_each(?))`, string(inTrash))
 }

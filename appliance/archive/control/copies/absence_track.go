@@ -174,7 +174,7 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	if listed {
 		see.listed = now
 	}
-	able, err := canTrace(tx, a.daemonNo)
+	able, err := hasCapability(tx, a.daemonNo, archive.CapTrace)
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,11 @@ func (s *Service) raise(tx *store.Tx, a *absence) error {
 	if err != nil {
 		return err
 	}
-	return s.o.OnAlert(tx, id, a.alert)
+	jobs, err := restorable(tx, a.key)
+	if err != nil {
+		return err
+	}
+	return s.o.OnAlert(tx, id, a.alert, jobs[a.key] != uuid.Nil)
 }
 
 func remainsOf(tx store.Reader, key string, absences []*absence) (*remains, error) {

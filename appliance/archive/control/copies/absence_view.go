@@ -25,7 +25,7 @@ const (
 	NotListed AbsentState = "unlisted" // its daemon does not list it, and its files are on disk or cannot be checked
 	Outside   AbsentState = "outside"  // its torrent client has moved it out of the content roots
 	Hashing   AbsentState = "hashing"  // its daemon will list it once it has hashed it
-	InTrash   AbsentState = "trash"    // an eviction can still restore it
+	InTrash   AbsentState = "trash"    // an eviction or a refresh can still be undone
 )
 
 // Dismissible reports a state that does not end by itself.
@@ -77,7 +77,7 @@ type AbsentCopy struct {
 	Cause      Cause
 	Alert      Alert
 	Since      time.Time
-	Job        uuid.UUID // the eviction
+	Job        uuid.UUID // the eviction or refresh
 	PurgeAt    time.Time // at the earliest
 }
 
@@ -146,7 +146,7 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 			cause = EndedAtSource
 		}
 		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Cause: cause, Since: t.at, Job: t.job,
-			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.release.GetTrashBytes(), FileCount: t.release.GetTrashEntries(),
+			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.bytes, FileCount: t.files,
 				ContentRootId: was.GetContentRootId(), RelativeDir: was.GetRelativeDir(), Category: was.GetCategory()}})
 	}
 	for _, a := range hashing {
@@ -204,6 +204,9 @@ func (c *Content) judgeAbsent() {
 	lost := c.holders(func(a *AbsentCopy) bool { return a.Alert == AlertLost })
 	if lost != "" && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {
 		c.Verdict, c.Reason = Lost, fmt.Sprintf("its files are gone from %s (deleted, or their disk is not mounted), and no other daemon has a copy", lost)
+		if c.holders(func(a *AbsentCopy) bool { return a.State == InTrash && a.Cause == "" }) != "" {
+			c.Reason = fmt.Sprintf("it survives only in a trash: its files are gone from %s (deleted, or their disk is not mounted)", lost)
+		}
 	} else {
 		if len(c.Copies) == 0 {
 			c.Verdict, c.Reason = Unlisted, "no daemon lists a copy"
@@ -232,12 +235,18 @@ type AlertSum struct {
 	// Since and First are about the one that has been absent longest.
 	Since time.Time
 	First *pb.ResourceSummary
+	// Restore is the job that can bring First back, if the content of this sum survives only in trashes.
+	Restore uuid.UUID
 }
 
 // Alerts returns the open alerts about absent copies.
 func (s *Service) Alerts(ctx context.Context) (list []AlertSum, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) (err error) {
-		list, err = selectAlerts(tx)
+		jobs, err := restorable(tx, "")
+		if err != nil {
+			return err
+		}
+		list, err = selectAlerts(tx, jobs)
 		return err
 	})
 	return list, err

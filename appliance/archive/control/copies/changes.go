@@ -137,7 +137,7 @@ func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string, ma
 	if len(ids) == 0 {
 		return nil
 	}
-	if able, err := canScrub(tx, d.No); err != nil || !able {
+	if able, err := hasCapability(tx, d.No, archive.CapScrub); err != nil || !able {
 		return err
 	}
 	for some := range slices.Chunk(ids, perCommand) {

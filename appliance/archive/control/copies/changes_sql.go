@@ -3,7 +3,7 @@ package copies
 import (
 	"time"
 
-	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
 
@@ -38,8 +38,8 @@ func isTorrent(tx store.Reader, p place) (is bool, err error) {
 	return is, err
 }
 
-func canScrub(tx store.Reader, daemonNo int64) (can bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, archive.CapScrub).Scan(&can)
+func hasCapability(tx store.Reader, daemonNo int64, name string) (can bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ? AND name = ?)`, daemonNo, name).Scan(&can)
 	return can, err
 }
 
@@ -50,4 +50,11 @@ func selectRestoring(tx store.Reader) ([]*Machine, error) {
 		return m, row.Scan(&m.No, &m.ID, &m.Name)
 	}, `SELECT daemon_no, id, name FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
 		AND EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = d.daemon_no AND c.outdated > 0 AND c.changed = ?)`, restored)
+}
+
+// CopiedFrom reports whether a job made a copy from another daemon's resource, and last verified it as this content.
+func CopiedFrom(tx store.Reader, daemonNo int64, made *pb.ResourceRef, originNo int64, origin string) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ? AND resource_id = ? AND verified_key = ?
+		AND origin_daemon_no = ? AND origin_resource = ?)`, daemonNo, made.GetResourceId(), KeyOf(made.GetIdentity()), originNo, origin).Scan(&is)
+	return is, err
 }

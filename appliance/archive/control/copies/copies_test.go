@@ -106,7 +106,7 @@ func newRig(t testing.TB) *rig {
 	commands := command.NewQueue(r.db, registry.New(r.db, registry.Options{Clock: clock.System(), Hub: hub}), command.Options{Clock: clock.System(), Hub: hub})
 	r.Service = New(r.db, Options{Settings: Settings{Age: 90 * day}, Commands: commands, Clock: clock.System(), Hub: hub, Scrubbed: func(*pb.CopyReport) {},
 		Fence:   func(*store.Tx, archive.Link) error { return nil },
-		OnAlert: func(*store.Tx, uuid.UUID, Alert) error { return nil },
+		OnAlert: func(*store.Tx, uuid.UUID, Alert, bool) error { return nil },
 		OnRot:   func(*store.Tx, archive.DaemonRef, *pb.CopyReport) error { r.rots++; return nil }})
 	commands.Handle(archive.ScrubCopies, r.Service)
 	r.write(func(tx *store.Tx) error {

@@ -16,6 +16,9 @@ func (s *Service) OnEvidence(tx *store.Tx, jobNo int64, step pb.JobStep) error {
 
 // learn takes from a completed step what it says of copies. The inventory may be younger than a step that is not news.
 func (s *Service) learn(tx *store.Tx, d done, news bool) error {
+	if d.step == pb.JobStep_JOB_STEP_STAGE {
+		return noteReplaced(tx, d.jobNo)
+	}
 	if d.step < pb.JobStep_JOB_STEP_VERIFY || d.step == pb.JobStep_JOB_STEP_PURGE {
 		return nil
 	}
@@ -37,6 +40,9 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			return err
 		}
 		if err := deleteSuperseded(tx, at); err != nil {
+			return err
+		}
+		if err := s.noteEmptied(tx, j, at); err != nil {
 			return err
 		}
 		if j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {

@@ -75,7 +75,8 @@ func (s *Service) knownMends(ctx context.Context, key string, daemon, from uuid.
 	return list, restoring, err
 }
 
-func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
+// corruptAt returns the corrupt copy at a daemon, or for uuid.Nil the only one; nil if there is none.
+func (c *Content) corruptAt(daemon uuid.UUID) (rotten *Copy, err error) {
 	for _, x := range c.Copies {
 		switch {
 		case x.Damaged == 0 || daemon != uuid.Nil && x.DaemonID != daemon:
@@ -84,6 +85,14 @@ func (c *Content) toMend(daemon uuid.UUID) (rotten *Copy, err error) {
 		case rotten.DaemonNo != x.DaemonNo:
 			return nil, fault.Field("daemon", "is required: the copies at %s and %s are both corrupt", rotten.Daemon, x.Daemon)
 		}
+	}
+	return rotten, nil
+}
+
+func (c *Content) toMend(daemon uuid.UUID) (*Copy, error) {
+	rotten, err := c.corruptAt(daemon)
+	if err != nil {
+		return nil, err
 	}
 	edited := slices.IndexFunc(c.Copies, func(x *Copy) bool {
 		return x.Report.GetEditedCount() > 0 && (daemon == uuid.Nil || x.DaemonID == daemon)

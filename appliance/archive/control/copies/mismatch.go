@@ -58,6 +58,7 @@ func (j *proven) suspect(step pb.JobStep) (daemonNo int64, r *pb.ResourceRef) {
 	case verify && kept != nil:
 		return j.targetNo, kept
 	case step == pb.JobStep_JOB_STEP_RELEASE,
+		step == pb.JobStep_JOB_STEP_STAGE && plain(source.GetIdentity()),
 		verify && j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT,
 		// Files are sent as they are, and only the target compares them with the torrent, or with what a mend needs.
 		verify && !plain(source.GetIdentity()),

@@ -77,7 +77,7 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 	}
 	worse := r.GetRottenCount() > before.GetRottenCount()
 	ended := r.GetEndedAt() != nil && !proto.Equal(r.GetEndedAt(), before.GetEndedAt())
-	changed := worse || ended && (r.GetEditedCount()+before.GetEditedCount()+before.GetRottenCount() > 0)
+	changed := r.GetRottenCount() != before.GetRottenCount() || ended && (r.GetEditedCount()+before.GetEditedCount()+before.GetRottenCount() > 0)
 	if err := putReport(tx, d.No, r, readAt, !proto.Equal(r.GetReadAt(), before.GetReadAt()), changed); err != nil {
 		return err
 	}
@@ -233,8 +233,11 @@ func settled(s *pb.ResourceSummary) bool {
 }
 
 func (s *Service) order(tx *store.Tx, d archive.DaemonRef, ids []string, atOnce bool) error {
-	_, err := s.o.Commands.Enqueue(tx, command.New{Daemon: d, Command: &pb.Command{Operation: &pb.Command_ScrubCopies{
-		ScrubCopies: &pb.ScrubCopies{ResourceIds: ids, AtOnce: atOnce}}}})
+	return s.enqueue(tx, d, &pb.ScrubCopies{ResourceIds: ids, AtOnce: atOnce})
+}
+
+func (s *Service) enqueue(tx *store.Tx, d archive.DaemonRef, order *pb.ScrubCopies) error {
+	_, err := s.o.Commands.Enqueue(tx, command.New{Daemon: d, Command: &pb.Command{Operation: &pb.Command_ScrubCopies{ScrubCopies: order}}})
 	return err
 }
 

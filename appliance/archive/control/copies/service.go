@@ -39,7 +39,9 @@ type Options struct {
 	// OnRot is told of a copy with more rotten files than before, in the transaction that stores that.
 	OnRot func(tx *store.Tx, daemon archive.DaemonRef, r *pb.CopyReport) error
 	// OnAlert is called when a copy becomes missing or lost, in the transaction that stores that.
-	OnAlert func(tx *store.Tx, daemon uuid.UUID, alert Alert) error
+	OnAlert func(tx *store.Tx, daemon uuid.UUID, alert Alert, onlyInTrash bool) error
+	// OnAccept is told the key that content has with the bytes that a user accepts, in the transaction that stores that.
+	OnAccept func(tx *store.Tx, key string) error
 	// Scrubbed is told of each scrub that has ended, after the commit.
 	Scrubbed func(r *pb.CopyReport)
 	// Trouble is told of background work that is tried again.

@@ -70,6 +70,8 @@ func checkRot(f *Facts) *pb.ErrorDetail {
 	for _, r := range named {
 		switch s := at[r.GetPath()]; {
 		case s == nil || !f.Requested.Contains(s.Index):
+		case f.Mend == "" && f.SourceTree.plain():
+			return rottenFile(&f.Source, r, next+", accept it as an edit "+term.Accept+", or leave the file out")
 		case f.Mend == "":
 			return rottenFile(&f.Source, r, next+", or leave the file out")
 		case !f.repairsDespite(r, s):

@@ -39,6 +39,8 @@ type Options struct {
 	Clock     clock.Clock // nil: the system's
 	// Upkeep runs retention in small slices beside other writes; nil: the ordinary store.
 	Upkeep store.Lane
+	// Suspect has a folder scrubbed whose files differ from another copy's under the same size and mtime.
+	Suspect func(ctx context.Context, d archive.DaemonRef, resourceID string, files []*pb.FileFinding) error
 	// Trouble is told of a preview that could not be stored. May be nil.
 	Trouble func(error)
 }

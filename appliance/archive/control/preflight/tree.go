@@ -36,6 +36,7 @@ type File struct {
 	// Told by daemons with archive.CapTree.
 	LeadsOut   bool // a symbolic link that leaves its tree
 	HardLinked bool // a symbolic link with several names
+	Accepted   bool // its bytes replaced others of the same size and mtime on purpose
 	LinkGroup  uint32
 	Ownership  ownership
 	SHA256     [32]byte // zero: not known
@@ -47,7 +48,7 @@ type File struct {
 func fileOf(e *pb.FileEntry) File {
 	f := File{Path: e.GetPath(), Logical: e.GetLogicalBytes(), Allocated: e.GetAllocatedBytes(), Completed: e.GetCompletedBytes(),
 		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
-		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(),
+		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
 		LinkGroup: e.GetLinkGroup(), LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
 		f.HardLinked, f.Links = f.Links > 1, 0

@@ -141,6 +141,9 @@ func (r *reading) bytes() (n uint64) {
 // Check implements daemon.Scrubs.
 func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
 	for i, m := range list {
+		if err := s.compareListed(ctx, m); err != nil {
+			return err
+		}
 		var r *reading
 		err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
 			r, err = selectReading(tx, m.GetResource().GetResourceId())

@@ -20,8 +20,8 @@ import (
 const maxSearched = 1_000_000
 
 // writable reports whether a repair could overwrite the file and set its mtime, which only the owner and root may.
-func (p *pass) writable(f *file) bool {
-	file, err := p.root.OpenWrite(f.Disk)
+func writable(root *beneath.Root, f *file) bool {
+	file, err := root.OpenWrite(f.Disk)
 	if err != nil {
 		return false
 	}

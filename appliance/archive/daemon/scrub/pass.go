@@ -217,7 +217,7 @@ func (p *pass) lost(ctx context.Context, f *file) error {
 
 // found notes what is wrong with a file. The first rot of a copy is stored, and so told, at once.
 func (p *pass) found(f *file, kind pb.FindingKind) {
-	if archive.IsRot(kind) && !archive.IsRot(p.Findings[f.Path].Kind) {
+	if archive.IsRot(kind) && (!archive.IsRot(p.Findings[f.Path].Kind) || p.Findings[f.Path].Listed) {
 		p.o.Rotten(p.id, f.Path)
 		if !p.alarmed {
 			p.alarmed, p.savedAt = true, time.Time{}
@@ -226,7 +226,7 @@ func (p *pass) found(f *file, kind pb.FindingKind) {
 	p.note(f, kind)
 	p.Place.Spoilt = true
 	x := p.Findings[f.Path]
-	x.Writable = kind == pb.FindingKind_FINDING_KIND_ROTTEN && p.writable(f)
+	x.Writable = kind == pb.FindingKind_FINDING_KIND_ROTTEN && writable(p.root, f)
 	// The revision of a plain tree covers its bytes; that of a torrent only sizes and mtimes.
 	if b := f.Began; archive.IsRot(kind) && !p.plain() && b.Size > 0 {
 		x.FoundState = daemon.FileState(beneath.Stat{Size: b.Size, MtimeNS: b.Mtime, Ino: uint64(b.Inode), CtimeNS: b.Ctime})

@@ -44,6 +44,8 @@ type state struct {
 	Problem   string             `json:"problem,omitempty"`
 	Gone      bool               `json:"gone,omitempty"`
 	Place     *place             `json:"place,omitempty"` // of the scrub that has begun
+	// Suspects are the files, by path, that control found different in another copy. The next scrub takes them into the record.
+	Suspects map[string]suspect `json:"suspects,omitempty"`
 }
 
 type finding struct {
@@ -55,6 +57,8 @@ type finding struct {
 	// Links and Writable are as in pb.FileFinding.
 	Links    []string `json:"links,omitempty"`
 	Writable bool     `json:"writable,omitempty"`
+	// Listed: it was found by the backend's digests, and no scrub has read the file since.
+	Listed bool `json:"listed,omitempty"`
 	// Earlier: the scrub that has begun has not found it again so far.
 	Earlier bool `json:"earlier,omitempty"`
 }
@@ -77,6 +81,10 @@ type file struct {
 	Size   int64  `json:"s"`
 	Mtime  int64  `json:"t"`
 	SHA256 string `json:"h,omitempty"` // empty: only the torrent's pieces tell
+	// Other is the digest that the backend now has under the same size and time, if it differs. Only in a plain tree.
+	Other string `json:"o,omitempty"`
+	// Accepted: a user, or a job that a user allowed, put these bytes in place of others of the same size and time.
+	Accepted bool `json:"a,omitempty"`
 	// Began is how it was when the last scrub began.
 	Began fileStat `json:"b,omitzero"`
 }
@@ -180,9 +188,11 @@ func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i in
 		delete(before, e.GetPath())
 		digest, read := proven(i)
 		f, whole, err := describe(root, tree, i, e)
-		switch {
-		case err != nil:
+		if err != nil {
 			return 0, err
+		}
+		now := f
+		switch {
 		case read && digest == "" && recorded && c.plain() && was.rottedInto(&f):
 			// An adoption holds the bytes against what the backend has hashed, and that may be the rot itself.
 			f.SHA256, read = was.SHA256, false
@@ -191,6 +201,7 @@ func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i in
 			if digest != "" {
 				f.SHA256 = digest
 			}
+			f.Accepted = was.rottedInto(&f) || was.Accepted && was.SHA256 == f.SHA256
 			delete(c.Findings, f.Path)
 		case recorded && (c.plain() || e.GetSelected()) && !c.edited(&was, &f, whole):
 			f = was
@@ -204,12 +215,15 @@ func (c *record) follow(root *beneath.Root, tree *backend.Tree, proven func(i in
 		}
 		if !read {
 			unread++
+			c.applySuspect(&f, &now)
+			c.compareDigest(root, &f, &now)
 		}
 		c.files = append(c.files, f)
 		if b, _ := hex.DecodeString(f.SHA256); len(b) == 32 {
 			sum.File(f.Path, uint64(f.Size), [32]byte(b))
 		}
 	}
+	c.Suspects = nil
 	unlisted := c.keepUnlisted(root, before)
 	c.Bytes = 0
 	for _, f := range c.files {
@@ -243,6 +257,10 @@ func describe(root *beneath.Root, tree *backend.Tree, i int, e *pb.FileEntry) (f
 	}
 	f.Disk, f.Size, f.Mtime = tree.Files.DiskPath(i), st.Size, st.MtimeNS
 	whole = e.GetCompletedBytes() == e.GetLogicalBytes() && uint64(st.Size) == e.GetLogicalBytes()
+	if tree.Header.GetTorrent() == nil && e.GetMtime() != nil {
+		// Recording the old digest under the mtime of a later edit would make that edit look like corruption.
+		f.Mtime = e.GetMtime().AsTime().UnixNano()
+	}
 	if whole && st.Size == 0 {
 		f.SHA256 = fmt.Sprintf("%x", sha256.Sum256(nil))
 	} else if whole && tree.Digest != nil {

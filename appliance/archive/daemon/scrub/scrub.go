@@ -1,7 +1,7 @@
 // Package scrub reads committed copies back from their disks, slowly, and tells rot from edits (archive 11).
 //
-// A commit leaves a record of each file: size, time and digest. The hash cache cannot serve as one, for it takes whatever
-// bytes it finds once a file's inode has changed. A scrub holds nothing that a job needs: it is interrupted by any step,
+// A commit, or sending a plain tree, leaves a record of each file: size, time and digest. The hash cache cannot serve as one, for it
+// takes whatever bytes it finds once a file's inode has changed. A scrub holds nothing that a job needs: it is interrupted by any step,
 // and goes on from the place that it stored.
 package scrub
 
@@ -66,6 +66,7 @@ type Scrubber struct {
 	untold   map[string]bool
 	reads    string                   // the resource of the scrub at work
 	checked  map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
+	compared map[string]comparison    // what the digests of each plain tree were last compared for
 	left     map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
@@ -97,7 +98,7 @@ const (
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
-		checked: map[string]time.Duration{}}
+		checked: map[string]time.Duration{}, compared: map[string]comparison{}}
 }
 
 func poke(c chan struct{}) {
@@ -145,6 +146,9 @@ func (s *Scrubber) Order(tx *store.Tx, c *pb.ScrubCopies) error {
 	}
 	for _, id := range c.GetResourceIds() {
 		if err := want(tx, id, how); err != nil {
+			return err
+		}
+		if err := amend(tx, id, c); err != nil {
 			return err
 		}
 		s.changed(tx, id)

@@ -30,6 +30,22 @@ func selectFiles(tx store.Reader, id string) (files []file, err error) {
 	return files, err
 }
 
+// selectWhole reads a record with its files; an empty one if there is none.
+func selectWhole(tx store.Reader, id string) (*record, error) {
+	c, err := selectRecord(tx, id)
+	if c == nil || err != nil {
+		return &record{id: id}, err
+	}
+	c.files, err = selectFiles(tx, id)
+	return c, err
+}
+
+// selectRevision includes the state, which a scrub writes without raising the version.
+func selectRevision(tx store.Reader, id string) (revision string, err error) {
+	err = tx.QueryRow(`SELECT coalesce((SELECT version || state FROM copies WHERE resource_id = ?), 'none')`, id).Scan(&revision)
+	return revision, err
+}
+
 // selectSuspects reads the other records that have findings or are being scrubbed, with their files.
 func selectSuspects(tx store.Reader, except string) ([]*record, error) {
 	ids, err := store.Column[string](tx, `SELECT resource_id FROM copies

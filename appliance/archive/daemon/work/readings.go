@@ -24,6 +24,8 @@ type Readings interface {
 	Verified(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat) error
 	// Staged is given a torrent before STAGE reads the files of some indices.
 	Staged(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
+	// StagedFolder is Staged for a plain tree. It fails if one of those files is corrupt.
+	StagedFolder(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
 	// Relinked is given files before and after this daemon added or removed a name.
 	Relinked(ctx context.Context, before, after []hashcache.Key) error
 	// Unlinked is given files as they are after the source of their job removed its names.
@@ -48,17 +50,46 @@ func (w *Worker) verified(ctx context.Context, tree *backend.Tree, c verify.Cont
 	return w.o.Readings.Verified(ctx, tree, read)
 }
 
-// noteSent records the files of a torrent that is being sent: the VERIFY at the target counts as evidence for them too. A plain
-// tree needs none, since its identity comes from hashing it.
+// noteSent records the files of a torrent that is being sent: the VERIFY at the target counts as evidence for them too. Of a plain
+// tree it records the digests, which later tell corruption from edits.
 func (s *staging) noteSent(ctx context.Context) error {
-	if s.w.o.Readings == nil || !s.tree.Header.GetMetainfoAvailable() {
+	if s.w.o.Readings == nil || !s.tree.Header.GetMetainfoAvailable() && !s.sendsFolder() {
 		return nil
 	}
 	want, err := requestedSet(s.job)
 	if err != nil {
 		return err
 	}
+	if s.sendsFolder() {
+		return s.w.o.Readings.StagedFolder(ctx, s.tree, want.Contains)
+	}
 	return s.w.o.Readings.Staged(ctx, s.tree, want.Contains)
+}
+
+// sendsFolder reports a transfer of a plain tree. A repair does not count, because its target checks what it receives.
+func (s *staging) sendsFolder() bool {
+	return s.tree.Header.GetTorrent() == nil && s.tree.Digest != nil && !mends(s.job)
+}
+
+// asHashed refuses a file of a plain tree whose bytes are not those that the backend has hashed. Bit rot moves no ctime, and the
+// target would verify the corrupt bytes against a manifest made from them.
+func (s *staging) asHashed() error {
+	if !s.sendsFolder() {
+		return nil
+	}
+	read := make(map[uint32]string, len(s.manifest.Files))
+	for _, f := range s.manifest.Files {
+		read[f.GetIndex()] = f.GetSha256()
+	}
+	for i := range s.tree.Files.Len() {
+		e := s.tree.Files.Entry(i)
+		want, got := e.GetSha256(), read[e.GetIndex()]
+		if want != "" && got != "" && got != want {
+			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, e.GetPath()+" is corrupt at the source: its bytes have changed although "+
+				"nothing wrote to it; nothing was sent", "path", e.GetPath(), "expected", want, "found", got)
+		}
+	}
+	return nil
 }
 
 const (

@@ -113,6 +113,9 @@ func (s *staging) run(ctx context.Context) error {
 	if err := s.asPreviewed(again); err != nil {
 		return err
 	}
+	if err := s.asHashed(); err != nil {
+		return err
+	}
 	s.finish()
 	s.w.o.Reached("stage: before the manifest")
 	if s.written, err = layout.WriteManifest(s.root, s.manifest); err != nil {

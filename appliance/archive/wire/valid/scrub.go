@@ -69,4 +69,6 @@ func (c *checker) rootDisk(m *pb.RootDisk) {
 func (c *checker) scrubCopies(m *pb.ScrubCopies) {
 	c.must(len(m.ResourceIds) >= 1 && len(m.ResourceIds) <= MaxQueryResources, "resource_ids", "must have 1 to "+itoa(MaxQueryResources)+" elements")
 	c.sizes("resource_ids", m.ResourceIds, 1, MaxResourceID)
+	c.findings("suspects", m.Suspects)
+	c.must(len(m.ResourceIds) == 1 || len(m.Suspects) == 0 && m.AcceptCount == 0, "resource_ids", "must have one element with suspects or accept_count")
 }

@@ -191,6 +191,8 @@ func Envelopes() map[string]*pb.Envelope {
 		ScrubRate: 1 << 20, ScrubHours: "22:00-06:00"}}})
 	add("command_scrub", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
 		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"torrent:1"}, AtOnce: true}}})}})
+	add("command_accept", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
+		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"tree:1"}, Suspects: []*pb.FileFinding{Finding()}, AcceptCount: 1}}})}})
 	add("protocol_error", 5, &pb.Envelope{Payload: &pb.Envelope_ProtocolError{ProtocolError: &pb.ProtocolError{Error: Failure(), OffendingEnvelopeId: UUID(44), Fatal: true}}})
 	return out
 }

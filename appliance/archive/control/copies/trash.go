@@ -1,0 +1,86 @@
+package copies
+
+import (
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/store"
+)
+
+// noteReplaced stores what a refresh is about to replace. After STAGE the inventory still shows the copy as the preflight saw it.
+func noteReplaced(tx *store.Tx, jobNo int64) error {
+	j, err := selectProven(tx, jobNo)
+	if err != nil {
+		return err
+	}
+	refresh := j.def.GetTree().GetRefresh()
+	if refresh == nil || len(refresh.GetMends()) > 0 || !plain(j.def.GetSource().GetIdentity()) {
+		return nil
+	}
+	was, _, err := selectSummary(tx, place{j.targetNo, refresh.GetResourceId()})
+	if err != nil || was.GetContentRevision() != refresh.GetContentRevision() || keyOfSummary(was) == KeyOf(j.def.GetSource().GetIdentity()) {
+		return err
+	}
+	return putReplaced(tx, jobNo, was)
+}
+
+// noteEmptied counts a copy as gone if a refresh has kept none of its files, and left fewer files and less than half of the bytes.
+// Any other refresh makes a new version of the same folder, which is no loss.
+func (s *Service) noteEmptied(tx *store.Tx, j *proven, at place) error {
+	was, err := selectReplacedBy(tx, j.no)
+	if err != nil || !intact(was) {
+		return err
+	}
+	now := j.reading(nil)
+	if !j.retiresAll(was.GetFileCount()) || now.files >= int64(was.GetFileCount()) || uint64(now.bytes) >= was.GetLogicalBytes()/2 {
+		return nil
+	}
+	if err := putEmptied(tx, at, was); err != nil {
+		return err
+	}
+	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
+	return s.weighAbsences(tx, keyOfSummary(was))
+}
+
+// retiresAll reports a refresh that moves all files of a copy to the trash. They have the first indices of its tree.
+func (j *proven) retiresAll(files uint32) bool {
+	retired, _ := archive.ReadIndexSet("retired", j.def.GetTree().GetRefresh().GetRetired()) // the job was made with it
+	for i := range files {
+		if !retired.Contains(i) {
+			return false
+		}
+	}
+	return true
+}
+
+// restorable returns, by key, a job that can restore content which has no intact copy outside a trash. only is a key, or "" for all.
+func restorable(tx store.Reader, only string) (map[string]uuid.UUID, error) {
+	trash, err := selectTrash(tx, only)
+	if err != nil {
+		return nil, err
+	}
+	jobs := map[string]uuid.UUID{}
+	for _, t := range trash {
+		key := KeyOf(t.source.GetIdentity())
+		if t.ended || key == "" || jobs[key] != uuid.Nil {
+			continue
+		}
+		absences, err := selectAbsences(tx, key)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(absences, func(a *absence) bool { return a.alert != "" }) {
+			continue
+		}
+		left, err := remainsOf(tx, key, absences)
+		if err != nil {
+			return nil, err
+		}
+		if len(left.intactAt) == 0 {
+			jobs[key] = t.job
+		}
+	}
+	return jobs, nil
+}

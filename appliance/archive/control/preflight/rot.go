@@ -1,0 +1,94 @@
+package preflight
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/term"
+	"signalbox/store"
+)
+
+// checkSilentChanges refuses to update a copy from files that have its size and mtime but other bytes, unless the copy is known to be
+// the side that changed. It needs no record at the source, whose daemon may be old or have lost its database (archive 11.6).
+func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.ErrorDetail, error) {
+	if f.compared == nil || f.Mend != "" || !f.Refresh && !f.AddOnly || len(f.silentChanges(nil)) == 0 {
+		return nil, nil
+	}
+	if checkSource(f) != nil || checkRot(f) != nil || f.Refresh && checkRefresh(f) != nil {
+		return nil, nil // the job is refused anyway, for a reason that comes first
+	}
+	source, target := f.SourceTree.Header.GetResource(), f.compared.tree.Header.GetResource()
+	var report *pb.CopyReport
+	var copiesBack bool
+	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		if report, err = known.Report(tx, f.Target.Ref.No, target.GetResourceId()); err != nil {
+			return err
+		}
+		copiesBack, err = known.CopiedFrom(tx, f.Source.Ref.No, source, f.Target.Ref.No, target.GetResourceId())
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	recorded, files := report.GetResource().GetIdentity(), f.silentChanges(report)
+	if len(files) == 0 || copiesBack || archive.IdentityMatch(recorded, source.GetIdentity()) {
+		return nil, nil
+	}
+	var err error
+	next := "repair the source " + term.Repair + ", or accept its version " + term.Accept
+	switch {
+	case report != nil && !archive.IdentityMatch(recorded, target.GetIdentity()):
+		next = "the copy has changed too and is being scrubbed; repair it if it is corrupt " + term.Repair + ", then try again"
+		err = p.o.Suspect(ctx, f.Target.Ref, target.GetResourceId(), nil)
+	case f.Source.Has(archive.CapAccept):
+		err = p.o.Suspect(ctx, f.Source.Ref, source.GetResourceId(), files)
+	default:
+		next = fmt.Sprintf("upgrade daemon %s to repair or accept them, or give them a new mtime if they were edited", f.Source.Name)
+	}
+	var names []string
+	for _, file := range files[:min(len(files), 3)] {
+		names = append(names, file.GetPath())
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, next, fmt.Sprintf("the copy at daemon %s is kept: daemon %s has other bytes under "+
+		"the same size and mtime, as after bit rot or a tag editor, in %s", f.Target.Name, f.Source.Name, some(names, len(files))),
+		"path", names[0], "daemon", f.Source.Name, "check", "6"), err
+}
+
+// silentChanges lists the source's files that differ from the copy's only in their bytes. It leaves out those that a user has
+// accepted, and those that are what the copy's report says a corrupt file should be.
+func (f *Facts) silentChanges(ofCopy *pb.CopyReport) (list []*pb.FileFinding) {
+	wanted := map[string]string{}
+	for _, r := range archive.RottenFiles(ofCopy) {
+		wanted[r.GetPath()] = r.GetSha256()
+	}
+	for i := range f.SourceTree.Files {
+		s := &f.SourceTree.Files[i]
+		t := f.compared.at[s.Path]
+		if t == nil || s.Accepted || f.Refresh && !f.takes(s) || !onlyBytesDiffer(s, t) {
+			continue
+		}
+		found := hex.EncodeToString(s.SHA256[:])
+		if wanted[s.Path] != found {
+			list = append(list, &pb.FileFinding{Path: s.Path, Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: hex.EncodeToString(t.SHA256[:]),
+				FoundSha256: found})
+		}
+	}
+	return list
+}
+
+// onlyBytesDiffer allows for a copy whose file system rounds mtimes down, as FAT and exFAT do.
+func onlyBytesDiffer(s, t *File) bool {
+	var unknown [32]byte
+	if s.Logical != t.Logical || s.SHA256 == t.SHA256 || s.SHA256 == unknown || t.SHA256 == unknown || s.Mtime == 0 {
+		return false
+	}
+	for _, micros := range []int64{1, 1e3, 1e4, 1e6, 2e6} {
+		if s.Mtime-s.Mtime%micros == t.Mtime {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,81 @@
+package commands
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/transport/api/shape"
+)
+
+func newCopiesAcceptCommand(opts *options) *cobra.Command {
+	var (
+		confirm confirmation
+		daemon  string
+	)
+	cmd := &cobra.Command{
+		Use:   "accept CONTENT",
+		Short: "Accept the corrupt files of a folder as edits",
+		Long: `Accept the corrupt files of a folder as edits. Use this after a program, such as a tag editor, has changed files but kept their
+sizes and modification times. No file is changed, but the alert ends, and the next refresh replaces these files in the other copies.`,
+		Example: `  signalbox copies accept music
+  signalbox copies accept music --daemon box --yes --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: opts.then(opts.completeContent),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			c, err := opts.newClient()
+			if err != nil {
+				return err
+			}
+			id, err := c.optionalID(ctx, kindDaemon, daemon)
+			if err != nil {
+				return err
+			}
+			content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, isCorrupt)
+			if err != nil {
+				return err
+			}
+			x, err := copyToAccept(content.V, id)
+			if err != nil {
+				return err
+			}
+			for _, name := range x.CorruptFiles() {
+				opts.out.say("%s", oneLine(name))
+			}
+			what := human.Count(x.RottenFiles, "file") + " at " + oneLine(x.Daemon)
+			if err := confirm.ask(opts, fmt.Sprintf("Accept %s as edited? Refreshes then replace the versions in other copies.", what)); err != nil {
+				return err
+			}
+			var accepted record[shape.Copy]
+			request := shape.AcceptRequest{Daemon: shape.UUID(x.DaemonID), Files: x.RottenFiles}
+			if err := c.post(ctx, apiPath("copies", content.V.Key, "accept"), request, &accepted); err != nil {
+				return err
+			}
+			if opts.json {
+				return opts.out.object("copy", accepted)
+			}
+			opts.out.text("accepted %s", what)
+			return nil
+		},
+	}
+	confirm.add(cmd)
+	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the corrupt copy, if several have one")
+	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
+	return cmd
+}
+
+func copyToAccept(c shape.Content, daemon shape.UUID) (shape.Copy, error) {
+	corrupt := slices.DeleteFunc(slices.Clone(c.Copies), func(x shape.Copy) bool {
+		return x.RottenFiles == 0 || daemon != "" && x.DaemonID != string(daemon)
+	})
+	switch {
+	case len(corrupt) == 0:
+		return shape.Copy{}, exitf(ExitConflict, "no corrupt file is known there, so there is nothing to accept")
+	case len(corrupt) > 1 && daemon == "":
+		return shape.Copy{}, usagef("--daemon: is required, because several copies are corrupt")
+	}
+	return corrupt[0], nil
+}
