@@ -1,17 +1,5 @@
 package rawjson
 
-// AppendRedacted appends the bytes of v as they were sent, with the value of every member that matches
-// replaced by mask, a JSON literal such as "[REDACTED]" with its quotes. Members at every depth are looked at, also those
-// that a later duplicate shadows; the inside of a replaced value is not. When nothing matches, dst comes back without any
-// addition and changed is false: keep v.Raw().
-//
-// match is given decoded keys that it must neither keep nor change.
-func AppendRedacted(dst []byte, v Value, match func(key []byte, v Value) bool, mask string) (out []byte, changed bool) {
-	return AppendEdited(dst, v, func(key []byte, v Value) (string, bool) {
-		return mask, key != nil && match(key, v)
-	})
-}
-
 // AppendEdited appends the bytes of v as they were sent, with some of the values below it replaced. edit is asked about
 // every member value (with its decoded key, shadowed duplicates included) and every array element (with a nil key), outer
 // values before inner ones; what it replaces is not entered. The literal it returns must be valid JSON. When nothing was

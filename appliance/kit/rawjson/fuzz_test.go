@@ -41,7 +41,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("the canonical form is not a fixed point: %q becomes %q, %v", canonical, again, err)
 		}
 		checkMeaning(t, in, canonical)
-		if out, changed := AppendRedacted(nil, d.Root(), func(k []byte, _ Value) bool { return len(k)%2 == 1 }, `"x"`); changed && !Valid(out) {
+		if out, changed := replaceMembers(nil, d.Root(), func(k []byte, _ Value) bool { return len(k)%2 == 1 }, `"x"`); changed && !Valid(out) {
 			t.Fatalf("redaction of %q gives %q", in, out)
 		}
 	})

@@ -72,7 +72,7 @@ func TestMissingAnswersEverything(t *testing.T) {
 	if out := AppendCanonical([]byte("x"), v); string(out) != "x" {
 		t.Errorf("canonical form of nothing: %s", out)
 	}
-	if out, changed := AppendRedacted([]byte("x"), v, func([]byte, Value) bool { return true }, "0"); changed || string(out) != "x" {
+	if out, changed := replaceMembers([]byte("x"), v, func([]byte, Value) bool { return true }, "0"); changed || string(out) != "x" {
 		t.Errorf("redaction of nothing: %s", out)
 	}
 	if out := AppendCanonicalObject(nil, v, "", []Member{{"a", []byte("1")}}); string(out) != `{"a":1}` {
@@ -175,7 +175,7 @@ func TestRedact(t *testing.T) {
 		{"not inside a replaced value", `{"pass":{"pass":1}}`, `{"pass":"[REDACTED]"}`},
 	} {
 		v := parse(t, c.in)
-		got, changed := AppendRedacted([]byte("x"), v, match, mask)
+		got, changed := replaceMembers([]byte("x"), v, match, mask)
 		switch {
 		case c.want == "" && (changed || string(got) != "x"):
 			t.Errorf("%s: changed to %s", c.name, got)
@@ -183,7 +183,7 @@ func TestRedact(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}
-	inner, changed := AppendRedacted(nil, parse(t, ` [0, {"pass":1} ] `).Index(1), match, mask)
+	inner, changed := replaceMembers(nil, parse(t, ` [0, {"pass":1} ] `).Index(1), match, mask)
 	if !changed || string(inner) != `{"pass":"[REDACTED]"}` {
 		t.Errorf("part of a text: %s", inner)
 	}
@@ -334,4 +334,9 @@ func TestParseAtMost(t *testing.T) {
 			}
 		}
 	}
+}
+
+// replaceMembers drives AppendEdited with one literal for all members that match.
+func replaceMembers(dst []byte, v Value, match func(key []byte, v Value) bool, literal string) ([]byte, bool) {
+	return AppendEdited(dst, v, func(key []byte, v Value) (string, bool) { return literal, key != nil && match(key, v) })
 }
