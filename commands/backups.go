@@ -121,6 +121,13 @@ The backup stays until you delete it. The master secret is not in it. With off-s
 			if err != nil {
 				return err
 			}
+			if !b.Offsite {
+				var all shape.Backups
+				err := c.get(cmd.Context(), "/backups", nil, &all) // the backup exists even if this fails
+				if err == nil && all.Offsite != nil && all.Offsite.Status.Stopped {
+					opts.out.say("warning: another server has taken over, so this backup will not be sent off-site; see `signalbox status`")
+				}
+			}
 			if opts.json {
 				return opts.out.object("backup", b)
 			}

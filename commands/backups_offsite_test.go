@@ -59,6 +59,7 @@ func TestOffsiteBackupCommands(t *testing.T) {
 	says("Another server has taken over", "status", "doctor")
 	says("runs no schedules or policies", "schedules list", "policies list")
 	says("backups: stopped", "status")
+	says("will not be sent off-site", "backups create")
 	says("--yes", "backups take-over")
 	says("this server has taken over", "backups take-over --yes")
 	s.Eventually("the backup that waited", func() bool { return len(bucket.Names("/backups/")) == 2 })

@@ -63,8 +63,8 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 			plan.Say = func(format string, args ...any) { opts.out.say("%s", oneLine(fmt.Sprintf(format, args...))) }
 			plan.Choose = func(all []rebuild.History) (string, error) { return opts.chooseHistory(all, plan.History, confirm.yes) }
 			plan.Confirm = func(s rebuild.Source) error {
-				return confirm.ask(opts, fmt.Sprintf("The copy is good. Replace the server on %s with one in %s, and lose %s?",
-					plan.Kit.Host, plan.DataDir, opts.lostSince(s)))
+				return confirm.ask(opts, fmt.Sprintf("%s Replace the server on %s with one in %s, and lose %s?",
+					recoveryVerdict(s), plan.Kit.Host, plan.DataDir, opts.lostSince(s)))
 			}
 			done, err := rebuild.Run(cmd.Context(), plan)
 			if err != nil {
@@ -89,6 +89,16 @@ func (o *options) recoveredConfig() string {
 		return ""
 	}
 	return path
+}
+
+func recoveryVerdict(s rebuild.Source) string {
+	switch s.MissingAttachments {
+	case 0:
+		return "The copy is good."
+	case 1:
+		return "The database is good, but 1 attachment is missing or damaged."
+	}
+	return fmt.Sprintf("The database is good, but %d attachments are missing or damaged.", s.MissingAttachments)
 }
 
 func (o *options) lostSince(s rebuild.Source) string {

@@ -154,7 +154,7 @@ func (o *options) kitLine(s shape.RecoveryStatus) string {
 }
 
 func backupAdvice(s shape.RecoveryStatus) string {
-	const next = ", and none is off-site; set [offsite] and run `signalbox backups create`, unless you copy them to another machine yourself"
+	const next = ", and none is off-site; run `signalbox backups create` once [offsite] is set, unless you copy them to another machine yourself"
 	switch {
 	case s.SameDisk:
 		return "the backups share the database's disk" + next

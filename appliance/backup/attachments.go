@@ -38,6 +38,26 @@ func (f File) EachAttachment(ctx context.Context, fn func(name string, size int6
 	return cmp.Or(failure, err, removed)
 }
 
+// CopyAttachments copies those of the named attachments that the backup has intact into the directory media.
+func (f File) CopyAttachments(ctx context.Context, names []string, media string) error {
+	c := carry{from: AttachmentDir(f.Path), to: media, link: func(_, _ string) error { return errors.ErrUnsupported }}
+	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if CheckAttachment(filepath.Join(c.from, name)) != nil {
+			continue
+		}
+		if err := os.MkdirAll(filepath.Join(media, filepath.Dir(name)), 0o700); err != nil {
+			return err
+		}
+		if _, err := c.file(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RestoreAttachments gives the directory media the attachments of the backup at path that it lacks or has damaged, and
 // returns how many those were. It removes nothing and may be repeated.
 func RestoreAttachments(ctx context.Context, path, media string) (int, error) {

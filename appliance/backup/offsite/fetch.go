@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/fsync"
@@ -34,6 +35,21 @@ func (s *Store) FetchAttachments(ctx context.Context, b Backup, media string) (l
 		return 0, err
 	}
 	return s.fetchFiles(ctx, m.Files, media)
+}
+
+// FetchNamed downloads those of the named attachments that the backup has intact into the directory media.
+func (s *Store) FetchNamed(ctx context.Context, b Backup, names []string, media string) error {
+	m, err := s.manifest(ctx, b.ID)
+	if err != nil {
+		return err
+	}
+	wanted := map[string]bool{}
+	for _, name := range names {
+		wanted[name] = true
+	}
+	files := slices.DeleteFunc(m.Files, func(a attachment) bool { return !wanted[a.Name] })
+	_, err = s.fetchFiles(ctx, files, media)
+	return err
 }
 
 func (s *Store) fetchFiles(ctx context.Context, files []attachment, media string) (lost int, err error) {

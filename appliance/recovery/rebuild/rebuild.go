@@ -176,8 +176,10 @@ func (r *run) install(ctx context.Context, target *store.Target, file string) er
 
 func (r *run) installAttachments(ctx context.Context, from string) error {
 	media := r.inData(appliance.MediaDir)
-	if _, err := backup.RestoreAttachments(ctx, from, media); err != nil {
-		return err
+	for _, path := range []string{r.spares(), from} {
+		if _, err := backup.RestoreAttachments(ctx, path, media); err != nil {
+			return err
+		}
 	}
 	return store.ReadCopy(ctx, r.Database, func(tx store.Reader) error {
 		digests, err := selectAttachments(tx)

@@ -29,6 +29,8 @@ const (
 type Source struct {
 	Kind, Name string
 	At         time.Time // what came later is not in it
+	// MissingAttachments counts, for the chosen copy, those that were found intact nowhere.
+	MissingAttachments int
 
 	backupID   string    // in the bucket
 	generation int       // of a replica
@@ -38,6 +40,8 @@ type Source struct {
 	// Both return the path of a database file, with its attachments beside it. The second leaves the file itself out.
 	fetch, fetchAttachments func(dir string) (string, error)
 	attachments             string // of a replica: what fetchAttachments of the last backup returned
+	// fetchNamed puts those of the named attachments that a backup has intact into the directory media.
+	fetchNamed func(names []string, media string) error
 }
 
 // unusable is a fault of one copy. Any other error ends the recovery: an outage is no reason to lose another day.
@@ -79,6 +83,9 @@ func (r *run) fetchNewest(ctx context.Context) (string, error) {
 			s.attachments, err = r.lastAttachments(slices.Concat(r.chosen.backups, backups), dir)
 		}
 		r.Source = s
+		if err == nil {
+			r.Source.MissingAttachments, err = r.completeAttachments(ctx, file, backups)
+		}
 		return file, err
 	}
 	next := "name one, or a directory of them, with --from"
@@ -147,6 +154,7 @@ func (r *run) inDirectory(ctx context.Context, path string) (all []Source, err e
 	}
 	for _, f := range files {
 		all = append(all, Source{Kind: Directory, Name: f.Path, At: f.At, mark: f.Owner,
+			fetchNamed:       func(names []string, media string) error { return f.CopyAttachments(ctx, names, media) },
 			fetch:            func(string) (string, error) { return f.Path, nil },
 			fetchAttachments: func(string) (string, error) { return f.Path, r.checkSecret(ctx, f.Path) }})
 	}
@@ -167,6 +175,7 @@ func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
 			continue
 		}
 		all = append(all, Source{Kind: Offsite, Name: b.Name + " in " + r.bucket.String(), At: b.At, backupID: b.ID,
+			fetchNamed: func(names []string, media string) error { return r.bucket.FetchNamed(ctx, b, names, media) },
 			fetch: func(dir string) (string, error) {
 				path, _, err := r.bucket.Fetch(ctx, b, dir)
 				return path, err
