@@ -95,6 +95,8 @@ var ownOf = map[string][]string{
 	"queues purge":                        {"search"},
 	"workers show":                        {"name", "search"},
 	"jobs restore":                        {"daemon", "open"},
+	"apikeys create":                      {"scopes"}, // derived from --rooms
+	"policies approve":                    {"verdict"},
 	"jobs evict":                          {"daemon", "state"}, // it looks for the transfer
 	"jobs preview evict":                  {"daemon", "state"},
 	"copies scrub":                        {"wait"},    // for the inventories that --all begins with

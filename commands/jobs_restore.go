@@ -80,19 +80,12 @@ func restoreQuestion(j *shape.Job) string {
 func (o *options) lastRefresh(ctx context.Context, c *client, daemonID, daemon, name string) (*client, record[shape.JobDetail], error) {
 	const searched = 2000
 	var none record[shape.JobDetail]
-	query := bind.Values(shape.JobsQuery{State: "completed", Operation: "transfer", Daemon: shape.UUID(daemonID)})
+	query := bind.Values(shape.JobsQuery{Daemon: shape.UUID(daemonID)})
 	jobs, _, err := list[shape.Job](ctx, c, "/jobs", query, searched)
 	if err != nil {
 		return nil, none, err
 	}
-	var ids []string
-	seen := map[string]bool{}
-	for _, j := range values(jobs) {
-		if j.Refresh && !j.Mend && j.Title == name && j.Target != nil && j.Target.DaemonID == daemonID && !seen[j.ResourceID] {
-			seen[j.ResourceID] = true
-			ids = append(ids, j.ID)
-		}
-	}
+	ids := refreshesToUndo(values(jobs), daemonID, name)
 	switch len(ids) {
 	case 0:
 		return nil, none, notFound("no open eviction of %q at %s, and no recent refresh; `signalbox jobs list` shows the jobs", name, daemon)
@@ -100,6 +93,26 @@ func (o *options) lastRefresh(ctx context.Context, c *client, daemonID, daemon, 
 		return o.theJob(ctx, ids[0])
 	}
 	return nil, none, ambiguous("refresh", name, ids)
+}
+
+// refreshesToUndo picks the last refresh of each copy of that name from jobs, which are newest first. It stops at an eviction of the
+// name, so that restoring an eviction twice does not also undo a refresh.
+func refreshesToUndo(jobs []shape.Job, daemonID, name string) (ids []string) {
+	seen := map[string]bool{}
+	for _, j := range jobs {
+		if j.Title != name {
+			continue
+		}
+		if j.Operation == "evict" && j.Source != nil && j.Source.DaemonID == daemonID {
+			break
+		}
+		refreshed := j.State == "completed" && j.Refresh && !j.Mend && j.Target != nil && j.Target.DaemonID == daemonID
+		if refreshed && !seen[j.ResourceID] {
+			seen[j.ResourceID] = true
+			ids = append(ids, j.ID)
+		}
+	}
+	return ids
 }
 
 // jobToRestore finds the job that the arguments mean. Content in the trash is in no inventory, so its name is looked for among
