@@ -52,3 +52,20 @@ func TestOneTransaction(t *testing.T) {
 		t.Errorf("%d messages", len(n))
 	}
 }
+
+func TestLostTasksOfOneWorkerAreNotRepeats(t *testing.T) {
+	t.Parallel()
+	g := newRig(t)
+	g.rule("r", notify.TaskLost, "", time.Minute, g.channel("ops"))
+	g.must(g.db.Update(ctx, "test", func(tx *store.Tx) error {
+		lose := func(name string) error {
+			return g.s.TaskLost(tx, g.project.No, &task.LostTask{Engine: "celery", TaskID: name, Name: name, Worker: "w", LostAt: start})
+		}
+		return errors.Join(lose("a"), lose("b"))
+	}))
+	g.run(g.s.Run)
+	got := g.out.await(1)[0].Subject
+	if got != "[one] task b was orphaned on worker w, and 1 other task" {
+		t.Errorf("subject: %s", got)
+	}
+}

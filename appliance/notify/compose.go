@@ -57,6 +57,9 @@ func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string
 	case g.IsTold:
 		title = fmt.Sprintf("%d more of: %s", g.Collected, newest.Title)
 		intro = fmt.Sprintf("%d more since the last message. The newest: %s", g.Collected, newest.Title)
+	case g.Collected > 1 && g.Trigger == TaskLost: // grouped by worker, so these are different tasks
+		title = newest.Title + ", and " + human.Count(g.Collected-1, "other task")
+		intro = title
 	case g.Collected > 1:
 		title = fmt.Sprintf("%s (%d times)", newest.Title, g.Collected)
 		intro = title
