@@ -121,3 +121,34 @@ func TestStepsOfWorkflows(t *testing.T) {
 		r.expect("acting: issued retry 1 of 3", "skipped: it is a step of a workflow")
 	})
 }
+
+func TestRuleThatMissesSomeOfItsExceptionsWarns(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	const head = "Traceback (most recent call last):\n  File \"/app/tasks.py\", line 1, in run\n"
+	for _, f := range []struct{ task, class, tail string }{
+		{"db.slow", "OperationalError", "    query()\nsqlalchemy.exc.OperationalError: timeout\n"},
+		{"db.down", "OperationalError", "    connect(\n[... traceback truncated ...]"},
+		{"api.call", "HTTPError", "    raise HTTPStatusError(message, request=request, response=self)\nhttpx.HTTPError: 429\n"},
+	} {
+		r.report(r.event("task.received", "id-"+f.task, object{"task_name": f.task}),
+			r.event("task.failed", "id-"+f.task, object{"exception": f.class, "traceback": head + f.tail}))
+	}
+	for _, tt := range []struct{ task, exception, want string }{
+		{"*", "sqlalchemy.exc.OperationalError", "of task db.down"},
+		{"*", "sqlalchemy.*", "of task db.down"},
+		{"*", "HTTPStatusError", "reported as HTTPError"},
+		{"*", "httpx.HTTPStatusError", "reported as HTTPError"},
+		{"db.slow", "sqlalchemy.exc.OperationalError", ""},
+		{"*", "OperationalError", ""},
+		{"*", "HTTP*", ""},
+		{"*", "httpx.*", ""},
+		{"*", "redis.*", ""},
+	} {
+		testkit.Must(r.Import(t.Context(), admin, r.project, Import{Rules: []Change{change("task", tt.task, "exception", tt.exception)}}))
+		got := strings.Join(testkit.Must(r.List(t.Context(), r.project.No))[0].Warnings, " ")
+		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("%s of %s: warns %q, want %q", tt.exception, tt.task, got, tt.want)
+		}
+	}
+}

@@ -14,8 +14,8 @@ import (
 	"signalbox/store"
 )
 
-// mismatches warns of the patterns of a task_failed rule that cannot match, and of those that match none of the project's failures
-// but nearly match one. A pattern that merely has not matched yet gets no warning: that is what most rules wait for.
+// mismatches warns of the patterns of a task_failed rule that cannot match, and of those that narrowly miss one of the project's
+// failures. A pattern that merely has not matched yet gets no warning: that is what most rules wait for.
 func mismatches(tx store.Reader, r *Rule) (warnings []string, err error) {
 	if r.Trigger != TaskFailed || r.Task+r.Exception+r.Engine+r.Queue == "" {
 		return nil, nil
@@ -67,27 +67,69 @@ func (d *Definition) exceptionMismatch(tx store.Reader, groups []group) (string,
 	case d.Exception == task.PoolWrapper:
 		return "The rule can never fire: these failures have their real class, such as WorkerLostError or TimeLimitExceeded.", nil
 	}
+	groups = slices.DeleteFunc(slices.Clone(groups), func(g group) bool { return !pattern.Matches(d.Task, g.name) })
 	warning, bare := "", task.BareClass(d.Exception)
+	matched := map[string]bool{} // by class
+	var noModule []group
 	for _, g := range groups {
 		class := task.BareClass(g.class)
-		if !pattern.Matches(d.Task, g.name) || !pattern.Matches(strings.ToLower(bare), strings.ToLower(class)) {
+		if !pattern.Matches(strings.ToLower(bare), strings.ToLower(class)) {
 			continue
 		}
 		sample, err := sampleOf(tx, g)
-		if err != nil || d.fitsException(&sample) {
+		if err != nil {
 			return "", err
 		}
-		if warning != "" || strings.Trim(bare, "*?") == "" {
+		if d.fitsException(&sample) {
+			if bare == d.Exception {
+				return "", nil
+			}
+			matched[class] = true
 			continue
 		}
 		classes := failure.Classes(sample.text, sample.traceback)
-		if whole := classes[len(classes)-1]; strings.Contains(whole, ".") || !pattern.Matches(bare, class) {
+		whole := classes[len(classes)-1]
+		if !strings.Contains(whole, ".") && pattern.Matches(bare, class) {
+			noModule = append(noModule, g)
+		} else if warning == "" {
 			warning = fmt.Sprintf("The exception pattern does not match %s, which task %s raises. Use that name, or %s.",
 				whole, truncate.Runes(g.name, maxText), class)
-		} else {
-			warning = fmt.Sprintf("The exception pattern does not match the %s of task %s: its traceback is missing or truncated, "+
-				"so its module is unknown. Leave the module out.", class, truncate.Runes(g.name, maxText))
 		}
 	}
-	return warning, nil
+	// Connection errors have the longest tracebacks, so a pattern with a module can match a class and still miss its outages.
+	anyClass := strings.Trim(bare, "*?") == ""
+	for _, g := range noModule {
+		class := task.BareClass(g.class)
+		if !anyClass || matched[class] {
+			return fmt.Sprintf("The exception pattern does not match the %s of task %s: its traceback is missing or truncated, "+
+				"so its module is unknown. Leave the module out.", class, truncate.Runes(g.name, maxText)), nil
+		}
+	}
+	switch {
+	case anyClass || len(matched) > 0:
+		return "", nil
+	case warning != "":
+		return warning, nil
+	}
+	return reportedAsAnother(tx, bare, groups)
+}
+
+// maxSamples bounds the tracebacks that reportedAsAnother reads, since it runs for each rule of a list.
+const maxSamples = 50
+
+// reportedAsAnother warns of a class that a recent traceback raises last, but that the failure does not have. Celery replaces an
+// exception that it cannot pickle, such as httpx's HTTPStatusError, with a parent class.
+func reportedAsAnother(tx store.Reader, class string, groups []group) (string, error) {
+	for _, g := range groups[:min(len(groups), maxSamples)] {
+		sample, err := sampleOf(tx, g)
+		if err != nil {
+			return "", err
+		}
+		_, after, raised := strings.Cut(sample.traceback, "\n    raise "+class+"(")
+		if raised && !strings.Contains(after, `File "`) {
+			return fmt.Sprintf("Task %s raises %s, but its failure is reported as %s. Use that name, and narrow the rule with message.",
+				truncate.Runes(g.name, maxText), class, task.BareClass(g.class)), nil
+		}
+	}
+	return "", nil
 }
