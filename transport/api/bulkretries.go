@@ -2,12 +2,14 @@ package api
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
@@ -68,6 +70,10 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 		plan := showBulkPlan(&started.Plan)
 		if task.IsMissing(req.Filter.State) && plan.Count > 0 {
 			plan.Warning = task.LostRetryWarning
+		}
+		if started.Plan.Retried > 0 {
+			plan.Warning = strings.TrimSpace(plan.Warning + " " + human.Plural(started.Plan.Retried, "task was", "tasks were") +
+				" already retried individually and would run again; --skip-retried (API: skip_retried) skips such tasks.")
 		}
 		return out, c.respondOrBadFilter(plan, err)
 	}

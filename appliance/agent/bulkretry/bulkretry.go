@@ -80,6 +80,7 @@ type Task struct {
 	RetriedByBulkOrRule bool
 	Unconfirmed         bool // see task.SQLRetryUnconfirmed
 	IsStep              bool // see task.SQLIsStep
+	superseded          bool // see markSuperseded
 }
 
 // TaskRow is one task of a bulk retry.

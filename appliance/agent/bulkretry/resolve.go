@@ -19,13 +19,14 @@ type resolved struct {
 	leftOut int  // others match and are retried already
 	// unconfirmed counts the tasks that may have been retried already.
 	unconfirmed int
+	retried     int // individually, and taken all the same
 	steps       int // of workflows
 }
 
 // add takes a task unless it is retried already; it is false when there is no room for it.
 func (f *resolved) add(t Task, r *Request) bool {
 	switch {
-	case t.RetriedByBulkOrRule, t.Retried && r.SkipRetried, t.Unconfirmed && r.SkipUnconfirmed:
+	case t.RetriedByBulkOrRule, t.superseded, t.Retried && r.SkipRetried, t.Unconfirmed && r.SkipUnconfirmed:
 		f.leftOut++
 	case len(f.tasks) == r.Max:
 		f.more = true
@@ -34,6 +35,9 @@ func (f *resolved) add(t Task, r *Request) bool {
 		f.tasks = append(f.tasks, t)
 		if t.Unconfirmed {
 			f.unconfirmed++
+		}
+		if t.Retried {
+			f.retried++
 		}
 		if t.IsStep {
 			f.steps++
@@ -56,7 +60,10 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 		var page []Task
 		err := s.st.View(ctx, func(tx store.Reader) (err error) {
 			page, after, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, after, readSlice)
-			return err
+			if err != nil {
+				return err
+			}
+			return markSuperseded(tx, r, page, func(id uuid.UUID) (bool, error) { return bulkRetryMatches(tx, r.ProjectNo, r.Filter, id) })
 		})
 		if err != nil {
 			return resolved{}, err
@@ -68,6 +75,31 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 		}
 	}
 	return found, nil
+}
+
+// markSuperseded marks the tasks whose individual retry is a task that the request selects too. Both stand for the same work, so
+// retrying both would do it twice.
+func markSuperseded(tx store.Reader, r Request, tasks []Task, selects func(uuid.UUID) (bool, error)) error {
+	for i, t := range tasks {
+		if !t.Retried || t.RetriedByBulkOrRule || r.SkipRetried {
+			continue
+		}
+		retry, err := task.LatestRetry(tx, r.ProjectNo, t.Engine, t.TaskID)
+		if err != nil {
+			return err
+		}
+		if retry == nil || retry.NewTaskState == "" || retry.NewTaskID == t.TaskID {
+			continue
+		}
+		next, _, err := TaskNamed(tx, r.ProjectNo, t.Engine, retry.NewTaskID)
+		if err != nil {
+			return err
+		}
+		if tasks[i].superseded, err = selects(next.ID); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // unresolved collects task ids that name no task to retry, with the reason of the first.
@@ -116,7 +148,10 @@ func (s *Service) resolveIDs(ctx context.Context, r Request) (tasks []Task, err 
 			truncate.Runes(bad.ids[0], 64), bad.reason).
 			With("error", "unresolved_task_ids").With("count", n).With("task_ids", bad.ids[:min(n, planShown)])
 	}
-	return tasks, nil
+	err = s.st.View(ctx, func(tx store.Reader) error {
+		return markSuperseded(tx, r, tasks, func(id uuid.UUID) (bool, error) { return seen[id], nil })
+	})
+	return tasks, err
 }
 
 // resolveID finds one task; reason says why it is none of the request's.

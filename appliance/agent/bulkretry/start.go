@@ -36,6 +36,7 @@ type Plan struct {
 	RejectedKeys []string
 	LeftOut      int       // tasks that match too and are left out: see Task.Retried
 	Unconfirmed  int       // of Count: see Task.Unconfirmed
+	Retried      int       // of Count: retried individually before
 	Steps        int       // of Count: see Task.IsStep
 	Until        time.Time // tasks first heard of at or after it do not match
 	WaitReason   string    // why nothing could be issued now; "": nothing keeps it
@@ -87,7 +88,8 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		return Started{}, s.refused(ctx, p, r, err)
 	}
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
-		RejectedKeys: r.RejectedKeys, LeftOut: found.leftOut, Unconfirmed: found.unconfirmed, Steps: found.steps, Until: r.until}
+		RejectedKeys: r.RejectedKeys, LeftOut: found.leftOut, Unconfirmed: found.unconfirmed, Steps: found.steps,
+		Retried: found.retried, Until: r.until}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}

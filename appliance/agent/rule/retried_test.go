@@ -200,3 +200,37 @@ func TestARetryThatIsHeldOrSkippedAfterARestoreCounts(t *testing.T) {
 		})
 	}
 }
+
+func TestABulkRetryDoesNotTakeATaskAndItsRetry(t *testing.T) {
+	t.Parallel()
+	const ref = "celery:t1"
+	for name, tt := range map[string]struct {
+		queue string
+		ids   []string
+		want  string
+	}{
+		"both match":                {want: "t2"},
+		"both are named":            {ids: []string{"t1", "celery:t2"}, want: "t2"},
+		"only the original matches": {queue: "mail", want: "t1"},
+		"the original is named":     {ids: []string{"t1"}, want: "t1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := failedFor(t, "person", ref)
+			r.issueRetry(ref)
+			r.answer(r.claim(1)[0], "t2")
+			r.report(r.failure("t2", "mail.send", "other", "SMTPError", "421")...)
+			q := r.bulkRequest(ref)
+			q.SkipRetried, q.Filter.Queue, q.Filter.TaskIDs = false, tt.queue, tt.ids
+			plan := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan
+			if plan.Count != 1 || plan.Tasks[0].TaskID != tt.want {
+				t.Fatalf("took %+v, want only %s", plan.Tasks, tt.want)
+			}
+			q.DryRun = true
+			plan = testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan
+			if plan.Count != 0 {
+				t.Errorf("the same request would then take %+v", plan.Tasks)
+			}
+		})
+	}
+}

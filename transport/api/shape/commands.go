@@ -42,7 +42,7 @@ type BulkPlan struct {
 	LeftOut      int           `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int           `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Steps        int           `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
-	Warning      string        `json:"warning,omitempty" doc:"Set for lost tasks, which may run twice"`
+	Warning      string        `json:"warning,omitempty" doc:"Set for lost or already retried tasks, which may run twice"`
 	Caveat       string        `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
 	Until        Time          `json:"until"`
 	WaitingFor   *string       `json:"waiting_for"`
