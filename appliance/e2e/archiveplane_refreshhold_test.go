@@ -237,3 +237,12 @@ func TestRestoreUndoesRefreshes(t *testing.T) {
 	r.approve(previews, 200)
 	r.mirrored()
 }
+
+func TestRevertedEditReachesTheCopy(t *testing.T) {
+	needs.Time(t)
+	r := newMirrorRig(t, 2)
+	for _, text := range []string{"a mistake", "original"} {
+		r.edit(0, 1, text)
+		r.mirrored()
+	}
+}

@@ -43,6 +43,9 @@ func IdentityNames(id *pb.ResourceIdentity) []string {
 // OfJob is nil for a job that made no copy which is still kept.
 func (x Commits) OfJob(jobNo int64) *Commit { return x.byJob[jobNo] }
 
+// From lists the commits whose source had the resource id, at any daemon.
+func (x Commits) From(resourceID string) []*Commit { return x.byName[resourceID] }
+
 // Basis is the newest commit on which the resource can be given up at its daemon; keeperNo 0 stands for any other daemon.
 func (x Commits) Basis(daemonNo int64, r *pb.ResourceRef, keeperNo int64) (best *Commit) {
 	consider := func(c *Commit) {

@@ -58,20 +58,50 @@ func soundDaemons(c *copies.Content) (names []string) {
 // keep finds the next copy to make; it comes to nothing when none is lacking. A place that must have one and cannot get it
 // does not keep the content from another.
 func (pl *planner) keep(c *copies.Content) (out outcome) {
-	note := func(o outcome) {
-		out.problem, out.retryAt = cmp.Or(out.problem, o.problem), batch.Earlier(out.retryAt, o.retryAt)
-	}
-	for _, p := range pl.missing(&pl.p.Rule, c) {
+	missing := pl.missing(&pl.p.Rule, c)
+	for _, p := range missing {
 		o := pl.copyTo(c, p)
 		switch {
-		case o.step != nil:
+		case o.step != nil && (out.step == nil || pl.startsSooner(c, o.step, out.step)):
 			out.step, out.why = o.step, "there must be a copy on "+o.step.Target.Name
-			return out
+		case out.step != nil:
 		case o.why != "":
 			return o
+		default:
+			out.note(o)
 		}
-		note(o)
 	}
+	if out.step == nil {
+		return pl.furtherCopy(c, out)
+	}
+	if c.Independent()+len(missing) < pl.p.Rule.Copies {
+		further := pl.furtherCopy(c, outcome{})
+		if further.step != nil && pl.startsSooner(c, further.step, out.step) {
+			out.step, out.why = further.step, further.why
+		}
+	}
+	return out
+}
+
+// note keeps the first problem and the earliest retry.
+func (o *outcome) note(other outcome) {
+	o.problem = cmp.Or(o.problem, other.problem)
+	o.retryAt = batch.Earlier(o.retryAt, other.retryAt)
+}
+
+// startsSooner reports whether a should overtake b. Content has one step at a time, so one that cannot start delays every copy.
+func (pl *planner) startsSooner(c *copies.Content, a, b *Step) bool {
+	if a.Target.Online != b.Target.Online {
+		return a.Target.Online
+	}
+	// Only its preview tells how much space a refresh needs; it can be as much as the whole content.
+	roomA, _ := pl.room(a.Target.No, a.Root)
+	roomB, known := pl.room(b.Target.No, b.Root)
+	return a.Request.Refresh && b.Request.Refresh && known && roomB < min(roomA, c.Bytes)
+}
+
+// furtherCopy adds to out the next copy outside On, if the content has too few.
+func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 	have, why := pl.counted(c)
 	if have >= pl.p.Rule.Copies {
 		return out
@@ -98,7 +128,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 		if i := slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 }); i >= 0 && refusal == "" {
 			refusal = rotten(c.Copies[i].Daemon).problem
 		}
-		note(problemf("%s; %s", why, cmp.Or(refusal, pl.noOtherDaemon())))
+		out.note(problemf("%s; %s", why, cmp.Or(refusal, pl.noOtherDaemon())))
 		return out
 	}
 	out.step, out.why = best, why

@@ -287,7 +287,7 @@ func (j openJob) blocksCopy() outcome {
 // unlisted is the daemon that should have the content after a recent transfer and does not list it; 0: none.
 func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) ||
-		w.keptOlder(a, c) || a.ofOtherSelection(c) {
+		w.keptOlder(a, c) || a.ofOtherSelection(c) || w.superseded(a) {
 		return 0
 	}
 	for _, no := range []int64{a.targetNo, a.sourceNo} {
@@ -306,6 +306,16 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 		}
 	}
 	return 0
+}
+
+// superseded reports a transfer whose copy a later job has replaced with another version, so no inventory will list it.
+func (w *world) superseded(a attempt) bool {
+	if a.operation != transfer || a.state != batch.Done || a.addOnly {
+		return false
+	}
+	return slices.ContainsFunc(w.commits.From(a.resourceID), func(c *batch.Commit) bool {
+		return c.SourceNo == a.sourceNo && c.TargetNo == a.targetNo && c.JobNo > a.jobNo && copies.KeyOf(c.Copy.GetIdentity()) != a.key
+	})
 }
 
 // keptOlder reports a transfer that only added files, and so left a copy that differs from the content.
@@ -409,7 +419,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true
 			return o, true
-		case a.policyNo == pl.p.No && !pl.outdated(a) && !a.ofOtherSelection(c) && (targetNo == 0 || a.targetNo == targetNo):
+		case a.policyNo == pl.p.No && !pl.outdated(a) && !a.ofOtherSelection(c) && !pl.superseded(a) && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
 		}
 	}

@@ -216,8 +216,18 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 	if err != nil || c == nil || at < 0 {
 		return false, err
 	}
-	if err := w.loadHistory(tx, c.Key); err != nil || !w.planner(w.policies[at]).admits(c, it) {
+	if err := w.loadHistory(tx, c.Key); err != nil {
 		return false, err
+	}
+	pl := w.planner(w.policies[at])
+	_, busy := pl.underWay(pl.scope(pl.p, c))
+	if busy { // The commits may show that the awaited copy was replaced since. They are too many to read for every item.
+		if w.commits, err = batch.SelectCommits(tx); err != nil {
+			return false, err
+		}
+	}
+	if !pl.admits(c, it) {
+		return false, nil
 	}
 	err = w.endHold(tx, it)
 	for _, q := range w.policies {

@@ -1,0 +1,70 @@
+package policy
+
+import (
+	"testing"
+	"time"
+
+	"signalbox/appliance/archive/control/batch"
+)
+
+// otherVersionAt has jobs copy another version of the film to the daemons.
+func (s *scene) otherVersionAt(daemons ...int64) {
+	s.rule.Refresh = true
+	other := s.content("film")
+	for _, no := range daemons {
+		s.commit(s.put(other, no))
+	}
+}
+
+func TestOneTargetDoesNotBlockAnother(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		set  func(*scene)
+		want string
+	}{
+		{"both are fine", func(*scene) {}, "transfer box>attic"},
+		{"the first is offline", func(s *scene) { s.offline(attic) }, "transfer box>cellar"},
+		{"both are offline", func(s *scene) { s.offline(attic); s.offline(cellar) }, "transfer box>attic"},
+		{"only the offline one is left", func(s *scene) { s.offline(attic); s.copied(cellar) }, "transfer box>attic"},
+		{"a further copy is needed anyway", func(s *scene) { s.rule.On = at(attic); s.offline(attic) }, "transfer box>cellar"},
+		{"no further copy is needed", func(s *scene) { s.rule.On, s.rule.Copies = at(attic), 2; s.offline(attic) }, "transfer box>attic"},
+		{"no further copy is possible", func(s *scene) {
+			s.rule.On, s.rule.To = at(attic), at(cellar)
+			s.offline(attic)
+			s.offline(cellar)
+		}, "transfer box>attic"},
+		{"the first is too full to refresh", func(s *scene) {
+			s.otherVersionAt(attic, cellar)
+			s.roots[attic][0].FreeBytes = 1 << 20
+		}, "refresh box>cellar"},
+	} {
+		s := newScene()
+		s.rule.Copies, s.rule.On = 3, at(attic, cellar)
+		c.set(s)
+		d := s.planner(s.policies[0]).decide(s.film)
+		if stepText(d) != c.want || !s.planner(s.policies[0]).admits(s.film, itemOf(d)) {
+			t.Errorf("%s: got %q (%s), want %q to be admitted", c.name, stepText(d), d.Why, c.want)
+		}
+	}
+}
+
+func TestARevertedEditIsCopiedAtOnce(t *testing.T) {
+	s := newScene()
+	copyOriginal := func() {
+		s.copied(attic)
+		s.lose(attic)
+		s.attempts[s.film.Key] = append(s.attempts[s.film.Key], attempt{key: s.film.Key, policyNo: 1, operation: transfer, sourceNo: box,
+			targetNo: attic, resourceID: "film", state: batch.Done, jobNo: int64(len(s.commits)), endedAt: s.now.Add(-time.Minute)})
+	}
+	copyOriginal()
+	s.otherVersionAt(attic)
+	d := s.planner(s.policies[0]).decide(s.film)
+	if stepText(d) != "refresh box>attic" {
+		t.Errorf("after the revert: %s, %s", stepText(d), d.Why)
+	}
+	copyOriginal()
+	d = s.planner(s.policies[0]).decide(s.film)
+	if d.Verdict != Waiting {
+		t.Errorf("before the refreshed copy is listed: %s, %s", d.Verdict, d.Why)
+	}
+}
