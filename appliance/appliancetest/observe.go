@@ -88,8 +88,10 @@ var liveness = map[string][]string{
 	"queues":        {"last_seen_at", "unserved_notified"},
 }
 
-// restless are the tables that change by themselves: with a lapse, a timer, a restart or an agent's return.
-var restless = []string{"room_connections", "room_handled", "trend_journal", "trend_buckets", "agent_absences", "server_downtimes"}
+// restless are the tables that change by themselves: with a lapse, a timer, a restart or an agent's return. room_media_orphans
+// lists the files to sweep, including those of a refused upload.
+var restless = []string{"room_connections", "room_handled", "trend_journal", "trend_buckets", "agent_absences", "server_downtimes",
+	"room_media_orphans"}
 
 // State is the content of the database: a digest per table.
 type State map[string]string
