@@ -49,6 +49,9 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 					return err
 				}
 			}
+			if slices.Contains(key.Scopes, "rooms:write") && !slices.Contains(scopes, "rooms:write") {
+				opts.out.say("warning: the key will no longer be able to post in rooms, even public ones; --rooms all keeps that")
+			}
 			question := fmt.Sprintf("Limit API key %s to %s? Scopes cannot be added again.", oneLine(key.Name), strings.Join(scopes, ", "))
 			if err := confirm.ask(opts, question); err != nil {
 				return err

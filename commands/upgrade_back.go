@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
@@ -125,6 +126,13 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 			return err
 		})
 	}
+	var narrowed int
+	if err == nil {
+		err = w.ReadBoth(ctx, func(tx store.Reader) (err error) {
+			narrowed, err = appliance.NarrowedAfterSnapshot(tx)
+			return err
+		})
+	}
 	if err != nil {
 		o.out.say("You lose everything since %s. It cannot be counted: %s", since, oneLine(err.Error()))
 		return nil
@@ -143,6 +151,9 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 	o.out.say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))
 	if len(shutOut) > 0 {
 		o.out.say("These will work again: %s. Revoke or disable them again.", strings.Join(shutOut, ", "))
+	}
+	if narrowed > 0 {
+		o.out.say("Removed scopes return to %s. Revoke or replace the keys that you narrowed.", human.Plural(narrowed, "API key", "API keys"))
 	}
 	if lost["archive_jobs"] > 0 {
 		o.out.say("What archive jobs copied, moved or deleted stays as it is on the disks.")

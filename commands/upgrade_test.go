@@ -62,7 +62,8 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	expect(t, "", ExitNotFound, "no snapshot", back...)
 	expect(t, "", ExitConflict, "no place for the copy", "upgrade", "rehearse", "--copy-dir", filepath.Join(r.dir, "missing"))
 	expect(t, "", ExitOK, `schema: +7 to \d+, migrated without error\ntime: .*space: +\S+ .iB, .*free: `, "upgrade", "rehearse")
-	const loss = `You lose everything since \w+day \d\d:\d\d .*: 2 agents, .*These will work again: 1 revoked agent\.`
+	const loss = `You lose everything since \w+day \d\d:\d\d .*: 2 agents, .*These will work again: 1 revoked agent\.` +
+		`.*Removed scopes return to 1 API key\.`
 	t.Run("upgraded", func(t *testing.T) {
 		serveAgain(t, r.dir)
 		var agents struct{ Items []struct{ ID string } }
@@ -70,6 +71,7 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 		runJSON(t, r, ExitOK, &struct{}{}, "agents", "revoke", agents.Items[0].ID, "--yes")
 		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-1")
 		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-2")
+		runJSON(t, r, ExitOK, &struct{}{}, "apikeys", "narrow", "admin", "--scope", "tasks:read", "--yes")
 		expect(t, "", ExitOK, "nothing to migrate", "upgrade", "rehearse")
 		expect(t, "y\n", ExitConflict, loss+".*stop the server first", back...)
 	})
