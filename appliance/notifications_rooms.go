@@ -42,6 +42,10 @@ func poster(tx store.Reader, who access.Principal) (room.Actor, error) {
 			return room.Actor{}, fault.Wrap(fault.Forbidden, err, "no permission to post in rooms: %s", fault.Message(err))
 		}
 	}
+	return actorInRooms(tx, who)
+}
+
+func actorInRooms(tx store.Reader, who access.Principal) (room.Actor, error) {
 	if who.Personal() {
 		p, err := identity.PersonByID(tx, who.PersonID)
 		return p.Actor(), err
@@ -128,6 +132,29 @@ func (c *roomChannel) Allow(tx store.Reader, who access.Principal, s notify.Sett
 		return err
 	}
 	return mayAddress(cast, by, &a)
+}
+
+// MayRead implements notify.Guard.
+func (c *roomChannel) MayRead(tx store.Reader, who access.Principal, s notify.Settings, n *notify.Notification) (bool, error) {
+	seesRooms := who.Kind == access.KindPerson || access.Authorize(who, access.PublicRooms, false, access.Viewer, nil) == nil
+	if !seesRooms {
+		return false, nil
+	}
+	by, err := actorInRooms(tx, who)
+	if err != nil {
+		return false, err
+	}
+	by.PublicOnly = who.PublicRoomsOnly()
+	if by.Admin && !by.PublicOnly {
+		return true, nil
+	}
+	roomID := settingID(s, "room")
+	readable, err := timeline.MessagesReadable(tx, by, roomID)
+	if err != nil || !readable {
+		return false, err
+	}
+	// The channel may have pointed at another room when the message was sent.
+	return timeline.Notified(tx, timeline.Notification{ID: n.ID, RoomID: roomID})
 }
 
 // send checks the owner's permissions in the transaction that posts.

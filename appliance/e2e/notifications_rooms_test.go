@@ -79,6 +79,21 @@ func TestRoomChannelPostsOnceInTheThreadOfItsGroup(t *testing.T) {
 	r.counts(4, `room_items`)
 }
 
+func TestDeliveryHistoryKeepsARoomPrivate(t *testing.T) {
+	t.Parallel()
+	r := newTeamRig(t)
+	r.create("team", "ann", teamChannel)
+	r.create("sent", "ann", `POST $n/channels/$team/send?wait=30 {"text":"salaries password=hunter2hunter2"}`)
+	for _, line := range []string{"GET $n", "GET $n/$sent"} {
+		for caller, member := range map[string]bool{"ann": true, "ben": false} {
+			body := r.want(200, caller, line)
+			if strings.Contains(body, "salaries") != member || strings.Contains(body, "hunter2") {
+				t.Errorf("%s as %s: %s", line, caller, body)
+			}
+		}
+	}
+}
+
 func TestRoomChannelPermissions(t *testing.T) {
 	t.Parallel()
 	r := newTeamRig(t)

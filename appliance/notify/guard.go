@@ -18,6 +18,8 @@ type Guard interface {
 	Resolve(ctx context.Context, who access.Principal, s Settings) error
 	// Allow refuses somebody who may not send to the destination.
 	Allow(tx store.Reader, who access.Principal, s Settings) error
+	// MayRead reports whether somebody may read the message at its destination.
+	MayRead(tx store.Reader, who access.Principal, s Settings, n *Notification) (bool, error)
 }
 
 // MayRead refuses somebody who may not read what the trigger reports on.

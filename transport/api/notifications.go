@@ -78,7 +78,11 @@ func (a *API) listNotifications(c *call, q shape.NotificationsQuery) (paged[shap
 	f := notify.Filter{State: notify.State(q.State), ChannelID: q.ChannelID.ID()}
 	return lister[notify.Notification, shape.Notification]{
 		read: func(p agent.Page) ([]notify.Notification, error) {
-			return a.Notifications.List(c.Context(), c.project.No, f, p)
+			page, err := a.Notifications.List(c.Context(), c.project.No, f, p)
+			if err != nil {
+				return nil, err
+			}
+			return page, a.Notifications.Redact(c.Context(), c.who, page)
 		},
 		show:  showNotification,
 		place: func(n *notify.Notification) agent.Cursor { return agent.Cursor{At: n.CreatedAt, ID: n.ID} },
@@ -88,12 +92,24 @@ func (a *API) listNotifications(c *call, q shape.NotificationsQuery) (paged[shap
 
 func (a *API) getNotification(c *call) (shape.NotificationDetail, error) {
 	n, err := a.Notifications.Get(c.Context(), c.project.No, c.id("id"))
+	if err == nil {
+		n, err = a.redactNotification(c, n)
+	}
 	return shape.NotificationDetail{Notification: showNotification(&n), Body: shape.Opaque{Value: raw(n.Body)}}, err
 }
 
 func (a *API) retryNotification(c *call) (shape.Notification, error) {
 	n, err := a.Notifications.Retry(c.Context(), c.who, c.project.No, c.id("id"))
+	if err == nil {
+		n, err = a.redactNotification(c, n)
+	}
 	return showNotification(&n), err
+}
+
+func (a *API) redactNotification(c *call, n notify.Notification) (notify.Notification, error) {
+	one := []notify.Notification{n}
+	err := a.Notifications.Redact(c.Context(), c.who, one)
+	return one[0], err
 }
 
 func showChannel(c *notify.Channel) shape.Channel {

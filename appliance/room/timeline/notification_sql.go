@@ -1,9 +1,18 @@
 package timeline
 
 import (
+	"github.com/google/uuid"
+
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
+
+// MessagesReadable reports whether a user may read the messages of a room.
+func MessagesReadable(tx store.Reader, by room.Actor, roomID uuid.UUID) (readable bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE r.id = ? AND r.deleted_at IS NULL AND `+room.MessagesReadableSQL+`)`,
+		roomID, by.PublicOnly, by.Admin, by.No).Scan(&readable)
+	return readable, err
+}
 
 func selectTopic(tx store.Reader, roomNo int64, topic string) (root thread, err error) {
 	err = tx.QueryRow(`SELECT i.item_no, i.id FROM room_topics t JOIN room_items i ON i.item_no = t.item_no
