@@ -155,6 +155,25 @@ func TestRefreshFromAReplacedDiskIsHeld(t *testing.T) {
 	r.mirrored()
 }
 
+func TestRefreshOfATruncatedFileIsHeld(t *testing.T) {
+	r := newMirrorRig(t, 2)
+	had := r.papers(r.to)
+	path := r.from.Path("content", "papers/7")
+	before, err := os.Stat(path)
+	must(t, err)
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
+	must(t, os.Truncate(path, 0))
+	must(t, os.Chtimes(path, before.ModTime(), before.ModTime()))
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
+	previews := r.heldFor(1, `"papers/7" has shrunk`)
+	sameListing(t, r.papers(r.to), had)
+
+	r.approve(previews, 200)
+	r.mirrored()
+	r.edit(8, 9, "short") // an ordinary edit may shrink a file
+	r.mirrored()
+}
+
 func TestRefreshOfAnOverwrittenSourceIsHeld(t *testing.T) {
 	needs.Time(t)
 	r := newMirrorRig(t, 2)

@@ -99,6 +99,16 @@ func diskChange(was, now *preflight.Disks) string {
 	return ""
 }
 
+// truncation names a file that shrank without a sign of an edit and is not among the approved ones; "" if there is none.
+func truncation(approved, now []string) string {
+	for _, path := range now {
+		if !slices.Contains(approved, path) {
+			return fmt.Sprintf("%q has shrunk at the source but kept its modification time, so it may be damaged", path)
+		}
+	}
+	return ""
+}
+
 // refreshRisk says why a refresh needs approval; "" if it does not. h is its hold so far, or else the one that it would get.
 func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview) (string, error) {
 	changes, err := preflight.ChangedFiles(tx, p.No)
@@ -134,7 +144,7 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 		}
 		t.rewind(earlier.Baseline, changes)
 	}
-	return t.unusual(r.RefreshLimit), nil
+	return cmp.Or(truncation(nil, p.Baseline.Truncated), t.unusual(r.RefreshLimit)), nil
 }
 
 // changeSinceMirrored looks for an undo or a change of disks since the copy last equalled its source. A transfer that only added
@@ -179,7 +189,8 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
 		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical == f.Logical
 	}))
-	why := cmp.Or(diskChange(approved.Baseline.Disks, p.Baseline.Disks), t.unusual(r.RefreshLimit))
+	why := cmp.Or(diskChange(approved.Baseline.Disks, p.Baseline.Disks), truncation(approved.Baseline.Truncated, p.Baseline.Truncated),
+		t.unusual(r.RefreshLimit))
 	if why == "" {
 		return "", nil
 	}

@@ -5,7 +5,11 @@ type Baseline struct {
 	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
 	CopyFiles int64  `json:"copy_files,omitempty"`
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
+	// Truncated lists the first files that are shorter at the source than in the copy, but have the same mtime.
+	Truncated []string `json:"truncated,omitempty"`
 }
+
+const maxTruncated = 100
 
 // Disks is the stored form of the message of that name.
 type Disks struct {
@@ -26,7 +30,17 @@ func baselineOf(f *Facts) (b Baseline) {
 		b.CopyFiles++
 		b.CopyBytes += int64(f.compared.tree.Files[i].Logical)
 	}
+	for i := range f.SourceTree.Files {
+		s := &f.SourceTree.Files[i]
+		if f.Refresh && len(b.Truncated) < maxTruncated && f.takes(s) && truncated(s, f.compared.at[s.Path]) {
+			b.Truncated = append(b.Truncated, s.Path)
+		}
+	}
 	return b
+}
+
+func truncated(source, copied *File) bool {
+	return copied != nil && !copied.other() && !source.other() && source.Logical < copied.Logical && keptMtime(source, copied)
 }
 
 // displacedBytes is PlannedFile.OldBytes for the entries that the source and the copy have under one name; either may be nil.

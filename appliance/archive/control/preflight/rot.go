@@ -79,10 +79,14 @@ func (f *Facts) silentChanges(ofCopy *pb.CopyReport) (list []*pb.FileFinding) {
 	return list
 }
 
-// onlyBytesDiffer allows for a copy whose file system rounds mtimes down, as FAT and exFAT do.
 func onlyBytesDiffer(s, t *File) bool {
 	var unknown [32]byte
-	if s.Logical != t.Logical || s.SHA256 == t.SHA256 || s.SHA256 == unknown || t.SHA256 == unknown || s.Mtime == 0 {
+	return s.Logical == t.Logical && s.SHA256 != t.SHA256 && s.SHA256 != unknown && t.SHA256 != unknown && keptMtime(s, t)
+}
+
+// keptMtime allows for a copy whose file system rounds mtimes down, as FAT and exFAT do.
+func keptMtime(s, t *File) bool {
+	if s.Mtime == 0 {
 		return false
 	}
 	for _, micros := range []int64{1, 1e3, 1e4, 1e6, 2e6} {
