@@ -345,7 +345,7 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		s := x.Summary
 		switch {
 		case x.Damaged > 0:
-			return problemf("no copy is intact: the one at %s is corrupt", x.Daemon)
+			return problemf("no copy of its current version is intact: the one at %s is corrupt; try "+term.RepairContent, x.Daemon)
 		case s.GetProblem() != "":
 			return problemf("no copy is intact: at %s, %s", x.Daemon, s.GetProblem())
 		case x.Downloading() && !pl.evicted(pl.p, c):
