@@ -40,7 +40,8 @@ var ownReaders = map[string][]string{
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",
 		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:HomeOf", "appliance/capacity:readState",
-		"appliance/backup/offsite:readState"},
+		"appliance/backup/offsite:readState", "appliance/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
+		"appliance/pruning:Open", "appliance/pruning:selectTrustedDate"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
