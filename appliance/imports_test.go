@@ -27,10 +27,10 @@ const (
 	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
 )
 
-// arrows point main → commands → appliance → transport → domains → store → ground.
+// arrows point main → commands → appliance/server → transport → domains → store → ground.
 var arrows = []arrow{
 	{from: ".", not: "./appliance/... ./store/... ./transport/... github.com/..."},
-	{from: "./appliance", not: "./commands/... github.com/spf13/..."},
+	{from: "./appliance/server", not: "./commands/... github.com/spf13/..."},
 	{from: "./transport/...", not: "./store/... ./commands/... database/sql/... modernc.org/... github.com/spf13/..."},
 	{from: domains + " ./appliance/config", not: outerWorld},
 	{from: "./store/...", not: "./... github.com/gorilla/... github.com/spf13/...", except: "./store/... " + ground},

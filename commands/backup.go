@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -59,7 +59,7 @@ func (o *options) newUpkeep(cmd *cobra.Command) (*localUpkeep, error) {
 
 // database is the absolute path of the database file.
 func (u *localUpkeep) database() (string, error) {
-	return filepath.Abs(filepath.Join(u.cfg.DataDir, appliance.DatabaseFile))
+	return filepath.Abs(filepath.Join(u.cfg.DataDir, server.DatabaseFile))
 }
 
 // do asks the appliance; when nothing listens it calls stopped with the database.
@@ -195,7 +195,7 @@ func isNearVerify(backup *cobra.Command, word string) bool {
 
 // restoreAttachments brings back the attachments that lie beside a backup whose database has been restored.
 func (o *options) restoreAttachments(ctx context.Context, u *localUpkeep, file string) error {
-	n, err := backup.RestoreAttachments(ctx, file, filepath.Join(u.cfg.DataDir, appliance.MediaDir))
+	n, err := backup.RestoreAttachments(ctx, file, filepath.Join(u.cfg.DataDir, server.MediaDir))
 	if err != nil {
 		return fmt.Errorf("the database is restored, but not all of its attachments; fix the cause and restore again: %w", err)
 	}
@@ -237,7 +237,7 @@ func (o *options) sayKeepSecret(cfg *config.Config) {
 
 // sayCopyFiles reminds of the files of messages, when there are any.
 func (o *options) sayCopyFiles(cfg *config.Config) {
-	if dir := filepath.Join(cfg.DataDir, appliance.MediaDir); holdsMedia(dir) {
+	if dir := filepath.Join(cfg.DataDir, server.MediaDir); holdsMedia(dir) {
 		o.out.say("message attachments are not in it: copy %s too, now that the database is copied", absolute(dir))
 	}
 }
@@ -262,7 +262,7 @@ func holdsMedia(dir string) bool {
 
 // secretPlace names the file of the master secret, or says that the configuration has it.
 func secretPlace(cfg *config.Config) string {
-	path := filepath.Join(cfg.DataDir, appliance.SecretFile)
+	path := filepath.Join(cfg.DataDir, server.SecretFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || !cfg.Secret.Secret.IsZero() {
 		return "the configured secret"
 	}

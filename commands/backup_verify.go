@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/server"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
@@ -84,7 +84,7 @@ func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, e
 	}
 	o.out.say("no server is running; this command runs the restore test itself")
 	start := o.now()
-	found, err := appliance.Drill(ctx, appliance.Options{Config: cfg, Schema: o.assets.Schema}, path)
+	found, err := server.Drill(ctx, server.Options{Config: cfg, Schema: o.assets.Schema}, path)
 	return api.DrillOf(found, o.now().Sub(start).Seconds()), err
 }
 

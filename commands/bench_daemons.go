@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/server"
 	"signalbox/commands/bench"
 )
 
@@ -216,7 +216,7 @@ func (b *benchDaemons) newLoad(opts *options, c *client) (*bench.DaemonLoad, err
 		if err != nil {
 			return nil, err
 		}
-		token = filepath.Join(cfg.DataDir, appliance.DaemonTokenFile)
+		token = filepath.Join(cfg.DataDir, server.DaemonTokenFile)
 	}
 	l, err := bench.NewDaemonLoad(&b.DaemonOptions, target, token, cmp.Or(opts.caFile, opts.stdio.env("SIGNALBOX_CA_FILE")))
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -91,7 +91,7 @@ func (o *options) newSocketClient() (*client, error) {
 	if o.service() != nil {
 		c.hint, c.beforeWrite = "is the installed service running? See `systemctl status signalbox`", o.announceService
 	}
-	if f := store.NewFindings(filepath.Join(cfg.DataDir, appliance.DatabaseFile)).Get(store.Damaged); f != nil {
+	if f := store.NewFindings(filepath.Join(cfg.DataDir, server.DatabaseFile)).Get(store.Damaged); f != nil {
 		c.hint = "the server may have stopped by itself. " + oneLine(doctor.Damaged(*f).String())
 	}
 	return c, nil

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 )
 
 // clientEnv are the SIGNALBOX_ variables that are no settings of the appliance: the ones clients read.
@@ -146,7 +146,7 @@ func newConfigCheckCommand(opts *options) *cobra.Command {
   signalbox config check --json`,
 		RunE: func(*cobra.Command, []string) error {
 			sources := opts.configSources(&settings)
-			sources.Inspect = appliance.Inspect
+			sources.Inspect = server.Inspect
 			_, _, warnings, err := config.Load(sources)
 			var invalid *config.InvalidError
 			if err != nil && !errors.As(err, &invalid) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/kit/loopback"
+	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 )
 
@@ -138,7 +138,7 @@ func (o *options) inContainer() bool {
 }
 
 // offerConsole tells the way into the console at a start. Only a terminal gets a link: anything else is a log.
-func (o *options) offerConsole(ctx context.Context, a *appliance.Appliance, command string) {
+func (o *options) offerConsole(ctx context.Context, a *server.Appliance, command string) {
 	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
 	if a.Authority().Serves(a.URL()) {
 		defer say("%s", o.browserAdvice())

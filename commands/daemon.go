@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport"
 )
@@ -95,10 +95,10 @@ the daemon reports when it is ready (Type=notify).`,
 }
 
 func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
-	log, _ := appliance.NewLogger(o.stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.stdio.IsTerminal)
+	log, _ := server.NewLogger(o.stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.stdio.IsTerminal)
 	version := readVersion(o.assets.Version).Version
 	notifier := transport.NewServiceManager(o.stdio.env, os.Getpid())
-	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: appliance.ExtendStart(notifier, log)})
+	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: server.ExtendStart(notifier, log)})
 	if store.InUse(err) {
 		return &exitError{code: ExitConflict, msg: err.Error(), hint: "one daemon runs on a data directory; stop that process, or name another data_dir"}
 	}

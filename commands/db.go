@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -60,7 +60,7 @@ Damage stays listed in signalbox status until a check without --quick passes or 
 func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (shape.Check, error) {
 	o.out.say("no server is running; checking %s itself", f.Path())
 	start := o.now()
-	problems, err := appliance.CheckDatabase(ctx, f, quick, func(err error) { o.out.say("%v", err) })
+	problems, err := server.CheckDatabase(ctx, f, quick, func(err error) { o.out.say("%v", err) })
 	return shape.Check{OK: len(problems) == 0, Quick: quick, SchemaVersion: f.SchemaVersion(),
 		Seconds: o.now().Sub(start).Seconds(), Problems: nonNil(problems)}, err
 }

@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/server"
 	"signalbox/transport/api/agentenv"
 	"signalbox/transport/doctorapi"
 	"signalbox/transport/doctorclient"
@@ -182,7 +182,7 @@ func (o *options) examineMachine(ctx context.Context) (doctor.Report, error) {
 		if err != nil {
 			return nil, &usageError{err: err}
 		}
-		machine := appliance.LookAtMachine(ctx, cfg, o.now())
+		machine := server.LookAtMachine(ctx, cfg, o.now())
 		report = append(doctor.Report{silentServer(askErr, machine)}, machine.Judge()...)
 	}
 	// Asked here, because the sandbox of the service forbids it.

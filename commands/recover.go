@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/recovery/rebuild"
+	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 )
 
@@ -149,7 +149,7 @@ func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r reb
 // sayHowToStart also reports the settings of the old machine that do not fit this one.
 func (o *options) sayHowToStart(plan rebuild.Options, settings map[string]string) {
 	sources := o.configSources(nil)
-	sources.File, sources.Flags["data_dir"], sources.Inspect = plan.Config, plan.DataDir, appliance.Inspect
+	sources.File, sources.Flags["data_dir"], sources.Inspect = plan.Config, plan.DataDir, server.Inspect
 	start := "signalbox serve --data-dir " + shellQuote(plan.DataDir)
 	replicated := settings["backup.litestream_replica"] != ""
 	if plan.Credential != "" {

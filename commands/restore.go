@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
 	"signalbox/appliance/installed"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
@@ -132,7 +132,7 @@ func (o *options) compareSecret(ctx context.Context, u *localUpkeep, file string
 		o.out.say("the master secret was not compared with the backup: %v", err)
 		return nil
 	}
-	s, err := appliance.CompareSecret(ctx, &cfg, file)
+	s, err := server.CompareSecret(ctx, &cfg, file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		o.out.say("the master secret was not compared with the backup: this command sees none; SIGNALBOX_SECRET_FILE names one")
@@ -197,7 +197,7 @@ func (o *options) sayAfterRestore(u *localUpkeep, secretCompared bool) {
 	if secretCompared {
 		return
 	}
-	secret := filepath.Join(u.cfg.DataDir, appliance.SecretFile)
+	secret := filepath.Join(u.cfg.DataDir, server.SecretFile)
 	if s := o.restoredService(u); s != nil {
 		o.out.say("the master secret of the backup must be in %s before you start", s.SecretFile)
 	} else if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {

@@ -12,8 +12,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/certs"
 )
@@ -53,7 +53,7 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags, restor
 	if err != nil {
 		return &usageError{err: err}
 	}
-	log, level := appliance.NewLogger(opts.stdio.Err, cfg.Log, opts.stdio.IsTerminal)
+	log, level := server.NewLogger(opts.stdio.Err, cfg.Log, opts.stdio.IsTerminal)
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
 	}
@@ -61,7 +61,7 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags, restor
 	greeting := readGreeting(cfg.DataDir)
 	started := putOffCollection()
 	defer started()
-	a, err := appliance.New(ctx, appliance.Options{Config: cfg, Schema: opts.assets.Schema, Version: version, Log: log,
+	a, err := server.New(ctx, server.Options{Config: cfg, Schema: opts.assets.Schema, Version: version, Log: log,
 		LogLevel: level, Getenv: opts.stdio.env, Restored: restored})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
@@ -89,7 +89,7 @@ func explainStart(err error, cfg *config.Config) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &exitError{code: ExitConflict, msg: err.Error(), hint: "choose another address with --listen"}
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
-		if owner := appliance.JudgeOwner(cfg); owner.Remedy != "" {
+		if owner := server.JudgeOwner(cfg); owner.Remedy != "" {
 			return &exitError{code: exitCode(err), msg: err.Error(), hint: owner.String()}
 		}
 	}
@@ -128,7 +128,7 @@ func handleSignals(ctx context.Context, log zerolog.Logger, reload func()) (cont
 	}
 }
 
-func reload(opts *options, settings *settingFlags, a *appliance.Appliance, log zerolog.Logger) {
+func reload(opts *options, settings *settingFlags, a *server.Appliance, log zerolog.Logger) {
 	next, _, warnings, err := opts.loadConfig(settings)
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
@@ -146,9 +146,9 @@ func reload(opts *options, settings *settingFlags, a *appliance.Appliance, log z
 
 // welcome tells, at a first start, what was made and what to do next. The admin key is shown this once, to a terminal
 // only; it stays in its file. Later starts tell a terminal the address.
-func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.Appliance, g *greeting) {
+func (o *options) welcome(ctx context.Context, cfg *config.Config, a *server.Appliance, g *greeting) {
 	first := a.FirstRun()
-	url := a.Addresses()[appliance.AddressURL]
+	url := a.Addresses()[server.AddressURL]
 	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
 	program, dir := programName(), o.dataDirFlag(cfg.DataDir)
 	key, due := g.take(first.AdminKey)
@@ -164,7 +164,7 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *appliance.
 	if first.Project != "" {
 		say("Project %q was created.", first.Project)
 	}
-	keyFile := filepath.Join(cfg.DataDir, appliance.AdminKeyFile)
+	keyFile := filepath.Join(cfg.DataDir, server.AdminKeyFile)
 	switch {
 	case !due:
 	case o.stdio.IsTerminal:

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"signalbox/appliance"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/server"
 )
 
 // greetingFile in the data directory says that the first admin key was made by a start that never became ready, so that
@@ -26,7 +26,7 @@ type greeting struct {
 
 // readGreeting looks at the data directory before a start, which makes the key.
 func readGreeting(dir string) *greeting {
-	return &greeting{dir: dir, hadIt: exists(filepath.Join(dir, appliance.AdminKeyFile)), due: exists(filepath.Join(dir, greetingFile))}
+	return &greeting{dir: dir, hadIt: exists(filepath.Join(dir, server.AdminKeyFile)), due: exists(filepath.Join(dir, greetingFile))}
 }
 
 func exists(path string) bool {
@@ -41,7 +41,7 @@ func (g *greeting) take(made secret.Text) (key secret.Text, due bool) {
 		// In vain, it is shown once more at the next start: better than never.
 		_ = os.Remove(filepath.Join(g.dir, greetingFile))
 		if made.IsZero() {
-			text, err := os.ReadFile(filepath.Join(g.dir, appliance.AdminKeyFile))
+			text, err := os.ReadFile(filepath.Join(g.dir, server.AdminKeyFile))
 			if err != nil {
 				return secret.Text{}, false // it was taken away since: there is nothing to show
 			}
@@ -53,7 +53,7 @@ func (g *greeting) take(made secret.Text) (key secret.Text, due bool) {
 
 // keepForLater leaves the mark when this start made the key and ended before it could be shown.
 func (g *greeting) keepForLater() error {
-	if g.told || g.hadIt || g.due || !exists(filepath.Join(g.dir, appliance.AdminKeyFile)) {
+	if g.told || g.hadIt || g.due || !exists(filepath.Join(g.dir, server.AdminKeyFile)) {
 		return nil
 	}
 	f, err := os.OpenFile(filepath.Join(g.dir, greetingFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -163,7 +163,7 @@ func (o *options) askReady(cmd *cobra.Command) (readyAnswer, error) {
 		return answer, err
 	}
 	if cfg, err := o.localConfig(); err == nil && o.caFile == "" && o.stdio.env("SIGNALBOX_CA_FILE") == "" {
-		if bundle := appliance.AuthorityPlace(cfg).Path(certs.BundleFile); exists(bundle) {
+		if bundle := server.AuthorityPlace(cfg).Path(certs.BundleFile); exists(bundle) {
 			o.caFile = bundle
 		}
 	}

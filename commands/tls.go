@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -89,7 +89,7 @@ func (o *options) readAuthority() (*certs.Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return appliance.AuthorityPlace(cfg).Read()
+	return server.AuthorityPlace(cfg).Read()
 }
 
 func (o *options) showTLS(ctx context.Context) error {
@@ -125,8 +125,8 @@ func (o *options) showStoppedTLS(a *certs.Authority) error {
 	o.out.say("The server is not running; the address below is from the configuration that this command sees.")
 	hostname, _ := os.Hostname()
 	s := &cfg.Server
-	return o.printTLS(appliance.ShowCertificates([]certs.State{a.State(o.now())}),
-		appliance.DescribeAuthority(s, a, s.OwnNames(hostname), s.OwnURL(hostname, s.Listen)))
+	return o.printTLS(server.ShowCertificates([]certs.State{a.State(o.now())}),
+		server.DescribeAuthority(s, a, s.OwnNames(hostname), s.OwnURL(hostname, s.Listen)))
 }
 
 func (o *options) printTLS(all []shape.Certificate, a *shape.Authority) error {

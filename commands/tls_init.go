@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loopback"
+	"signalbox/appliance/server"
 	"signalbox/transport/certs"
 )
 
@@ -62,7 +62,7 @@ func (o *options) initTLS(names []string, replace bool) error {
 	if err := ownDataDir(cfg.DataDir); err != nil {
 		return err
 	}
-	place, s := appliance.AuthorityPlace(cfg), &cfg.Server
+	place, s := server.AuthorityPlace(cfg), &cfg.Server
 	var a *certs.Authority
 	if replace {
 		a, err = place.Replace(o.now())
@@ -87,7 +87,7 @@ func (o *options) initTLS(names []string, replace bool) error {
 	if err != nil {
 		return err
 	}
-	return o.printTLS(appliance.ShowCertificates(own.States()), appliance.DescribeAuthority(s, a, own.Names, s.OwnURL(hostname, s.Listen)))
+	return o.printTLS(server.ShowCertificates(own.States()), server.DescribeAuthority(s, a, own.Names, s.OwnURL(hostname, s.Listen)))
 }
 
 // adviseTLSSettings also opens a listener on loopback in s, as the advice does.

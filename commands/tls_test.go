@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 	"signalbox/store/storetest"
 	"signalbox/transport/api/shape"
 )
@@ -71,7 +71,7 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 	tlsSays(t, dir, ExitOK, "console link", s.URL()+"/console", "A browser warns")
 	tlsSays(t, dir, ExitOK, "status", "(internal) has 89d left")
 	tlsSays(t, dir, ExitOK, "tls", s.Appliance().Authority().SHA256, "--brain-url "+s.URL())
-	remote := "tls ca --server " + s.URL() + " --api-key-file " + filepath.Join(dir, appliance.AdminKeyFile)
+	remote := "tls ca --server " + s.URL() + " --api-key-file " + filepath.Join(dir, server.AdminKeyFile)
 	tlsSays(t, dir, ExitUnreachable, remote, "signalbox tls ca")
 	tlsSays(t, dir, ExitOK, remote+" --ca-file "+ca, s.Appliance().Authority().PEM)
 	needs.Linux(t)
@@ -92,7 +92,7 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "tls")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := appliance.New(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}); err == nil ||
+	if _, err := server.New(t.Context(), server.Options{Config: s.Config, Schema: storetest.Schema(t)}); err == nil ||
 		!strings.Contains(err.Error(), "tls init --replace") {
 		t.Fatalf("start without the authority: %v", err)
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -129,7 +129,7 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 	var narrowed int
 	if err == nil {
 		err = w.ReadBoth(ctx, func(tx store.Reader) (err error) {
-			narrowed, err = appliance.NarrowedAfterSnapshot(tx)
+			narrowed, err = server.NarrowedAfterSnapshot(tx)
 			return err
 		})
 	}

@@ -20,10 +20,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/server"
 	"signalbox/store/storetest"
 	"signalbox/transport"
 )
@@ -75,7 +75,7 @@ type Server struct {
 	t       testing.TB
 	clock   clock.Clock // of WithClock; nil: the system's, or Clock
 	log     zerolog.Logger
-	app     *appliance.Appliance
+	app     *server.Appliance
 	client  *http.Client // of the main listener
 	admin   *http.Client // of the admin socket
 	cancel  context.CancelFunc
@@ -136,20 +136,20 @@ func (s *Server) furnish(dir string) {
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 || s.unfurnished || s.Config.DataDir != dir || !s.Config.Secret.Secret.IsZero() {
 		return
 	}
-	storetest.WriteEmpty(s.t, filepath.Join(dir, appliance.DatabaseFile))
-	if err := os.WriteFile(filepath.Join(dir, appliance.SecretFile), []byte(rand.Text()+rand.Text()+"\n"), 0o600); err != nil {
+	storetest.WriteEmpty(s.t, filepath.Join(dir, server.DatabaseFile))
+	if err := os.WriteFile(filepath.Join(dir, server.SecretFile), []byte(rand.Text()+rand.Text()+"\n"), 0o600); err != nil {
 		s.t.Fatalf("master secret: %v", err)
 	}
 }
 
 func (s *Server) start() {
 	s.t.Helper()
-	o := appliance.Options{Config: s.Config, Schema: storetest.Schema(s.t), Version: "test", Log: s.log, Hooks: s.Faults.hooks(),
+	o := server.Options{Config: s.Config, Schema: storetest.Schema(s.t), Version: "test", Log: s.log, Hooks: s.Faults.hooks(),
 		Clock: s.clock, CheapHashes: true, WriteTimeout: s.writeTimeout}
 	if s.Clock != nil {
 		o.Clock = s.Clock
 	}
-	app, err := appliance.New(context.Background(), o)
+	app, err := server.New(context.Background(), o)
 	if err != nil {
 		s.t.Fatalf("start: %v", err)
 	}
@@ -254,11 +254,11 @@ func (s *Server) Now() time.Time {
 
 // DatabasePath is the path of the database file.
 func (s *Server) DatabasePath() string {
-	return filepath.Join(s.Config.DataDir, appliance.DatabaseFile)
+	return filepath.Join(s.Config.DataDir, server.DatabaseFile)
 }
 
 // Appliance is the running appliance.
-func (s *Server) Appliance() *appliance.Appliance { return s.app }
+func (s *Server) Appliance() *server.Appliance { return s.app }
 
 // ShortDir is a temporary directory whose path leaves room for a socket address.
 func ShortDir(t testing.TB) string {

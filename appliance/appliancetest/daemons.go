@@ -13,11 +13,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/server"
 )
 
 // Machine is one machine of the archive plane: directories and, while it runs, a daemon over them in this process. Its
@@ -87,7 +87,7 @@ func NewMachine(t testing.TB, url, dataDir, name string, opts ...MachineOption) 
 	c := daemonconfig.Default()
 	c.Control = "ws" + strings.TrimPrefix(url, "http") + "/daemon/v2"
 	c.ClientID, c.Name, c.DataDir = m.ID.String(), name, filepath.Join(dir, "state")
-	c.TokenFile = filepath.Join(dataDir, appliance.DaemonTokenFile)
+	c.TokenFile = filepath.Join(dataDir, server.DaemonTokenFile)
 	c.Listen.Address = "127.0.0.1:0"
 	c.Backend.QuietTime = config.Duration(time.Millisecond)
 	c.Roots = []daemonconfig.Root{{ID: name + "-content", Kind: daemonconfig.Content, Path: m.Path(ContentRoot, "")},

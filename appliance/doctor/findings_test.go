@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -62,7 +62,7 @@ func TestDamageStaysKnown(t *testing.T) {
 			w.Restart()
 			w.knows(true, remedy, metric)
 			w.Stop()
-			if r := fmt.Sprint(appliance.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()); !strings.Contains(r, remedy) ||
+			if r := fmt.Sprint(server.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()); !strings.Contains(r, remedy) ||
 				strings.Contains(r, "failing: the database is damaged") {
 				t.Errorf("while it is down: %s", r)
 			}
@@ -91,7 +91,7 @@ func TestDamagedBlockStaysKnownAndStopsNoBackup(t *testing.T) {
 		func() {
 			w.Stop()
 			f := testkit.Must(store.OpenFile(t.Context(), w.DatabasePath()))
-			testkit.Must(appliance.CheckDatabase(t.Context(), f, false, func(err error) { t.Error(err) }))
+			testkit.Must(server.CheckDatabase(t.Context(), f, false, func(err error) { t.Error(err) }))
 			f.Close()
 			w.Restart()
 		},

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
+	"signalbox/appliance/server"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
@@ -204,7 +204,7 @@ func TestLookingAtAStoppedServerChangesNothing(t *testing.T) {
 		return all
 	}
 	before := files()
-	m := appliance.LookAtMachine(t.Context(), w.Config, w.Now())
+	m := server.LookAtMachine(t.Context(), w.Config, w.Now())
 	if after := files(); !slices.Equal(before, after) {
 		t.Errorf("files were\n%q, are\n%q", before, after)
 	}
@@ -214,7 +214,7 @@ func TestLookingAtAStoppedServerChangesNothing(t *testing.T) {
 	}
 
 	w.Config.DataDir = filepath.Join(w.Config.DataDir, "not", "yet")
-	if r := appliance.LookAtMachine(t.Context(), w.Config, w.Now()).Judge(); r.Count(doctor.Problem)+r.Count(doctor.Skipped) > 0 {
+	if r := server.LookAtMachine(t.Context(), w.Config, w.Now()).Judge(); r.Count(doctor.Problem)+r.Count(doctor.Skipped) > 0 {
 		t.Errorf("before the first start: %v", r)
 	}
 	if _, err := os.Stat(filepath.Dir(w.Config.DataDir)); err == nil {
@@ -251,13 +251,13 @@ func TestMasterSecretOfAServerThatIsDown(t *testing.T) {
 	w.Stop()
 	want := func(when string, level doctor.Level) {
 		t.Helper()
-		r := appliance.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()
+		r := server.LookAtMachine(t.Context(), w.Config, w.Now()).Judge()
 		if !slices.ContainsFunc(r, func(r doctor.Result) bool { return r.Check == doctor.Secret && r.Level == level }) {
 			t.Errorf("%s: want %s, got %v", when, level, r)
 		}
 	}
 	want("the right one", doctor.OK)
-	file, another := filepath.Join(w.Config.DataDir, appliance.SecretFile), strings.Repeat("another ", 5)
+	file, another := filepath.Join(w.Config.DataDir, server.SecretFile), strings.Repeat("another ", 5)
 	right, err := os.ReadFile(file)
 	testkit.NoError(t, err)
 	testkit.NoError(t, os.WriteFile(file, []byte(another), 0o600))
@@ -275,12 +275,12 @@ func TestAuthorityAndDirectoryOfAServerThatIsDown(t *testing.T) {
 	c := config.Default()
 	c.DataDir, c.Server.TLSMode, c.Server.Listen = filepath.Join(t.TempDir(), "data"), config.TLSInternal, "127.0.0.1:0"
 	c.Metrics.Listen = ""
-	look := func() string { return fmt.Sprint(appliance.LookAtMachine(t.Context(), c, time.Now()).Judge()) }
+	look := func() string { return fmt.Sprint(server.LookAtMachine(t.Context(), c, time.Now()).Judge()) }
 	if got := look(); !strings.Contains(got, "The data directory is not there") || strings.Contains(got, "authority") {
 		t.Errorf("before the first start: %s", got)
 	}
 	testkit.NoError(t, os.Mkdir(c.DataDir, 0o700))
-	place := appliance.AuthorityPlace(c)
+	place := server.AuthorityPlace(c)
 	_, err := place.Open(time.Now(), false)
 	testkit.NoError(t, err)
 	if got := look(); !strings.Contains(got, "can write to the data directory") || strings.Contains(got, "authority") {

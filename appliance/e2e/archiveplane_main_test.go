@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 )
 
 // archiveRig is a control with two machines: content goes from nas to vault, whose daemon sees the outbox of nas. Control
@@ -167,7 +167,7 @@ func (r *archiveRig) restartWith(down func()) {
 // of control or of a daemon but the token's own.
 func (r *archiveRig) secretsKept() {
 	r.t.Helper()
-	token, err := os.ReadFile(filepath.Join(r.Config.DataDir, appliance.DaemonTokenFile))
+	token, err := os.ReadFile(filepath.Join(r.Config.DataDir, server.DaemonTokenFile))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func (r *archiveRig) secretsKept() {
 	look("the logs", []byte(r.logs.String()))
 	for _, dir := range []string{r.Config.DataDir, r.nas.Path("state", ""), r.vault.Path("state", "")} {
 		err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() || d.Name() == appliance.DaemonTokenFile {
+			if err != nil || !d.Type().IsRegular() || d.Name() == server.DaemonTokenFile {
 				return err
 			}
 			text, err := os.ReadFile(path)

@@ -17,13 +17,13 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 	"signalbox/store"
 )
 
@@ -75,7 +75,7 @@ func newPropFleet(t *testing.T, seed uint64) *propFleet {
 	}
 	f.Server = appliancetest.Start(t, options...)
 	f.world = newPropWorld(seed, f.Clock, moved)
-	f.net = &propNet{token: filepath.Join(f.Config.DataDir, appliance.DaemonTokenFile), moved: moved, rng: rand.New(rand.NewPCG(seed, 3)),
+	f.net = &propNet{token: filepath.Join(f.Config.DataDir, server.DaemonTokenFile), moved: moved, rng: rand.New(rand.NewPCG(seed, 3)),
 		conns: map[*propConn]bool{}}
 	f.found()
 	f.Faults.BeforeCommit(f.beforeCommit)

@@ -12,13 +12,13 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/sweep"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/server"
 	"signalbox/transport/archiveclient"
 	"signalbox/transport/sim/archivesim"
 )
@@ -90,7 +90,7 @@ func TestScaleOfDaemons(t *testing.T) {
 	)
 	s := appliancetest.Start(t)
 	dialer, err := archiveclient.New(archiveclient.Options{URL: "ws" + strings.TrimPrefix(s.URL(), "http") + "/daemon/v2",
-		TokenFile: filepath.Join(s.Config.DataDir, appliance.DaemonTokenFile)})
+		TokenFile: filepath.Join(s.Config.DataDir, server.DaemonTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,13 +18,13 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid/validtest"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 )
 
 // TestArchiveWire has messages between control and daemons lost, late, repeated and strange.
@@ -266,7 +266,7 @@ func (p *peer) closed() (code int, before string) {
 // registration is the first frame of a daemon.
 func (r *archiveRig) registration(id string) string {
 	r.t.Helper()
-	token, err := os.ReadFile(filepath.Join(r.Config.DataDir, appliance.DaemonTokenFile))
+	token, err := os.ReadFile(filepath.Join(r.Config.DataDir, server.DaemonTokenFile))
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 	"signalbox/store/storetest"
 	"signalbox/transport/api/shape"
 )
@@ -108,7 +108,7 @@ func TestDrilledServerBindsAndSendsNothing(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().Add(-time.Hour)), configure(func(c *config.Config) {
 		backedUpDaily(c)
-		c.Backup.Dir = filepath.Join(c.DataDir, appliance.SecretFile, "backups") // no directory can be there
+		c.Backup.Dir = filepath.Join(c.DataDir, server.SecretFile, "backups") // no directory can be there
 	}))
 	h := tellTroubles(t, s, "backup")
 	gate := make(chan struct{})
@@ -122,13 +122,13 @@ func TestDrilledServerBindsAndSendsNothing(t *testing.T) {
 
 	s.Config.Backup.Dir = filepath.Join(filepath.Dir(file), strings.Repeat("x", 110))
 	calls := h.called()
-	found, err := appliance.Drill(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}, file)
+	found, err := server.Drill(t.Context(), server.Options{Config: s.Config, Schema: storetest.Schema(t)}, file)
 	if err != nil || found.Problem != "" || h.called() != calls {
 		t.Errorf("%+v, %v; %d notifications", found, err, h.called()-calls)
 	}
 
 	s.Config.Secret.Secret = config.NewSecret(strings.Repeat("another ", 5))
-	found, err = appliance.Drill(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}, file)
+	found, err = server.Drill(t.Context(), server.Options{Config: s.Config, Schema: storetest.Schema(t)}, file)
 	if err != nil || !strings.Contains(found.Problem, "another master secret") {
 		t.Errorf("under another secret: %+v, %v", found, err)
 	}
@@ -176,7 +176,7 @@ func TestStoppedServersDrillExcusesAChainThatIsBrokenInTheDatabaseToo(t *testing
 	s.Do("POST", "/backups", nil, 201, nil)
 	s.Stop()
 	problem := func() string {
-		found, err := appliance.Drill(t.Context(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t)}, "")
+		found, err := server.Drill(t.Context(), server.Options{Config: s.Config, Schema: storetest.Schema(t)}, "")
 		must(t, err)
 		return found.Problem
 	}

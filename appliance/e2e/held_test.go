@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/held"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport/agentwire"
@@ -197,7 +197,7 @@ func TestRestoreHoldsAfterAnInterruptedStart(t *testing.T) {
 		s.Clock.Advance(time.Hour)
 		restoreFile(t, s, file)
 		seen := 0
-		a, err := appliance.New(context.Background(), appliance.Options{Config: s.Config, Schema: storetest.Schema(t), Clock: s.Clock,
+		a, err := server.New(context.Background(), server.Options{Config: s.Config, Schema: storetest.Schema(t), Clock: s.Clock,
 			Hooks: store.Hooks{BeforeCommit: func([]string) error {
 				if seen++; seen > commits {
 					return errors.New("killed")

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
 )
@@ -73,7 +73,7 @@ func TestOffsiteBackupsOutlastAnOutageAndARotation(t *testing.T) {
 	s.Stop()
 	must(t, os.RemoveAll(s.Config.BackupDir()))
 	s.Config.Secret = config.Secrets{Secret: config.NewSecret(strings.Repeat("rotated!", 5)),
-		PreviousSecrets: []config.Secret{config.NewSecret(secretIn(s, appliance.SecretFile))}}
+		PreviousSecrets: []config.Secret{config.NewSecret(secretIn(s, server.SecretFile))}}
 	s.Restart()
 	var d shape.Drill
 	if s.Do("POST", "/backups/offsite/verify", nil, 200, &d); !d.OK || d.Agents != 1 || d.Attachments != 1 || d.SchemaVersion == 0 {

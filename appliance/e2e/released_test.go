@@ -19,10 +19,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/config"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -143,11 +143,11 @@ func TestReleasedDatabaseTellsItsSecret(t *testing.T) {
 	t.Parallel()
 	c, path := releasedConfig(t)
 	unpackReleased(t, releasedServer, c.DataDir)
-	if s, err := appliance.CompareSecret(t.Context(), c, path); err != nil || !s.Matches || len(s.Lost) > 0 {
+	if s, err := server.CompareSecret(t.Context(), c, path); err != nil || !s.Matches || len(s.Lost) > 0 {
 		t.Errorf("its own: %+v, %v", s, err)
 	}
 	c.Secret.Secret = config.NewSecret(strings.Repeat("b", 32))
-	if s, err := appliance.CompareSecret(t.Context(), c, path); err != nil || s.Matches || len(s.Lost) == 0 {
+	if s, err := server.CompareSecret(t.Context(), c, path); err != nil || s.Matches || len(s.Lost) == 0 {
 		t.Errorf("another: %+v, %v", s, err)
 	}
 }
@@ -156,11 +156,11 @@ func TestReleasedDatabaseTellsItsSecret(t *testing.T) {
 func releasedConfig(t *testing.T) (c *config.Config, database string) {
 	t.Helper()
 	c = startConfig(t)
-	err := errors.Join(os.Mkdir(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, appliance.SecretFile), []byte(releasedSecret), 0o600))
+	err := errors.Join(os.Mkdir(c.DataDir, 0o700), os.WriteFile(filepath.Join(c.DataDir, server.SecretFile), []byte(releasedSecret), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c, filepath.Join(c.DataDir, appliance.DatabaseFile)
+	return c, filepath.Join(c.DataDir, server.DatabaseFile)
 }
 
 // serveReleased starts a server just after releasedServer was recorded, so that retention finds nothing to remove.
@@ -181,7 +181,7 @@ func unpackReleased(t *testing.T, fixture, dir string, statements ...string) str
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(dir, appliance.DatabaseFile)
+	path := filepath.Join(dir, server.DatabaseFile)
 	content, err := io.ReadAll(r)
 	if err := errors.Join(err, os.WriteFile(path, content, 0o600)); err != nil {
 		t.Fatal(err)

@@ -11,10 +11,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/server"
 	"signalbox/store/storetest"
 )
 
@@ -31,9 +31,9 @@ func startConfig(t *testing.T) *config.Config {
 	return c
 }
 
-func newAppliance(t *testing.T, c *config.Config) (*appliance.Appliance, error) {
+func newAppliance(t *testing.T, c *config.Config) (*server.Appliance, error) {
 	t.Helper()
-	return appliance.New(context.Background(), appliance.Options{Config: c, Schema: storetest.Schema(t)})
+	return server.New(context.Background(), server.Options{Config: c, Schema: storetest.Schema(t)})
 }
 
 func TestStartMakesPrivateFilesOnce(t *testing.T) {
@@ -47,8 +47,8 @@ func TestStartMakesPrivateFilesOnce(t *testing.T) {
 	if first.Project != "default" || first.AdminKey.IsZero() {
 		t.Errorf("first run %+v", first)
 	}
-	for name, mode := range map[string]os.FileMode{".": 0o700, appliance.SecretFile: 0o600, appliance.AdminKeyFile: 0o600,
-		appliance.DatabaseFile: 0o600, "signalbox.sock": 0o600} {
+	for name, mode := range map[string]os.FileMode{".": 0o700, server.SecretFile: 0o600, server.AdminKeyFile: 0o600,
+		server.DatabaseFile: 0o600, "signalbox.sock": 0o600} {
 		info, err := os.Stat(filepath.Join(c.DataDir, name))
 		if err != nil || info.Mode().Perm() != mode {
 			t.Errorf("%s: %v, %v, want %v", name, info.Mode(), err, mode)
@@ -77,7 +77,7 @@ func TestStartAdoptsTheAdminKeyOfACrashedStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := "z4k_" + strings.Repeat("k", 43)
-	if err := os.WriteFile(filepath.Join(c.DataDir, appliance.AdminKeyFile), []byte(key+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(c.DataDir, server.AdminKeyFile), []byte(key+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	a, err := newAppliance(t, c)
@@ -111,7 +111,7 @@ func TestStartRefuses(t *testing.T) {
 			if err := a.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.Remove(filepath.Join(c.DataDir, appliance.SecretFile)); err != nil {
+			if err := os.Remove(filepath.Join(c.DataDir, server.SecretFile)); err != nil {
 				t.Fatal(err)
 			}
 		}, "is missing beside an existing database"},
@@ -119,7 +119,7 @@ func TestStartRefuses(t *testing.T) {
 			if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(filepath.Join(c.DataDir, appliance.SecretFile), []byte(strings.Repeat("s", 40)), 0o644); err != nil {
+			if err := os.WriteFile(filepath.Join(c.DataDir, server.SecretFile), []byte(strings.Repeat("s", 40)), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}, "chmod 600"},
@@ -127,7 +127,7 @@ func TestStartRefuses(t *testing.T) {
 			if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(filepath.Join(c.DataDir, appliance.SecretFile), []byte("short"), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(c.DataDir, server.SecretFile), []byte("short"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}, "at least 32 bytes"},
@@ -160,7 +160,7 @@ func TestStartTellsOfAForeignSecret(t *testing.T) {
 	start := func() {
 		t.Helper()
 		log.Reset()
-		a, err := appliance.New(context.Background(), appliance.Options{Config: c, Schema: storetest.Schema(t), Log: zerolog.New(&log)})
+		a, err := server.New(context.Background(), server.Options{Config: c, Schema: storetest.Schema(t), Log: zerolog.New(&log)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,7 +174,7 @@ func TestStartTellsOfAForeignSecret(t *testing.T) {
 	if strings.Contains(log.String(), complaint) {
 		t.Errorf("the right secret is complained about: %s", log.String())
 	}
-	if err := os.WriteFile(filepath.Join(c.DataDir, appliance.SecretFile), []byte(strings.Repeat("s", 40)), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(c.DataDir, server.SecretFile), []byte(strings.Repeat("s", 40)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	start()

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -50,7 +50,7 @@ func TestReleasedServersSurviveAKillAtEveryCommit(t *testing.T) {
 			}
 		}
 		for {
-			db, err := store.Open(t.Context(), store.Options{Path: filepath.Join(dir, appliance.DatabaseFile), Schema: storetest.Schema(t),
+			db, err := store.Open(t.Context(), store.Options{Path: filepath.Join(dir, server.DatabaseFile), Schema: storetest.Schema(t),
 				Hooks: store.Hooks{BeforeMigrationCommit: killOnce("before"), AfterMigrationCommit: killOnce("after")}})
 			if errors.Is(err, killed) {
 				continue
@@ -60,7 +60,7 @@ func TestReleasedServersSurviveAKillAtEveryCommit(t *testing.T) {
 			}
 			break
 		}
-		path := filepath.Join(dir, appliance.DatabaseFile)
+		path := filepath.Join(dir, server.DatabaseFile)
 		checkRowsKept(t, unpackReleased(t, fixture, t.TempDir(), intendedChanges[fixture]...), path)
 		if len(seen) == 0 {
 			continue // it has today's schema
@@ -91,7 +91,7 @@ func TestMigratingServerSaysSo(t *testing.T) {
 	}
 	defer manager.Close()
 	c.Server.Listen, c.Server.TLSMode = fmt.Sprint("127.0.0.1:", testkit.FreePort(t)), "internal"
-	authority, err := appliance.AuthorityPlace(c).Open(time.Now(), false)
+	authority, err := server.AuthorityPlace(c).Open(time.Now(), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestMigratingServerSaysSo(t *testing.T) {
 		}
 	}
 	asked := false
-	a, err := appliance.New(t.Context(), appliance.Options{Config: c, Schema: storetest.Schema(t),
+	a, err := server.New(t.Context(), server.Options{Config: c, Schema: storetest.Schema(t),
 		Getenv: func(name string) string { return map[string]string{"NOTIFY_SOCKET": socket}[name] },
 		Hooks: store.Hooks{BeforeMigrationCommit: func(int) error {
 			if asked {

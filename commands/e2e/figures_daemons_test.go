@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
+	"signalbox/appliance/server"
 	"signalbox/commands/bench"
 )
 
@@ -27,7 +27,7 @@ func serveDaemons(b *testing.B, progress int) {
 	p.start()
 	b.Cleanup(p.stop)
 	s := &bench.DaemonOptions{Daemons: 50, Jobs: 20, Duration: 10 * time.Second, Entries: 1000, Files: 2000, Progress: progress, Window: 1}
-	l, err := bench.NewDaemonLoad(s, p.target(), filepath.Join(p.dir, appliance.DaemonTokenFile), "")
+	l, err := bench.NewDaemonLoad(s, p.target(), filepath.Join(p.dir, server.DaemonTokenFile), "")
 	if err != nil {
 		b.Fatal(err)
 	}

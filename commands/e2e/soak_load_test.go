@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance"
+	"signalbox/appliance/server"
 	"signalbox/commands/bench"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
@@ -57,7 +57,7 @@ func newSoakLoad(t *testing.T, p *process) *soakLoad {
 	t.Cleanup(l.rooms.Stop)
 
 	l.daemons, err = bench.NewDaemonLoad(&bench.DaemonOptions{Daemons: 4, Entries: 200, Progress: 2, Window: 1},
-		p.target(), filepath.Join(p.dir, appliance.DaemonTokenFile), "")
+		p.target(), filepath.Join(p.dir, server.DaemonTokenFile), "")
 	must(err)
 	_, err = l.daemons.Connect(ctx)
 	must(err)

@@ -21,9 +21,9 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/doctor"
+	"signalbox/appliance/server"
 )
 
 const day = 24 * time.Hour
@@ -142,7 +142,7 @@ func TestAServerJudgesItsOwnCertificate(t *testing.T) {
 		}
 		var running doctor.Report
 		r.Do("GET", "/doctor/machine", nil, http.StatusOK, &running)
-		for _, report := range []doctor.Report{running, appliance.LookAtMachine(t.Context(), r.Config, r.Now()).Judge()} {
+		for _, report := range []doctor.Report{running, server.LookAtMachine(t.Context(), r.Config, r.Now()).Judge()} {
 			got := ""
 			for _, result := range report {
 				if result.Check == doctor.TLS {

@@ -25,7 +25,7 @@ var answer = regexp.MustCompile(`\bresp?\.Body\b`)
 
 // ownReaders are the packages, and the functions as "package:name", that may use a rawReader, by the reason why.
 var ownReaders = map[string][]string{
-	"hands the bytes to this package": {"appliance/kit/input", "appliance:readSecret", "transport/api:readBytes", "transport/roomhttp:ReadJSON",
+	"hands the bytes to this package": {"appliance/kit/input", "appliance/server:readSecret", "transport/api:readBytes", "transport/roomhttp:ReadJSON",
 		"transport/roomhttp:text", "transport/roommcp:decodeBody"},
 	"keeps what older versions stored working": {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":  {"transport/rsync:environment"},
@@ -36,7 +36,7 @@ var ownReaders = map[string][]string{
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance/daemonhost:readMeasurements",
 		"appliance/recovery/litestream:ReadState",
-		"appliance:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
+		"appliance/server:readStamp", "commands:readAddress", "commands:take", "appliance/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",
 		"transport/certs", "appliance/backup:readState", "appliance/backup:readMark", "appliance/backup:HomeOf", "appliance/capacity:readState",

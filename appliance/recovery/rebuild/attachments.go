@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"signalbox/appliance"
 	"signalbox/appliance/backup"
+	"signalbox/appliance/server"
 	"signalbox/store"
 )
 
@@ -36,7 +36,7 @@ func (r *run) completeAttachments(ctx context.Context, file string, backups []So
 		return before - len(missing)
 	}
 	lookIn(backup.AttachmentDir(cmp.Or(r.Source.attachments, file)))
-	lookIn(r.inData(appliance.MediaDir))
+	lookIn(r.inData(server.MediaDir))
 
 	spares := backup.AttachmentDir(r.spares())
 	bucketDown := false // each further backup would wait for the same timeout

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/pruning"
+	"signalbox/appliance/server"
 	"signalbox/transport/certs"
 )
 
@@ -36,7 +36,7 @@ func (r *run) checkLayout() error {
 func (r *run) installFiles() error {
 	files := r.planFiles()
 	// A first start on this machine made these, and they would pass for the recovered server's.
-	stale := []string{r.inData(appliance.SecretFile), r.inData(appliance.AdminKeyFile), r.inData(pruning.File)}
+	stale := []string{r.inData(server.SecretFile), r.inData(server.AdminKeyFile), r.inData(pruning.File)}
 	if authority := files[r.inData(certs.Dir, certs.KeyFile)]; authority != "" {
 		for _, dir := range []string{r.inData(certs.Dir), r.cfg.Server.TLSTrustDir} {
 			if path := filepath.Join(dir, certs.CAFile); dir != "" && !strings.Contains(authority, contentOf(path)) {
@@ -93,7 +93,7 @@ func (r *run) planFiles() map[string]string {
 	}
 	// The file in the data directory is trimmed when it is read, so a secret with spaces at its ends stays a setting.
 	if master := c.Secret.Secret.Reveal(); r.Credential != "" || strings.TrimSpace(master) == master {
-		files[cmp.Or(r.Credential, r.inData(appliance.SecretFile))], c.Secret.Secret = master+"\n", config.Secret{}
+		files[cmp.Or(r.Credential, r.inData(server.SecretFile))], c.Secret.Secret = master+"\n", config.Secret{}
 	}
 	if c.DataDir = r.DataDir; r.Credential != "" || r.Config == r.inData(ConfigFile) { // whoever finds these files knows the directory
 		c.DataDir = config.Default().DataDir

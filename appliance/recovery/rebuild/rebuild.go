@@ -1,6 +1,6 @@
 // Package rebuild makes a server's data directory and configuration from a recovery kit and the newest good copy of its database.
 //
-// From the first step to the last the data directory holds appliance.RecoveringDir, which keeps a server from starting. Every step
+// From the first step to the last the data directory holds server.RecoveringDir, which keeps a server from starting. Every step
 // can be repeated, and what a step replaces stays under another name.
 package rebuild
 
@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
@@ -22,6 +21,7 @@ import (
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/recovery"
 	"signalbox/appliance/recovery/litestream"
+	"signalbox/appliance/server"
 	"signalbox/store"
 )
 
@@ -74,7 +74,7 @@ type run struct {
 // Run recovers. store.InUse tells the error about a directory that is being served.
 func Run(ctx context.Context, o Options) (_ Result, err error) {
 	r := &run{Options: o, generation: o.Kit.ReplicaGeneration}
-	r.Database = r.inData(appliance.DatabaseFile)
+	r.Database = r.inData(server.DatabaseFile)
 	defer r.closeBucket()
 	if err := r.openSources(); err != nil {
 		return r.Result, err
@@ -92,7 +92,7 @@ func Run(ctx context.Context, o Options) (_ Result, err error) {
 }
 
 func (r *run) recover(ctx context.Context, target *store.Target) error {
-	marker := r.inData(appliance.RecoveringDir)
+	marker := r.inData(server.RecoveringDir)
 	resumed := exists(marker)
 	if !resumed && !r.Replace {
 		if err := r.refuseData(ctx); err != nil {
@@ -175,7 +175,7 @@ func (r *run) install(ctx context.Context, target *store.Target, file string) er
 }
 
 func (r *run) installAttachments(ctx context.Context, from string) error {
-	media := r.inData(appliance.MediaDir)
+	media := r.inData(server.MediaDir)
 	for _, path := range []string{r.spares(), from} {
 		if _, err := backup.RestoreAttachments(ctx, path, media); err != nil {
 			return err

@@ -14,13 +14,13 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/recovery"
+	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
@@ -210,7 +210,7 @@ func TestCanBeCutAtEveryStep(t *testing.T) {
 		if !exists(o.Config) {
 			t.Fatalf("after step %d, the file that may hold the operator's credentials is gone", cut)
 		}
-		if _, err := appliance.New(t.Context(), appliance.Options{Config: empty.Config}); err == nil || !strings.Contains(err.Error(), "unfinished") {
+		if _, err := server.New(t.Context(), server.Options{Config: empty.Config}); err == nil || !strings.Contains(err.Error(), "unfinished") {
 			t.Fatalf("a start after step %d: %v", cut, err)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance"
 	"signalbox/appliance/backup"
 	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/recovery"
+	"signalbox/appliance/server"
 	"signalbox/store"
 )
 
@@ -254,7 +254,7 @@ func (r *run) check(ctx context.Context, file string, s *Source) error {
 }
 
 func (r *run) checkSecret(ctx context.Context, file string) error {
-	fit, err := appliance.CompareSecret(ctx, r.cfg, file)
+	fit, err := server.CompareSecret(ctx, r.cfg, file)
 	if err == nil && !fit.Matches {
 		return unusable{errors.New("it was written under another master secret: it is another server's, or the kit is out of date")}
 	}

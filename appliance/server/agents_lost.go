@@ -1,0 +1,46 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/loop"
+	"signalbox/store"
+)
+
+// missingPause lets a burst of connections or responses share one check.
+const missingPause = 200 * time.Millisecond
+
+// watchMissing follows the tasks that their workers no longer run.
+func (p *agents) watchMissing(ctx context.Context) error {
+	every := p.cfg.Agent.HealthSweep.Std()
+	news := p.hub.Watch(agent.MissingTasks{})
+	defer news.Stop()
+	watch := task.NewLossWatch(p.db, p.clock, p.commands, p.backlog, p.onLost)
+	loop.Loop{Clock: p.clock, Hint: news.C(), Pause: every,
+		Turn: func(ctx context.Context, hinted bool) (time.Time, error) {
+			if hinted {
+				loop.Sleep(ctx, p.clock, missingPause)
+			}
+			return p.clock.Now().Add(every), watch.Check(ctx)
+		},
+		Trouble: func(err error) { p.trouble("follow missing tasks", err) },
+	}.Run(ctx)
+	return nil
+}
+
+func (p *agents) onLost(tx *store.Tx, projectNo int64, lost []task.LostTask) error {
+	for i := range lost {
+		if err := p.notify.TaskLost(tx, projectNo, &lost[i]); err != nil {
+			return err
+		}
+	}
+	return p.rules.OnLost(tx, projectNo, lost)
+}
+
+// recordEnd is a method because the commands are built before the router.
+func (p *agents) recordEnd(tx *store.Tx, from agent.Peer, end task.End) error {
+	return p.router.RecordEnd(tx, from, end)
+}

@@ -1,0 +1,110 @@
+package server
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// onFailure is all that follows new failures of tasks, in the transaction that stores their events.
+func (p *agents) onFailure(tx *store.Tx, failed []task.FailedTask) error {
+	groups, err := p.recorder.Record(tx, failed)
+	if err != nil {
+		return err
+	}
+	for i, g := range groups {
+		trend.JournalOf(tx, g.ProjectNo).Failure(failed[i].OccurredAt, g.ID)
+	}
+	return p.showToRules(tx, failed, groups)
+}
+
+// onNamedLate regroups stored failures, and gives them to the rules that only their task's name or queue makes fit.
+func (p *agents) onNamedLate(tx *store.Tx, again []task.FailedTask) error {
+	failed, groups, err := p.recorder.Recall(tx, again)
+	if err != nil || len(failed) == 0 {
+		return err
+	}
+	return p.showToRules(tx, failed, groups)
+}
+
+// showToRules gives failures to the rules of notification and of automation.
+func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*failure.Group) error {
+	for i, g := range groups {
+		if g.State == failure.Ignored { // nobody is told of what people chose to ignore
+			continue
+		}
+		key, id := g.Fingerprint, g.ID
+		if g.CatchAll() {
+			key, id = "", uuid.Nil // by task then: what has no group of its own is not one kind
+		}
+		if failed[i].TaskName == "" {
+			id = uuid.Nil // the group goes away if the name still comes
+		}
+		if err := p.notify.OnTaskFailed(tx, failed[i], key, id); err != nil {
+			return err
+		}
+	}
+	return p.rules.OnFailures(tx, failed, groups)
+}
+
+// timedOutCommands collects commands that had no result in time.
+type timedOutCommands struct{ *notify.Service }
+
+// CommandAnswered implements command.Hook.
+func (timedOutCommands) CommandAnswered(*store.Tx, command.Command, bool, *string) error {
+	return nil
+}
+
+// fireNews collects what people want to know of fires.
+type fireNews struct{ n *notify.Service }
+
+func newsOf(f *fire.Fire, reason string) notify.Fire {
+	return notify.Fire{
+		ProjectNo:    f.ProjectNo,
+		ScheduleID:   f.ScheduleID,
+		ScheduleName: f.ScheduleName,
+		FireID:       f.FireID,
+		ScheduledFor: f.ScheduledFor,
+		Reason:       reason,
+	}
+}
+
+// FireBuffered implements fire.News.
+func (x fireNews) FireBuffered(tx *store.Tx, f fire.Fire) error {
+	return x.n.FireBuffered(tx, newsOf(&f, "No online agent lists the engine "+f.Engine+"."))
+}
+
+// FireExpired implements fire.News.
+func (x fireNews) FireExpired(tx *store.Tx, f fire.Fire) error {
+	return x.n.FireExpired(tx, newsOf(&f, "No online agent listed the engine "+f.Engine+" before the buffer time ran out."))
+}
+
+// BreakerTripped implements fire.News.
+func (x fireNews) BreakerTripped(tx *store.Tx, s schedule.Schedule, reason string) error {
+	return x.n.BreakerTripped(tx, notify.Fire{
+		ProjectNo:    s.ProjectNo,
+		ScheduleID:   s.ID,
+		ScheduleName: s.Name,
+		Reason:       reason,
+	})
+}
+
+func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
+	return x.n.ScheduleOverdue(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name, ScheduledFor: *s.DueAt,
+		Reason: s.WhyOverdue()})
+}
+
+// onSnapshot is a method because the router is built before the schedules.
+func (p *agents) onSnapshot(tx *store.Tx, from agent.Peer, occurredAt time.Time, data string) error {
+	return p.schedules.OnSnapshot(tx, from, occurredAt, data)
+}

@@ -1,0 +1,59 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/rule"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// buildRules makes the automation rules.
+func (p *agents) buildRules(ctx context.Context) (err error) {
+	p.rules, err = rule.New(ctx, rule.Options{Store: p.db, Commands: p.commands, Trends: p.trends, Teller: ruleNews{p.notify},
+		Backlog: p.backlog, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Trouble: p.trouble, Ended: p.metrics.RunEnded})
+	if err != nil {
+		return fmt.Errorf("read automation rules: %w", err)
+	}
+	return nil
+}
+
+// onDepths is there because the router is built before the rules.
+func (p *agents) onDepths(tx *store.Tx, projectNo, agentNo int64, depths []task.QueueDepth) error {
+	return p.rules.OnDepths(tx, projectNo, agentNo, depths)
+}
+
+func (p *agents) logRulesToReview(ctx context.Context) error {
+	return p.db.View(ctx, func(tx store.Reader) error {
+		rules, err := rule.ToReview(tx, 0)
+		for _, r := range rules {
+			p.log.Warn().Str("project", r.ProjectSlug()).Str("rule", r.Name).Msg("review this automation rule. " + rule.ReviewNotice)
+		}
+		return err
+	})
+}
+
+func (p *agents) pruneRuns(ctx context.Context) (int, bool, error) {
+	return rule.Prune(ctx, p.db.Upkeep(), p.daysAgo(p.cfg.Agent.EventRetentionDays))
+}
+
+func (p *agents) pruneAbsences(ctx context.Context) (int, bool, error) {
+	return rule.PruneAbsences(ctx, p.db.Upkeep(), p.clock.Now())
+}
+
+// ruleNews takes what automation rules say to the notifications.
+type ruleNews struct{ *notify.Service }
+
+// Tell implements rule.Teller.
+func (x ruleNews) Tell(tx *store.Tx, channel uuid.UUID, m rule.Message) error {
+	return x.Service.Tell(tx, channel, notify.Said(m))
+}
+
+// Stopped implements rule.Teller.
+func (x ruleNews) Stopped(tx *store.Tx, m rule.Message) error {
+	return x.AutomationStopped(tx, notify.Said(m))
+}

@@ -1,0 +1,123 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/sliced"
+)
+
+func (p *agents) runners(own *offsite.Ownership) []runner {
+	return []runner{
+		{"command deadlines", p.watchDeadlines},
+		{"bulk retries", own.While(p.bulkRetries.Run)},
+		{"fires", own.While(func(ctx context.Context) error { p.fires.Run(ctx); return nil })},
+		{"automation", own.While(p.rules.Run)},
+		{"automation of absent agents", p.rules.WatchAgents},
+		{"missing tasks", p.watchMissing},
+		{"brokers", p.brokers.Run},
+		{"scheduler", own.While(p.scheduler.Run)},
+		{"deleted schedules", p.upkeep.schedules.RunPurge},
+	}
+}
+
+func (p *agents) workers(own *offsite.Ownership) []worker {
+	g, s := p.cfg.Agent, p.cfg.Schedules
+	return []worker{
+		{"agent liveness", g.HealthSweep.Std(), p.directory.SweepOffline},
+		{"worker connections", g.HealthSweep.Std(), p.directory.SweepSlots},
+		{"worker liveness", time.Minute, p.records.SweepWorkers},
+		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify, p.backlog).Check},
+		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
+		{"agent hygiene", g.HygieneSweep.Std(), p.pruning.Guard(p.hygiene)},
+		{"trends", trend.FoldEvery, p.trends.Fold},
+		{"event retention", retentionEvery, p.pruning.Guard(p.pruneRecords)},
+		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
+			return sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
+		}},
+		{"command retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
+			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))
+		})},
+		{"started tasks", g.ReconcileSweep.Std(), p.sweepStarted},
+		{"circuit breakers", s.CircuitBreakerInterval.Std(), p.fires.TripBreakers},
+		{"overdue schedules", p.overdue.Interval(), func(ctx context.Context) (int, error) {
+			if own.Replaced() { // they run on the other server
+				return 0, nil
+			}
+			return p.overdue.Check(ctx)
+		}},
+		{"schedules of revoked agents", retentionEvery, p.pruning.Guard(p.upkeep.schedules.PruneReported)},
+		{"fire retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
+			return p.upkeep.fires.Prune(ctx, p.daysAgo(s.FiresRetentionDays))
+		})},
+		{"misfire retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
+			return p.upkeep.schedules.PruneMisfires(ctx, p.daysAgo(s.FiresRetentionDays))
+		})},
+	}
+}
+
+// watchDeadlines ends commands when their time is over. It sleeps until the next deadline exactly, wakes when an earlier one
+// is set, and looks at an interval besides, for the deadline that was missed while the database was in trouble.
+func (p *agents) watchDeadlines(ctx context.Context) error {
+	every := p.cfg.Agent.CommandTimeoutSweep.Std()
+	watch := p.hub.Watch(agent.SweepKey{})
+	defer watch.Stop()
+	loop.Loop{
+		Clock: p.clock,
+		Hint:  watch.C(),
+		Pause: every,
+		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+			if _, err := p.commands.SweepTimeouts(ctx); err != nil {
+				return time.Time{}, err
+			}
+			next, err := p.commands.NextDeadline(ctx) // zero when nothing is open: only a new command can set a deadline
+			if look := p.clock.Now().Add(every); next.After(look) {
+				next = look
+			}
+			return next, err
+		},
+		Trouble: func(err error) {
+			if !fault.Is(err, fault.Canceled) {
+				p.log.Warn().Err(err).Msg("command deadlines not swept; trying again")
+			}
+		},
+	}.Run(ctx)
+	return nil
+}
+
+func (p *agents) hygiene(ctx context.Context) (int, error) {
+	revoked, err := p.directory.PruneStale(ctx)
+	if err != nil {
+		return revoked, err
+	}
+	workers, err := p.directory.PruneWorkers(ctx)
+	return revoked + workers, err
+}
+
+// sweepStarted asks once about tasks that have been running for longer than agent.reconcile_after, and returns how many.
+func (p *agents) sweepStarted(ctx context.Context) (int, error) {
+	if p.backlog.Pending() {
+		return 0, nil
+	}
+	return p.commands.SweepStarted(ctx, p.clock.Now().Add(-p.cfg.Agent.ReconcileAfter.Std()))
+}
+
+// pruneRecords applies retention in slices, giving way to other writes between them.
+func (p *agents) pruneRecords(ctx context.Context) (total int, err error) {
+	u := &p.upkeep
+	for _, prune := range []sliced.Slice[int]{u.records.PruneEvents, u.records.PruneTasks, u.records.PruneAgentStatus, u.failures.Prune,
+		u.trends.Prune, p.pruneRuns, p.pruneAbsences, u.records.PruneSuccessful(p.cfg.Agent.SuccessRetentionDays)} {
+		n, err := sliced.Paced(ctx, p.clock, prune)
+		total += n
+		if err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}

@@ -1,0 +1,42 @@
+package server
+
+import (
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// buildQueue makes the parts that start jobs by themselves.
+func (p *archiveControl) buildQueue() {
+	p.batches = batch.New(batch.Options{
+		Store:     p.db,
+		Upkeep:    p.db.Upkeep(),
+		Clock:     p.clock,
+		Hub:       p.hub,
+		Inventory: p.inventory,
+		Previews:  p.preflight,
+		Jobs:      p.jobs,
+		Routes:    p.routes,
+		Tell: func(tx *store.Tx, s batch.Setback) error {
+			return p.notify.Began(tx, notify.BatchConcern(s.ID, s.Title))
+		},
+		Trouble: func(err error) { p.metrics.Trouble("queue", err) },
+	})
+	p.policies = policy.New(policy.Options{
+		Store:     p.db,
+		Upkeep:    p.db.Upkeep(),
+		Clock:     p.clock,
+		Hub:       p.hub,
+		Queue:     p.batches,
+		Inventory: p.inventory,
+		Routes:    p.routes,
+		Tell: func(tx *store.Tx, unmet *policy.Policy) error {
+			return p.notify.Began(tx, notify.PolicyConcern(unmet.ID, unmet.Name))
+		},
+		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
+			return p.notify.Began(tx, notify.HeldRefreshConcern(held.ID, held.Name))
+		},
+		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
+	})
+}

@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/backup"
+	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// buildOwnership comes before the planes that act by themselves: they stop when another server has taken over.
+func buildOwnership(_ context.Context, b *base, s *services) (plane, error) {
+	bucket, err := b.openBucket()
+	if err == nil {
+		s.ownership, err = offsite.NewOwnership(bucket, b.cfg.DataDir, b.clock, b.logOf("offsite"))
+	}
+	if err != nil {
+		return plane{}, fmt.Errorf("off-site backups: %w", err)
+	}
+	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleReplaced, Check: s.ownership.Trouble})
+	p := plane{metrics: []prometheus.Collector{
+		boolGauge("signalbox_server_replaced", "1 from when another server has taken over until `signalbox backups take-over`.", s.ownership.Replaced)}}
+	if bucket != nil {
+		p.prepare = func(ctx context.Context) error { s.ownership.Start(ctx); return nil }
+		p.runners = []runner{{"ownership", s.ownership.Run}}
+		p.close = func(context.Context) {
+			s.ownership.Close()
+			bucket.Close()
+		}
+	}
+	return p, nil
+}
+
+// openBucket returns nil if off-site backups are off.
+func (b *base) openBucket() (*offsite.Store, error) {
+	c := b.cfg.Offsite
+	if !c.Enabled() {
+		return nil, nil
+	}
+	if !c.EncryptionKey.IsZero() {
+		return offsite.Open(c, secret.NewText(c.EncryptionKey.Reveal()))
+	}
+	path := filepath.Join(b.cfg.DataDir, offsite.KeyFile)
+	key, created, err := ensureSecret(path, offsite.NewKey)
+	if err != nil {
+		return nil, err
+	}
+	if created {
+		b.log.Info().Str("file", path).Msg("encryption key of off-site backups created; they cannot be read without it")
+	}
+	return offsite.Open(c, key)
+}
+
+// takeOver also has the evictions and purges sent that were held back.
+func (s *services) takeOver(ctx context.Context, record func(offsite.Owner) error) (offsite.Owner, error) {
+	if s.archive.daemons != nil {
+		daemons, err := s.archive.daemons.Daemons(ctx)
+		if err != nil {
+			return offsite.Owner{}, err
+		}
+		for _, d := range daemons {
+			defer s.archive.hub.Wake(archive.DaemonKey(d.No))
+		}
+	}
+	return s.ownership.TakeOver(ctx, record)
+}
+
+// startFetched is the restore test of a backup from the bucket. It moves the database into place: the disk may have no room for
+// a second copy.
+func (b *base) startFetched(ctx context.Context, path string) (found backup.Drilled, err error) {
+	cfg, err := b.drillConfig()
+	if err != nil {
+		return found, err
+	}
+	found.Path, cfg.DataDir = path, filepath.Dir(path)
+	database := filepath.Join(cfg.DataDir, DatabaseFile)
+	if err := os.Rename(path, database); err != nil {
+		return found, err
+	}
+	f, err := store.OpenFile(ctx, database)
+	if err == nil {
+		found.SchemaVersion = f.SchemaVersion()
+		f.Close()
+		err = b.startRestored(ctx, cfg, &found)
+	}
+	if err != nil {
+		found.Problem = err.Error()
+	}
+	return found, ctx.Err()
+}
+
+func (p *backups) offsiteTrouble() string { return p.offsite.Status().Trouble }

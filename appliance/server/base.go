@@ -1,0 +1,236 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/rs/zerolog"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/config"
+	"signalbox/appliance/doctor"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/pruning"
+	"signalbox/appliance/refusal"
+	"signalbox/store"
+	"signalbox/transport"
+	"signalbox/transport/session"
+)
+
+// base is what every plane is built from. It knows no plane.
+type base struct {
+	cfg       *config.Config // of the start; what Reload may change is not read from here
+	version   string
+	schema    string // text of schema.sql
+	start     time.Time
+	first     FirstRun
+	log       zerolog.Logger
+	clock     clock.Clock
+	hub       *wake.Hub
+	registry  *prometheus.Registry // for transports, which register their own metrics
+	master    access.SecretSet
+	db        *store.DB
+	auditLog  *audit.Log
+	redactor  *redact.Redactor
+	sessions  *session.Group
+	doors     *doors
+	readiness *transport.Readiness
+	notices   *doctor.Notices
+	findings  *store.Findings
+	pruning   *pruning.Gate
+	swallowed *prometheus.CounterVec
+
+	restored     bool          // see Options
+	cheapHashes  bool          // see Options
+	writeTimeout time.Duration // see Options
+
+	effect atomic.Pointer[config.Config] // cfg with what Reload has changed
+
+	listenerURL  string // set by bind; see URL
+	listenerAddr string // host:port, set with it
+}
+
+// newBase makes the part of a base that needs no closing; open makes the rest.
+func newBase(o Options) *base {
+	b := &base{
+		cfg:       o.Config,
+		version:   o.Version,
+		schema:    o.Schema,
+		start:     o.Clock.Now(),
+		log:       o.Log,
+		clock:     o.Clock,
+		hub:       wake.New(),
+		registry:  prometheus.NewRegistry(),
+		findings:  store.NewFindings(filepath.Join(o.Config.DataDir, DatabaseFile)),
+		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that were not reported to their caller.", "module", "site"),
+
+		restored:     o.Restored,
+		cheapHashes:  o.CheapHashes,
+		writeTimeout: o.WriteTimeout,
+	}
+	b.effect.Store(o.Config)
+	b.readiness = transport.NewReadiness(b.checkDatabase)
+	b.notices = b.newNotices()
+	b.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), b.swallowed)
+	b.registry.MustRegister(serverMetrics(o.Version, o.Config.DataDir)...)
+	return b
+}
+
+// open opens the data and makes what all transports share. onFatal is called when the database is damaged, migrating
+// while it is upgraded.
+func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrating func(store.Progress)) (err error) {
+	if err := b.openData(ctx, o, onFatal, migrating); err != nil {
+		return err
+	}
+	b.pruning, err = pruning.Open(b.cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	b.pruning.Date, err = pruning.OpenDateCheck(ctx, b.db, b.clock)
+	if err != nil {
+		return err
+	}
+	b.auditLog = audit.New(b.master.AuditKeys())
+	if err := errors.Join(b.checkSecret(ctx), b.checkAuditEnd(ctx)); err != nil {
+		return err
+	}
+	if b.sessions, err = session.NewGroup(b.clock, b.logOf("session"), b.registry); err != nil {
+		return err
+	}
+	if b.redactor, err = redact.New(b.cfg.Agent.RedactionExtraKeyPatterns); err != nil {
+		return err
+	}
+	b.doors, err = newDoors(b)
+	return err
+}
+
+// openData prepares the data directory, the master secret and the database.
+func (b *base) openData(ctx context.Context, o Options, onFatal func(error), migrating func(store.Progress)) error {
+	if !o.drilled { // a restore test holds no more than the backup beside it, and a share may refuse chmod
+		if err := prepareDataDir(b.cfg.DataDir, b.log); err != nil {
+			return err
+		}
+	}
+	if err := refuseUnfinishedRecovery(b.cfg.DataDir); err != nil {
+		return err
+	}
+	if err := b.loadSecrets(); err != nil {
+		return err
+	}
+	s := b.cfg.Store
+	db, err := store.Open(ctx, store.Options{
+		Path:    filepath.Join(b.cfg.DataDir, DatabaseFile),
+		Schema:  o.Schema,
+		Clock:   b.clock,
+		Log:     b.logOf("store"),
+		Readers: s.Readers,
+		Limits: store.Limits{
+			Queue:        s.QueueMaxWrites,
+			BatchCallers: s.BatchMaxWrites,
+			BatchRows:    s.BatchMaxRows,
+		},
+		Hooks: o.Hooks,
+		OnFatal: func(err error) {
+			b.noteDamage(err)
+			onFatal(err)
+		},
+		Migrating:  migrating,
+		Registerer: b.registry,
+	})
+	if fault.Is(err, fault.Corrupt) {
+		b.noteDamage(err)
+	}
+	if err != nil {
+		return fmt.Errorf("open database: %w", err)
+	}
+	b.db = db
+	if text := b.damageTrouble(); text != "" {
+		b.log.Error().Msg(text)
+	}
+	// What a run that was killed has left. Only now is the directory ours.
+	return errors.Join(removeAddresses(b.cfg.DataDir), removeTemporary(b.cfg.DataDir))
+}
+
+// configuredMaster has no current secret if that is in the data directory.
+func configuredMaster(c *config.Config) (master access.SecretSet) {
+	for _, p := range c.Secret.PreviousSecrets {
+		master.Previous = append(master.Previous, secret.NewBytes([]byte(p.Reveal())))
+	}
+	if s := c.Secret.Secret; !s.IsZero() {
+		master.Current = secret.NewBytes([]byte(s.Reveal()))
+	}
+	return master
+}
+
+// loadSecrets takes the master secret from the configuration, or from its file, which is made at the first start.
+func (b *base) loadSecrets() error {
+	if b.master = configuredMaster(b.cfg); !b.cfg.Secret.Secret.IsZero() {
+		return nil
+	}
+	path := filepath.Join(b.cfg.DataDir, SecretFile)
+	if err := checkMasterFile(b.cfg.DataDir); err != nil {
+		return fmt.Errorf("master secret: %w", err)
+	}
+	text, minted, err := ensureSecret(path, secret.NewToken)
+	if err != nil {
+		return fmt.Errorf("master secret: %w", err)
+	}
+	if minted {
+		b.log.Info().Str("file", path).Msg("master secret created; losing it invalidates every agent's credentials")
+	}
+	b.master.Current = secret.NewBytes([]byte(text.Reveal()))
+	return nil
+}
+
+func (b *base) daysAgo(days int) time.Time { return b.clock.Now().AddDate(0, 0, -days) }
+
+func (b *base) checkDatabase(ctx context.Context) error {
+	if err := b.db.Trouble(); err != nil { // it can be read and not written: a full disk
+		return err
+	}
+	return b.db.View(ctx, func(store.Reader) error { return nil })
+}
+
+func (b *base) logOf(part string) zerolog.Logger { return b.log.With().Str("part", part).Logger() }
+
+// trouble takes a failure that its caller was not told of.
+func (b *base) trouble(op string, err error) {
+	b.swallowed.WithLabelValues("agent", op).Inc()
+	b.log.Warn().Str("part", "agent").Err(err).Str("op", op).Msg("minor write failed")
+}
+
+// newRefusalBook makes the book of one kind of peer. Refused peers come again and again, so it logs each cause once per window
+// and address. Only a recognized credential gets a line of its own: anybody can make up ids.
+func (b *base) newRefusalBook(part, kind string) *refusal.Book {
+	window := transport.NewRefusalWindow(b.clock, transport.RefusalRowWindow)
+	return refusal.NewBook(b.clock, func(r refusal.Refusal) {
+		key := r.Remote
+		if r.Name != "" {
+			key += " " + r.Peer.String()
+		}
+		if _, first := window.Claim(r.Cause, key); !first {
+			return
+		}
+		line := b.log.Warn().Str("part", part)
+		if r.Peer != uuid.Nil {
+			line = line.Stringer(kind, r.Peer)
+		}
+		if r.Name != "" {
+			line = line.Str("name", r.Name)
+		}
+		line.Str("cause", r.Cause).Str("transport", r.Transport).Str("peer", r.Remote).Str("remedy", r.Remedy).
+			Msg(kind + " refused: " + r.Why)
+	})
+}

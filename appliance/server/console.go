@@ -1,0 +1,47 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"signalbox/appliance/savedview"
+	"signalbox/transport"
+	"signalbox/transport/console"
+)
+
+// buildConsole makes the web console, a client of the REST API.
+func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
+	provider, err := oidcClient(b)
+	if err != nil {
+		return plane{}, err
+	}
+	c, err := console.New(console.Options{
+		API:        s.api,
+		Accounts:   s.accounts,
+		OIDC:       provider,
+		Proxy:      authProxy(b.cfg.ProxyAuth),
+		KeysFrom:   b.doors.api.list,
+		Proxied:    b.cfg.Server.BehindProxy,
+		Hub:        b.hub,
+		SavedViews: savedview.New(b.db),
+		Origin:     b.cfg.Server.PublicOrigin(),
+		PathPrefix: b.cfg.Server.PathPrefix(),
+		Version:    b.version,
+		Archive:    b.cfg.Archive.Enabled,
+		Clock:      b.clock,
+		Log:        b.logOf("console"),
+	})
+	if err != nil {
+		return plane{}, err
+	}
+	b.db.OnCommit(c.Changed)
+	return plane{
+		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
+			return transport.BodyLimit{Bytes: console.MaxForm, Origin: "use the command line for more"}, console.TakesLargeForm(r)
+		},
+		routes: func(r router) {
+			r.unguarded.HandleFunc("/{$}", c.Root)
+			c.Routes(r.behind(b.doors.people, transport.WriteError))
+		},
+	}, nil
+}

@@ -1,0 +1,138 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/notify"
+	"signalbox/transport/notifysend"
+)
+
+// notifications is the plane that tells people what happened. The transactions of the other planes collect its causes.
+type notifications struct {
+	*base
+	service *notify.Service
+	sender  *notifysend.Sender
+	toUsers *notifysend.Sender
+	toRooms roomChannel
+	probes  []notify.Probe // later planes add theirs while they are built
+}
+
+func buildNotifications(_ context.Context, b *base, s *services) (plane, error) {
+	box, err := secret.NewSealer(b.master.Current, b.master.Previous...)
+	if err != nil {
+		return plane{}, fmt.Errorf("key of notification channels: %w", err)
+	}
+	m := newNotifyMetrics(b.logOf("notify"))
+	p := &notifications{base: b}
+	p.probes = []notify.Probe{
+		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
+		{Name: notify.TroubleDamage, Check: b.damageTrouble, Since: b.damagedSince},
+		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
+	}
+	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
+	p.toUsers = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, PublicOnly: !b.cfg.Room.NotifyPrivateAddresses})
+	// The listener's address would be a dead link on the phone that gets the message.
+	consoleURL := ""
+	if public := b.cfg.Server.PublicURL; public != "" {
+		consoleURL = public + "/console"
+	}
+	kinds := append(p.sender.Kinds(), p.toRooms.kind())
+	p.service = notify.New(b.db, b.db.Upkeep(), kinds, box, b.auditLog, b.hub, notify.Options{
+		ConsoleURL: consoleURL,
+		Grace:      b.cfg.Agent.OfflineAlertGrace.Std(),
+		Clock:      b.clock,
+		Observer:   m,
+		Redactor:   b.redactor,
+		UserKinds:  p.toUsers.Kinds(),
+	})
+	waiting := scraped("signalbox_notifications_pending", "Notifications that wait to be sent.", func(ctx context.Context) (float64, error) {
+		n, err := p.service.Waiting(ctx)
+		return float64(n), err
+	})
+	s.notifications = p
+	return plane{
+		metrics: []prometheus.Collector{m.sent, m.tries, waiting},
+		runners: []runner{
+			{"notifications", p.service.Run},
+			{"offline agents", p.service.WatchOffline},
+			{"system trouble", func(ctx context.Context) error { return p.service.WatchTrouble(ctx, p.probes) }},
+		},
+		workers: []worker{{"notification retention", retentionEvery, b.pruning.Guard(p.prune)}},
+		prepare: p.prepare,
+		close:   p.close,
+	}, nil
+}
+
+// prepare reads the rules. It comes last, when nothing has been collected yet.
+func (p *notifications) prepare(ctx context.Context) error {
+	resealed, unreadable, err := p.service.Start(ctx)
+	if err != nil {
+		return fmt.Errorf("notification rules: %w", err)
+	}
+	if resealed > 0 {
+		p.log.Info().Int("channels", resealed).Msg("notification channels are now encrypted with the current master secret")
+	}
+	if unreadable > 0 {
+		p.log.Error().Int("channels", unreadable).Msg("notification channels cannot be decrypted with the current master secret: " +
+			"add the old one to the previous secrets, or set their settings again")
+	}
+	return nil
+}
+
+func (p *notifications) prune(ctx context.Context) (int, error) {
+	return p.service.Prune(ctx, p.daysAgo(p.cfg.Agent.NotificationRetentionDays))
+}
+
+// notifyGrace bounds the wait for the last messages at the end.
+const notifyGrace = 10 * time.Second
+
+// close waits for messages that are on their way and are in no outbox.
+func (p *notifications) close(context.Context) {
+	ctx, cancel := context.WithTimeout(context.Background(), notifyGrace)
+	defer cancel()
+	p.service.WaitDirect(ctx)
+	p.sender.Close()
+	p.toUsers.Close()
+}
+
+func (p *notifications) databaseTrouble() string {
+	if p.db.Trouble() == nil {
+		return ""
+	}
+	return "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged. " +
+		"See the server log for details."
+}
+
+// notifyMetrics observes the notifications.
+type notifyMetrics struct {
+	log   zerolog.Logger
+	sent  *prometheus.CounterVec
+	tries *prometheus.CounterVec
+}
+
+func newNotifyMetrics(log zerolog.Logger) *notifyMetrics {
+	return &notifyMetrics{
+		log:   log,
+		sent:  counter("z4j_notifications_sent_total", "Notifications that a receiver accepted, by the kind of channel.", "channel"),
+		tries: counter("signalbox_notification_attempts_total", "Attempts to send a notification: sent, failed (tried again) or dead (given up).", "channel", "outcome"),
+	}
+}
+
+// NotificationTried implements notify.Observer.
+func (m *notifyMetrics) NotificationTried(kind notify.Kind, outcome string) {
+	m.tries.WithLabelValues(string(kind), outcome).Inc()
+	if outcome == notify.OutcomeSent {
+		m.sent.WithLabelValues(string(kind)).Inc()
+	}
+}
+
+// NotifyTrouble implements notify.Observer.
+func (m *notifyMetrics) NotifyTrouble(what string, err error) {
+	m.log.Warn().Err(err).Str("what", what).Msg("notification processing failed; retrying")
+}

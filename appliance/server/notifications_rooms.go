@@ -1,0 +1,205 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/notify"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/timeline"
+	"signalbox/store"
+	"signalbox/transport/console"
+)
+
+// roomChannel delivers notifications to rooms. Its settings are stored as ids, so nothing that takes over a name gets the messages.
+type roomChannel struct {
+	rooms *rooms // set when that plane is built
+}
+
+func (c *roomChannel) kind() notify.ChannelKind {
+	k := notify.RoomKind()
+	k.Guard, k.Send = c, c.send
+	k.Target = func(s notify.Settings) string { return s.Text("target") } // from Resolve
+	return k
+}
+
+// settingID is uuid.Nil for a setting that was left out.
+func settingID(s notify.Settings, name string) uuid.UUID {
+	id, _ := uuid.Parse(s.Text(name))
+	return id
+}
+
+// poster is who the principal would be when posting through the REST API.
+func poster(tx store.Reader, who access.Principal) (room.Actor, error) {
+	if who.Kind != access.KindPerson {
+		if err := access.Authorize(who, "rooms", true, access.Operator, nil); err != nil {
+			return room.Actor{}, fault.Wrap(fault.Forbidden, err, "no permission to post in rooms: %s", fault.Message(err))
+		}
+	}
+	return actorInRooms(tx, who)
+}
+
+func actorInRooms(tx store.Reader, who access.Principal) (room.Actor, error) {
+	if who.Personal() {
+		p, err := identity.PersonByID(tx, who.PersonID)
+		return p.Actor(), err
+	}
+	p, err := identity.OperatorIn(tx)
+	by := p.Actor()
+	by.Admin = true
+	return by, err
+}
+
+// mayPost words the room's refusals for readers of the project, who need not know the room.
+func (c *roomChannel) mayPost(tx store.Reader, by room.Actor, id uuid.UUID) (*room.Cast, error) {
+	cast, err := c.rooms.timeline.MayPost(tx, by, id)
+	if fault.Is(err, fault.Conflict) {
+		return nil, fault.New(fault.Conflict, "the room is archived")
+	}
+	if !fault.Is(err, fault.NotFound) && !fault.Is(err, fault.Forbidden) {
+		return cast, err
+	}
+	switch exists, err := room.RoomVisible(tx, room.Platform(), id); {
+	case err != nil:
+		return nil, err
+	case !exists:
+		return nil, fault.New(fault.Conflict, "the room was deleted")
+	}
+	return nil, fault.New(fault.Forbidden, "%s is not a member of the room", by.Name)
+}
+
+func mayAddress(cast *room.Cast, by room.Actor, a *room.Agent) error {
+	if !a.Policy.Admits(&cast.Room, by, a) {
+		return fault.New(fault.Forbidden, "the addressing policy of %s does not allow %s; its owner can change it", a.Name, by.Name)
+	}
+	return nil
+}
+
+// Resolve implements notify.Guard.
+func (c *roomChannel) Resolve(ctx context.Context, who access.Principal, s notify.Settings) error {
+	var by room.Actor
+	if err := c.rooms.db.View(ctx, func(tx store.Reader) (err error) {
+		by, err = poster(tx, who)
+		return err
+	}); err != nil {
+		return err
+	}
+	r, err := c.rooms.directory.Find(ctx, by, s.Text("room"))
+	switch {
+	case fault.Is(err, fault.NotFound):
+		return fault.Field("settings.room", "must be the name or id of a room that you are in")
+	case fault.Is(err, fault.Conflict):
+		return fault.Field("settings.room", "%s", fault.Message(err))
+	case err != nil:
+		return err
+	}
+	s["room"], s["target"] = r.ID.String(), r.Name
+	return c.rooms.db.View(ctx, func(tx store.Reader) error {
+		cast, err := c.mayPost(tx, by, r.ID)
+		if err != nil || s.Text("mention") == "" {
+			return err
+		}
+		i := slices.IndexFunc(cast.Members, func(m room.Member) bool {
+			return m.Agent.ID == settingID(s, "mention") || strings.EqualFold(m.Agent.Name, strings.TrimPrefix(s.Text("mention"), "@"))
+		})
+		if i < 0 {
+			return fault.Field("settings.mention", "must be the name or id of an agent in the room")
+		}
+		a := &cast.Members[i].Agent
+		s["mention"], s["target"] = a.ID.String(), r.Name+", mentioning "+a.Name
+		return mayAddress(cast, by, a)
+	})
+}
+
+// Allow implements notify.Guard.
+func (c *roomChannel) Allow(tx store.Reader, who access.Principal, s notify.Settings) error {
+	by, err := poster(tx, who)
+	if err != nil {
+		return err
+	}
+	cast, err := c.mayPost(tx, by, settingID(s, "room"))
+	if err != nil {
+		return err
+	}
+	a, err := identity.AgentByID(tx, settingID(s, "mention")) // not from the cast: one that has left may come back
+	if found, err := store.Found(err); !found {
+		return err
+	}
+	return mayAddress(cast, by, &a)
+}
+
+// MayRead implements notify.Guard.
+func (c *roomChannel) MayRead(tx store.Reader, who access.Principal, s notify.Settings, n *notify.Notification) (bool, error) {
+	seesRooms := who.Kind == access.KindPerson || access.Authorize(who, access.PublicRooms, false, access.Viewer, nil) == nil
+	if !seesRooms {
+		return false, nil
+	}
+	by, err := actorInRooms(tx, who)
+	if err != nil {
+		return false, err
+	}
+	by.PublicOnly = who.PublicRoomsOnly()
+	if by.Admin && !by.PublicOnly {
+		return true, nil
+	}
+	roomID := settingID(s, "room")
+	readable, err := timeline.MessagesReadable(tx, by, roomID)
+	if err != nil || !readable {
+		return false, err
+	}
+	// The channel may have pointed at another room when the message was sent.
+	return timeline.Notified(tx, timeline.Notification{ID: n.ID, RoomID: roomID})
+}
+
+// send checks the owner's permissions in the transaction that posts.
+func (c *roomChannel) send(ctx context.Context, s notify.Settings, m notify.Message) error {
+	p, err := m.Post()
+	if err != nil {
+		return err
+	}
+	n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room"), Mention: settingID(s, "mention"), Topic: p.Topic,
+		Headline: p.Headline, Quote: p.Quote, Link: c.rooms.cfg.Server.PublicURL + console.Prefix + p.Page}
+	return c.rooms.db.Update(ctx, "notify a room", func(tx *store.Tx) error {
+		if posted, err := timeline.Notified(tx, n); posted || err != nil { // whatever has changed since
+			return err
+		}
+		owner, err := c.owner(tx, m.Owner, p, n.RoomID)
+		if err != nil {
+			return undeliverable(err)
+		}
+		return c.rooms.timeline.Notify(tx, owner, n)
+	})
+}
+
+// owner returns the channel's owner, if they still may read the source and post in the room.
+func (c *roomChannel) owner(tx store.Reader, principal string, p notify.Post, roomID uuid.UUID) (by room.Actor, err error) {
+	who, err := access.PrincipalByID(tx, principal)
+	if err != nil {
+		return by, err
+	}
+	if err := p.Trigger.MayRead(who, p.Project); err != nil {
+		return by, err
+	}
+	if by, err = poster(tx, who); err == nil {
+		_, err = c.mayPost(tx, by, roomID)
+	}
+	return by, err
+}
+
+// undeliverable makes a refusal final. Any other error is the database's, and the message is tried again.
+func undeliverable(err error) error {
+	switch fault.CodeOf(err) {
+	case fault.Conflict:
+		return &notify.SendError{Msg: fault.Message(err), Permanent: true}
+	case fault.Forbidden, fault.Unauthenticated:
+		return &notify.SendError{Permanent: true,
+			Msg: "the channel's owner may not send this (" + fault.Message(err) + "); set the channel's settings again to take it over"}
+	}
+	return err
+}

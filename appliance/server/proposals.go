@@ -1,0 +1,71 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/proposal"
+	"signalbox/appliance/room/operation"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/console"
+	"signalbox/transport/roommcp"
+)
+
+// buildProposals joins rooms to the planes that agents can propose actions on.
+func buildProposals(_ context.Context, b *base, s *services) (plane, error) {
+	s.proposals = &proposal.Service{Store: b.db, Epoch: b.db.Epoch(), Audit: b.auditLog, Hub: b.hub, Timeline: s.rooms.timeline,
+		Jobs: s.archive.jobs, Redactor: b.redactor, RoomsURL: b.cfg.Server.PublicURL + console.Prefix + "/rooms/"}
+	s.agents.commands.AddHook(s.proposals)
+	settle := func(ctx context.Context) error {
+		changed := b.hub.Watch(proposal.Changed{})
+		defer changed.Stop()
+		loop.Loop{Clock: b.clock, Hint: changed.C(), Pause: time.Second, MaxPause: time.Minute,
+			Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.proposals.Settle(ctx) },
+			Trouble: func(err error) { b.log.Warn().Err(err).Msg("proposals not updated; it will be tried again") },
+		}.Run(ctx)
+		return nil
+	}
+	return plane{runners: []runner{{"proposals", settle}}}, nil
+}
+
+func proposeTool(s *services) roommcp.GrantedTool {
+	text := func(about string) map[string]any { return map[string]any{"type": "string", "description": about} }
+	return roommcp.GrantedTool{Name: "propose", Effect: operation.Posts, Required: []string{"action"},
+		Description: "Propose an action for a user to approve. The server posts a card with the exact effect, and later the decision " +
+			"and the outcome. Nothing runs until a user approves it in the console: you cannot approve, and need not wait. " +
+			"Give your reasons in your own reply. Repeating a pending proposal returns the same card.",
+		Properties: map[string]any{
+			"action": map[string]any{"type": "string", "enum": proposal.Actions(), "description": "retry a failed task, bulk_retry " +
+				"several, cancel a task that has not ended, resolve a failure group, or resume a held or waiting copy that no evict follows"},
+			"id": text("Of the task (retry, cancel), the failure group (bulk_retry, resolve) or the job (resume)"),
+			"task_ids": map[string]any{"type": "array", "items": map[string]any{"type": "string"}, "maxItems": proposal.MaxTasks,
+				"description": "For bulk_retry, instead of id"},
+			"project":   text("The project's slug; optional if you are granted only one"),
+			"thread_id": text("A message of the thread that gets the card; default: the thread of your run, else a new one"),
+		},
+		Offered: func(who access.Principal) bool { return who.Kind == access.KindRoomAgent },
+		Run: func(ctx context.Context, c roommcp.GrantedCall) (any, error) {
+			r, err := proposalRequest(c.Args)
+			if err != nil {
+				return nil, err
+			}
+			p, err := s.proposals.Propose(ctx, c.Who, c.Agent, c.Room, r)
+			return map[string]any{"message_id": p.ID, "state": p.State, "title": p.Title, "effect": p.Effect, "expires_at": p.ExpiresAt}, err
+		}}
+}
+
+func proposalRequest(args []byte) (r proposal.Request, err error) {
+	doc, err := rawjson.Parse(args)
+	if err != nil {
+		return r, fault.Field("arguments", "must be a JSON object")
+	}
+	defer doc.Release()
+	if problems := bind.Body(doc.Root(), &r, false).Problems; len(problems) > 0 {
+		return r, fault.Field(problems[0].Field, "%s", problems[0].Rule)
+	}
+	return r, nil
+}

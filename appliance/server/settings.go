@@ -1,0 +1,134 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"signalbox/appliance/config"
+	"signalbox/appliance/notify"
+	"signalbox/appliance/recovery"
+	"signalbox/store"
+)
+
+// settings is the plane that keeps the settings in effect in the database, and reports when they wait to be confirmed.
+type settings struct {
+	*base
+	storing sync.Mutex
+	stored  string // versionOf what the database has
+}
+
+func buildSettings(_ context.Context, b *base, s *services) (plane, error) {
+	p := &settings{base: b}
+	s.settings = p
+	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroublePruning, Check: p.pauseTrouble})
+	return plane{
+		metrics: []prometheus.Collector{boolGauge("signalbox_pruning_paused", "1 while pruning waits for `signalbox pruning resume`.", b.pruning.RetentionPaused)},
+		workers: []worker{{"stored settings", time.Minute, p.save}}, // for renewed files, and after a write that failed
+		start: func() {
+			p.saveNow()
+			if b.pruning.RetentionPaused() {
+				b.log.Warn().Msg(p.pauseTrouble())
+			}
+		},
+		close: func(ctx context.Context) {
+			if err := b.pruning.Date.Save(ctx); err != nil {
+				b.log.Warn().Err(err).Msg("the date of this shutdown was not stored")
+			}
+		},
+	}, nil
+}
+
+func (p *settings) pauseTrouble() string {
+	if !p.pruning.RetentionPaused() {
+		return ""
+	}
+	if !p.pruning.Paused() {
+		return p.pruning.Reason() + " No history is deleted by age. Correct the clock or, if it is right, run `signalbox pruning resume`."
+	}
+	return p.pruning.Reason() + " No history or backup is pruned, so the disk may fill. Check the settings with `signalbox pruning show`, " +
+		"then run `signalbox pruning resume`."
+}
+
+// saveNow only logs a failure: a server must start on a full disk.
+func (p *settings) saveNow() {
+	if _, err := p.save(context.Background()); err != nil {
+		p.log.Warn().Err(err).Msg("the settings were not stored for backups; it will be tried again")
+	}
+}
+
+func (p *settings) save(ctx context.Context) (int, error) {
+	n, err := p.saveSettings(ctx)
+	return n, errors.Join(err, p.pruning.Date.Save(ctx))
+}
+
+// saveSettings writes the settings if they have changed.
+func (p *settings) saveSettings(ctx context.Context) (int, error) {
+	p.storing.Lock()
+	defer p.storing.Unlock()
+	// A file that cannot be read must not keep the other settings out of the backups. There is no kit under a wrong master secret.
+	k, _ := p.collectKit()
+	if k == nil || versionOf(k) == p.stored {
+		return 0, nil
+	}
+	delete(k.Data, AdminKeyFile) // operators are told to delete it
+	var former *recovery.Kit
+	err := p.db.View(ctx, func(tx store.Reader) (err error) {
+		former, err = k.Stored(tx)
+		return err
+	})
+	if err == nil && former != nil && former.Epoch != k.Epoch {
+		err = p.compareWithRestored(former)
+	}
+	if err != nil {
+		return 0, err
+	}
+	k.PruningPaused = p.pruning.Paused()
+	if former == nil || versionOf(former) != versionOf(k) {
+		if err := p.db.Update(ctx, "store settings", k.Store); err != nil {
+			return 0, err
+		}
+	}
+	p.stored = versionOf(k)
+	return 1, nil
+}
+
+func versionOf(k *recovery.Kit) string {
+	return fmt.Sprintln(k.Digest, k.Settings["log.level"], k.Host, k.Epoch, k.PruningPaused)
+}
+
+// compareWithRestored pauses pruning if a restored database was kept under a longer retention, as when its configuration file
+// was lost with the machine.
+func (p *settings) compareWithRestored(restored *recovery.Kit) error {
+	former, err := config.Import(restored.Settings)
+	if err != nil {
+		return p.pruning.Pause("The restored database was kept under settings that this version cannot read.")
+	}
+	var lowered []string
+	for _, e := range p.cfg.KeepsLess(former) {
+		lowered = append(lowered, e.Key+" = "+e.Value)
+	}
+	if len(lowered) == 0 {
+		return nil
+	}
+	return p.pruning.Pause("The settings may keep less than those of the restored database, which had " + strings.Join(lowered, ", ") + ".")
+}
+
+// State implements api.Pruning.
+func (p *settings) State() (paused bool, reason string, toConfirm []config.Entry) {
+	return p.pruning.RetentionPaused(), p.pruning.Reason(), p.effect.Load().ToConfirm()
+}
+
+// Resume implements api.Pruning.
+func (p *settings) Resume(audit func(reason string) error) error {
+	if err := p.pruning.Resume(audit); err != nil {
+		return err
+	}
+	p.saveNow()
+	return nil
+}

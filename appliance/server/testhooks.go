@@ -1,0 +1,19 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"signalbox/transport"
+)
+
+// Patterns lists the routes of the main listener, so that end-to-end tests can check every one.
+func (a *Appliance) Patterns() (all []string) {
+	a.addRoutes(transport.RouterFunc(func(pattern string, _ http.Handler) { all = append(all, pattern) }))
+	return all
+}
+
+// SweepStarted reconciles long-running tasks once, so that end-to-end tests need not wait for the background worker.
+func (a *Appliance) SweepStarted(ctx context.Context) (int, error) {
+	return a.services.agents.sweepStarted(ctx)
+}
