@@ -104,7 +104,7 @@ fuzz/%:
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
 	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' \
-	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/backup/offsite \
+	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/ops/backup/offsite \
 	  ./transport/agentwire ./transport/rsync ./transport/sso
 
 ## bench: the figures of docs/dev/benchmarks.md

@@ -16,9 +16,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/backup"
-	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/transport/api/shape"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/recovery/litestream"
+	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/transport/api/shape"
 )
 

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api/shape"

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/installed"
+	"signalbox/appliance/ops/installed"
 )
 
 // keepDefaultDir are the commands that prepare or run a server or daemon, or replace a database. They never look for the

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/installed"
+	"signalbox/appliance/ops/installed"
 )
 
 func TestATestFindsNoInstalledService(t *testing.T) {

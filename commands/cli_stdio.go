@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/term"
 
-	"signalbox/appliance/installed"
+	"signalbox/appliance/ops/installed"
 )
 
 // Assets are the files that only main can embed, and the version stamped at link time.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/server"
 	"signalbox/transport/api/agentenv"
 	"signalbox/transport/doctorapi"

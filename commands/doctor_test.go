@@ -16,7 +16,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/transport/doctorclient"
 )
 

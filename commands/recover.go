@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/recovery/rebuild"
+	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 )

@@ -9,8 +9,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
+	"signalbox/appliance/ops/backup"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
 )

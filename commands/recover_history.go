@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/input"
-	"signalbox/appliance/recovery/rebuild"
+	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/transport/api/shape"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/recovery/rebuild"
+	"signalbox/appliance/ops/recovery/rebuild"
 )
 
 // planPlaces fills in where the server's files go, and the operator's access to the bucket.

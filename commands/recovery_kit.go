@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fsync"
-	"signalbox/appliance/recovery"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/transport/api/shape"
 )
 

@@ -11,10 +11,10 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
-	"signalbox/appliance/installed"
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/recovery/litestream"
+	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/ops/installed"
+	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
-	"signalbox/appliance/installed"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/installed"
 	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/transport/api"

@@ -12,9 +12,9 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/appliance/server"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"

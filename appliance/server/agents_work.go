@@ -7,10 +7,10 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/sliced"
+	"signalbox/appliance/ops/backup/offsite"
 )
 
 func (p *agents) runners(own *offsite.Ownership) []runner {

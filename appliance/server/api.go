@@ -8,10 +8,10 @@ import (
 	"os"
 
 	"signalbox/appliance/attention"
-	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/maker"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/ops/backup"
 	"signalbox/transport"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"

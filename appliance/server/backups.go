@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/audit"
-	"signalbox/appliance/backup"
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/store"
 )
 

@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"signalbox/appliance/backup"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/backup"
 	"signalbox/store"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/backup"
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/store"
 )
 

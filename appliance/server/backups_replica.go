@@ -1,8 +1,8 @@
 package server
 
 import (
-	"signalbox/appliance/recovery"
-	"signalbox/appliance/recovery/litestream"
+	"signalbox/appliance/ops/recovery"
+	"signalbox/appliance/ops/recovery/litestream"
 )
 
 // replica says how the Litestream replica stands, by the last report of `backups replicate`.

@@ -11,10 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/backup"
-	"signalbox/appliance/capacity"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/capacity"
 )
 
 // capacityStateFile lies beside the database and holds the measurements of the disk.

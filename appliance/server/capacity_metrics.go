@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"signalbox/appliance/capacity"
+	"signalbox/appliance/ops/capacity"
 )
 
 // capacityMetrics reports the last measurements; a scrape makes none.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/filemode"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/backup/offsite"
 )
 
 // Names of the files in the data directory.

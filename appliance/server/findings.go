@@ -11,8 +11,8 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/store"
 )
 

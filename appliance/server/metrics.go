@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"signalbox/appliance/backup"
+	"signalbox/appliance/ops/backup"
 )
 
 func counter(name, help string, labels ...string) *prometheus.CounterVec {

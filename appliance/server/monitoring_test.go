@@ -16,7 +16,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/backup"
+	"signalbox/appliance/ops/backup"
 )
 
 // monitoringQuery is an expression of the dashboard or of an alert.

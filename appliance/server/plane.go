@@ -8,9 +8,9 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/account"
-	"signalbox/appliance/backup/offsite"
-	"signalbox/appliance/capacity"
 	"signalbox/appliance/held"
+	"signalbox/appliance/ops/backup/offsite"
+	"signalbox/appliance/ops/capacity"
 	"signalbox/appliance/proposal"
 	"signalbox/transport"
 	"signalbox/transport/api"

@@ -11,13 +11,13 @@ import (
 	"path/filepath"
 	"slices"
 
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
-	"signalbox/appliance/recovery"
-	"signalbox/appliance/recovery/litestream"
+	"signalbox/appliance/ops/backup/offsite"
+	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/ops/recovery"
+	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/transport/certs"
 )
 

@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/mastersecret"
+	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/ops/mastersecret"
 	"signalbox/store"
 )
 

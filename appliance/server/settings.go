@@ -12,7 +12,7 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/recovery"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/store"
 )
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/backup"
+	"signalbox/appliance/ops/backup"
 	"signalbox/transport/s3/s3test"
 )
 

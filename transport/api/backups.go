@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/backup"
-	"signalbox/appliance/backup/offsite"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/transport/api/shape"
 )
 

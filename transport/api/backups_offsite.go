@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 
-	"signalbox/appliance/backup"
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/transport/api/shape"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/capacity"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/ops/capacity"
 	"signalbox/transport/api/shape"
 )
 

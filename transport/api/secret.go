@@ -3,7 +3,7 @@ package api
 import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/mastersecret"
+	"signalbox/appliance/ops/mastersecret"
 	"signalbox/transport/api/shape"
 )
 

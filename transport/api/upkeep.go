@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"signalbox/appliance/backup"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/backup"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )

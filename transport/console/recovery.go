@@ -2,7 +2,7 @@ package console
 
 import (
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/recovery"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )

@@ -10,9 +10,9 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/pruning"
-	"signalbox/appliance/recovery"
-	"signalbox/appliance/recovery/litestream"
+	"signalbox/appliance/ops/pruning"
+	"signalbox/appliance/ops/recovery"
+	"signalbox/appliance/ops/recovery/litestream"
 )
 
 func TestAdminSavesTheRecoveryKit(t *testing.T) {

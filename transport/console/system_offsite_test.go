@@ -6,8 +6,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/backup/offsite"
 	"signalbox/appliance/config"
+	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/transport/s3/s3test"
 )
 

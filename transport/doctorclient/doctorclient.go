@@ -17,10 +17,10 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/transport"
 	"signalbox/transport/doctorapi"
 )

@@ -22,9 +22,9 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/transport/doctorapi"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/gorilla/websocket"
 
-	"signalbox/appliance/doctor"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/transport/doctorapi"
 )
 

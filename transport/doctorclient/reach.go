@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"signalbox/appliance/doctor"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/doctorapi"
 )

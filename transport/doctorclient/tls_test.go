@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/doctor"
+	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/server"
 )
 

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/wake"
-	"signalbox/appliance/pruning"
+	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/refusal"
 	"signalbox/store"
 )

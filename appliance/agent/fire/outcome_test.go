@@ -14,7 +14,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/pruning"
+	"signalbox/appliance/ops/pruning"
 	"signalbox/store"
 )
 

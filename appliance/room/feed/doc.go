@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/clock"
-	"signalbox/appliance/pruning"
+	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/pruning"
+	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/room/feed"
 )
 

@@ -1,0 +1,87 @@
+package offsite
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/backup"
+)
+
+// dueTest returns the newest backup that this server has sent, if it is to be tested. After a failure that is the next one:
+// the same would fail again.
+func (u *Uploader) dueTest() (Backup, bool) {
+	s, now := u.own.state.get(), u.own.clock.Now()
+	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.ID == s.History.UploadOf(b.At) })
+	if i < 0 || u.o.Every == 0 || now.Sub(s.Test.Began).Abs() < idleEvery {
+		return Backup{}, false
+	}
+	b := s.Backups[i]
+	return b, b.ID != s.Test.FailedID && (s.Test.Error != "" || now.Sub(s.Test.Passed).Abs() >= backup.DrillEvery)
+}
+
+// Verify runs the restore test on the server's newest backup in the bucket, after the upload that is under way.
+func (u *Uploader) Verify(ctx context.Context) (found backup.Drilled, err error) {
+	if u == nil {
+		return found, fault.New(fault.Conflict, "off-site backups are off: set offsite.bucket")
+	}
+	err = u.alone(ctx, func() error {
+		if err := u.refresh(ctx); err != nil {
+			return unavailable(err)
+		}
+		s := u.own.state.get()
+		if len(s.Backups) == 0 {
+			return fault.New(fault.NotFound, "there is no backup in %s", u.own.store)
+		}
+		found, err = u.test(ctx, cmp.Or(s.newest(), s.Backups[0]))
+		return err
+	})
+	return found, err
+}
+
+func (u *Uploader) test(ctx context.Context, b Backup) (backup.Drilled, error) {
+	u.own.update(func(s *state) { s.Test.Began = u.own.clock.Now() }) // a server that keeps stopping does not download at every start
+	found, err := u.fetchAndStart(ctx, b)
+	if ctx.Err() != nil {
+		return found, ctx.Err()
+	}
+	found.File = backup.File{Path: u.own.store.location + "/" + dirManifests + b.ID, Size: b.Size, At: b.At}
+	u.own.update(func(s *state) {
+		switch {
+		case err != nil:
+			s.Test.Error = textOf(err)
+		case found.Problem != "":
+			s.Test.Began, s.Test.FailedID, s.Test.Error = time.Time{}, b.ID, textOf(errors.New(found.Problem))
+		default:
+			s.Test = testState{Passed: u.own.clock.Now(), PassedID: b.ID}
+		}
+	})
+	if err != nil || found.Problem != "" {
+		u.own.log.Error().Err(err).Str("backup", b.ID).Str("problem", found.Problem).Msg("restore test of the off-site backup failed")
+	} else {
+		u.own.log.Info().Str("backup", b.ID).Msg("restore test passed: the off-site backup restores and starts")
+	}
+	return found, err
+}
+
+func (u *Uploader) fetchAndStart(ctx context.Context, b Backup) (found backup.Drilled, err error) {
+	err = u.o.Directory.Stage(ctx, backup.NeedBytes(b.Size+b.AttachmentBytes), func(ctx context.Context, dir string) error {
+		path, lost, err := u.own.store.Fetch(ctx, b, dir)
+		switch {
+		case errors.Is(err, ErrDamaged):
+			found.Problem, err = err.Error(), nil
+		case err != nil:
+			err = unavailable(err)
+		case lost > 0:
+			found.Problem = fmt.Sprintf("attachments that are missing or damaged in the bucket: %d", lost)
+		default:
+			found, err = u.o.Start(ctx, path)
+		}
+		return err
+	})
+	return found, err
+}

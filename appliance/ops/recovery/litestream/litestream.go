@@ -1,0 +1,218 @@
+// Package litestream runs the litestream program for a server's database.
+//
+// Two databases that write to one replica destroy it, and a machine that was given up may come back. So each epoch of the database
+// and each copy of the data directory has a replica of its own, a generation: the first at the configured URL, the later ones at
+// URL-2, URL-3 and so on.
+package litestream
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"signalbox/appliance/config"
+	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/ops/backup"
+)
+
+// StateFile is in the data directory.
+const StateFile = "litestream.json"
+
+// State says which generation the database of an epoch is replicated to.
+type State struct {
+	Epoch      string `json:"epoch"`
+	Generation int    `json:"generation"`
+	Home       string `json:"home,omitempty"` // see backup.HomeOf
+}
+
+// ReadState takes an unreadable file for none, which only begins a new generation.
+func ReadState(dataDir string) (s State) {
+	content, _ := os.ReadFile(filepath.Join(dataDir, StateFile))
+	_ = json.Unmarshal(content, &s)
+	s.Generation = max(s.Generation, 1)
+	return s
+}
+
+// Write replaces the file durably.
+func (s State) Write(dataDir string) error {
+	content, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return fsync.Replace(filepath.Join(dataDir, StateFile), content)
+}
+
+// Replica is the configured replica, with all its generations.
+type Replica struct {
+	program string
+	url     url.URL
+	env     []string
+	copyOf  string // see OpenCopy
+}
+
+// Open finds the program. An s3 replica without an endpoint of its own is in the off-site store, if there is one.
+func Open(c *config.Config, program string, env []string) (*Replica, error) {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return nil, fmt.Errorf("the program %s was not found; install Litestream, or name it with --litestream", program)
+	}
+	u, err := url.Parse(c.Backup.LitestreamReplica)
+	if err != nil {
+		return nil, errors.New("backup.litestream_replica: must be a URL")
+	}
+	r := &Replica{program: path, url: *u, env: []string{}}
+	for _, v := range env {
+		if !strings.HasPrefix(v, "SIGNALBOX_") && !strings.HasPrefix(v, "Z4J_") {
+			r.env = append(r.env, v)
+		}
+	}
+	if q, o := u.Query(), c.Offsite; u.Scheme == "s3" && o.Enabled() && !q.Has("endpoint") {
+		q.Set("endpoint", o.Endpoint)
+		q.Set("region", cmp.Or(q.Get("region"), o.Region, "us-east-1"))
+		r.url.RawQuery = q.Encode()
+		r.env = append(r.env, "AWS_ACCESS_KEY_ID="+o.AccessKeyID.Reveal(), "AWS_SECRET_ACCESS_KEY="+o.SecretAccessKey.Reveal(),
+			"AWS_SESSION_TOKEN=", "AWS_EC2_METADATA_DISABLED=true")
+	}
+	return r, nil
+}
+
+func (r *Replica) address(generation int) string {
+	u := r.url
+	if u.Path = strings.TrimRight(u.Path, "/"); generation > 1 {
+		u.Path += fmt.Sprint("-", generation)
+	}
+	return u.String()
+}
+
+// Name is a generation's URL without its parameters.
+func (r *Replica) Name(generation int) string {
+	if r.copyOf != "" {
+		return r.copyOf + strings.TrimPrefix(r.address(generation), r.address(1))
+	}
+	name, _, _ := strings.Cut(r.address(generation), "?")
+	return name
+}
+
+func (r *Replica) run(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, r.program, args...)
+	cmd.Env = r.env
+	out, err := cmd.Output()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+		return nil, fmt.Errorf("litestream %s: %w: %.600s", args[0], err, bytes.TrimSpace(append(failed.Stderr, out...)))
+	}
+	return out, err
+}
+
+// Generation is one replica that holds something.
+type Generation struct {
+	Number int
+	At     time.Time // when its last transaction arrived
+	Since  time.Time // when its oldest file arrived; Litestream removes old ones
+
+	transaction string // the last
+}
+
+// file is one of a replica.
+type file struct {
+	Transaction string    `json:"max_txid"` // the last in it; hex of a fixed width
+	At          time.Time `json:"timestamp"`
+}
+
+// inspect returns zero for a generation that holds nothing.
+func (r *Replica) inspect(ctx context.Context, generation int) (Generation, error) {
+	out, err := r.run(ctx, "ltx", "-level", "all", "-json", r.address(generation))
+	if err != nil {
+		return Generation{}, err
+	}
+	var files []file
+	if err := json.Unmarshal(out, &files); err != nil {
+		return Generation{}, fmt.Errorf("litestream ltx: %w", err)
+	}
+	if len(files) == 0 {
+		return Generation{}, nil
+	}
+	// Compaction writes a transaction again later, so its oldest file counts.
+	last := slices.MaxFunc(files, func(a, b file) int { return cmp.Or(cmp.Compare(a.Transaction, b.Transaction), b.At.Compare(a.At)) })
+	first := slices.MinFunc(files, func(a, b file) int { return a.At.Compare(b.At) })
+	return Generation{Number: generation, At: last.At, Since: first.At, transaction: last.Transaction}, nil
+}
+
+// Generations lists the highest first. Those up to known may have been deleted.
+func (r *Replica) Generations(ctx context.Context, known int) (all []Generation, err error) {
+	for n := 1; ; n++ {
+		switch g, err := r.inspect(ctx, n); {
+		case err != nil:
+			return nil, err
+		case !g.At.IsZero():
+			all = slices.Insert(all, 0, g)
+		case n > known:
+			return all, nil
+		}
+	}
+}
+
+// Restore writes a generation's database to a new file.
+func (r *Replica) Restore(ctx context.Context, generation int, path string) error {
+	_, err := r.run(ctx, "restore", "-o", path, r.address(generation))
+	return err
+}
+
+// Choose returns the database's generation. It begins one after a restore, in a copy of the data directory, and if another server
+// has written to the present one.
+func (r *Replica) Choose(ctx context.Context, database, epoch string) (int, error) {
+	dir := filepath.Dir(database)
+	s, home := ReadState(dir), backup.HomeOf(dir)
+	if s.Epoch != epoch || cmp.Or(s.Home, home) != home || errors.Is(r.has(ctx, database, s.Generation, ""), ErrShared) {
+		return r.Begin(ctx, database, epoch, s.Generation)
+	}
+	if s.Home == home {
+		return s.Generation, nil
+	}
+	s.Home = home
+	return s.Generation, s.Write(dir)
+}
+
+// Begin moves the database to an empty generation, whose number is at least lowest.
+func (r *Replica) Begin(ctx context.Context, database, epoch string, lowest int) (int, error) {
+	dir := filepath.Dir(database)
+	s := State{Epoch: epoch, Generation: lowest, Home: backup.HomeOf(dir)}
+	used, err := r.Generations(ctx, lowest)
+	if err != nil {
+		return 0, err
+	}
+	if len(used) > 0 {
+		s.Generation = max(lowest, used[0].Number+1)
+	}
+	// Without an epoch, a crash in between begins again instead of returning to the former generation.
+	if err := (State{Generation: s.Generation}).Write(dir); err != nil {
+		return 0, err
+	}
+	// Litestream's position belongs to the former generation.
+	if err := os.RemoveAll(localDir(database)); err != nil {
+		return 0, err
+	}
+	return s.Generation, s.Write(dir)
+}
+
+// Replicate runs until Litestream fails or ctx ends, and then lets it send the last transactions.
+func (r *Replica) Replicate(ctx context.Context, database string, generation int, log io.Writer) error {
+	cmd := exec.CommandContext(ctx, r.program, "replicate", "-log-level", "warn", database, r.address(generation))
+	cmd.Env, cmd.Stdout, cmd.Stderr = r.env, log, log
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 30*time.Second
+	if err := cmd.Run(); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("litestream replicate: %w", err)
+	}
+	return nil
+}

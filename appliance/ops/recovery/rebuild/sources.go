@@ -1,0 +1,270 @@
+package rebuild
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/backup/offsite"
+	"signalbox/appliance/ops/recovery"
+	"signalbox/appliance/server"
+	"signalbox/store"
+)
+
+// The kinds of Source.
+const (
+	Directory  = "directory"
+	Offsite    = "offsite"
+	Litestream = "litestream"
+)
+
+// Source is a copy of the database.
+type Source struct {
+	Kind, Name string
+	At         time.Time // what came later is not in it
+	// MissingAttachments counts, for the chosen copy, those that were found intact nowhere.
+	MissingAttachments int
+
+	backupID   string    // in the bucket
+	generation int       // of a replica
+	since      time.Time // of a replica: its oldest file
+	mark       string    // of a scheduled backup in a directory: the server that made it
+
+	// Both return the path of a database file, with its attachments beside it. The second leaves the file itself out.
+	fetch, fetchAttachments func(dir string) (string, error)
+	attachments             string // of a replica: what fetchAttachments of the last backup returned
+	// fetchNamed puts those of the named attachments that a backup has intact into the directory media.
+	fetchNamed func(names []string, media string) error
+}
+
+// unusable is a fault of one copy. Any other error ends the recovery: an outage is no reason to lose another day.
+type unusable struct{ error }
+
+func isUnusable(err error) bool {
+	_, ok := errors.AsType[unusable](err)
+	return ok || errors.Is(err, offsite.ErrDamaged)
+}
+
+func (r *run) fetchNewest(ctx context.Context) (string, error) {
+	backups, err := r.backups(ctx)
+	if err != nil {
+		return "", err
+	}
+	replicas, err := r.replicas(ctx)
+	if err != nil {
+		return "", withoutReplica(err)
+	}
+	if r.chosen, err = r.choose(ctx, replicas, backups); err != nil {
+		return "", err
+	}
+	dir := filepath.Join(r.work, "copy")
+	for _, s := range r.chosen.copies() {
+		if err := cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+			return "", err
+		}
+		r.Say("reading %s", s.Name)
+		file, err := s.fetch(dir)
+		if err == nil {
+			err = r.check(ctx, file, &s)
+		}
+		if isUnusable(err) {
+			r.skip(s.Name, err.Error())
+			continue
+		}
+		if err == nil && s.Kind == Litestream {
+			// Attachments are named by their content, so another history's can do no harm.
+			s.attachments, err = r.lastAttachments(slices.Concat(r.chosen.backups, backups), dir)
+		}
+		r.Source = s
+		if err == nil {
+			r.Source.MissingAttachments, err = r.completeAttachments(ctx, file, backups)
+		}
+		return file, err
+	}
+	next := "name one, or a directory of them, with --from"
+	if r.bucket == nil && r.From == "" {
+		next += ". This kit names no off-site store: if one was set up later, use a newer kit"
+	}
+	return "", fault.New(fault.NotFound, "no usable backup was found; %s", next)
+}
+
+func (r *run) skip(name, why string) {
+	r.Skipped = append(r.Skipped, name+": "+why)
+	r.Say("warning: skipped %s: %s", name, why)
+}
+
+func (r *run) lastAttachments(backups []Source, dir string) (string, error) {
+	for _, b := range backups {
+		path, err := b.fetchAttachments(dir)
+		if !isUnusable(err) {
+			r.Say("attachments come from %s", b.Name)
+			return path, err
+		}
+	}
+	return "", nil
+}
+
+// merge keeps the order of each list, which knows more than the times do, and takes from the second only what is newer.
+func merge(first, second []Source) (all []Source) {
+	for len(first) > 0 && len(second) > 0 {
+		if second[0].At.After(first[0].At) {
+			all, second = append(all, second[0]), second[1:]
+		} else {
+			all, first = append(all, first[0]), first[1:]
+		}
+	}
+	return slices.Concat(all, first, second)
+}
+
+func (r *run) backups(ctx context.Context) ([]Source, error) {
+	if r.fromBucketCopy {
+		return r.inBucket(ctx)
+	}
+	if r.From != "" {
+		return r.inDirectory(ctx, r.From)
+	}
+	var local []Source
+	for _, dir := range slices.Compact([]string{r.cfg.BackupDir(), r.inData("backups")}) {
+		found, err := r.inDirectory(ctx, dir)
+		if err != nil && (dir == r.cfg.Backup.Dir || !fault.Is(err, fault.NotFound)) {
+			r.Say("warning: %v", err)
+		}
+		local = merge(local, found)
+	}
+	remote, err := r.inBucket(ctx)
+	return merge(local, remote), err
+}
+
+func (r *run) inDirectory(ctx context.Context, path string) (all []Source, err error) {
+	d := backup.Directory{Dir: path}
+	named, err := d.Find(path)
+	files := []backup.File{named}
+	if err == nil && named.Path != path {
+		files, err = d.List()
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		all = append(all, Source{Kind: Directory, Name: f.Path, At: f.At, mark: f.Owner,
+			fetchNamed:       func(names []string, media string) error { return f.CopyAttachments(ctx, names, media) },
+			fetch:            func(string) (string, error) { return f.Path, nil },
+			fetchAttachments: func(string) (string, error) { return f.Path, r.checkSecret(ctx, f.Path) }})
+	}
+	return all, nil
+}
+
+func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
+	if r.bucket == nil {
+		return nil, nil
+	}
+	r.catalog, err = r.bucket.Catalog(ctx, r.Now)
+	if err != nil {
+		return nil, fmt.Errorf("list the backups in %s: %w. %s", r.bucket, err, otherAccess)
+	}
+	for _, b := range r.catalog.Backups {
+		if b.Problem != "" {
+			r.skip("off-site backup "+b.ID, b.Problem)
+			continue
+		}
+		all = append(all, Source{Kind: Offsite, Name: b.Name + " in " + r.bucket.String(), At: b.At, backupID: b.ID,
+			fetchNamed: func(names []string, media string) error { return r.bucket.FetchNamed(ctx, b, names, media) },
+			fetch: func(dir string) (string, error) {
+				path, _, err := r.bucket.Fetch(ctx, b, dir)
+				return path, err
+			},
+			fetchAttachments: func(dir string) (string, error) {
+				_, err := r.bucket.FetchAttachments(ctx, b, filepath.Join(dir, "last.media"))
+				return filepath.Join(dir, "last.db"), err
+			}})
+	}
+	return all, nil
+}
+
+func (r *run) replicas(ctx context.Context) (all []Source, err error) {
+	if r.cfg.Backup.LitestreamReplica == "" || r.Litestream == "" || r.From != "" && !r.fromBucketCopy {
+		return nil, nil
+	}
+	replica, err := r.openReplica()
+	if err != nil || replica == nil {
+		return nil, err
+	}
+	var mixed []int
+	for _, h := range r.catalog.Histories {
+		mixed = append(mixed, h.Mixed...)
+		for _, known := range h.Replicas {
+			r.generation = max(r.generation, known.Generation)
+		}
+	}
+	generations, err := replica.Generations(ctx, r.generation)
+	if err == nil && len(generations) == 0 {
+		r.skip(replica.Name(r.generation), "the replica is empty")
+	}
+	for _, g := range generations {
+		r.generation = max(r.generation, g.Number)
+		if slices.Contains(mixed, g.Number) {
+			r.skip(replica.Name(g.Number), "a server and its clone have both written to it")
+			continue
+		}
+		all = append(all, Source{Kind: Litestream, Name: replica.Name(g.Number), At: g.At, generation: g.Number, since: g.Since,
+			fetch: func(dir string) (string, error) {
+				path := filepath.Join(dir, "replica.db")
+				if err := replica.Restore(ctx, g.Number, path); err != nil { // its exit code does not tell damage from an outage
+					return "", withoutReplica(err)
+				}
+				return path, nil
+			}})
+	}
+	return all, err
+}
+
+func withoutReplica(err error) error {
+	return fmt.Errorf("the settings name a Litestream replica: %w. --no-litestream takes the last backup instead", err)
+}
+
+// check reads all of a copy. One that has no time yet gets it from its content.
+func (r *run) check(ctx context.Context, file string, s *Source) error {
+	var saved recovery.Saved
+	err := store.ReadCopy(ctx, file, func(tx store.Reader) (err error) {
+		if err = checkIntegrity(tx); err == nil && s.At.IsZero() {
+			s.At, err = selectBackupTime(tx)
+		}
+		if err == nil {
+			saved, err = recovery.LastSaved(tx)
+		}
+		return err
+	})
+	if err != nil {
+		return blame(err)
+	}
+	if err := r.checkSecret(ctx, file); err != nil {
+		return err
+	}
+	if saved.Digest != r.Kit.Digest && saved.At.After(r.Kit.CreatedAt) {
+		r.Say("warning: a kit with other settings or keys was saved later, at %s; use that one if you have it", saved.At.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (r *run) checkSecret(ctx context.Context, file string) error {
+	fit, err := server.CompareSecret(ctx, r.cfg, file)
+	if err == nil && !fit.Matches {
+		return unusable{errors.New("it was written under another master secret: it is another server's, or the kit is out of date")}
+	}
+	return blame(err)
+}
+
+// blame marks the store's errors about a damaged, foreign or empty file.
+func blame(err error) error {
+	if fault.Is(err, fault.Corrupt) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) {
+		return unusable{err}
+	}
+	return err
+}
