@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -25,7 +26,7 @@ const (
 	sqlOpen       = ` status IN ('pending', 'dispatched')`
 	sqlDueRuns    = ` state = 'waiting' AND action <> 'tell' AND due_at <= NOW`
 	sqlEvicting   = ` enabled AND rule ->> 'give_up' IS NOT NULL`
-	sqlDuePurges  = ` operation = 3 AND state < 90 AND retain_until <= NOW`
+	sqlDuePurges  = ` retain_until <= NOW AND ` + jobsql.Evict + ` AND ` + jobsql.Open
 	rollbackWords = `'skipped by a rollback: it may have run already'`
 )
 
@@ -56,7 +57,7 @@ var backupWork = []inBackup{
 		[]string{`DELETE FROM archive_batch_items WHERE state = 'queued' AND batch_no IN (SELECT batch_no FROM archive_policies WHERE` + sqlEvicting + `)`,
 			`UPDATE archive_policies SET enabled = 0, unmet = 0, unmet_why = '', unmet_since = NULL WHERE` + sqlEvicting}, "the policy is disabled"},
 	{Eviction, "archive_jobs", `SELECT title, 'its job had begun', created_at FROM archive_jobs
-		WHERE operation = 3 AND state < 90 AND committed = 0 AND outcome = 0`, nil, "NOT STOPPED: the job goes on"},
+		WHERE ` + jobsql.Evict + ` AND ` + jobsql.Open + ` AND committed = 0 AND outcome = 0`, nil, "NOT STOPPED: the job goes on"},
 	// A job that waits for the end of its retention is due at exactly that time.
 	{Purge, "archive_jobs", `SELECT title, 'its retention is over', retain_until FROM archive_jobs WHERE` + sqlDuePurges + ` AND retry_at IS retain_until`,
 		[]string{`UPDATE archive_jobs SET retain_until = NOW + 86400000000, retry_at = NOW + 86400000000 WHERE` + sqlDuePurges + ` AND retry_at IS retain_until`},

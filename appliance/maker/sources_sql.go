@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -22,11 +23,13 @@ type source struct {
 	query  string
 }
 
-// A policy's or a batch's job goes back to everybody who shaped that. States from 90 on are ends, and 50 is CANCELLING.
+// A policy's or a batch's job goes back to everybody who shaped that.
 const (
-	openJobs = `SELECT id, title, CASE operation WHEN 1 THEN 'transfer' WHEN 2 THEN 'adopt' WHEN 3 THEN 'evict' ELSE '' END, NULL, NULL,
-		unhex(request ->> '$.origin.batch', '-'), created_by, created_at FROM archive_jobs WHERE state < 90 AND state <> 50 AND restore = 0 AND `
-	inTrash = `(operation = 3 AND committed)`
+	openJobs = `SELECT id, title, CASE WHEN ` + jobsql.Transfer + ` THEN 'transfer' WHEN ` + jobsql.Adopt + ` THEN 'adopt'
+		WHEN ` + jobsql.Evict + ` THEN 'evict' ELSE '' END, NULL, NULL,
+		unhex(request ->> '$.origin.batch', '-'), created_by, created_at FROM archive_jobs
+			WHERE ` + jobsql.Open + ` AND NOT ` + jobsql.Cancelling + ` AND restore = 0 AND `
+	inTrash = `(` + jobsql.Evict + ` AND committed)`
 )
 
 // Another scheduler's schedule is usually reported by an agent, and then nobody here has made it.

@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -39,7 +40,7 @@ func activeJobs(tx store.Reader) ([]JobRow, error) {
 // whose files are still to be removed.
 func workingJobs(tx store.Reader) ([]uuid.UUID, error) {
 	return store.Column[uuid.UUID](tx, `SELECT job_id FROM jobs WHERE closing = 1 OR (ended = 0 AND EXISTS
-		(SELECT 1 FROM leases l WHERE l.job_id = jobs.job_id AND l.state = 2)) ORDER BY job_no`)
+		(SELECT 1 FROM leases l WHERE l.job_id = jobs.job_id AND l.`+jobsql.LeaseOpen+`)) ORDER BY job_no`)
 }
 
 // closingJobs returns the jobs that ended and whose files are still to be removed.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -79,7 +80,7 @@ func (r *Rollback) sortJobs(tx store.Reader, columns map[string]string) error {
 		return cmp.Or[error](err, fault.New(fault.Corrupt, "it is damaged: %s", found))
 	}
 	// A job that is at work may have touched files without a commit.
-	query := "SELECT closing OR EXISTS (SELECT 1 FROM main.leases WHERE job_id = ?1 AND state = 2)"
+	query := "SELECT closing OR EXISTS (SELECT 1 FROM main.leases WHERE job_id = ?1 AND " + jobsql.LeaseOpen + ")"
 	for _, table := range jobTables {
 		rows := func(db string) string {
 			return "SELECT " + columns[table] + " FROM " + db + "." + table + " WHERE job_id = ?1"

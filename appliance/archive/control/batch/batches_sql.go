@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -86,7 +87,7 @@ func batchesThrough(tx store.Reader) ([]Batch, error) {
 	return store.All(tx, scanBatch, batchSelect+`b WHERE state = 'started' AND operation <> 'policy'
 		AND NOT EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.state IN ('queued', 'running') AND i.batch_no = b.batch_no)
 		AND NOT (paused AND EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_batch_items i USING (job_no)
-			WHERE j.state < 90 AND i.batch_no = b.batch_no))`)
+			WHERE j.`+jobsql.Open+` AND i.batch_no = b.batch_no))`)
 }
 
 func selectSetbacks(tx store.Reader, since time.Time, limit int) ([]Setback, error) {

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -54,7 +55,7 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 		b.count(sourceNo, targetNo, atWork(state, wait) && !onHold)
 		return err
 	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason, `+job.SQLOnHold+` FROM archive_jobs
-		WHERE state < 90 AND job_no <> ?`, exceptNo)
+		WHERE `+jobsql.Open+` AND job_no <> ?`, exceptNo)
 }
 
 func putLimit(tx *store.Tx, daemon uuid.UUID, jobs int) (found bool, err error) {
@@ -116,7 +117,8 @@ func SelectCommits(tx store.Reader) (Commits, error) {
 		return err
 	}, `SELECT j.job_no, j.id, j.operation, j.source_daemon_no, j.target_daemon_no, coalesce(j.request ->> 'resource_id', ''), e.evidence
 		FROM archive_jobs j LEFT JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
-		WHERE j.placeholder = 0 AND (j.operation IN (1, 2) AND j.state = 90 OR j.operation = 3 AND j.committed = 1 AND j.state <= 90)
+		WHERE j.placeholder = 0 AND (j.`+jobsql.TransferOrAdopt+` AND j.`+jobsql.Completed+`
+			OR j.`+jobsql.Evict+` AND j.committed = 1 AND j.`+jobsql.OpenOrCompleted+`)
 		ORDER BY j.job_no DESC`, int32(pb.JobStep_JOB_STEP_COMMIT))
 	return NewCommits(list), err
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -46,7 +47,7 @@ func runningItems(tx store.Reader) ([]Item, error) {
 }
 
 func itemsWithPendingJob(tx store.Reader) ([]Item, error) {
-	return store.All(tx, scanItem, itemSelect+`WHERE job_no IN (SELECT job_no FROM archive_jobs WHERE state < 90 AND state = ?)`,
+	return store.All(tx, scanItem, itemSelect+`WHERE job_no IN (SELECT job_no FROM archive_jobs WHERE `+jobsql.Open+` AND state = ?)`,
 		int32(pb.JobState_JOB_STATE_PENDING))
 }
 
@@ -108,7 +109,7 @@ func Hurry(tx *store.Tx, batchNo int64) error {
 	return err
 }
 
-const sqlHolderEnded = `holder_id IS NOT NULL AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.id = holder_id AND j.state >= 90)`
+const sqlHolderEnded = `holder_id IS NOT NULL AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.id = holder_id AND j.` + jobsql.Ended + `)`
 
 func anyHolderEnded(tx store.Reader) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batch_items WHERE ` + sqlHolderEnded + `)`).Scan(&found)

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -135,7 +136,7 @@ func digestIn(key string) []byte {
 
 // changedByJob reports whether an open job evicts the copy, or may still take back what it has put there.
 func changedByJob(tx store.Reader, p place, key string) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE state < 90
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE `+jobsql.Open+`
 		AND (operation = ?1 AND source_daemon_no = ?3 AND restore <> 2 AND instr(definition, ?4) > 0
 			OR (operation = ?2 OR request -> 'undoes' IS NOT NULL) AND target_daemon_no = ?3 AND committed = 0
 				AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
@@ -202,9 +203,10 @@ func selectEvicted(tx store.Reader, key string) ([]trashed, error) {
 		t.source, t.bytes, t.files = def.GetSource(), proof.GetRelease().GetTrashBytes(), proof.GetRelease().GetTrashEntries()
 		return t, err
 	}, `SELECT j.source_daemon_no, j.id, j.definition, e.evidence, e.stored_at, j.retain_until,
-			EXISTS (SELECT 1 FROM archive_participants p WHERE p.job_no = j.job_no AND p.role = 1 AND (p.absent OR p.closed OR p.state >= 90))
+			EXISTS (SELECT 1 FROM archive_participants p
+				WHERE p.job_no = j.job_no AND p.role = 1 AND (p.absent OR p.closed OR p.`+jobsql.Ended+`))
 		FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?1
-		WHERE j.state < 90 AND j.restore <> 2 AND j.source_daemon_no IS NOT NULL AND j.definition IS NOT NULL
+		WHERE j.`+jobsql.Open+` AND j.restore <> 2 AND j.source_daemon_no IS NOT NULL AND j.definition IS NOT NULL
 			AND (?2 OR instr(j.definition, ?3) > 0)`, int32(pb.JobStep_JOB_STEP_RELEASE), key == "", digestIn(key))
 }
 

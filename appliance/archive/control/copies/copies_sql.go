@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -91,7 +92,7 @@ func selectArriving(tx store.Reader) (map[arrival]bool, error) {
 		all[a] = true
 		return err
 	}, `SELECT j.target_daemon_no, v.name FROM archive_jobs j CROSS JOIN archive_reservations v USING (job_no)
-		WHERE j.state < 90 AND j.operation = ? AND j.committed = 0 AND j.target_daemon_no IS NOT NULL
+		WHERE j.`+jobsql.Open+` AND j.operation = ? AND j.committed = 0 AND j.target_daemon_no IS NOT NULL
 			AND v.kind IN ('infohash_v1', 'infohash_v2', 'tree')`, int32(pb.JobOperation_JOB_OPERATION_TRANSFER))
 }
 

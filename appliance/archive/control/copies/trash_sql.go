@@ -3,6 +3,7 @@ package copies
 import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -58,8 +59,8 @@ func selectRefreshed(tx store.Reader, key string) ([]trashed, error) {
 		return t, err
 	}, `SELECT j.target_daemon_no, j.id, r.summary, max(e.stored_at)
 		FROM archive_replaced r CROSS JOIN archive_jobs j USING (job_no) CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
-		WHERE r.content IN (SELECT content FROM archive_absences WHERE alert <> ''`+only+`) AND j.state <= 90
-			AND NOT EXISTS (SELECT 1 FROM archive_jobs u WHERE u.job_no = j.undo_job_no AND u.state = 90)
+		WHERE r.content IN (SELECT content FROM archive_absences WHERE alert <> ''`+only+`) AND j.`+jobsql.OpenOrCompleted+`
+			AND NOT EXISTS (SELECT 1 FROM archive_jobs u WHERE u.job_no = j.undo_job_no AND u.`+jobsql.Completed+`)
 			AND j.target_daemon_no IN (SELECT daemon_no FROM daemons WHERE forgotten_at IS NULL)
 		GROUP BY r.content, j.target_daemon_no`, args...)
 }

@@ -1,18 +1,19 @@
 package job
 
 import (
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/held"
 	"signalbox/store"
 )
 
 // SQLOnHold is true of a row of archive_jobs that is held after a restore. The hold ends by itself when the job is being taken
-// back, or when its daemon turns out to have removed the source: the retention then begins anew. A job in MANUAL (60), as when
+// back, or when its daemon turns out to have removed the source: the retention then begins anew. A job in MANUAL, as when
 // its daemons report that they went on with it after the backup, can neither run nor be skipped; resuming it brings the hold back.
-const SQLOnHold = `(state < 90 AND state <> 60 AND held_at IS NOT NULL AND restore = 0 AND outcome = 0
+const SQLOnHold = `(` + jobsql.Open + ` AND NOT ` + jobsql.Manual + ` AND held_at IS NOT NULL AND restore = 0 AND outcome = 0
 	AND (committed = 0 OR retain_until <= held_at) IS TRUE)`
 
 func holdJobs(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = ? WHERE state < 90 AND operation = 3`, tx.Now())
+	_, err := tx.Exec(`UPDATE archive_jobs SET held_at = ? WHERE `+jobsql.Open+` AND `+jobsql.Evict, tx.Now())
 	return err
 }
 
@@ -38,5 +39,5 @@ func selectHeldJobs(tx store.Reader) ([]held.Item, error) {
 		return it, err
 	}, `SELECT job_no, id, title, committed, coalesce((SELECT name FROM daemons WHERE daemon_no = source_daemon_no), ''),
 			coalesce(retain_until, created_at)
-		FROM archive_jobs WHERE state < 90 AND `+SQLOnHold)
+		FROM archive_jobs WHERE `+jobsql.Open+` AND `+SQLOnHold)
 }

@@ -12,6 +12,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -51,7 +52,7 @@ func listJobs(tx store.Reader, f Filter, also []int64, before int64, limit int) 
 func jobsQuery(f Filter, also []int64, before int64, limit int) (string, []any) {
 	query := `SELECT ` + jobColumns + ` FROM archive_jobs WHERE job_no < ?`
 	if len(f.States) > 0 && !slices.ContainsFunc(f.States, isTerminal) { // jobs are kept for ever, and few are open
-		query = `SELECT ` + jobColumns + ` FROM archive_jobs INDEXED BY archive_jobs_open WHERE state < 90 AND job_no < ?`
+		query = `SELECT ` + jobColumns + ` FROM archive_jobs INDEXED BY archive_jobs_open WHERE ` + jobsql.Open + ` AND job_no < ?`
 	}
 	args := []any{before}
 	if len(f.States) > 0 {
@@ -83,17 +84,17 @@ func jobsQuery(f Filter, also []int64, before int64, limit int) (string, []any) 
 // jobsAtWork returns the running and stalled jobs with a route, before the number.
 func jobsAtWork(tx store.Reader, before int64) ([]Job, error) {
 	return store.All(tx, scanJob, `SELECT `+jobColumns+` FROM archive_jobs INDEXED BY archive_jobs_open
-		WHERE state < 90 AND state IN (?, ?) AND job_no < ? AND route_no IS NOT NULL`, int32(stateRunning), int32(stateStalled), before)
+		WHERE `+jobsql.Open+` AND state IN (?, ?) AND job_no < ? AND route_no IS NOT NULL`, int32(stateRunning), int32(stateStalled), before)
 }
 
-// The states stand as numbers so that the partial indexes are used: 40 waiting, 60 manual, 91 failed.
 const sqlJobsStopped = SQLSucceeded + `SELECT id, title, operation, state, wait_reason, wait_detail, error, coalesce(ended_at,
 		(SELECT at FROM archive_timeline t WHERE t.job_no = j.job_no AND event = 'state' ORDER BY entry_no DESC LIMIT 1), created_at)
 	FROM archive_jobs j WHERE job_no IN (
-		SELECT job_no FROM archive_jobs WHERE state < 90 AND state IN (40, 60) AND (state = 60 OR wait_reason IN (?2, ?3))
-		UNION ALL SELECT job_no FROM archive_jobs failure WHERE state = 91 AND ended_by_person = 0 AND ended_at >= ?1
+		SELECT job_no FROM archive_jobs WHERE ` + jobsql.Open + ` AND ` + jobsql.WaitingOrManual + `
+			AND (` + jobsql.Manual + ` OR wait_reason IN (?2, ?3))
+		UNION ALL SELECT job_no FROM archive_jobs failure WHERE ` + jobsql.Failed + ` AND ended_by_person = 0 AND ended_at >= ?1
 			AND (placeholder OR NOT ` + SQLRedone + `))
-	ORDER BY state = 91, job_no DESC LIMIT ?4`
+	ORDER BY ` + jobsql.Failed + `, job_no DESC LIMIT ?4`
 
 // selectStops returns what Engine.Stops lists.
 func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
@@ -176,7 +177,7 @@ func updateParticipant(tx *store.Tx, p *Participant) error {
 
 // jobActiveAt is the condition of a job that control believes active at a daemon.
 const jobActiveAt = `archive_participants p JOIN archive_jobs j ON j.job_no = p.job_no
-	WHERE p.daemon_no = ` + command.NumberParam + ` AND p.closed = 0 AND (j.state < 90 OR p.assigned = 1)`
+	WHERE p.daemon_no = ` + command.NumberParam + ` AND p.closed = 0 AND (j.` + jobsql.Open + ` OR p.assigned = 1)`
 
 // jobsAt returns the jobs that control believes active at the daemon: those that have not ended and it takes part in,
 // and those that ended and whose closing it has not acknowledged; oldest first.
@@ -193,19 +194,21 @@ func countJobsAt(tx store.Reader, daemonNo int64) (n int, err error) {
 // jobUndecidedAt reports whether any of them is undecided.
 func jobUndecidedAt(tx store.Reader, daemonNo int64) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+jobActiveAt+` AND p.decided_generation = 0
-		AND j.state NOT IN (10, 11, 60))`, daemonNo).Scan(&found)
+		AND NOT j.`+jobsql.PendingOrPreflight+` AND NOT j.`+jobsql.Manual+`)`, daemonNo).Scan(&found)
 	return found, err
 }
 
 // jobsUsing returns the jobs that have not ended and use the route.
 func jobsUsing(tx store.Reader, routeNo int64) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state < 90 AND route_no = ? ORDER BY job_no`, routeNo)
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE `+jobsql.Open+` AND route_no = ? ORDER BY job_no`, routeNo)
 }
+
+const sqlJobsWaiting = `SELECT job_no FROM archive_jobs WHERE ` + jobsql.Open + ` AND ` + jobsql.Waiting + `
+	AND wait_reason = ? AND job_no > ? ORDER BY job_no LIMIT ?`
 
 // jobsWaiting returns up to limit jobs in WAITING for the reason, oldest first, after the number.
 func jobsWaiting(tx store.Reader, reason int32, after int64, limit int) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state = 40 AND wait_reason = ? AND job_no > ?
-		ORDER BY job_no LIMIT ?`, reason, after, limit)
+	return store.Column[int64](tx, sqlJobsWaiting, reason, after, limit)
 }
 
 // jobsIn returns up to limit jobs in the state, oldest first, after the number.
@@ -216,14 +219,16 @@ func jobsIn(tx store.Reader, state int32, after int64, limit int) ([]int64, erro
 
 // jobsDue returns up to limit jobs whose retry_at is at or before the time, earliest first.
 func jobsDue(tx store.Reader, at time.Time, limit int) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs WHERE state < 90 AND retry_at <= ? ORDER BY retry_at, job_no LIMIT ?`,
+	return store.Column[int64](tx, `SELECT job_no FROM archive_jobs
+		WHERE `+jobsql.Open+` AND retry_at <= ? ORDER BY retry_at, job_no LIMIT ?`,
 		at, limit)
 }
 
 // boundRetries brings retry_at of every job that has not ended, and does not wait for the end of a retention, forward to
 // latest when it lies after it.
 func boundRetries(tx *store.Tx, latest time.Time) error {
-	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ? WHERE state < 90 AND retry_at > ? AND NOT (state = 40 AND wait_reason = 90)`,
+	_, err := tx.Exec(`UPDATE archive_jobs SET retry_at = ?
+		WHERE `+jobsql.Open+` AND retry_at > ? AND NOT (`+jobsql.Waiting+` AND `+jobsql.ForRetention+`)`,
 		latest, latest)
 	return err
 }
@@ -231,7 +236,7 @@ func boundRetries(tx *store.Tx, latest time.Time) error {
 // nextRetryAt returns the earliest retry_at; zero when there is none.
 func nextRetryAt(tx store.Reader) (at time.Time, err error) {
 	var t *int64
-	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE state < 90`).Scan(&t)
+	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_jobs WHERE ` + jobsql.Open).Scan(&t)
 	if err != nil || t == nil {
 		return at, err
 	}

@@ -4,11 +4,12 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
 // sqlInTrash selects the open evictions, as j, that have released their source.
-const sqlInTrash = `j.state < 90 AND j.operation = 3 AND j.committed = 1`
+const sqlInTrash = `j.` + jobsql.Open + ` AND j.` + jobsql.Evict + ` AND j.committed = 1`
 
 // Lends reports whether a job lets a transfer from the daemon have its reservations there.
 func Lends(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {

@@ -27,3 +27,15 @@ func TestOpenJobsAreListedWithoutTheEndedOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingAndStoppedJobsAreFoundByIndex(t *testing.T) {
+	t.Parallel()
+	db := storetest.Open(t)
+	storetest.Indexed(t, db, sqlJobsWaiting, "archive_jobs_open")
+	plan := strings.Join(storetest.Plan(t, db, sqlJobsStopped), "; ")
+	for _, index := range []string{"archive_jobs_open", "archive_jobs_failed"} {
+		if !strings.Contains(plan, index) {
+			t.Errorf("plan %s\nlacks %s", plan, index)
+		}
+	}
+}

@@ -1,10 +1,13 @@
 package job
 
+import "signalbox/appliance/archive/jobsql"
+
 // SQLSucceeded begins a statement that uses SQLRedone. It names the jobs that have succeeded since the time ?1: those that are
-// completed (90), and evictions that only wait (40) for their retention (90). It is materialized so that SQLite can index it.
+// completed, and evictions that only wait for their retention. It is materialized so that SQLite can index it.
 const SQLSucceeded = `WITH succeeded AS MATERIALIZED (
 	SELECT CAST(request ->> 'resource_id' AS TEXT) AS resource_id, request, coalesce(ended_at, started_at) AS at FROM archive_jobs
-	WHERE (state = 90 OR state = 40 AND wait_reason = 90 AND restore = 0) AND ended_by_person = 0 AND placeholder = 0
+	WHERE (` + jobsql.Completed + ` OR ` + jobsql.Waiting + ` AND ` + jobsql.ForRetention + ` AND restore = 0)
+		AND ended_by_person = 0 AND placeholder = 0
 		AND coalesce(ended_at, started_at) >= ?1) `
 
 // SQLRedone is true of a row named failure, with the columns request and ended_at, if a later job has done at least that work.

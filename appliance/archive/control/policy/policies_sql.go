@@ -6,6 +6,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -69,7 +70,7 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
-			iif(i.state = 'done' AND j.state = 92, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
+			iif(i.state = 'done' AND j.`+jobsql.Cancelled+`, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
 			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'selection', '')
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+job.SQLUndone+only+`
@@ -88,7 +89,7 @@ func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
 		all[key] = append(all[key], g)
 		return err
 	}, `SELECT g.content, g.batch_no, j.source_daemon_no, j.title, j.created_at FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
-		WHERE j.committed = 1 AND j.state <> 92`+only, args...)
+		WHERE j.committed = 1 AND NOT j.`+jobsql.Cancelled+only, args...)
 }
 
 func insertGivenUp(tx *store.Tx, policyNo int64, key string, jobNo int64) error {
@@ -123,7 +124,7 @@ func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
 		err := row.Scan(&name, &j.id, &j.trash, &j.sourceNo)
 		all[name] = j
 		return err
-	}, `SELECT r.name, j.id, j.operation = 3 AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
+	}, `SELECT r.name, j.id, j.`+jobsql.Evict+` AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
 		FROM archive_reservations r JOIN archive_jobs j USING (job_no)
 		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree') ORDER BY trash DESC`)
 }
@@ -145,7 +146,7 @@ func selectListed(tx store.Reader) (map[int64]time.Time, error) {
 func pruneItems(tx *store.Tx, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM archive_batch_items WHERE item_no IN (SELECT i.item_no FROM archive_policies p
 		CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
-		WHERE i.ended_at < ? AND (i.state <> 'cancelled' AND coalesce(j.state, 90) IN (90, 91)
+		WHERE i.ended_at < ? AND (i.state <> 'cancelled' AND (j.state IS NULL OR j.`+jobsql.CompletedOrFailed+`)
 			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at) LIMIT ?)`,
 		tx.Now().Add(-batch.Kept), limit)
 	return res.RowsAffected(), err

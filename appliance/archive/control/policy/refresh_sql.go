@@ -7,6 +7,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -70,7 +71,8 @@ func selectTransfers(tx store.Reader, sourceNo int64, h *HeldRefresh, to *pb.Des
 			EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.job_no = j.job_no AND i.content <> '' AND i.agreed -> 'approved' IS NULL),
 			`+job.SQLUndone+`
 		FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
-		WHERE j.operation = 1 AND j.state = 90 AND j.source_daemon_no = ? AND j.target_daemon_no = ? AND j.request ->> 'resource_id' = ?
+		WHERE j.`+jobsql.Transfer+` AND j.`+jobsql.Completed+` AND j.source_daemon_no = ? AND j.target_daemon_no = ?
+			AND j.request ->> 'resource_id' = ?
 			AND j.request -> 'mend' IS NULL AND j.request ->> '$.destination.contentRootId' = ?
 			AND coalesce(j.request ->> '$.destination.relativeDir', '') = ?
 		ORDER BY j.job_no DESC`, sourceNo, h.targetNo, h.resourceID, to.GetContentRootId(), to.GetRelativeDir())

@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/term"
 	"signalbox/store"
 )
@@ -64,7 +65,7 @@ func selectHolder(tx store.Reader, names []Name, jobNo, readAt int64) (h Holder,
 
 // selectEviction finds the latest EVICT that rests on a resource of a daemon, or has given up its source for it.
 func selectEviction(tx store.Reader, daemonNo int64, resourceID string) (e Eviction, ok bool, err error) {
-	ok, err = store.Found(tx.QueryRow(`SELECT j.id, v.released_at IS NULL OR j.state < 90 AND j.committed = 1 AS active
+	ok, err = store.Found(tx.QueryRow(`SELECT j.id, v.released_at IS NULL OR j.`+jobsql.Open+` AND j.committed = 1 AS active
 		FROM archive_jobs j JOIN archive_reservations v ON v.job_no = j.job_no
 		WHERE j.operation = ?1 AND j.target_daemon_no = ?2 AND v.daemon_no = ?2 AND v.kind = 'resource' AND v.name = ?3
 			AND (active OR j.state = ?4)
@@ -98,7 +99,7 @@ func selectParent(tx store.Reader, id uuid.UUID) (*pb.JobDefinition, *pb.CommitE
 	var definition, evidence []byte
 	err := tx.QueryRow(`SELECT j.definition, e.evidence FROM archive_jobs j
 			JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
-		WHERE j.id = ? AND j.state = ? AND j.operation IN (1, 2) AND j.definition IS NOT NULL`, int32(pb.JobStep_JOB_STEP_COMMIT), id,
+		WHERE j.id = ? AND j.state = ? AND j.`+jobsql.TransferOrAdopt+` AND j.definition IS NOT NULL`, int32(pb.JobStep_JOB_STEP_COMMIT), id,
 		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&definition, &evidence)
 	ok, err := store.Found(err)
 	if !ok {

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -186,7 +187,7 @@ func endPause(tx *store.Tx, daemonNo int64, epoch uuid.UUID) (bool, error) {
 
 // selectUses returns the active jobs and the routes that name the daemon.
 func selectUses(tx store.Reader, daemonNo int64) (u Uses, err error) {
-	if u.Jobs, err = store.Column[uuid.UUID](tx, `SELECT j.id FROM archive_jobs j WHERE j.state < 90 AND (j.source_daemon_no = ?1
+	if u.Jobs, err = store.Column[uuid.UUID](tx, `SELECT j.id FROM archive_jobs j WHERE j.`+jobsql.Open+` AND (j.source_daemon_no = ?1
 			OR j.target_daemon_no = ?1 OR EXISTS (SELECT 1 FROM archive_participants p WHERE p.job_no = j.job_no AND p.daemon_no = ?1))
 		ORDER BY j.job_no LIMIT 10`, daemonNo); err != nil {
 		return u, err

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
@@ -284,7 +285,8 @@ func selectStorage(tx store.Reader, daemonNo int64) ([]*pb.StorageEntry, error) 
 
 // routeJobs returns IDs of active jobs that use the route, up to limit.
 func routeJobs(tx store.Reader, routeNo int64, limit int) ([]uuid.UUID, error) {
-	return store.Column[uuid.UUID](tx, `SELECT id FROM archive_jobs WHERE route_no = ? AND state < 90 ORDER BY job_no LIMIT ?`, routeNo, limit)
+	return store.Column[uuid.UUID](tx, `SELECT id FROM archive_jobs
+		WHERE route_no = ? AND `+jobsql.Open+` ORDER BY job_no LIMIT ?`, routeNo, limit)
 }
 
 // requestOpen reports whether the inventory request is still open.
