@@ -1911,8 +1911,19 @@ CREATE TABLE notification_rules (
   is_enabled   INTEGER NOT NULL CHECK (is_enabled IN (0, 1)),
   created_at   INTEGER NOT NULL,
   updated_at   INTEGER NOT NULL,
+  made_by      TEXT    NOT NULL DEFAULT '', -- the principal with whose permissions it reports beyond its project; '': unknown
   UNIQUE (project_no, name)
 ) STRICT;
+
+-- The conditions that a rule has reported and that have not ended since.
+CREATE TABLE notification_conditions (
+  rule_no     INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
+  condition   TEXT    NOT NULL,
+  key         TEXT    NOT NULL,
+  stage       TEXT    NOT NULL,
+  notified_at INTEGER NOT NULL,
+  PRIMARY KEY (rule_no, condition, key)
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE notification_rule_channels (
   rule_no    INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
@@ -1953,6 +1964,7 @@ CREATE TABLE notifications (
   created_at      INTEGER NOT NULL,
   ended_at        INTEGER,
   reached         TEXT    NOT NULL DEFAULT '', -- digests of the recipients that have it while others do not, separated by spaces
+  restriction     TEXT    NOT NULL DEFAULT '', -- JSON object: who may read it in the history; '': the project's readers
   CHECK ((state = 'pending') = (next_attempt_at IS NOT NULL)),
   CHECK ((state = 'pending') = (ended_at IS NULL))
 ) STRICT;

@@ -58,14 +58,14 @@ func TestDroppedContentGoesToAMachineThatJoinsLater(t *testing.T) {
 	r.rest()
 	r.removeTorrent(r.from)
 	r.plans("pack unmet: from no longer has it: 1 of 2 copies; no other daemon may take one (add a machine with `signalbox daemons invite`, " +
-		"and name it among the policy's targets); `signalbox policies forget NAME` stops keeping it")
+		"and name it among the policy's targets); `signalbox policies forget keep` stops keeping it")
 
 	third.Start()
 	r.online(third.machine)
 	r.enable(r.keepTwo(func(rule *shape.PolicyRule) {
 		rule.To = append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(third.ID.String())})
 	}))
-	r.plans("(create one: `signalbox routes create NAME --from to --to third`)")
+	r.plans("(create one: `signalbox routes create to-to-third --from to --to third`)")
 	r.between(r.to, third)
 	r.plans("pack met: 2 copies")
 	r.intact(third, r.pack)

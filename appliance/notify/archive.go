@@ -16,8 +16,9 @@ type Concern struct {
 	ID      uuid.UUID
 	Title   string
 	Next    string // what to do
-	Label   string // its name in the archive: for those who may read that, and never in a message
+	Label   string // its name in the archive: for those who may read that
 	Group   string // keeps its messages apart from those of other concerns with the same ID; may be empty
+	Causes  []Cause
 }
 
 // JobConcern is a job that has failed, or is held for a person.
@@ -121,22 +122,15 @@ func short(id uuid.UUID) string { return human.ShortID(id.String()) }
 // Began collects a concern of the archive for every project that has a rule about it, in the transaction that stores its
 // cause.
 func (s *Service) Began(tx *store.Tx, c Concern) error {
-	rules, err := selectIndex(tx)
-	if err != nil {
-		return err
-	}
-	return s.collectForProjects(tx, rules, Occurrence{Trigger: c.Trigger, Name: c.Name, GroupKey: c.Group + c.ID.String(), Title: c.Title,
-		Detail: "`" + c.Next + "` shows details.", At: tx.Now(), Links: map[string]string{c.Of + "_id": c.ID.String()}})
+	return s.Collect(tx, Occurrence{Trigger: c.Trigger, Name: c.Name, GroupKey: c.Group + c.ID.String(), Title: c.Title,
+		Detail: "`" + c.Next + "` shows details.", At: tx.Now(), Links: map[string]string{c.Of + "_id": c.ID.String()},
+		Label: c.Label, Causes: c.Causes})
 }
 
 // ArchiveTrouble collects a trouble of an archive job for every project that has a rule about it, in the transaction that
 // stores its cause.
 func (s *Service) ArchiveTrouble(tx *store.Tx, job uuid.UUID, alert, title, text string) error {
-	rules, err := selectIndex(tx)
-	if err != nil {
-		return err
-	}
-	return s.collectForProjects(tx, rules, Occurrence{Trigger: SystemTrouble, Name: TroubleArchive, GroupKey: alert,
+	return s.Collect(tx, Occurrence{Trigger: SystemTrouble, Name: TroubleArchive, GroupKey: alert,
 		Title: "Signalbox: " + title, Detail: text, At: tx.Now(),
 		Links: map[string]string{"trouble": TroubleArchive, "alert": alert, "job_id": job.String()}})
 }

@@ -13,7 +13,8 @@ type Said struct {
 	RuleID        uuid.UUID
 	RuleName      string
 	Title, Detail string
-	FailureID     string // of the failure group that it is about; may be empty
+	FailureID     string   // of the failure group that it is about; may be empty
+	Channels      []string // ids of the rule's own
 }
 
 func (m *Said) links() map[string]string {
@@ -53,5 +54,18 @@ func (s *Service) Tell(tx *store.Tx, channel uuid.UUID, m Said) error {
 // AutomationStopped collects an automation rule that its circuit breaker has stopped.
 func (s *Service) AutomationStopped(tx *store.Tx, m Said) error {
 	return s.Collect(tx, Occurrence{ProjectNo: m.Project.No, Trigger: AutomationStopped, Name: m.RuleName, GroupKey: m.RuleID.String(),
-		Title: m.Title, Detail: m.Detail, At: tx.Now(), Links: m.links()})
+		Title: m.Title, Detail: m.Detail, At: tx.Now(), Links: m.links(), sentTo: m.Channels})
+}
+
+// SetAutomation has the automation rules see every occurrence. It must be called before the first Collect.
+func (s *Service) SetAutomation(see func(*store.Tx, Occurrence) error) { s.automation = see }
+
+// automate leaves out what only admins may know, because all readers of a project see its automation runs.
+func (s *Service) automate(tx *store.Tx, o *Occurrence) error {
+	if s.automation == nil || o.AdminOnly {
+		return nil
+	}
+	shown := *o
+	shown.Title = oneLine(cut(o.Title, maxTitle))
+	return s.automation(tx, shown)
 }

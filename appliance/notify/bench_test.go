@@ -47,7 +47,7 @@ func failuresOnly(b *testing.B, kinds, rules int) (took ingest) {
 		OnFailure: func(tx *store.Tx, failed []task.FailedTask) error {
 			groups, err := recorder.Record(tx, failed)
 			for i := 0; i < len(groups) && err == nil; i++ {
-				err = g.s.OnTaskFailed(tx, failed[i], groups[i].Fingerprint, groups[i].ID)
+				err = g.s.OnTaskFailed(tx, failed[i], groups[i].Fingerprint, groups[i].ID, false)
 			}
 			return err
 		}})

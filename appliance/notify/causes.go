@@ -16,9 +16,11 @@ import (
 const unnamedTask = "unknown"
 
 // OnTaskFailed collects a failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
-// name. group is the id of its failure group, or uuid.Nil when it has none of its own.
-func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string, group uuid.UUID) error {
-	if ok, err := s.hasRules(tx, f.ProjectNo, TaskFailed); err != nil || !ok {
+// name. group is the id of its failure group, or uuid.Nil when it has none of its own. isNews marks the failure that starts a
+// problem, which alone reaches catch-alls.
+func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string, group uuid.UUID, isNews bool) error {
+	rules, err := s.rules(tx)
+	if err != nil || !isNews && len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 {
 		return err
 	}
 	name, formerName := cmp.Or(f.TaskName, unnamedTask), ""
@@ -41,7 +43,7 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string,
 		links["queue"] = f.Queue
 	}
 	return s.Collect(tx, Occurrence{ProjectNo: f.ProjectNo, Trigger: TaskFailed, Name: name, FormerName: formerName, GroupKey: groupKey,
-		Title: title, Detail: f.Exception, At: f.OccurredAt, Links: links})
+		Title: title, Detail: f.Exception, At: f.OccurredAt, Links: links, Routine: !isNews})
 }
 
 // CommandEnded implements command.Hook: commands that had no result in time are collected. The commands of a bulk
@@ -50,7 +52,11 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if cmd.Status != command.TimedOut {
 		return nil
 	}
-	if ok, err := s.hasRules(tx, cmd.ProjectNo, CommandTimeout); err != nil || !ok {
+	if err := s.tellOffline(tx); err != nil { // an agent's alert that is due goes first
+		return err
+	}
+	causes, err := outageOfAgent(tx, cmd.AgentID)
+	if err != nil {
 		return err
 	}
 	key := "action:" + cmd.Action
@@ -69,7 +75,7 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 		state = "It was sent to its agent, which returned no result in time."
 	}
 	return s.Collect(tx, Occurrence{ProjectNo: cmd.ProjectNo, Trigger: CommandTimeout, Name: cmd.Action, GroupKey: key,
-		Title: "command " + cmd.Action + " timed out", Detail: state, At: tx.Now(), Links: links})
+		Title: "command " + cmd.Action + " timed out", Detail: state, At: tx.Now(), Links: links, Causes: causes})
 }
 
 // Fire is what is told of a schedule's fire. ScheduleID and ScheduleName are needed.
@@ -103,9 +109,19 @@ func (s *Service) ScheduleOverdue(tx *store.Tx, f Fire) error {
 }
 
 func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {
-	if ok, err := s.hasRules(tx, f.ProjectNo, t); err != nil || !ok {
+	if err := s.tellOffline(tx); err != nil { // an agent's alert that is due goes first
 		return err
 	}
+	facts, err := selectScheduleFacts(tx, f.ScheduleID)
+	if err != nil {
+		return err
+	}
+	causes, err := outageBehindSchedule(tx, t, f.ProjectNo, facts)
+	if err != nil {
+		return err
+	}
+	// The first run that waits stands for those behind it, and for their expiry.
+	routine := t == FireExpired || t == FireBuffered && facts.waiting > 1
 	links := map[string]string{"schedule_id": f.ScheduleID.String(), "schedule": f.ScheduleName}
 	if f.FireID != uuid.Nil {
 		links["fire_id"] = f.FireID.String()
@@ -114,5 +130,17 @@ func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {
 		links["scheduled_for"] = f.ScheduledFor.UTC().Format(time.RFC3339)
 	}
 	return s.Collect(tx, Occurrence{ProjectNo: f.ProjectNo, Trigger: t, Name: f.ScheduleName, GroupKey: f.ScheduleID.String(),
-		Title: title, Detail: f.Reason, At: tx.Now(), Links: links})
+		Title: title, Detail: f.Reason, At: tx.Now(), Links: links, Causes: causes, Routine: routine})
+}
+
+func outageBehindSchedule(tx store.Reader, t Trigger, projectNo int64, f scheduleFacts) ([]Cause, error) {
+	if t == CircuitBreaker { // the schedule stays disabled when the outage ends
+		return nil, nil
+	}
+	// An agent that returns within its grace period takes the waiting runs, so they need no alert either.
+	causes, err := outageOfEngine(tx, projectNo, f.engine, t == FireBuffered)
+	if err != nil || len(causes) > 0 || t != ScheduleOverdue {
+		return causes, err
+	}
+	return outageOfQueue(tx, projectNo, f.engine, f.queue)
 }

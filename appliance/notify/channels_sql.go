@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/store"
 )
 
@@ -68,23 +69,22 @@ func selectIndex(tx store.Reader) ([]IndexRow, error) {
 	var out []IndexRow
 	err := store.Each(tx, func(row *store.Row) error {
 		var x IndexRow
+		var seconds int64
 		if err := row.Scan(&x.RuleNo, &x.RuleID, &x.ProjectNo, &x.ProjectID, &x.ProjectSlug, &x.RuleName, &x.Trigger,
-			&x.Pattern); err != nil {
+			&x.Pattern, &seconds, &x.MadeBy, &x.UpdatedAt); err != nil {
 			return err
 		}
+		x.Group = time.Duration(seconds) * time.Second
 		out = append(out, x)
 		return nil
-	}, `SELECT r.rule_no, r.id, r.project_no, p.id, p.slug, r.name, r.trigger, coalesce(r.pattern, '')
+	}, `SELECT r.rule_no, r.id, r.project_no, p.id, p.slug, r.name, r.trigger, coalesce(r.pattern, ''), r.group_seconds, r.made_by,
+		r.updated_at
 		FROM notification_rules r JOIN projects p USING (project_no) WHERE r.is_enabled = 1 AND p.is_active = 1 ORDER BY r.rule_no`)
 	if err != nil {
 		return nil, err
 	}
 	for i := range out {
-		if out[i].Trigger != SystemTrouble {
-			continue
-		}
-		out[i].Channels, err = queryChannels(tx, `WHERE is_enabled = 1 AND channel_no IN
-			(SELECT channel_no FROM notification_rule_channels WHERE rule_no = ?) ORDER BY channel_no`, out[i].RuleNo)
+		out[i].Channels, err = ruleChannels(tx, out[i].RuleNo)
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +93,7 @@ func selectIndex(tx store.Reader) ([]IndexRow, error) {
 }
 
 const selectRules = `SELECT rule_no, id, project_no, name, trigger, coalesce(pattern, ''), group_seconds, is_enabled, created_at,
-	updated_at FROM notification_rules `
+	updated_at, made_by FROM notification_rules `
 
 func queryRules(tx store.Reader, where string, args ...any) ([]Rule, error) {
 	out := []Rule{}
@@ -101,7 +101,7 @@ func queryRules(tx store.Reader, where string, args ...any) ([]Rule, error) {
 		var x Rule
 		var seconds int64
 		if err := row.Scan(&x.No, &x.ID, &x.ProjectNo, &x.Name, &x.Trigger, &x.Pattern, &seconds, &x.IsEnabled, &x.CreatedAt,
-			&x.UpdatedAt); err != nil {
+			&x.UpdatedAt, &x.MadeBy); err != nil {
 			return err
 		}
 		x.Group = time.Duration(seconds) * time.Second
@@ -147,8 +147,8 @@ func selectRule(tx store.Reader, projectNo int64, id uuid.UUID) (Rule, error) {
 // insertRule stores a new rule with its channels.
 func insertRule(tx *store.Tx, x Rule) error {
 	res, err := tx.Exec(`INSERT INTO notification_rules (id, project_no, name, trigger, pattern, group_seconds, is_enabled, created_at,
-		updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, x.ID, x.ProjectNo, x.Name, string(x.Trigger), store.OrNull(x.Pattern),
-		int64(x.Group/time.Second), x.IsEnabled, x.CreatedAt, x.UpdatedAt)
+		updated_at, made_by) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, x.ID, x.ProjectNo, x.Name, string(x.Trigger), store.OrNull(x.Pattern),
+		int64(x.Group/time.Second), x.IsEnabled, x.CreatedAt, x.UpdatedAt, x.MadeBy)
 	if err != nil {
 		return err
 	}
@@ -178,8 +178,8 @@ func updateRule(tx *store.Tx, x Rule) error {
 		return err
 	}
 	if _, err := tx.Exec(`UPDATE notification_rules SET name = ?, trigger = ?, pattern = ?, group_seconds = ?, is_enabled = ?,
-		updated_at = ? WHERE rule_no = ?`, x.Name, string(x.Trigger), store.OrNull(x.Pattern), int64(x.Group/time.Second), x.IsEnabled,
-		x.UpdatedAt, x.No); err != nil {
+		updated_at = ?, made_by = ? WHERE rule_no = ?`, x.Name, string(x.Trigger), store.OrNull(x.Pattern), int64(x.Group/time.Second), x.IsEnabled,
+		x.UpdatedAt, x.MadeBy, x.No); err != nil {
 		return err
 	}
 	if _, err := tx.Exec(`DELETE FROM notification_rule_channels WHERE rule_no = ?`, x.No); err != nil {
@@ -218,7 +218,8 @@ func markOffline(tx *store.Tx, agentNo int64, since time.Time) error {
 	return err
 }
 
-func selectProjectID(tx store.Reader, projectNo int64) (id uuid.UUID, err error) {
-	err = tx.QueryRow(`SELECT id FROM projects WHERE project_no = ?`, projectNo).Scan(&id)
-	return id, err
+// selectProject reads a project's id and slug, and whether it is active.
+func selectProject(tx store.Reader, projectNo int64) (p access.Project, err error) {
+	err = tx.QueryRow(`SELECT id, slug, is_active FROM projects WHERE project_no = ?`, projectNo).Scan(&p.ID, &p.Slug, &p.IsActive)
+	return p, err
 }

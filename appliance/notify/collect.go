@@ -3,14 +3,13 @@ package notify
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/pattern"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
@@ -38,15 +37,33 @@ type sample struct {
 	Detail string            `json:"detail,omitempty"`
 	At     time.Time         `json:"at"`
 	Links  map[string]string `json:"links,omitempty"`
+
+	Trigger  Trigger  `json:"trigger"`
+	Audience audience `json:"audience"`
+	Label    string   `json:"label,omitempty"`
+	Skip     []int64  `json:"skip,omitempty"` // channels that do not get it
 }
 
 // index finds the rules of an occurrence without reading the database.
 type index struct {
-	rules atomic.Pointer[map[indexKey][]IndexRow]
+	rules atomic.Pointer[ruleSet]
 	stale atomic.Bool // the rules may have changed: nobody knows whether a COMMIT happened
 
 	mu      sync.Mutex
 	changes int // transactions that changed rules, or may have
+}
+
+// ruleSet holds the enabled rules by project and trigger. Project 0 has those of all projects.
+type ruleSet map[indexKey][]IndexRow
+
+func newRuleSet(rows []IndexRow) ruleSet {
+	set := ruleSet{}
+	for _, r := range rows {
+		for _, k := range []indexKey{{r.ProjectNo, r.Trigger}, {0, r.Trigger}} {
+			set[k] = append(set[k], r)
+		}
+	}
+	return set
 }
 
 type indexKey struct {
@@ -80,12 +97,7 @@ func (x *index) reread(rows []IndexRow, changes int) {
 }
 
 func (x *index) put(rows []IndexRow) {
-	m := map[indexKey][]IndexRow{}
-	for _, r := range rows {
-		k := indexKey{r.ProjectNo, r.Trigger}
-		m[k] = append(m[k], r)
-	}
-	x.rules.Store(&m)
+	x.rules.Store(new(newRuleSet(rows)))
 	x.stale.Store(false)
 }
 
@@ -96,43 +108,16 @@ func (x *index) seen() int {
 	return x.changes
 }
 
-func (x *index) of(project int64, t Trigger) []IndexRow {
-	if m := x.rules.Load(); m != nil {
-		return (*m)[indexKey{project, t}]
-	}
-	return nil
-}
+// current returns the rules in memory.
+func (x *index) current() ruleSet { return optional.Value(x.rules.Load()) }
 
-// troubles are the rules about the appliance, of all projects.
-func (x *index) troubles() []IndexRow {
-	var out []IndexRow
-	if m := x.rules.Load(); m != nil {
-		for k, rows := range *m {
-			if k.trigger == SystemTrouble {
-				out = append(out, rows...)
-			}
-		}
-	}
-	return out
-}
-
-// rules returns a project's rules for the trigger: from memory, or as the transaction reads them while nobody knows whether
-// the memory is right.
-func (s *Service) rules(tx *store.Tx, project int64, t Trigger) ([]IndexRow, error) {
+// rules returns the rules from memory, or as the transaction reads them while nobody knows whether the memory is right.
+func (s *Service) rules(tx store.Reader) (ruleSet, error) {
 	if !s.index.stale.Load() {
-		return s.index.of(project, t), nil
+		return s.index.current(), nil
 	}
 	rows, err := selectIndex(tx)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(rows, func(r IndexRow) bool { return r.ProjectNo != project || r.Trigger != t }), nil
-}
-
-// hasRules reports whether a rule may fit: without one an occurrence need not be composed.
-func (s *Service) hasRules(tx *store.Tx, project int64, t Trigger) (bool, error) {
-	rules, err := s.rules(tx, project, t)
-	return len(rules) > 0, err
+	return newRuleSet(rows), err
 }
 
 // follow reads the rules again after a COMMIT of unknown outcome. It does nothing, and costs nothing, at any other time.
@@ -152,32 +137,6 @@ func (s *Service) follow(ctx context.Context) error {
 	return nil
 }
 
-// Collect counts an occurrence for every rule that it fits, inside the transaction that stores its cause. It costs one look
-// into memory when no rule fits. It returns the store's errors only.
-func (s *Service) Collect(tx *store.Tx, o Occurrence) error {
-	var text []byte
-	sample := func() (_ []byte, err error) {
-		if text == nil {
-			text, err = o.sample()
-		}
-		return text, err
-	}
-	rules, err := s.rules(tx, o.ProjectNo, o.Trigger)
-	if err != nil {
-		return err
-	}
-	for _, r := range rules {
-		if !pattern.Matches(r.Pattern, o.Name) || o.FormerName != "" && pattern.Matches(r.Pattern, o.FormerName) {
-			continue
-		}
-		if err := collectInGroup(tx, Collected{RuleNo: r.RuleNo, Key: o.key(), Most: maxGroups, At: o.At, Sample: sample,
-			Fresh: s.wakeDue}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (s *Service) wakeDue() { s.hub.Wake(Due{}) }
 
 // key is the group's; never "", which is the group of all others.
@@ -192,8 +151,9 @@ func (o *Occurrence) key() string {
 	return cutBytes(k, maxKey)
 }
 
-func (o *Occurrence) sample() ([]byte, error) {
-	s := sample{Name: cut(o.Name, maxTitle), Title: oneLine(cut(o.Title, maxTitle)), Detail: cut(o.Detail, maxDetail), At: o.At.UTC()}
+func (o *Occurrence) sample(skip ...int64) ([]byte, error) {
+	s := sample{Name: cut(o.Name, maxTitle), Title: oneLine(cut(o.Title, maxTitle)), Detail: cut(o.Detail, maxDetail), At: o.At.UTC(),
+		Trigger: o.Trigger, Audience: o.audience(), Label: oneLine(cut(o.Label, maxTitle)), Skip: skip}
 	for k, v := range o.Links {
 		if len(s.Links) == maxLinks {
 			break

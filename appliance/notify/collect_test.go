@@ -23,7 +23,7 @@ func TestOneTransaction(t *testing.T) {
 			for i, name := range []string{"a", "b", "a", "a"} {
 				f := task.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t", TaskName: name, EventID: uuid.New(),
 					Exception: []string{"first", "second", "third", "fourth"}[i], OccurredAt: start.Add([]time.Duration{0, 0, 2, 1}[i] * time.Hour)}
-				if err := g.s.OnTaskFailed(tx, f, "", uuid.Nil); err != nil {
+				if err := g.s.OnTaskFailed(tx, f, "", uuid.Nil, false); err != nil {
 					return err
 				}
 			}

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/trigger"
 )
 
 // maxSubject is the longest subject, in characters.
@@ -42,35 +43,62 @@ type bodyRef struct {
 	Name string `json:"name"`
 }
 
-// compose words what a group has collected.
-func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string, text []byte, err error) {
-	var newest sample
+// newest decodes the group's sample. One from before 0.4.0 has the trigger and project of its rule.
+func (g *Group) newest() (newest sample, err error) {
 	if err := json.Unmarshal(g.Sample, &newest); err != nil {
-		return "", nil, fault.Wrap(fault.Internal, err, "sample of a notification group")
+		return newest, fault.Wrap(fault.Internal, err, "sample of a notification group")
 	}
+	if newest.Trigger == "" {
+		newest.Trigger, newest.Audience = g.Trigger, audience{ProjectNo: g.ProjectNo}
+	}
+	return newest, nil
+}
+
+// named adds the label to the title.
+func (s sample) named() sample {
+	s.Title = s.Label + ": " + s.Title
+	return s
+}
+
+// compose words what a group has collected, without its label.
+func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string, text []byte, err error) {
+	newest, err := g.newest()
+	if err != nil {
+		return "", nil, err
+	}
+	b := s.bodyOf(g, newest, id, now)
+	return encodeBody(b.Subject, b)
+}
+
+func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *body {
 	title, intro := newest.Title, newest.Title
 	switch {
 	case g.Key == "":
 		title = fmt.Sprintf("%s in other groups of rule %s", human.Count(g.Collected, "occurrence"), g.RuleName)
 		intro = fmt.Sprintf("Rule %s: and %s in other groups, too many to report separately. The newest: %s", g.RuleName,
 			human.Count(g.Collected, "occurrence"), newest.Title)
+	case g.Trigger == NeedsAttention && trigger.Of(string(newest.Trigger)).Bursts: // these are different things, not repeats
+		if g.Collected > 1 {
+			title = fmt.Sprintf("%s, and %d more like it", newest.Title, g.Collected-1)
+			intro = title + ". `signalbox status` lists what needs attention."
+		}
 	case g.IsTold:
 		title = fmt.Sprintf("%d more of: %s", g.Collected, newest.Title)
 		intro = fmt.Sprintf("%d more since the last message. The newest: %s", g.Collected, newest.Title)
-	case g.Collected > 1 && g.Trigger == TaskLost: // grouped by worker, so these are different tasks
+	case g.Collected > 1 && newest.Trigger == TaskLost: // grouped by worker, so these are different tasks
 		title = newest.Title + ", and " + human.Count(g.Collected-1, "other task")
 		intro = title
 	case g.Collected > 1:
 		title = fmt.Sprintf("%s (%d times)", newest.Title, g.Collected)
 		intro = title
 	}
-	subject = cut(oneLine("["+g.ProjectSlug+"] "+title), maxSubject)
-	b := body{SchemaVersion: 1, ID: id.String(), Type: string(g.Trigger), Timestamp: now.UTC(),
+	subject := cut(oneLine("["+g.ProjectSlug+"] "+title), maxSubject)
+	b := body{SchemaVersion: 1, ID: id.String(), Type: string(newest.Trigger), Timestamp: now.UTC(),
 		Project: bodyRef{g.ProjectID.String(), g.ProjectSlug}, Rule: &bodyRef{g.RuleID.String(), g.RuleName}, Subject: subject,
 		Collected: g.Collected, IsFollowUp: g.IsTold, FirstAt: g.FirstAt.UTC(), LastAt: g.LastAt.UTC(), Name: newest.Name,
-		Detail: newest.Detail, Data: newest.Links, URL: s.link(Page(g.Trigger, g.ProjectSlug, newest.Links))}
+		Detail: newest.Detail, Data: newest.Links, URL: s.link(Page(newest.Trigger, g.ProjectSlug, newest.Links))}
 	b.Text = words(intro, &b)
-	return encodeBody(subject, &b)
+	return &b
 }
 
 func encodeBody(subject string, b *body) (string, []byte, error) {

@@ -154,28 +154,6 @@ func (s *Service) speakBatch(tx *store.Tx) error {
 	return nil
 }
 
-// enqueue puts one message for each channel of the group's rule into the outbox.
-func (s *Service) enqueue(tx *store.Tx, g *Group) error {
-	channels, err := ruleChannels(tx, g.RuleNo)
-	if err != nil {
-		return err
-	}
-	for _, no := range channels {
-		id, err := newID()
-		if err != nil {
-			return err
-		}
-		n := Notification{ID: id, ProjectNo: g.ProjectNo, Trigger: g.Trigger, Collected: g.Collected}
-		if n.Subject, n.Body, err = s.compose(g, id, tx.Now()); err != nil {
-			return err
-		}
-		if err := addToOutbox(tx, n, g.RuleNo, no); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // addToOutbox stores a message as due now, or as dead if its channel is full.
 func addToOutbox(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 	waiting, err := pendingOf(tx, channelNo)
@@ -198,7 +176,10 @@ func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	var out Outgoing
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
 		out, err = nextOf(tx, channelNo)
-		return err
+		if err != nil {
+			return err
+		}
+		return out.restrict(tx)
 	})
 	if fault.Is(err, fault.NotFound) { // gone between two looks
 		return nil

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/trigger"
 	"signalbox/store"
 )
 
@@ -24,24 +26,13 @@ type Guard interface {
 
 // MayRead refuses somebody who may not read what the trigger reports on.
 func (t Trigger) MayRead(who access.Principal, project uuid.UUID) error {
-	resource, in := "notifications", &project
-	switch t {
-	case TaskFailed, TaskLost:
-		resource = "tasks"
-	case AgentOffline:
-		resource = "agents"
-	case WorkerOffline:
-		resource = "workers"
-	case QueueUnserved, BrokerUnreachable:
-		resource = "queues"
-	case FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue:
-		resource = "schedules"
-	case CommandTimeout, Automation, AutomationStopped:
+	declared := trigger.Of(string(t))
+	resource, in := cmp.Or(declared.Scope, "notifications"), &project
+	if t == Automation {
 		resource = "commands"
-	case JobFailed, JobHeld, DaemonOffline, RouteBroken:
-		resource, in = "archive", nil
-	case SystemTrouble:
-		resource, in = "home", nil
+	}
+	if declared.Global {
+		in = nil
 	}
 	if err := access.Authorize(who, resource, false, access.Viewer, in); err != nil {
 		return fault.Wrap(fault.Forbidden, err, "no permission to read the source of %s: %s", t, fault.Message(err))
@@ -59,13 +50,13 @@ func (s *Service) mayUse(tx store.Reader, who access.Principal, c *Channel, trig
 	if !ok {
 		return fault.New(fault.Conflict, "channel %s: %s", c.Name, unreadable)
 	}
-	project, err := selectProjectID(tx, c.ProjectNo)
+	project, err := selectProject(tx, c.ProjectNo)
 	if err != nil {
 		return err
 	}
 	err = kind.Guard.Allow(tx, who, settings)
 	for i := 0; err == nil && i < len(triggers); i++ {
-		err = triggers[i].MayRead(who, project)
+		err = triggers[i].MayRead(who, project.ID)
 	}
 	if fault.Is(err, fault.Forbidden) || fault.Is(err, fault.Conflict) {
 		return fault.Wrap(fault.CodeOf(err), err, "channel %s: %s", c.Name, fault.Message(err))

@@ -2,15 +2,20 @@ package notify
 
 import (
 	"context"
+	"encoding/json"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-const hiddenText = "hidden: not posted in a room that you can read"
+const (
+	hiddenText  = "hidden: not posted in a room that you can read"
+	hiddenAlert = "hidden: about something that you have no permission to read"
+)
 
 // Redact prepares stored messages for a reader, in place. It masks secrets as sending does, and hides the text of custom
-// messages whose destination the reader cannot read.
+// messages whose destination the reader cannot read, and of alerts whose source they cannot read.
 func (s *Service) Redact(ctx context.Context, who access.Principal, messages []Notification) error {
 	return s.st.View(ctx, func(tx store.Reader) error {
 		for i := range messages {
@@ -28,8 +33,9 @@ func (s *Service) redactOne(tx store.Reader, who access.Principal, n *Notificati
 		return err
 	}
 	if !readable {
-		n.Subject, n.Body, err = encodeBody(hiddenText, &body{SchemaVersion: 1, ID: n.ID.String(), Type: string(n.Trigger),
-			Subject: hiddenText, Text: hiddenText, Collected: n.Collected, Timestamp: n.CreatedAt, FirstAt: n.CreatedAt, LastAt: n.CreatedAt})
+		return n.hide(hiddenText)
+	}
+	if err := n.restrict(tx, who); err != nil {
 		return err
 	}
 	n.Subject = s.opts.Redactor.Text(n.Subject)
@@ -54,4 +60,55 @@ func (s *Service) mayReadText(tx store.Reader, who access.Principal, n *Notifica
 		return false, nil
 	}
 	return kind.Guard.MayRead(tx, who, settings, n)
+}
+
+func (n *Notification) hide(text string) (err error) {
+	n.Subject, n.Body, err = encodeBody(text, &body{SchemaVersion: 1, ID: n.ID.String(), Type: string(n.Trigger),
+		Subject: text, Text: text, Collected: n.Collected, Timestamp: n.CreatedAt, FirstAt: n.CreatedAt, LastAt: n.CreatedAt})
+	return err
+}
+
+// restrict leaves of a message what somebody may know.
+func (n *Notification) restrict(tx store.Reader, who access.Principal) error {
+	if len(n.restriction) == 0 {
+		return nil
+	}
+	var limits restriction
+	if err := json.Unmarshal(n.restriction, &limits); err != nil {
+		return fault.Wrap(fault.Internal, err, "decode who may read a notification")
+	}
+	if limits.Audience != nil {
+		allowed, err := limits.Audience.includes(tx, who)
+		if err != nil {
+			return err
+		}
+		if !allowed {
+			n.Trigger = NeedsAttention
+			return n.hide(hiddenAlert)
+		}
+	}
+	named, err := archiveReaders.includes(tx, who)
+	if err != nil || named || limits.Unnamed == nil {
+		return err
+	}
+	n.Subject, n.Body, err = encodeBody(limits.Unnamed.Subject, limits.Unnamed)
+	return err
+}
+
+// restrict applies the restriction for whoever chose the channel's destination, who may be new since the message was queued.
+func (o *Outgoing) restrict(tx store.Reader) error {
+	if len(o.restriction) == 0 || o.Channel.SettingsBy == "" {
+		return nil
+	}
+	owner, err := access.PrincipalByID(tx, o.Channel.SettingsBy)
+	if fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.Forbidden) {
+		owner, err = access.Principal{}, nil
+	}
+	if err != nil {
+		return err
+	}
+	n := Notification{ID: o.ID, Subject: o.Subject, Body: o.Body, Collected: 1, CreatedAt: o.CreatedAt, restriction: o.restriction}
+	err = n.restrict(tx, owner)
+	o.Subject, o.Body = n.Subject, n.Body
+	return err
 }

@@ -19,7 +19,7 @@ func nextGroup(tx store.Reader) (at time.Time, err error) {
 }
 
 const sqlDueGroups = `SELECT g.rule_no, r.id, r.name, r.project_no, p.id, p.slug, r.trigger, r.group_seconds, g.group_key,
-	g.collected, g.is_told, g.first_at, g.last_at, g.sample
+	g.collected, g.is_told, g.first_at, g.last_at, g.sample, r.made_by
 	FROM notification_groups g JOIN notification_rules r USING (rule_no) JOIN projects p USING (project_no)
 	WHERE g.due_at <= ? ORDER BY g.due_at LIMIT ?`
 
@@ -28,7 +28,7 @@ func dueGroups(tx store.Reader, now time.Time, limit int) ([]Group, error) {
 	return store.All(tx, func(row *store.Row) (g Group, err error) {
 		var seconds int64
 		if err := row.Scan(&g.RuleNo, &g.RuleID, &g.RuleName, &g.ProjectNo, &g.ProjectID, &g.ProjectSlug, &g.Trigger, &seconds,
-			&g.Key, &g.Collected, &g.IsTold, &g.FirstAt, &g.LastAt, &g.Sample); err != nil {
+			&g.Key, &g.Collected, &g.IsTold, &g.FirstAt, &g.LastAt, &g.Sample, &g.MadeBy); err != nil {
 			return g, err
 		}
 		g.Silence = time.Duration(seconds) * time.Second
@@ -49,12 +49,15 @@ func forgetGroup(tx *store.Tx, ruleNo int64, key string) error {
 	return err
 }
 
-const sqlRuleChannels = `SELECT channel_no FROM notification_rule_channels JOIN notification_channels USING (channel_no)
+const sqlRuleChannels = `SELECT ` + channelColumns + ` FROM notification_rule_channels JOIN notification_channels c USING (channel_no)
 	WHERE rule_no = ? AND is_enabled = 1 ORDER BY channel_no`
 
 // ruleChannels lists the enabled channels of a rule.
-func ruleChannels(tx store.Reader, ruleNo int64) ([]int64, error) {
-	return store.Column[int64](tx, sqlRuleChannels, ruleNo)
+func ruleChannels(tx store.Reader, ruleNo int64) ([]Channel, error) {
+	return store.All(tx, func(row *store.Row) (c Channel, err error) {
+		err = row.Scan(channelFields(&c)...)
+		return c, err
+	}, sqlRuleChannels, ruleNo)
 }
 
 const sqlPendingOf = `SELECT count(*) FROM notifications WHERE channel_no = ? AND state = 'pending'`
@@ -93,7 +96,7 @@ func dueChannels(tx store.Reader) ([]ChannelDue, error) {
 	return out, err
 }
 
-const sqlNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject, n.body, n.attempts, n.expires_at, n.reached,
+const sqlNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject, n.body, n.attempts, n.expires_at, n.reached, n.restriction,
 	` + channelColumns + `
 	FROM notifications n JOIN notification_channels c USING (channel_no)
 	WHERE n.channel_no = ? AND n.state = 'pending' ORDER BY n.next_attempt_at, n.notification_no LIMIT 1`
@@ -102,7 +105,7 @@ const sqlNextOf = `SELECT n.notification_no, n.id, n.created_at, n.subject, n.bo
 func nextOf(tx store.Reader, channelNo int64) (o Outgoing, err error) {
 	var reached string
 	err = tx.QueryRow(sqlNextOf, channelNo).Scan(append([]any{&o.No, &o.ID, &o.CreatedAt, &o.Subject, &o.Body, &o.Attempts,
-		&o.ExpiresAt, &reached}, channelFields(&o.Channel)...)...)
+		&o.ExpiresAt, &reached, &o.restriction}, channelFields(&o.Channel)...)...)
 	o.Reached = strings.Fields(reached)
 	return o, err
 }
@@ -110,9 +113,11 @@ func nextOf(tx store.Reader, channelNo int64) (o Outgoing, err error) {
 // insertNotification stores a message; ruleNo 0 is none.
 func insertNotification(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 	_, err := tx.Exec(`INSERT INTO notifications (id, project_no, rule_no, channel_no, trigger, subject, body, collected, state, attempts,
-		next_attempt_at, expires_at, last_error, created_at, ended_at, reached) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		next_attempt_at, expires_at, last_error, created_at, ended_at, reached, restriction)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		n.ID, store.OrNull(n.ProjectNo), store.OrNull(ruleNo), channelNo, string(n.Trigger), n.Subject, string(n.Body), n.Collected, string(n.State),
-		n.Attempts, store.TimeOrNull(n.NextAttemptAt), n.ExpiresAt, n.LastError, n.CreatedAt, store.TimeOrNull(n.EndedAt), strings.Join(n.Reached, " "))
+		n.Attempts, store.TimeOrNull(n.NextAttemptAt), n.ExpiresAt, n.LastError, n.CreatedAt, store.TimeOrNull(n.EndedAt), strings.Join(n.Reached, " "),
+		string(n.restriction))
 	return err
 }
 
@@ -211,7 +216,7 @@ func boundWaits(tx *store.Tx, latest time.Time) error {
 
 const selectNotifications = `SELECT n.notification_no, n.id, coalesce(n.project_no, 0), r.id, coalesce(r.name, ''), c.id, c.name,
 	n.trigger, n.subject, n.body, n.collected, n.state, n.attempts, n.next_attempt_at, n.last_error, n.created_at, n.ended_at,
-	c.failures, c.retry_at
+	c.failures, c.retry_at, n.restriction
 	FROM notifications n JOIN notification_channels c USING (channel_no) LEFT JOIN notification_rules r ON r.rule_no = n.rule_no `
 
 func queryNotifications(tx store.Reader, where string, args ...any) ([]Notification, error) {
@@ -220,7 +225,8 @@ func queryNotifications(tx store.Reader, where string, args ...any) ([]Notificat
 		var due ChannelDue
 		var ended time.Time
 		if err := row.Scan(&n.No, &n.ID, &n.ProjectNo, &rule, &n.RuleName, &n.ChannelID, &n.ChannelName, &n.Trigger, &n.Subject, &n.Body,
-			&n.Collected, &n.State, &n.Attempts, &due.First, &n.LastError, &n.CreatedAt, &ended, &due.Failures, &due.RetryAt); err != nil {
+			&n.Collected, &n.State, &n.Attempts, &due.First, &n.LastError, &n.CreatedAt, &ended, &due.Failures, &due.RetryAt,
+			&n.restriction); err != nil {
 			return n, err
 		}
 		if rule.Valid {

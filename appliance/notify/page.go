@@ -31,7 +31,7 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one(in+"/agents", "agent_id")
 	case WorkerOffline:
 		return one(in+"/workers", "worker_id")
-	case QueueUnserved:
+	case QueueUnserved, QueueDeep:
 		return in + "/queues"
 	case FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue:
 		if data["fire_id"] != "" {

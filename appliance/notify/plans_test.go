@@ -26,7 +26,7 @@ func TestPlansOfNotifications(t *testing.T) {
 		"groups of a rule": {"SEARCH notification_groups USING COVERING INDEX sqlite_autoindex_notification_groups_1 (rule_no=?)"},
 		"count":            {"SEARCH notification_groups USING INDEX sqlite_autoindex_notification_groups_1 (rule_no=? AND group_key=?)"},
 		"channels of a rule": {"SEARCH notification_rule_channels USING COVERING INDEX sqlite_autoindex_notification_rule_channels_1 (rule_no=?)",
-			"SEARCH notification_channels USING INTEGER PRIMARY KEY (rowid=?)"},
+			"SEARCH c USING INTEGER PRIMARY KEY (rowid=?)"},
 		"due channels":         {"SCAN c", "CORRELATED SCALAR SUBQUERY 1", "SEARCH n USING COVERING INDEX notifications_due (channel_no=?)"},
 		"next message":         {"SEARCH c USING INTEGER PRIMARY KEY (rowid=?)", "SEARCH n USING INDEX notifications_due (channel_no=?)"},
 		"pending of a channel": {"SEARCH notifications USING COVERING INDEX notifications_due (channel_no=?)"},

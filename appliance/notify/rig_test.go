@@ -258,7 +258,7 @@ func (g *rig) fails(names ...string) {
 		for _, name := range names {
 			f := task.FailedTask{ProjectNo: g.project.No, Engine: "celery", TaskID: "t-1", TaskName: name, EventID: uuid.New(),
 				Exception: "ValueError: no\nsecond line", OccurredAt: tx.Now()}
-			if err := g.s.OnTaskFailed(tx, f, "", uuid.Nil); err != nil {
+			if err := g.s.OnTaskFailed(tx, f, "", uuid.Nil, false); err != nil {
 				return err
 			}
 		}

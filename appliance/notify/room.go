@@ -44,7 +44,7 @@ var headlines = map[Trigger]string{
 	CircuitBreaker: "Schedule disabled", ScheduleOverdue: "Schedule overdue", SystemTrouble: "System problem",
 	JobFailed: "Archive job failed", JobHeld: "Archive job needs a decision", DaemonOffline: "Archive daemon offline",
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
-	Automation: "Automation rule fired", Test: "Test message",
+	QueueDeep: "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message",
 }
 
 // Post takes the message apart.

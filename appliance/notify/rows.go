@@ -26,7 +26,10 @@ type IndexRow struct {
 	RuleName    string
 	Trigger     Trigger
 	Pattern     string
-	Channels    []Channel // enabled ones, of rules about the appliance only: they must work without the database
+	Group       time.Duration
+	MadeBy      string
+	UpdatedAt   time.Time
+	Channels    []Channel // the enabled ones
 }
 
 // Group is a group that is due.
@@ -38,6 +41,7 @@ type Group struct {
 	ProjectID   uuid.UUID
 	ProjectSlug string
 	Trigger     Trigger
+	MadeBy      string        // of the rule
 	Silence     time.Duration // of the rule
 	Key         string
 	Collected   int64
@@ -58,6 +62,8 @@ type Outgoing struct {
 	Reached   []string
 	ExpiresAt time.Time
 	Channel   Channel
+
+	restriction []byte
 }
 
 // ChannelDue is a channel for which messages wait.

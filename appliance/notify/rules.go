@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/pattern"
+	"signalbox/appliance/trigger"
 	"signalbox/store"
 )
 
@@ -70,13 +71,11 @@ func (r *Rule) validate() error {
 	if err := checkName(r.Name); err != nil {
 		return err
 	}
-	if !r.Trigger.valid() {
-		words := make([]string, 0, 8)
-		for _, t := range Triggers() {
-			words = append(words, string(t))
-		}
-		return fault.Field("trigger", "must be one of %s", strings.Join(words, ", "))
+	t, err := trigger.Parse(string(r.Trigger))
+	if err != nil {
+		return err
 	}
+	r.Trigger = Trigger(t.Name)
 	if utf8.RuneCountInString(r.Pattern) > maxPattern || !utf8.ValidString(r.Pattern) ||
 		strings.ContainsFunc(r.Pattern, unicode.IsControl) {
 		return fault.Field("pattern", "must have at most %d characters, without control characters", maxPattern)
@@ -96,6 +95,10 @@ func (r *Rule) checkPattern() error {
 			TroubleOffsite, TroubleReplica, TroubleReplaced, TroubleHistoryLimit, TroubleHistoryPruned, TroubleIngest, TroublePruning}
 	case JobFailed, JobHeld:
 		names = []string{"transfer", "adopt", "evict"}
+	case NeedsAttention:
+		if r.Pattern != "" {
+			return fault.Field("pattern", "must be empty for needs_attention, which covers everything")
+		}
 	case DaemonOffline, RouteBroken:
 		if strings.Trim(r.Pattern, "0123456789abcdef-*?") != "" ||
 			r.Pattern != "" && !strings.Contains(r.Pattern, "*") && len(r.Pattern) != len(uuid.Nil.String()) {
@@ -129,6 +132,7 @@ func checkChannels(tx *store.Tx, r *Rule) error {
 // taken name or too many rules.
 func (s *Service) CreateRule(ctx context.Context, who access.Principal, projectNo int64, r Rule) (Rule, error) {
 	r.ProjectNo, r.Channels = projectNo, slices.Clone(r.Channels)
+	r.MadeBy = who.ID
 	if r.Group == 0 {
 		r.Group = DefaultGroup
 	}
@@ -161,6 +165,9 @@ func (s *Service) CreateRule(ctx context.Context, who access.Principal, projectN
 			return taken(err, "rule", r.Name)
 		}
 		if err := s.reindex(tx); err != nil {
+			return err
+		}
+		if err := r.noteCoverage(tx); err != nil {
 			return err
 		}
 		return s.record(tx, who, "notification.rule.created", projectNo, "notification_rule", r.ID, map[string]any{"name": r.Name,
@@ -198,11 +205,17 @@ func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectN
 				return err
 			}
 		}
+		if len(fields) > 1 || !p.IsEnabled.Set { // a pause must not change what the rule covers
+			r.MadeBy = who.ID
+		}
 		r.UpdatedAt = tx.Now()
 		if err := updateRule(tx, r); err != nil {
 			return taken(err, "rule", r.Name)
 		}
 		if err := s.reindex(tx); err != nil {
+			return err
+		}
+		if err := r.noteCoverage(tx); err != nil {
 			return err
 		}
 		return s.record(tx, who, "notification.rule.updated", projectNo, "notification_rule", id,
@@ -232,7 +245,19 @@ func (s *Service) DeleteRule(ctx context.Context, who access.Principal, projectN
 func (s *Service) Rules(ctx context.Context, projectNo int64) (out []Rule, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		out, err = listRules(tx, projectNo)
+		for i := 0; err == nil && i < len(out); i++ {
+			err = out[i].noteCoverage(tx)
+		}
 		return err
 	})
 	return out, err
+}
+
+func (r *Rule) noteCoverage(tx store.Reader) error {
+	if r.Trigger != NeedsAttention {
+		return nil
+	}
+	covers, err := coversServer(tx, r)
+	r.CoversServer = &covers
+	return err
 }

@@ -61,6 +61,9 @@ type Options struct {
 
 // Service keeps channels, rules and the outbox of all projects. Safe for concurrent use.
 type Service struct {
+	backlogs   map[queueKey]*backlog             // only the store's writer touches it
+	automation func(*store.Tx, Occurrence) error // may be nil
+
 	st     store.Lane
 	upkeep store.Lane
 	kinds  []ChannelKind
@@ -94,7 +97,8 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 	if o.Jitter == nil {
 		o.Jitter = randomJitter
 	}
-	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o, start: o.Clock.Now()}
+	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o, start: o.Clock.Now(),
+		backlogs: map[queueKey]*backlog{}}
 }
 
 // resealBatch is how many channels one transaction of Start looks at.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/loop"
-	"signalbox/appliance/kit/pattern"
 	"signalbox/store"
 )
 
@@ -93,31 +92,12 @@ func (s *Service) Trouble(ctx context.Context, name, text string) {
 	if err := s.follow(write); err != nil { // what is in memory is better than nothing
 		s.opts.Observer.NotifyTrouble("read the rules again", err)
 	}
-	rules := s.index.troubles()
-	if len(rules) == 0 {
-		return
-	}
 	at := s.opts.Clock.Now()
-	err := s.st.Update(write, "system trouble", func(tx *store.Tx) error { return s.collectForProjects(tx, rules, troubleOf(0, name, text, at)) })
+	err := s.st.Update(write, "system trouble", func(tx *store.Tx) error { return s.Collect(tx, troubleOf(0, name, text, at)) })
 	if err != nil && ctx.Err() == nil {
 		s.opts.Observer.NotifyTrouble("collect a trouble", err)
 		s.Direct(name, text)
 	}
-}
-
-// collectForProjects collects an occurrence once for each project that has one of the rules.
-func (s *Service) collectForProjects(tx *store.Tx, rules []IndexRow, o Occurrence) error {
-	done := map[int64]bool{}
-	for _, r := range rules {
-		if done[r.ProjectNo] {
-			continue
-		}
-		done[r.ProjectNo], o.ProjectNo = true, r.ProjectNo
-		if err := s.Collect(tx, o); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 var troubleTitles = map[string]string{TroubleDisk: "disk space is low", TroubleDatabase: "database writes are failing",
@@ -143,11 +123,8 @@ type directSends struct {
 // nothing of it is stored. It does not block. WaitDirect waits for it.
 func (s *Service) Direct(name, text string) {
 	at := s.opts.Clock.Now()
-	for _, r := range s.index.troubles() {
-		if !pattern.Matches(r.Pattern, name) {
-			continue
-		}
-		o := troubleOf(r.ProjectNo, name, text, at)
+	o := troubleOf(0, name, text, at)
+	for _, r := range s.directRules(&o) {
 		for _, c := range r.Channels {
 			s.direct.wg.Go(func() { s.sendDirect(&r, &c, &o) })
 		}

@@ -1,10 +1,11 @@
 package notify
 
 import (
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/trigger"
 )
 
 // Trigger is a kind of cause.
@@ -29,6 +30,8 @@ const (
 	RouteBroken       Trigger = "route_broken"       // a route between daemons does not work; names are ids
 	AutomationStopped Trigger = "automation_stopped" // an automation rule was stopped by its circuit breaker; names are those of such rules
 	BrokerUnreachable Trigger = "broker_unreachable" // the server or an agent cannot reach a broker; names are its target or the agent's
+	QueueDeep         Trigger = "queue_deep"         // a queue has a backlog; names are those of queues
+	NeedsAttention    Trigger = "needs_attention"    // the catch-all: every occurrence that is not routine, under its own trigger
 	Automation        Trigger = "automation"
 	Test              Trigger = "test"
 	Custom            Trigger = "custom"
@@ -36,13 +39,12 @@ const (
 )
 
 // Triggers lists what a rule can be about.
-func Triggers() []Trigger {
-	return []Trigger{TaskFailed, AgentOffline, FireBuffered, FireExpired, CommandTimeout, CircuitBreaker, SystemTrouble,
-		JobFailed, JobHeld, DaemonOffline, RouteBroken, AutomationStopped, WorkerOffline, QueueUnserved, ScheduleOverdue,
-		BrokerUnreachable, TaskLost}
+func Triggers() (all []Trigger) {
+	for _, t := range trigger.All() {
+		all = append(all, Trigger(t.Name))
+	}
+	return all
 }
-
-func (t Trigger) valid() bool { return slices.Contains(Triggers(), t) }
 
 // State is what became of a message.
 type State string
@@ -86,6 +88,9 @@ type Rule struct {
 	Channels  []uuid.UUID
 	CreatedAt time.Time
 	UpdatedAt time.Time
+
+	MadeBy       string // id of the principal that saved it last; "": unknown
+	CoversServer *bool  // of a catch-all: whether its owners may read all projects and planes
 }
 
 // Notification is one message to one channel: a row of the outbox.
@@ -109,6 +114,8 @@ type Notification struct {
 	LastError     *string
 	CreatedAt     time.Time
 	EndedAt       *time.Time
+
+	restriction []byte // JSON of a restriction; empty: none
 }
 
 // Filter narrows a list of messages. Zero fields do not filter.
@@ -119,7 +126,7 @@ type Filter struct {
 
 // Occurrence is one thing that happened.
 type Occurrence struct {
-	ProjectNo  int64
+	ProjectNo  int64 // 0: the whole server
 	Trigger    Trigger
 	Name       string // what patterns of rules are held against
 	FormerName string // not "": it was collected under this name already, and the rules that fit that have it
@@ -128,6 +135,14 @@ type Occurrence struct {
 	Detail     string
 	At         time.Time
 	Links      map[string]string // ids and the like, by their name
+
+	Scope     string // the resource that one must be allowed to read to know of it; "" is the trigger's
+	AdminOnly bool
+	Label     string  // its name in the archive, for those who may read that
+	Routine   bool    // it needs nobody, or continues what was reported: catch-alls leave it out
+	Causes    []Cause // a channel that is alerted of all these does not get this one too
+
+	sentTo []string // ids of the channels that an automation rule has notified itself
 }
 
 // Message is what a channel delivers.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -50,7 +51,8 @@ func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*f
 		if failed[i].TaskName == "" {
 			id = uuid.Nil // the group goes away if the name still comes
 		}
-		if err := p.notify.OnTaskFailed(tx, failed[i], key, id); err != nil {
+		isNews := g.IsNews && failed[i].Before == nil && slices.Index(groups, g) == i
+		if err := p.notify.OnTaskFailed(tx, failed[i], key, id, isNews); err != nil {
 			return err
 		}
 	}

@@ -19,11 +19,18 @@ func (p *agents) buildRules(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("read automation rules: %w", err)
 	}
+	p.notify.SetAutomation(func(tx *store.Tx, o notify.Occurrence) error {
+		return p.rules.OnAlert(tx, rule.Alert{ProjectNo: o.ProjectNo, Trigger: string(o.Trigger), Subject: o.Name, Title: o.Title,
+			NeedsAttention: !o.Routine && len(o.Causes) == 0})
+	})
 	return nil
 }
 
 // onDepths is there because the router is built before the rules.
 func (p *agents) onDepths(tx *store.Tx, projectNo, agentNo int64, depths []task.QueueDepth) error {
+	if err := p.notify.OnDepths(tx, projectNo, depths); err != nil {
+		return err
+	}
 	return p.rules.OnDepths(tx, projectNo, agentNo, depths)
 }
 

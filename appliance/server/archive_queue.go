@@ -19,7 +19,7 @@ func (p *archiveControl) buildQueue() {
 		Jobs:      p.jobs,
 		Routes:    p.routes,
 		Tell: func(tx *store.Tx, s batch.Setback) error {
-			return p.notify.Began(tx, notify.BatchConcern(s.ID, s.Title))
+			return p.reportFailures(tx, notify.BatchConcern(s.ID, s.Title), s.Failures)
 		},
 		Trouble: func(err error) { p.metrics.Trouble("queue", err) },
 	})
@@ -31,12 +31,21 @@ func (p *archiveControl) buildQueue() {
 		Queue:     p.batches,
 		Inventory: p.inventory,
 		Routes:    p.routes,
-		Tell: func(tx *store.Tx, unmet *policy.Policy) error {
-			return p.notify.Began(tx, notify.PolicyConcern(unmet.ID, unmet.Name))
+		Tell: func(tx *store.Tx, unmet *policy.Policy, failures []batch.Failure) error {
+			return p.reportFailures(tx, notify.PolicyConcern(unmet.ID, unmet.Name), failures)
 		},
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
 			return p.notify.Began(tx, notify.HeldRefreshConcern(held.ID, held.Name))
 		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})
+}
+
+// reportFailures alerts the channels that have not heard of the failures' causes.
+func (p *archiveControl) reportFailures(tx *store.Tx, c notify.Concern, failures []batch.Failure) (err error) {
+	c.Causes, err = causesOfFailures(tx, failures)
+	if err != nil {
+		return err
+	}
+	return p.notify.Began(tx, c)
 }

@@ -75,11 +75,15 @@ func Time(t, now time.Time) string {
 
 const quoted = `"(?:[^"\\]|\\.)*"`
 
+// policyName matches what NamePolicy puts into a hint.
+const policyName = "[^ `]+"
+
 func anyOf(texts ...string) string { return `\Q` + strings.Join(texts, `\E|\Q`) + `\E` }
 
 // In these patterns a named group is a part of that kind. An unnamed group inside it narrows the part's value.
 var (
-	hintParts   = regexp.MustCompile(quoted + `|(?P<hint>` + anyOf(Hints...) + `)`)
+	hintParts   = regexp.MustCompile(quoted + `|(?P<hint>` + strings.ReplaceAll(anyOf(Hints...), "NAME", `\E`+policyName+`\Q`) + `)`)
+	namedPolicy = regexp.MustCompile("^(`signalbox policies \\w+ )" + policyName)
 	roleParts   = regexp.MustCompile(quoted + `|(?P<role>` + anyOf(TheSource, TheTarget, ThisDaemon) + `)`)
 	markupParts = regexp.MustCompile("(?P<code>`([^`]+)`)" +
 		`|(?P<time>(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00))(?: \((?:in \d+ \w+|\d+ \w+ ago)\))?)` +
@@ -92,6 +96,18 @@ func ParseMarkup(text string) []Part { return parse(markupParts, text) }
 // ReplaceHints replaces each hint by its value in the map.
 func ReplaceHints(text string, with map[string]string) string { return replace(hintParts, text, with) }
 
+// NamePolicy puts a policy's name or id into the hints that need one, so that they can be run as printed.
+func NamePolicy(text, name string) string {
+	if name == "" || !strings.ContainsRune(text, '`') {
+		return text
+	}
+	with := map[string]string{}
+	for _, hint := range []string{RetryPolicy, RefreshPolicy, ApproveRefresh, ForgetContent} {
+		with[hint] = strings.Replace(hint, "NAME", name, 1)
+	}
+	return ReplaceHints(text, with)
+}
+
 // NameDaemons replaces role names by the daemons' names.
 func NameDaemons(reason, source, target string) string {
 	return replace(roleParts, reason, map[string]string{TheSource: source, TheTarget: target, ThisDaemon: target})
@@ -100,7 +116,7 @@ func NameDaemons(reason, source, target string) string {
 func replace(pattern *regexp.Regexp, text string, with map[string]string) string {
 	parts := parse(pattern, text)
 	for i, p := range parts {
-		if other, ok := with[p.Value]; ok {
+		if other, ok := with[namedPolicy.ReplaceAllString(p.Value, "${1}NAME")]; ok {
 			parts[i].Text = other
 		}
 	}

@@ -144,7 +144,7 @@ func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUI
 		}
 	}
 	return copies.Mend{}, uuid.Nil, fault.New(fault.Conflict,
-		"no route leads from %[1]s to %[2]s; create one: `signalbox routes create NAME --from %[1]s --to %[2]s`",
+		"no route leads from %[1]s to %[2]s; create one: `signalbox routes create %[1]s-to-%[2]s --from %[1]s --to %[2]s`",
 		mends[0].Good.Daemon, mends[0].Rotten.Daemon)
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/rule"
-	"signalbox/appliance/notify"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -39,12 +39,12 @@ func TestAutomationRequestHasTheFieldsOfARule(t *testing.T) {
 
 func TestStatedTriggersAndRunStatesMatchTheServices(t *testing.T) {
 	for _, c := range [][2]any{
-		{statedRulesOf[shape.NewAutomationRule]("trigger").Enum, rule.Triggers()},
-		{statedRulesOf[shape.AutomationPatch]("trigger").Enum, rule.Triggers()},
+		{statedRulesOf[shape.NewAutomationRule]("trigger").Enum, trigger.Names()},
+		{statedRulesOf[shape.AutomationPatch]("trigger").Enum, trigger.Names()},
 		{statedRulesOf[shape.RuleRunsQuery]("state").Enum, rule.States()},
 		{statedRulesOf[shape.FiresQuery]("status").Enum, fire.Statuses()},
-		{statedRulesOf[shape.NewNotificationRule]("trigger").Enum, notify.Triggers()},
-		{statedRulesOf[shape.NotificationRulePatch]("trigger").Enum, notify.Triggers()},
+		{statedRulesOf[shape.NewNotificationRule]("trigger").Enum, trigger.Names()},
+		{statedRulesOf[shape.NotificationRulePatch]("trigger").Enum, trigger.Names()},
 	} {
 		if fmt.Sprint(c[0]) != fmt.Sprint(c[1]) {
 			t.Errorf("stated %v, want %v", c[0], c[1])

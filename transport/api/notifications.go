@@ -54,8 +54,9 @@ func notificationRoutes() []route {
 		route{at: "GET /projects/{slug}/notifications/rules", id: "listNotificationRules", op: noInput[[]shape.Rule]((*API).listRules),
 			about: "List notification rules."},
 		route{at: "POST /projects/{slug}/notifications/rules", id: "createNotificationRule", status: 201,
-			op:    withBody[shape.NewNotificationRule, shape.Rule]((*API).createRule),
-			about: "Create a notification rule. 409 if the name is taken."},
+			op: withBody[shape.NewNotificationRule, shape.Rule]((*API).createRule),
+			about: "Create a notification rule. The trigger `needs_attention` covers everything that needs a person, in all projects and " +
+				"planes that the caller may read. `agent_away` is stored as `agent_offline`. 409 if the name is taken."},
 		route{at: "PATCH /projects/{slug}/notifications/rules/{id:uuid}", id: "updateNotificationRule",
 			op: withBody[deferred[shape.NotificationRulePatch], shape.Rule]((*API).patchRule), about: "Update a notification rule."},
 		route{at: "DELETE /projects/{slug}/notifications/rules/{id:uuid}", id: "deleteNotificationRule",
@@ -247,7 +248,7 @@ func (a *API) testChannel(c *call) (shape.Notification, error) {
 
 func showRule(r *notify.Rule) shape.Rule {
 	return shape.Rule{ID: r.ID.String(), Name: r.Name, Trigger: string(r.Trigger), Pattern: optional.Of(r.Pattern),
-		GroupSeconds: int(r.Group / time.Second), IsEnabled: r.IsEnabled,
+		GroupSeconds: int(r.Group / time.Second), IsEnabled: r.IsEnabled, CoversServer: r.CoversServer,
 		Channels:  each(r.Channels, func(id *uuid.UUID) string { return id.String() }),
 		CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
 }

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -20,8 +21,7 @@ import (
 // and nothing typed is lost by trying another action. Each trigger has a choice of actions of its own, named action_TRIGGER.
 
 var (
-	automationWords = map[string]string{rule.TaskFailed: "a task fails", rule.TaskLost: "a task is lost",
-		rule.QueueDeep: "a queue has a backlog", rule.AgentAway: "an agent is offline",
+	actionWords = map[string]string{
 		rule.Retry: "retry it", rule.Tell: "send a notification", rule.RestartWorker: "restart its worker", rule.GrowPool: "grow a worker’s pool"}
 
 	// blankLabels name the blanks for screen readers and in errors.
@@ -136,11 +136,11 @@ func (v *visit) automationForm(values url.Values) (*form, error) {
 		}
 	}
 	f := &form{View: "automation-editor", Assets: []string{"automation.css"}}
-	for _, trigger := range rule.Triggers() {
-		choices["trigger"] = append(choices["trigger"], option{Value: trigger, Label: automationWords[trigger]})
-		actions := field{Name: "action_" + trigger, Label: "Action", Kind: "select", Value: values.Get("action_" + trigger)}
-		for _, action := range rule.Actions(trigger) {
-			actions.Options = append(actions.Options, option{Value: action, Label: automationWords[action]})
+	for _, name := range rule.Triggers() {
+		choices["trigger"] = append(choices["trigger"], option{Value: name, Label: trigger.Of(name).Event})
+		actions := field{Name: "action_" + name, Label: "Action", Kind: "select", Value: values.Get("action_" + name)}
+		for _, action := range rule.Actions(name) {
+			actions.Options = append(actions.Options, option{Value: action, Label: actionWords[action]})
 		}
 		actions.Value = cmp.Or(actions.Value, actions.Options[0].Value)
 		f.Fields = append(f.Fields, actions)

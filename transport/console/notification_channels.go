@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/notifysend"
 )
@@ -161,7 +162,8 @@ func (v *visit) chooseChannelKind(text, next string) *form {
 }
 
 func newChannelForm(v *visit) (*form, error) {
-	if err := v.need(http.MethodPost, v.api("notifications", "channels")); err != nil {
+	s, err := v.notifySetupToChange()
+	if err != nil {
 		return nil, err
 	}
 	kind := v.value("kind")
@@ -172,6 +174,11 @@ func newChannelForm(v *visit) (*form, error) {
 	f := &form{Title: "Add a channel: " + labelOf(channelKinds, kind), Text: []string{"Settings are stored encrypted and are not shown again."},
 		Fields: append([]field{{Name: "name", Label: "Name", Placeholder: "ops", Required: true}}, settings...),
 		Verb:   "Add channel", Cancel: v.projectURL("notifications", "channels"), CLI: v.channelExample(kind)}
+	onTheWayToARule := v.value("next") != ""
+	if len(s.Channels)+len(s.Rules) == 0 && !onTheWayToARule {
+		f.Fields = append(f.Fields, field{Name: "catch_all", Label: "Send everything that needs attention", Kind: "checkbox", Value: "true",
+			Help: "Adds one rule for outages, new kinds of failure and data at risk, in all projects and planes that you can see."})
+	}
 	f.Do = func() (*page, error) {
 		body := shape.NewChannel{Name: v.value("name"), Kind: kind}
 		return v.saveChannel(http.MethodPost, v.api("notifications", "channels"), f, &body, &body.Settings)
@@ -204,6 +211,9 @@ func (v *visit) saveChannel(method, at string, f *form, body any, bodySettings *
 		return nil, err
 	}
 	next, text := f.Cancel, withWarnings("Saved "+c.Name+".", c.Warnings)
+	if method == http.MethodPost && v.PostForm.Get("catch_all") != "" {
+		text += " " + v.addCatchAll(c.ID)
+	}
 	if v.c.local(v.value("next")) {
 		next = v.value("next")
 	}
@@ -211,6 +221,15 @@ func (v *visit) saveChannel(method, at string, f *form, body any, bodySettings *
 		return done(next, text), nil
 	}
 	return &page{View: "channel-secret", Title: "Copy the signing secret", Lead: text, Data: struct{ Secret, Next string }{*c.SigningSecret, next}}, nil
+}
+
+// addCatchAll returns the outcome as a sentence, since an error page would lose the channel's signing secret.
+func (v *visit) addCatchAll(channel string) string {
+	body := shape.NewNotificationRule{Name: catchAllName, Trigger: trigger.NeedsAttention, Channels: []shape.UUID{shape.UUID(channel)}}
+	if err := v.call(http.MethodPost, v.api("notifications", "rules"), body, nil); err != nil {
+		return sentence("its rule was not added: " + fault.Message(err))
+	}
+	return "It gets everything that needs attention."
 }
 
 func (v *visit) channelToChange() (channelRow, error) {

@@ -5,39 +5,50 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-var ruleTriggers = []option{
-	{Value: "task_failed", Label: "A task fails"},
-	{Value: "task_lost", Label: "A task is lost or orphaned"},
-	{Value: "agent_offline", Label: "An agent goes offline"},
-	{Value: "worker_offline", Label: "A worker goes offline without a shutdown"},
-	{Value: "queue_unserved", Label: "A queue has no worker"},
-	{Value: "broker_unreachable", Label: "A broker is unreachable"},
-	{Value: "fire_buffered", Label: "A scheduled run waits for an agent"},
-	{Value: "fire_expired", Label: "A scheduled run expires"},
-	{Value: "schedule_overdue", Label: "A periodic task stops coming"},
-	{Value: "circuit_breaker", Label: "A schedule is disabled after repeated failures"},
-	{Value: "automation_stopped", Label: "An automation rule is stopped by its circuit breaker"},
-	{Value: "command_timeout", Label: "A command times out"},
-	{Value: "system_trouble", Label: "The disk, database, backups, archive or certificate is in trouble"},
-	{Value: "job_failed", Label: "An archive job fails"},
-	{Value: "job_held", Label: "An archive job needs a decision"},
-	{Value: "daemon_offline", Label: "An archive daemon goes offline"},
-	{Value: "route_broken", Label: "An archive route breaks"},
-}
+// ruleTriggers has the catch-all first, then those of a project, then those of the whole server.
+var ruleTriggers = func() []option {
+	var first, ofProject, global []option
+	for _, t := range trigger.All() {
+		o := option{Value: t.Name, Label: strings.TrimSuffix(sentence(t.Event), ".")}
+		switch {
+		case t.Name == trigger.NeedsAttention:
+			first = append(first, o)
+		case t.Global:
+			global = append(global, o)
+		default:
+			ofProject = append(ofProject, o)
+		}
+	}
+	return slices.Concat(first, ofProject, global)
+}()
+
+// catchAllName is the name of the rule that is offered with the first channel.
+const catchAllName = "attention"
 
 type ruleRow struct {
 	shape.Rule
 	To []shape.Channel
 }
 
-func (r ruleRow) Event() string { return labelOf(ruleTriggers, r.Trigger) }
+func (r ruleRow) Event() string {
+	label := labelOf(ruleTriggers, r.Trigger)
+	switch {
+	case r.CoversServer == nil:
+		return label
+	case *r.CoversServer:
+		return label + ", on the whole server"
+	}
+	return label + ", in this project and wherever its owners have access"
+}
 
 // Silent reports whether the rule has no channel to send to.
 func (r ruleRow) Silent() bool {
@@ -115,6 +126,9 @@ func newRuleForm(v *visit) (*form, error) {
 	r := shape.Rule{Trigger: cmp.Or(v.value("trigger"), "task_failed"), Pattern: &pattern, GroupSeconds: 300}
 	if pattern != "" {
 		r.Name = clip(40, pattern) + ": " + words(r.Trigger)
+	}
+	if pattern == "" && v.value("trigger") == "" && len(s.Rules) == 0 {
+		r.Name, r.Trigger = catchAllName, trigger.NeedsAttention
 	}
 	if len(s.Channels) == 1 {
 		r.Channels = []string{s.Channels[0].ID}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/shape"
 )
 
@@ -72,7 +73,7 @@ func (v *visit) notifySetup() (*notifySetup, error) {
 		}
 	}
 	if len(s.Channels) > 0 {
-		s.RuleExample = v.cli("notifications", "rules", "create", "failures", "--trigger", "task_failed", "--channel", s.Channels[0].Name)
+		s.RuleExample = v.cli("notifications", "rules", "create", catchAllName, "--trigger", trigger.NeedsAttention, "--channel", s.Channels[0].Name)
 	}
 	if s.MayChange {
 		s.AddChannel = []action{{Label: "Add channel…", URL: v.projectURL("notifications", "channels", "new"), Icon: "plus", Tone: "primary"}}

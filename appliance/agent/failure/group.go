@@ -42,6 +42,9 @@ type Group struct {
 	FirstSeen time.Time
 	LastSeen  time.Time
 	Sample    Sample
+
+	// IsNews is set by a Recorder alone: the failures began the group, reopened it, or ended a quiet day.
+	IsNews bool
 }
 
 // CatchAll reports whether the group takes what lies beyond the cap of groups.

@@ -29,6 +29,8 @@ const (
 	overflowEvery = time.Hour
 	// countEvery is how long a project counts as full before its groups are counted again.
 	countEvery = time.Minute
+	// quietFor is how long a group must go without a failure for the next one to be news.
+	quietFor = 24 * time.Hour
 )
 
 // Recorder counts failures. Safe for concurrent use.
@@ -198,6 +200,7 @@ func (c *counted) addTo(tx *store.Tx, head *Head) error {
 		change.Sample = &s
 	}
 	c.group.No, c.group.ID, c.group.State = head.No, head.ID, head.State
+	c.group.IsNews = change.Reopen || c.last.Sub(head.LastSeen) >= quietFor
 	if change.Reopen {
 		c.group.State = Open
 	}
@@ -209,6 +212,7 @@ func (c *counted) begin(tx *store.Tx) (err error) {
 	g := &c.group
 	g.ID, g.State, g.StateAt, g.Failures = uuid.New(), Open, tx.Now(), int64(c.failures)
 	g.FirstSeen, g.LastSeen, g.Sample = c.first, c.last, sampleOf(c.newest)
+	g.IsNews = true
 	g.No, err = insertFailureGroup(tx, g)
 	return err
 }

@@ -12,9 +12,10 @@ import (
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/trigger"
 )
 
-// The triggers.
+// The triggers that have fields or actions of their own.
 const (
 	TaskFailed = "task_failed"
 	TaskLost   = "task_lost"
@@ -33,19 +34,29 @@ const (
 // Notify is accepted in place of Tell, which remains the stored and returned value.
 const Notify = "notify"
 
-// Triggers lists what a rule can watch for.
-func Triggers() []string { return []string{TaskFailed, TaskLost, QueueDeep, AgentAway} }
+// Triggers lists what a rule can watch for, as it is stored.
+func Triggers() []string {
+	names := slices.Clone(detected)
+	for _, t := range trigger.All() {
+		name := cmp.Or(t.Alias, t.Name)
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
 
 // Actions lists what a rule with the trigger can do, the most usual first; for any other text, all actions.
-func Actions(trigger string) []string {
-	switch trigger {
+func Actions(name string) []string {
+	switch name {
 	case TaskFailed:
 		return []string{Retry, Tell, RestartWorker}
 	case TaskLost:
 		return []string{Tell, Retry}
 	case QueueDeep:
 		return []string{Tell, GrowPool}
-	case AgentAway:
+	}
+	if trigger.Of(name).Name != "" {
 		return []string{Tell}
 	}
 	return []string{Retry, Tell, GrowPool, RestartWorker}
@@ -121,7 +132,8 @@ var (
 
 var fields = []Field{
 	{Name: "name", Required: true, Help: "name of the rule", in: func(d *Definition) any { return &d.Name }},
-	{Name: "trigger", Required: true, Help: "task_failed, task_lost, queue_deep or agent_away", in: func(d *Definition) any { return &d.Trigger }},
+	{Name: "trigger", Required: true, Help: "task_failed, task_lost, queue_deep, agent_offline, or any other trigger of notification rules",
+		in: func(d *Definition) any { return &d.Trigger }},
 	{Name: "action", Required: true, Help: "retry, notify (or tell), grow_pool or restart_worker", in: func(d *Definition) any { return &d.Action }},
 	{Name: "task", triggers: []string{TaskFailed, TaskLost}, Help: "only tasks matching this pattern, with * and ?", in: func(d *Definition) any { return &d.Task }},
 	{Name: "queue", triggers: ofWork, Help: "only queues matching this pattern", in: func(d *Definition) any { return &d.Queue }},
@@ -271,8 +283,12 @@ func checkText(name string, p *string, d *Definition) error {
 	switch {
 	case utf8.RuneCountInString(*p) > most || !utf8.ValidString(*p) || strings.ContainsFunc(*p, unicode.IsControl):
 		return fault.Field(name, "must be one line of at most %d characters", most)
-	case name == "trigger" && !slices.Contains(Triggers(), *p):
-		return fault.Field(name, "must be one of %s", strings.Join(Triggers(), ", "))
+	case name == "trigger":
+		t, err := trigger.Parse(*p)
+		if err != nil {
+			return err
+		}
+		*p = cmp.Or(t.Alias, t.Name)
 	case name == "action" && !slices.Contains(Actions(d.Trigger), *p):
 		return fault.Field(name, "must be %s for the trigger %s", strings.Join(Actions(d.Trigger), " or "), d.Trigger)
 	case name == "hours":
@@ -303,9 +319,4 @@ func (d *Definition) wait(attempt int) time.Duration {
 		wait *= 2
 	}
 	return min(wait, maxBackoff)
-}
-
-// resource is what somebody must be allowed to read to know of the trigger.
-func (d *Definition) resource() string {
-	return map[string]string{TaskFailed: "tasks", TaskLost: "tasks", QueueDeep: "queues", AgentAway: "agents"}[d.Trigger]
 }

@@ -49,7 +49,7 @@ func (s *Service) DryRun(ctx context.Context, who access.Principal, p access.Pro
 		if err := s.change(tx, &r, c); err != nil {
 			return err
 		}
-		if err := access.Authorize(who, r.resource(), false, access.Viewer, &p.ID); err != nil {
+		if err := mayWatch(who, &r); err != nil {
 			return err
 		}
 		if r, err = s.withChannelNames(tx, r); err != nil {
@@ -94,6 +94,8 @@ func (out *DryRun) spend(r *Rule, causes []Example) {
 	slices.Reverse(out.Examples)
 	times := human.Plural(out.Fired, "time", "times")
 	switch {
+	case !slices.Contains(detected, r.Trigger):
+		out.Summary = "No history of this trigger is kept, so the last week cannot be replayed"
 	case out.Fired == 0:
 		out.Summary = "It would not have fired in the last week"
 	case r.Trigger == QueueDeep:

@@ -318,7 +318,7 @@ func (t turn) callOff(why string, acting bool) error {
 
 func (t turn) message(title, detail string) Message {
 	return Message{Project: t.rule.project, RuleID: t.rule.ID, RuleName: t.rule.Name, Title: title, Detail: detail,
-		FailureID: t.run.failureID}
+		FailureID: t.run.failureID, Channels: t.rule.Channels}
 }
 
 // tell gives a message to the rule's channels. It returns those that took it, and why one did not.

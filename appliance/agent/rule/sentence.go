@@ -2,9 +2,11 @@ package rule
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/trigger"
 )
 
 // Sentence says what the rule does.
@@ -13,6 +15,9 @@ func (d *Definition) Sentence() string {
 }
 
 func (d *Definition) when() string {
+	if !slices.Contains(detected, d.Trigger) {
+		return trigger.Of(d.Trigger).Event
+	}
 	switch d.Trigger {
 	case TaskLost:
 		return named("a task", "task", d.Task) + clause(" of ", d.Engine) + clause(" in queue ", d.Queue) + " is lost"

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/trigger"
 	"signalbox/store"
 )
 
@@ -26,7 +27,8 @@ type Message struct {
 	RuleID        uuid.UUID
 	RuleName      string
 	Title, Detail string
-	FailureID     string // of the failure group that it is about; may be empty
+	FailureID     string   // of the failure group that it is about; may be empty
+	Channels      []string // ids of the rule's own
 }
 
 // Teller is the way to people. Its methods run in the caller's transaction.
@@ -125,10 +127,19 @@ func (s *Service) rearm(tx *store.Tx) error {
 
 func (s *Service) wakeRuns() { s.o.Hub.Wake(runsDue{}) }
 
+// mayWatch decides whether somebody may read what the rule's trigger reports on.
+func mayWatch(who access.Principal, r *Rule) error {
+	t := trigger.Of(r.Trigger)
+	if t.Global {
+		return access.Authorize(who, t.Scope, false, access.Viewer, nil)
+	}
+	return access.Authorize(who, t.Scope, false, access.Viewer, &r.project.ID)
+}
+
 // mayAct decides whether somebody may do by hand all that the rule does.
 func mayAct(who access.Principal, r *Rule) error {
 	project := &r.project.ID
-	err := access.Authorize(who, r.resource(), false, access.Viewer, project)
+	err := mayWatch(who, r)
 	if err == nil {
 		err = access.Authorize(who, "commands", true, access.Operator, project)
 	}

@@ -4,7 +4,7 @@
 //	json     the name, in a body or a query
 //	check    rules that this package enforces: required, min=N, max=N, enum=a|b
 //	limit    rules that the handler or its service enforces: the same, and bytes=N, each=N, eachbytes=N, type=object|array
-//	         (of raw JSON), nullable (a list or map of a response that can be null)
+//	         (of raw JSON), nullable (a list or map of a response that can be null), triggers (an enum of those of rules)
 //	msg      replaces the message for a broken check
 //	typemsg  replaces the message for a value of the wrong type
 //	doc      a description
@@ -25,6 +25,7 @@ import (
 	"sync"
 
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/trigger"
 )
 
 // Enum is a string type that accepts only certain values.
@@ -132,6 +133,8 @@ func parseRules(sf reflect.StructField, tags ...string) (r Rules) {
 				r.Nullable = true
 			case key == "type" && tag == "limit":
 				r.Type = value
+			case key == "triggers" && tag == "limit":
+				r.Enum = trigger.Names()
 			case key == "enum":
 				r.Enum = strings.Split(value, "|")
 			case key == "min" && err == nil:

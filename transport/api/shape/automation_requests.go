@@ -38,7 +38,7 @@ type AutomationOptions struct {
 // NewAutomationRule is a complete rule, to create, import or try.
 type NewAutomationRule struct {
 	Name    string `json:"name" limit:"required,min=1,max=100"`
-	Trigger string `json:"trigger" limit:"required,enum=task_failed|task_lost|queue_deep|agent_away"`
+	Trigger string `json:"trigger" limit:"required,triggers"`
 	Action  string `json:"action" limit:"required,enum=retry|notify|tell|grow_pool|restart_worker" doc:"notify is returned as tell"`
 	AutomationOptions
 }
@@ -46,7 +46,7 @@ type NewAutomationRule struct {
 // AutomationPatch changes the fields of a rule that it names.
 type AutomationPatch struct {
 	Name    bind.Nullable[string] `json:"name,omitzero" limit:"min=1,max=100"`
-	Trigger bind.Nullable[string] `json:"trigger,omitzero" limit:"enum=task_failed|task_lost|queue_deep|agent_away"`
+	Trigger bind.Nullable[string] `json:"trigger,omitzero" limit:"triggers"`
 	Action  bind.Nullable[string] `json:"action,omitzero" limit:"enum=retry|notify|tell|grow_pool|restart_worker"`
 	AutomationOptions
 }

@@ -47,6 +47,7 @@ type Rule struct {
 	GroupSeconds int      `json:"group_seconds"`
 	IsEnabled    bool     `json:"is_enabled"`
 	Channels     []string `json:"channels" doc:"Channel ids"`
+	CoversServer *bool    `json:"covers_server,omitempty" doc:"Only for needs_attention: whether the owners of the rule and its channels may read all projects and planes"`
 	CreatedAt    Time     `json:"created_at"`
 	UpdatedAt    Time     `json:"updated_at"`
 }

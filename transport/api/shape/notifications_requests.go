@@ -38,7 +38,7 @@ type NewNotification struct {
 // NewNotificationRule creates a notification rule.
 type NewNotificationRule struct {
 	Name         string `json:"name" check:"required" limit:"min=1,max=100"`
-	Trigger      string `json:"trigger" check:"required" limit:"enum=task_failed|agent_offline|fire_buffered|fire_expired|command_timeout|circuit_breaker|system_trouble|job_failed|job_held|daemon_offline|route_broken|automation_stopped|worker_offline|queue_unserved|schedule_overdue|broker_unreachable|task_lost"`
+	Trigger      string `json:"trigger" check:"required" limit:"triggers"`
 	Pattern      string `json:"pattern,omitzero" limit:"max=200" doc:"Names to match, with * and ?"`
 	Channels     []UUID `json:"channels" check:"max=100" limit:"required,min=1,max=20"`
 	GroupSeconds *int   `json:"group_seconds,omitzero" check:"min=1" limit:"min=10,max=86400" msg:"must be at least 1" typemsg:"must be an integer" doc:"Default: 300"`
@@ -50,7 +50,7 @@ type NotificationRulePatch struct {
 	Name         *string               `json:"name,omitzero" limit:"min=1,max=100"`
 	IsEnabled    *bool                 `json:"is_enabled,omitzero"`
 	GroupSeconds *int                  `json:"group_seconds,omitzero" check:"min=1" limit:"min=10,max=86400" msg:"must be at least 1" typemsg:"must be an integer"`
-	Trigger      *string               `json:"trigger,omitzero" limit:"enum=task_failed|agent_offline|fire_buffered|fire_expired|command_timeout|circuit_breaker|system_trouble|job_failed|job_held|daemon_offline|route_broken|automation_stopped|worker_offline|queue_unserved|schedule_overdue|broker_unreachable|task_lost"`
+	Trigger      *string               `json:"trigger,omitzero" limit:"triggers"`
 	Pattern      bind.Nullable[string] `json:"pattern,omitzero" limit:"max=200" doc:"Null matches all names"`
 	Channels     []UUID                `json:"channels,omitzero" check:"max=100" limit:"min=1,max=20"`
 }

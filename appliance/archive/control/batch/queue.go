@@ -318,6 +318,14 @@ func (it *Item) end(state ItemState, detail string, now time.Time) {
 	it.State, it.Detail, it.EndedAt, it.RetryAt, it.Holder = state, detail, now, time.Time{}, uuid.Nil
 }
 
+func (q *Queue) reportSetback(tx *store.Tx, b *Batch, failed int) error {
+	failures, err := selectFailures(tx, b.No)
+	if err != nil {
+		return err
+	}
+	return q.o.Tell(tx, Setback{ID: b.ID, Title: b.Title, Failed: failed, At: b.EndedAt, Failures: failures})
+}
+
 func (q *Queue) finish(tx *store.Tx) error {
 	through, err := batchesThrough(tx)
 	if err != nil {
@@ -330,7 +338,7 @@ func (q *Queue) finish(tx *store.Tx) error {
 		}
 		counts, err := selectCounts(tx, b.No)
 		if n := counts[Failed].Items; err == nil && n > 0 {
-			err = q.o.Tell(tx, Setback{ID: b.ID, Title: b.Title, Failed: n, At: b.EndedAt})
+			err = q.reportSetback(tx, &b, n)
 		}
 		if err != nil {
 			return err

@@ -57,6 +57,8 @@ type Setback struct {
 	Title  string
 	Failed int
 	At     time.Time
+
+	Failures []Failure // only for Options.Tell
 }
 
 // find takes an id, or at least four digits of its beginning.

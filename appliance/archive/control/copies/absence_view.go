@@ -45,6 +45,8 @@ type Absence struct {
 	State            AbsentState // Gone, Lacking or NotListed; "" while there is no evidence
 	Cause            Cause
 	Root, Dir        string // where it was last intact
+	Alerted          bool   // it has raised an alert that is not dismissed
+	Checking         bool   // its daemon has yet to look at its disk
 }
 
 // AbsencesKey is woken when the Absences of some content have changed.
@@ -60,6 +62,8 @@ func Absences(tx store.Reader, key string) (map[string][]Absence, error) {
 		if x.Cause, err = a.cause(tx); err != nil {
 			return nil, err
 		}
+		x.Alerted = a.alert != ""
+		x.Checking = a.state == unconfirmed && a.due == dueNow
 		if a.state != unconfirmed {
 			x.State = AbsentState(a.state)
 		}

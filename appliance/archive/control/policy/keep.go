@@ -241,7 +241,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
 		return problemf("another policy has evicted it at %s; "+term.RetryPolicy+" copies it back", target.Name)
 	case from == nil && pl.p.source(c) == nil: // a policy creates routes only from its source
-		return problemf("no route leads from %[1]s to %[2]s (create one: `signalbox routes create NAME --from %[3]s --to %[2]s`)",
+		return problemf("no route leads from %[1]s to %[2]s (create one: `signalbox routes create %[3]s-to-%[2]s --from %[3]s --to %[2]s`)",
 			strings.Join(soundDaemons(c), " or "), target.Name, soundDaemons(c)[0])
 	case from == nil:
 		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)

@@ -58,7 +58,8 @@ type Decision struct {
 
 	Held []*HeldRefresh
 
-	seeder *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
+	corrupt bool         // one of its copies is
+	seeder  *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
 
 // Plan is what a policy would do now.
@@ -119,6 +120,10 @@ func (w *world) plan(p *Policy) Plan {
 		}
 	}
 	plan.Decisions = append(plan.Decisions, pl.lost(seen)...)
+	for i := range plan.Decisions {
+		d := &plan.Decisions[i]
+		d.Why = term.NamePolicy(d.Why, p.Name)
+	}
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
 	})
@@ -187,6 +192,7 @@ func waitf(format string, args ...any) outcome { return outcome{why: fmt.Sprintf
 func (pl *planner) decide(c *copies.Content) Decision {
 	d := Decision{Key: c.Key, Name: c.Name, Qualifier: c.Qualifier, Bytes: c.Bytes, Copies: c.Independent(), Dropped: pl.dropped(pl.p, c)}
 	for _, x := range c.Copies {
+		d.corrupt = d.corrupt || x.Damaged > 0
 		if x.Sound() && !slices.Contains(d.At, x.Daemon) {
 			d.At = append(d.At, x.Daemon)
 		}
@@ -392,20 +398,30 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 	return seeded >= g.Seeded && facts.GetRatio() >= g.Ratio, strings.Join(parts, ", ")
 }
 
-// trouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
-func (pl *planner) trouble(c *copies.Content) (why string) {
-	for _, a := range pl.attempts[c.Key] {
+// lastTrouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
+func (pl *planner) lastTrouble(key string) (last *attempt) {
+	for _, a := range pl.attempts[key] {
 		switch {
 		case a.policyNo != pl.p.No || pl.outdated(a):
-		case a.state == batch.Failed:
-			why = fmt.Sprintf("its last %s failed: %s", archive.Word(a.operation), a.detail)
-		case a.state == batch.Queued && a.tries >= patientTries:
-			why = fmt.Sprintf("its %s cannot start: %s", archive.Word(a.operation), a.detail)
+		case a.state == batch.Failed, a.state == batch.Queued && a.tries >= patientTries:
+			last = &a
 		case a.state != batch.Queued && a.state != batch.Running:
-			why = ""
+			last = nil
 		}
 	}
-	return why
+	return last
+}
+
+// trouble is lastTrouble in words.
+func (pl *planner) trouble(c *copies.Content) string {
+	a := pl.lastTrouble(c.Key)
+	switch {
+	case a == nil:
+		return ""
+	case a.state == batch.Failed:
+		return fmt.Sprintf("its last %s failed: %s", archive.Word(a.operation), a.detail)
+	}
+	return fmt.Sprintf("its %s cannot start: %s", archive.Word(a.operation), a.detail)
 }
 
 // held says what earlier attempts have against another; targetNo 0 stands for any.

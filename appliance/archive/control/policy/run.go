@@ -182,10 +182,12 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			unmet, why = unmet+1, cmp.Or(why, archive.Clip(d.Name+": "+d.Why, 2048))
 		}
 	}
+	isNews, failures := w.planner(p).news(plan)
 	if w.machine(p.Rule.Source).No == 0 && unmet == 0 {
+		isNews = true
 		unmet, why = 1, "its source is forgotten"
 	}
-	tell := unmet > 0 && (p.UnmetSince.IsZero() || p.ToldAt.Before(p.UnmetSince)) && !w.now.Before(p.ToldAt.Add(tellEvery))
+	tell := isNews && (p.UnmetSince.IsZero() || p.ToldAt.Before(p.UnmetSince)) && !w.now.Before(p.ToldAt.Add(tellEvery))
 	if unmet == p.Unmet && why == p.UnmetWhy && !tell {
 		return nil
 	}
@@ -197,7 +199,7 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 		}
 		if tell {
 			p.ToldAt = tx.Now()
-			if err := s.o.Tell(tx, p); err != nil {
+			if err := s.o.Tell(tx, p, failures); err != nil {
 				return err
 			}
 		}

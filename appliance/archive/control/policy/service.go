@@ -29,7 +29,7 @@ type Options struct {
 	Inventory     batch.Inventory
 	Routes        batch.Routes
 	// Tell has people told of a policy that cannot be met, once the transaction has committed.
-	Tell func(tx *store.Tx, p *Policy) error
+	Tell func(tx *store.Tx, p *Policy, failures []batch.Failure) error
 	// NotifyHeld is Tell for a refresh that waits for approval.
 	NotifyHeld func(tx *store.Tx, p *Policy) error
 	Trouble    func(error)

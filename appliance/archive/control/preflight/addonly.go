@@ -46,6 +46,6 @@ func checkAdds(f *Facts) *pb.ErrorDetail {
 	if _, text := f.omissions(); text != "" {
 		what = "not " + text
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "to update it and keep the old versions in its trash, use "+term.RefreshPolicy,
+	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "to update it and keep the old versions in its trash, use "+term.NamePolicy(term.RefreshPolicy, f.policy),
 		fmt.Sprintf("the copy at daemon %s has every new file, but %s", f.Target.Name, what), "daemon", f.Target.Name)
 }

@@ -123,6 +123,7 @@ type Facts struct {
 
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source
+	policy         string              // id of the one that wants the job
 	differing      archive.IndexSet    // those of them that AddOnly leaves out
 	allDirectories bool
 	directories    archive.IndexSet
