@@ -1917,7 +1917,7 @@ CREATE TABLE notification_rules (
 
 -- The conditions that a rule has reported and that have not ended since.
 CREATE TABLE notification_conditions (
-  rule_no     INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
+  rule_no     INTEGER NOT NULL, -- 0: the automation rules
   condition   TEXT    NOT NULL,
   key         TEXT    NOT NULL,
   stage       TEXT    NOT NULL,

@@ -127,7 +127,7 @@ func (o *options) awaitBatch(ctx context.Context, c *client, b *record[shape.Bat
 // watchBatch waits until the batch is through, and fails unless all of it was done.
 func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batch]) error {
 	if b.V.Operation == "policy" {
-		return usagef("the batch of a policy never ends; `signalbox policies show NAME` shows its status")
+		return usagef("the batch of a policy never ends; `signalbox policies show %s` shows its status", b.V.ID)
 	}
 	if err := o.awaitBatch(ctx, c, &b, "started"); err != nil {
 		return err

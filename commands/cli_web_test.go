@@ -205,6 +205,9 @@ func (l *linked) checkNotifications() {
 		data[kind+"_id"] = l.ids(kind + "s")[0]
 	}
 	for _, trigger := range notify.Triggers() {
+		if trigger == notify.NeedsAttention { // its messages have the trigger of their cause
+			continue
+		}
 		l.open(linkedURL + "/console" + notify.Page(trigger, "default", data))
 		l.open(linkedURL + "/console" + notify.Page(trigger, "default", nil))
 	}

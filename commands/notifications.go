@@ -26,7 +26,7 @@ The first occurrence of a kind is sent at once; repeats within the rule's group 
 message. A message is sent at least once, and keeps its id across attempts.`,
 		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox
   signalbox notifications test ops
-  signalbox notifications rules create failures --trigger task_failed --pattern 'mail.*' --channel ops
+  signalbox notifications rules create attention --trigger needs_attention --channel ops
   signalbox notifications list --state dead`,
 	}
 	cmd.AddCommand(newChannelsCommand(opts), newRulesCommand(opts), newNotificationsListCommand(opts), newNotificationsShowCommand(opts),

@@ -96,7 +96,9 @@ func newChannelsCreateCommand(opts *options) *cobra.Command {
 only once; docs/reference/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
 slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover://…, teams+https://… and others.
 
-A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.`,
+A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.
+
+With a project's first channel, the command offers one rule for everything that needs attention.`,
 		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox > ops.secret
   signalbox notifications channels create mail --kind email --host mail.example.com --username bot --password-file bot.password \
     --from signalbox@example.com --to ops@example.com
@@ -120,7 +122,10 @@ A room channel posts with your permissions: you must be in the room, and allowed
 			if err := s.post(cmd.Context(), s.path("notifications", "channels"), body, &c); err != nil {
 				return err
 			}
-			return opts.showChannel(c, "created")
+			if err := opts.showChannel(c, "created"); err != nil {
+				return err
+			}
+			return opts.offerCatchAll(cmd, s, c.V.Channel)
 		},
 	}
 	cmd.Flags().Var(&oneOf{into: &kind, words: channelKinds}, "kind", strings.Join(channelKinds, ", "))

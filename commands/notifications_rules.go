@@ -12,13 +12,12 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-var notificationTriggers = []string{"task_failed", "agent_offline", "fire_buffered", "fire_expired", "command_timeout", "circuit_breaker",
-	"system_trouble", "job_failed", "job_held", "daemon_offline", "route_broken", "automation_stopped", "worker_offline", "queue_unserved",
-	"schedule_overdue", "broker_unreachable", "task_lost"}
+var notificationTriggers = trigger.Names()
 
 func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule], err error) {
 	err = s.get(ctx, s.path("notifications", "rules"), nil, &rows)
@@ -135,7 +134,53 @@ func (o *options) showRule(r record[shape.Rule], what string) error {
 		return o.out.object("rule", r)
 	}
 	o.out.text("rule %s %s", oneLine(r.V.Name), what)
+	if r.V.CoversServer != nil && !*r.V.CoversServer {
+		o.out.say("beyond this project, it reports only what the owners of both the rule and its channel may read")
+	}
 	return nil
+}
+
+// offerCatchAll follows a project's first channel, which sends nothing without a rule.
+func (o *options) offerCatchAll(cmd *cobra.Command, s *scope, c shape.Channel) error {
+	if o.json || !c.IsEnabled || !hasOnlyAChannel(cmd.Context(), s) {
+		return nil
+	}
+	const name = "attention"
+	if o.stdio.InIsTerminal && o.stdio.IsTerminal {
+		answer, err := o.newDialog().ask("Send everything that needs attention, in all projects that you can see, to "+c.Name+"?", "yes")
+		if err == nil && (strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")) {
+			body := shape.NewNotificationRule{Name: name, Trigger: trigger.NeedsAttention, Channels: []shape.UUID{shape.UUID(c.ID)}}
+			var r record[shape.Rule]
+			if err := s.post(cmd.Context(), s.path("notifications", "rules"), body, &r); err != nil {
+				return err
+			}
+			return o.showRule(r, "created")
+		}
+	}
+	channel := c.Name
+	if strings.ContainsAny(channel, `,"`) { // --channel reads a comma-separated list
+		channel = c.ID
+	}
+	line := fmt.Sprintf("signalbox notifications rules create %s --trigger %s --channel %s --project %s",
+		name, trigger.NeedsAttention, shellQuote(channel), s.slug)
+	for _, target := range []string{"config", "data-dir", "server", "api-key-file", "ca-file"} {
+		f := cmd.Root().PersistentFlags().Lookup(target)
+		if f != nil && f.Changed {
+			line += " --" + target + " " + shellQuote(f.Value.String())
+		}
+	}
+	o.out.say("to send it everything that needs attention, run: %s", line)
+	return nil
+}
+
+// hasOnlyAChannel is false after an error: the channel was created, so the command must not fail.
+func hasOnlyAChannel(ctx context.Context, s *scope) bool {
+	channels, err := s.channels(ctx)
+	if err != nil || len(channels) != 1 {
+		return false
+	}
+	rules, err := s.notificationRules(ctx)
+	return err == nil && len(rules) == 0
 }
 
 func newRulesCreateCommand(opts *options) *cobra.Command {
@@ -147,8 +192,11 @@ func newRulesCreateCommand(opts *options) *cobra.Command {
 		Use:   "create NAME",
 		Short: "Create a rule",
 		Long: `Create a rule. The first occurrence is sent at once; those of the same kind that follow within --group are counted and sent
-in one message. Failures of tasks are of one kind when they have the same cause, as ` + "`signalbox failures`" + ` shows them.`,
-		Example: `  signalbox notifications rules create mail-failures --trigger task_failed --pattern 'mail.*' --group 15m --channel ops
+in one message. Failures of tasks are of one kind when they have the same cause, as ` + "`signalbox failures`" + ` shows them.
+
+Start with the trigger needs_attention. It covers everything that needs a person, in all projects and planes that you can see.`,
+		Example: `  signalbox notifications rules create attention --trigger needs_attention --channel ops
+  signalbox notifications rules create mail-failures --trigger task_failed --pattern 'mail.*' --group 15m --channel ops
   signalbox notifications rules create agents --trigger agent_offline --channel ops --channel phone
   signalbox notifications rules create trouble --trigger system_trouble --channel phone`,
 		Args: cobra.ExactArgs(1),

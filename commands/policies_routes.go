@@ -52,7 +52,9 @@ func (o *options) reportPolicyRoutes(v *shape.PolicyRoutes) (ready bool) {
 	for _, r := range v.Routes {
 		switch {
 		case r.Route == nil:
-			o.out.say("warning: no route from %s to %s could be created: %s; create one with `signalbox routes create NAME --from SOURCE --to TARGET`", r.Source.Name, r.Target.Name, text(r.Error))
+			o.out.say("warning: no route from %s to %s could be created: %s; create one with `signalbox routes create %s --from %s --to %s`",
+				r.Source.Name, r.Target.Name, text(r.Error),
+				shellQuote(r.Source.Name+"-to-"+r.Target.Name), shellQuote(r.Source.Name), shellQuote(r.Target.Name))
 		case !r.Route.Ready:
 			o.out.say("warning: route %s is not ready: %s", r.Route.Name, strings.Join(r.Route.NotReadyBecause, "; "))
 		case r.Created:

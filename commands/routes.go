@@ -338,7 +338,8 @@ func (c *client) theRoute(ctx context.Context, arg string, source, target shape.
 		err := notFound("there is no route from %s to %s", source.Name, target.Name)
 		var api *apiError
 		if errors.As(err, &api) {
-			api.hint = "create one: `signalbox routes create NAME --from " + shellQuote(source.Name) + " --to " + shellQuote(target.Name) + "`"
+			api.hint = "create one: `signalbox routes create " + shellQuote(source.Name+"-to-"+target.Name) +
+				" --from " + shellQuote(source.Name) + " --to " + shellQuote(target.Name) + "`"
 		}
 		return shape.Named{}, err
 	case 1:

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/rule"
+	"signalbox/appliance/trigger"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -36,7 +37,7 @@ func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
 		case f.Name == "trigger" || f.Name == "action":
 			words, value := append(rule.Actions(""), rule.Notify), new(string)
 			if f.Name == "trigger" {
-				words = rule.Triggers()
+				words = trigger.Names()
 			}
 			fs.Var(&oneOf{into: value, words: words}, name, help)
 			_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
@@ -93,12 +94,12 @@ func newAutomationCreateCommand(opts *options) *cobra.Command {
   task_failed   retry, notify or restart_worker
   task_lost     notify or retry
   queue_deep    notify or grow_pool
-  agent_away    notify
+  any other     notify (agent_offline, and the other triggers of notification rules)
 
 The action notify is stored and exported as tell; both are accepted.`,
 		Example: `  signalbox rules create smtp --trigger task_failed --task 'mail.*' --exception 'SMTP*' --action retry --times 3 --backoff 30s
   signalbox rules create backlog --trigger queue_deep --queue mail --depth 1000 --for 5m --action grow_pool --ceiling 16 --dry-run
-  signalbox rules create away --trigger agent_away --for 15m --action notify --channel ops`,
+  signalbox rules create away --trigger agent_offline --for 15m --action notify --channel ops`,
 		Args: cobra.ExactArgs(1),
 	}
 	flags := addDefinitionFlags(cmd, "name")

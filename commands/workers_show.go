@@ -110,7 +110,7 @@ func (o *options) showWorker(w shape.WorkerDetail, running []shape.Task, more bo
 		}
 	}
 	if more {
-		o.out.say("there may be more started tasks: `signalbox tasks list --state started --worker NAME` lists all")
+		o.out.say("there may be more started tasks: `signalbox tasks list --state started --worker %s` lists all", shellQuote(w.Name))
 	}
 	return nil
 }

@@ -114,6 +114,9 @@ func TestStatusDropsFailuresThatWereRedone(t *testing.T) {
 	r.vault.onStep(pb.JobStep_JOB_STEP_MATERIALIZE, func(c *pb.Command) {
 		substitute(t, filepath.Join(jobDir(r.vault, "receive", c.GetJobId()), "payload/00000000"), noise(3, 1000))
 	})
+	alerts := alertsOf(t, r.Server)
+	alerts.channel("all", "local", "needs_attention")
+	alerts.channel("trouble", "local", "system_trouble")
 	var batch struct{ ID, State string }
 	r.Do("POST", "/batches", map[string]any{"operation": "transfer", "source": r.nas.ID, "target": r.vault.ID,
 		"select": map[string]any{"all": true}, "policies": map[string]any{"keep_free_bytes": 1}}, 202, &batch)
@@ -123,6 +126,8 @@ func TestStatusDropsFailuresThatWereRedone(t *testing.T) {
 	})
 	r.Do("POST", "/batches/"+batch.ID+"/start", map[string]any{}, 200, nil)
 	r.listed("system_trouble", batch.ID, true)
+	alerts.got("all", "archive job")
+	alerts.got("trouble", "has failed items")
 	if !r.statusSays("job_failed") {
 		t.Fatal("the failed job is not listed")
 	}

@@ -4,7 +4,7 @@ ALTER TABLE notifications ADD COLUMN restriction TEXT NOT NULL DEFAULT '';
 
 -- The conditions that a rule has reported and that have not ended since.
 CREATE TABLE notification_conditions (
-  rule_no     INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
+  rule_no     INTEGER NOT NULL, -- 0: the automation rules
   condition   TEXT    NOT NULL,
   key         TEXT    NOT NULL,
   stage       TEXT    NOT NULL,

@@ -85,3 +85,20 @@ func TestChannelFormsHaveEverySetting(t *testing.T) {
 	v.fillIn(p, "settings.from", "box@x.test", "settings.password", "pw", "current_password", v.password).
 		shows("a@x.test, b@x.test through mail.test:2525")
 }
+
+func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.NewProject("quiet")
+	v := signedIn(t, s, "admin")
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer receiver.Close()
+	const add, offer = "/notifications/channels/new?kind=webhook", "Send everything that needs attention"
+
+	v.fillIn(v.get("/p/default"+add).shows(offer), "name", "ops", "settings.url", receiver.URL).shows("whsec_", "It gets everything")
+	v.get("/p/default/notifications/rules").shows("Anything needs attention, on the whole server · to ops")
+	v.get("/p/default" + add).lacks(offer)
+
+	v.fillIn(v.get("/p/quiet"+add), "name", "ops", "settings.url", receiver.URL, "catch_all", "").shows("whsec_")
+	v.get("/p/quiet/notifications/rules").shows("No rules yet", "--trigger needs_attention --channel ops")
+}

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/transport/api/shape"
+)
+
+// newPolicyAlerts has a folder at one of two daemons, and channels with a catch-all and with a rule for system_trouble.
+func newPolicyAlerts(t *testing.T) (*safeRig, alertRig) {
+	t.Parallel()
+	r := twoDisks(t, withoutTorrent)
+	r.from.Put("content", "pack/a", noise(1, 1000))
+	r.settles("pack single", r.from.machine)
+	alerts := alertsOf(t, r.Server)
+	alerts.channel("all", "local", "needs_attention")
+	alerts.channel("trouble", "local", "system_trouble")
+	return r, alerts
+}
+
+func (r *safeRig) awaitUnmet() {
+	r.t.Helper()
+	r.Eventually("the policy is unmet", func() bool { return r.Count(`SELECT count(*) FROM archive_policies WHERE unmet > 0`) == 1 })
+}
+
+func TestALostCopyUnderAPolicySendsOneAlert(t *testing.T) {
+	r, alerts := newPolicyAlerts(t)
+	r.enable(r.keepTwo(func(*shape.PolicyRule) {}))
+	r.plans("pack met")
+	r.rest()
+	must(t, os.RemoveAll(r.to.Path("content", "pack")))
+	r.plans("`signalbox policies retry keep`")
+	r.awaitUnmet()
+	alerts.got("all", "no longer complete")
+	alerts.got("trouble", "no longer complete")
+}
+
+func TestAFailedJobOfAPolicySendsOneAlert(t *testing.T) {
+	r, alerts := newPolicyAlerts(t)
+	alerts.channel("team", "project_admin", "system_trouble")
+	r.to.onStep(pb.JobStep_JOB_STEP_MATERIALIZE, func(c *pb.Command) {
+		substitute(t, filepath.Join(jobDir(r.to.machine, "receive", c.GetJobId()), "payload/00000000"), noise(3, 1000))
+	})
+	r.enable(r.keepTwo(func(*shape.PolicyRule) {}))
+	r.awaitUnmet()
+	alerts.got("all", "pack: archive job")
+	alerts.got("trouble", "[default] keep: archive policy")
+	alerts.got("team", "[default] archive policy")
+	history := alerts.want(200, "project_admin", "GET $n")
+	if strings.Contains(history, "keep:") || strings.Contains(history, "pack") {
+		t.Errorf("a project reads names of the archive: %s", history)
+	}
+}
+
+func TestAnOfflineDaemonUnderAPolicySendsOneAlert(t *testing.T) {
+	r, alerts := newPolicyAlerts(t)
+	plan := r.keepTwo(func(*shape.PolicyRule) {})
+	r.to.Stop()
+	r.enable(plan)
+	r.Eventually("the daemon is reported, and a copy waits for it", func() bool {
+		r.clock.By(5 * time.Second)
+		r.from.clock.By(5 * time.Second)
+		r.copiesNow(r.from.machine) // keeps the other daemon online
+		return len(alerts.subjects("all")) > 0 && r.Count(`SELECT count(*) FROM archive_batch_items`) == 1
+	})
+	alerts.got("all", "to: archive daemon")
+	alerts.got("trouble")
+}
