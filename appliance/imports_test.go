@@ -22,7 +22,7 @@ type arrow struct{ from, not, except string }
 const (
 	ground = "./appliance/kit/fault ./appliance/kit/rawjson ./appliance/kit/clock ./appliance/kit/wake ./appliance/kit/optional" +
 		" ./appliance/kit/fsync ./appliance/kit/human ./appliance/kit/loopback ./appliance/kit/filemode ./appliance/kit/truncate"
-	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention ./appliance/ops/capacity ./appliance/maker ./appliance/ops/mastersecret ./appliance/held ./appliance/ops/pruning ./appliance/proposal ./appliance/ops/doctor ./appliance/access/... ./appliance/audit"
+	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention/... ./appliance/ops/capacity ./appliance/maker ./appliance/ops/mastersecret ./appliance/held ./appliance/ops/pruning ./appliance/proposal ./appliance/ops/doctor ./appliance/access/... ./appliance/audit"
 	// outerWorld is what no domain knows: drivers, sockets, logs and the command line.
 	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
 )

@@ -154,7 +154,10 @@ func (o *options) kitLine(s shape.RecoveryStatus) string {
 }
 
 func backupAdvice(s shape.RecoveryStatus) string {
-	const next = ", and none is off-site; run `signalbox backups create` once [offsite] is set, unless you copy them to another machine yourself"
+	next := ", and none is off-site; run `signalbox backups create` once [offsite] is set, unless you copy them to another machine yourself"
+	if s.OffsiteSet {
+		next = ", and none has reached the bucket yet; run `signalbox backups create`"
+	}
 	switch {
 	case s.SameDisk:
 		return "the backups share the database's disk" + next

@@ -23,14 +23,3 @@ const (
 	AlertTorrentClient     AlertKind = "torrent_client"      // the daemon cannot use its torrent client
 	AlertContentRoot       AlertKind = "content_root"        // a content root of a torrent client's daemon is not mounted
 )
-
-// Alarm is what people are told of an alert about the last copy; "" for other kinds.
-func (k AlertKind) Alarm() string {
-	switch k {
-	case AlertPurgeWaits:
-		return "a purge waits, and nothing is deleted meanwhile"
-	case AlertLastCopy:
-		return "an archived copy is missing or changed; the trash may hold the last one"
-	}
-	return ""
-}

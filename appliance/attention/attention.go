@@ -1,11 +1,13 @@
-// Package attention lists what needs a person, over all planes. It stores nothing: a concern is read from the state that causes
-// it, and so ends with that state. No read grows with history, because an open console asks twice a second.
+// Package attention finds out which rows of the table in package condition hold, and lists them or notifies of them. It stores
+// nothing: a concern is read from the state that causes it, and so ends with that state. No read grows with history, because an
+// open console asks twice a second.
 package attention
 
 import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,10 +15,11 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/notify"
-	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/proposal"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/store"
@@ -33,54 +36,30 @@ const (
 	patience = 10 * time.Second
 )
 
-// Level is how grave a concern is, the gravest first.
-type Level int
-
-// The levels.
-const (
-	AtRisk    Level = iota // data may be lost
-	Held                   // goes no further without a person
-	Failing                // goes wrong
-	Expiring               // waits, and is given up at some time
-	Waiting                // waits without an end
-	Recovered              // a failure group whose task succeeds again
-)
-
-func (l Level) String() string {
-	return [...]string{"at_risk", "held", "failing", "expiring", "waiting", "recovered"}[l]
-}
-
-// The kinds of concern that no notification rule tells of. All others have the name of their rule's trigger.
-const (
-	CommandWaiting notify.Trigger = "command_waiting"
-	RoomAgentDeaf  notify.Trigger = "room_agent_deaf"
-	RoomAgentLoop  notify.Trigger = "room_agent_loop"
-	KeyUnreviewed  notify.Trigger = "key_reads_private_rooms"
-	ChannelFailing notify.Trigger = "channel_failing"
-	DaemonPaused   notify.Trigger = "daemon_paused"
-	SetupFault     notify.Trigger = "setup_fault"
-	LimitUnset     notify.Trigger = "history_limit_unset"
-	WorkHeld       notify.Trigger = "work_held"
-)
-
-// Concern is one cause that needs a person.
+// Concern is one case of a condition. What a finder leaves out of Key, Level, Of, Title, Next and Count follows from the row.
 type Concern struct {
-	Key     string // the same for as long as the cause lasts
-	Kind    notify.Trigger
-	Level   Level
-	Project string    // slug; "" outside projects
-	Of      string    // what ID names; "" is the appliance
-	ID      uuid.UUID // of the thing that tells more
-	RoomID  uuid.UUID // of a message
-	Name    string
-	Title   string
-	Detail  string
-	Next    string // the command that tells more; of trouble of the appliance, a sentence
-	Count   int64  // failures, or things that wait
-	Weight  int64  // of a failure group: its failures in the last 24 hours
-	Since   time.Time
-	LastAt  time.Time // the latest failure; may be zero
-	Until   time.Time // when the first thing that waits is given up; may be zero
+	Condition *condition.Condition
+
+	Key      string // the same for as long as the cause lasts
+	Level    condition.Level
+	Project  string    // slug; "" outside projects
+	Of       string    // what ID names; "" is the appliance
+	ID       uuid.UUID // of the thing that tells more
+	RoomID   uuid.UUID // of a message
+	Position int64     // in that room, of the card to act on; may be 0
+	Name     string
+	Title    string
+	Detail   string
+	Next     string // the command that tells more; of trouble of the appliance, a sentence
+	Count    int64  // failures, or things that wait
+	Weight   int64  // of a failure group: its failures in the last 24 hours
+	Since    time.Time
+	LastAt   time.Time // the latest failure; may be zero
+	Until    time.Time // when the first thing that waits is given up; may be zero
+
+	Finding   Finding // of a probe
+	stage     string  // see notify.Case
+	projectNo int64
 }
 
 // Sources are what a Service looks at.
@@ -92,9 +71,8 @@ type Sources struct {
 	Backlog       *task.Backlog
 	OfflineGrace  time.Duration // as for notifications
 	Notifications *notify.Service
-	Probes        []notify.Probe
-	Notices       func() []doctor.Notice
-	LimitQuestion func() string // "" once a size limit of history is chosen
+	Probes        []Probe
+	Proposals     *proposal.Service
 	Connections   *connection.Registry
 	Held          *held.Service
 	Archive       *Archive // nil: turned off
@@ -104,6 +82,7 @@ type Sources struct {
 type Service struct {
 	src   Sources
 	start time.Time
+	began sync.Map // when each probe first found what it finds now, by its row
 }
 
 // New makes a Service, at the start of the appliance.
@@ -120,19 +99,24 @@ func (q Query) reads(resource string, project *uuid.UUID) bool {
 	return access.Authorize(q.Who, resource, false, access.Viewer, project) == nil
 }
 
+// sees applies a row's permission. Whoever may read the status also learns of the archive's conditions, without their names.
+func (q Query) sees(c *condition.Condition, project *uuid.UUID) bool {
+	switch {
+	case c.Scope == condition.Room:
+		return q.InRooms != nil
+	case c.AdminOnly:
+		return access.Authorize(q.Who, c.Resource, false, access.Admin, project) == nil
+	}
+	return q.reads(c.Resource, project) || c.Scope == condition.Archive && q.reads("home", nil)
+}
+
 // List is what needs a person. Outages, which are all concerns but failure groups, come first: the gravest level first, and within
 // a level what began last. Failure groups follow, the heaviest first.
 type List struct {
 	Concerns []Concern
 	More     bool // outages than are listed
 	Failures Failures
-}
-
-func (l *List) add(c Concern) {
-	if c.Key == "" {
-		c.Key = string(c.Kind) + "-" + c.ID.String()
-	}
-	l.Concerns = append(l.Concerns, c)
+	Advice   []Concern
 }
 
 // cut orders a list of outages and keeps its first n.
@@ -147,31 +131,29 @@ func (l *List) cut(n int) {
 
 // List returns the concerns that the caller may know of.
 func (s *Service) List(ctx context.Context, q Query) (List, error) {
+	found := s.check(ctx, q, func(*condition.Condition) bool { return true })
+	// A caller who does not get the entry about the failed checks must not take the list for complete.
+	if found.err != nil && (ctx.Err() != nil || len(found.Of(condition.CheckFailed)) == 0) {
+		return List{}, found.err
+	}
 	var first, rest List
-	if err := s.ofHeld(ctx, q, &first); err != nil {
-		return List{}, err
-	}
-	if q.Project == "" {
-		s.ofServer(q, &first)
-		if err := s.ofArchive(ctx, q, &first); err != nil {
-			return List{}, err
-		}
-		if err := s.ofKeys(ctx, q, &rest); err != nil {
-			return List{}, err
-		}
-		if err := s.ofRooms(ctx, q, &rest); err != nil {
-			return List{}, err
+	var failures, advice []Concern
+	for _, c := range found.concerns {
+		switch {
+		case c.Level == condition.Advice:
+			advice = append(advice, c)
+		case c.isFailure():
+			failures = append(failures, c)
+		case c.Condition.Scope == condition.Archive, c.Of == "":
+			first.Concerns = append(first.Concerns, c)
+		default:
+			rest.Concerns = append(rest.Concerns, c)
 		}
 	}
-	if err := s.ofProjects(ctx, q, &rest); err != nil {
-		return List{}, err
-	}
-	failures := slices.DeleteFunc(slices.Clone(rest.Concerns), func(c Concern) bool { return !c.isFailure() })
-	rest.Concerns = slices.DeleteFunc(rest.Concerns, func(c Concern) bool { return c.isFailure() })
 	// Projects with many outages must not crowd out the server and the archive, which scripts watch for in the status.
 	places := maxConcerns - min(len(failures), keptFailures)
 	rest.cut(max(0, places-len(first.Concerns)))
-	all := List{Concerns: append(first.Concerns, rest.Concerns...), More: rest.More, Failures: rest.Failures}
+	all := List{Concerns: append(first.Concerns, rest.Concerns...), More: rest.More, Failures: found.failures, Advice: advice}
 	all.cut(places)
 	all.Concerns = append(all.Concerns, heaviest(failures, maxConcerns-len(all.Concerns))...)
 	all.Failures.JustRecovered = heaviest(all.Failures.JustRecovered, maxFailures)
@@ -187,37 +169,4 @@ func (l *List) Truncated() bool {
 		}
 	}
 	return l.More || unlisted > 0
-}
-
-func (s *Service) ofServer(q Query, l *List) {
-	if !q.reads("home", nil) {
-		return
-	}
-	for _, p := range s.src.Probes {
-		if text, since := s.src.Notifications.Look(p); text != "" {
-			c := told(notify.TroubleConcern(p.Name, text), AtRisk, since, text)
-			c.Key = "trouble-" + p.Name
-			if p.Name == notify.TroubleTLS { // clients keep what they cannot send
-				c.Level = Failing
-			}
-			l.add(c)
-		}
-	}
-	if text := s.src.LimitQuestion(); text != "" {
-		l.add(Concern{Key: "history-limit", Kind: LimitUnset, Level: Waiting, Title: "choose a size limit for history", Detail: text, Next: text, Count: 1})
-	}
-	for _, n := range s.src.Notices() {
-		c := Concern{Key: "trouble-" + string(n.Check), Kind: SetupFault, Level: Failing, Title: n.Title(), Detail: n.String(), Next: n.String(),
-			Count: 1, Since: n.Since, LastAt: n.LastAt}
-		if n.EndangersData() {
-			c.Level = AtRisk
-		}
-		l.add(c)
-	}
-}
-
-// told is a concern in the words of its notification.
-func told(c notify.Concern, level Level, since time.Time, detail string) Concern {
-	return Concern{Kind: c.Trigger, Level: level, Of: c.Of, ID: c.ID, Name: c.Label, Title: c.Title, Detail: detail, Next: c.Next,
-		Count: 1, Since: since}
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/notify"
 )
 
 // brokers makes one line for each engine, however many have noticed that its broker is down.
@@ -19,8 +19,8 @@ func (v survey) brokers() error {
 		case c != nil:
 			c.Count++
 		default:
-			byEngine[engine] = &Concern{Key: "broker-" + v.project.ID.String() + "-" + engine, Kind: notify.BrokerUnreachable, Level: Failing,
-				Of: "broker", ID: o.ID, Name: o.Name, Title: o.Title, Detail: o.Detail, Next: "signalbox brokers show", Count: 1, Since: o.Since}
+			byEngine[engine] = &Concern{Key: "broker-" + v.project.ID.String() + "-" + engine,
+				ID: o.ID, Name: o.Name, Title: o.Title, Detail: o.Detail, Count: 1, Since: o.Since}
 			if o.ByAgent {
 				byEngine[engine].Of = "agent"
 			}
@@ -30,7 +30,7 @@ func (v survey) brokers() error {
 		if c.Count > 1 {
 			c.Detail += "; " + human.Plural(c.Count-1, "more report", "more reports") + " from agents"
 		}
-		v.add(*c)
+		v.add(condition.BrokerUnreachable, *c)
 	}
 	return err
 }

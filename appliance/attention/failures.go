@@ -7,8 +7,8 @@ import (
 
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/notify"
 )
 
 const (
@@ -31,7 +31,7 @@ type Failures struct {
 	JustRecovered      []Concern // within recoveryShown
 }
 
-func (c *Concern) isFailure() bool { return c.Kind == notify.TaskFailed }
+func (c *Concern) isFailure() bool { return c.Condition == condition.TaskFailed }
 
 // heaviest orders failure groups by weight and keeps the first n.
 func heaviest(groups []Concern, n int) []Concern {
@@ -57,7 +57,7 @@ func (v survey) failures() error {
 		return err
 	}
 	var failing []Concern
-	all := &v.list.Failures
+	all := &v.found.failures
 	for _, g := range groups {
 		r, err := g.recovery(successes, v.tx.Now())
 		if err != nil {
@@ -69,17 +69,17 @@ func (v survey) failures() error {
 			continue
 		}
 		if all.Recovered++; r.recent {
-			c.Level, c.Title = Recovered, g.task+" has recovered"
+			c.Level, c.Title = condition.Recovered, g.task+" has recovered"
 			if g.class != "" {
 				c.Title += " from " + g.class
 			}
 			c.Detail = "succeeded " + human.Plural(r.successes, "time", "times") + " since it last failed"
-			all.JustRecovered = append(all.JustRecovered, v.inProject(c))
+			all.JustRecovered = append(all.JustRecovered, v.complete(condition.TaskFailed, c))
 		}
 	}
 	all.Failing += len(failing)
 	for _, c := range heaviest(failing, maxFailures) {
-		v.add(c)
+		v.add(condition.TaskFailed, c)
 	}
 	return nil
 }
@@ -122,9 +122,9 @@ func (g openFailure) recovery(s successCounter, now time.Time) (r recovery, err 
 }
 
 func (g openFailure) concern(weight int64) Concern {
-	c := Concern{Key: string(notify.TaskFailed) + "-" + g.id.String(), Kind: notify.TaskFailed, Level: Failing, Of: "failure", ID: g.id,
+	c := Concern{Key: condition.TaskFailed.Name + "-" + g.id.String(), ID: g.id,
 		Name: g.task, Title: g.task + " fails", Detail: human.Plural(g.failures, "failure", "failures"),
-		Next: "signalbox failures show " + g.id.String(), Count: g.failures, Weight: weight, Since: g.firstAt, LastAt: g.lastAt}
+		Count: g.failures, Weight: weight, Since: g.firstAt, LastAt: g.lastAt}
 	if g.fingerprint == failure.CatchAll {
 		c.Name, c.Title = "", "tasks fail in more ways than the project has failure groups"
 	} else if g.class != "" {

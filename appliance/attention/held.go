@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/human"
 )
@@ -22,13 +23,14 @@ func HeldResource(it held.Item) string {
 	return "commands"
 }
 
-// ofHeld adds one concern for all the held work that the caller may read. Whoever may read the status learns of all of it.
-func (s *Service) ofHeld(ctx context.Context, q Query, l *List) error {
-	items, restoredAt, err := s.src.Held.List(ctx)
+// heldWork adds one concern for all the held work that the caller may read. Whoever may read the status learns of all of it.
+func (v survey) heldWork(ctx context.Context) error {
+	q := v.query
+	items, restoredAt, err := v.src.Held.List(ctx)
 	if err != nil || len(items) == 0 {
 		return err
 	}
-	projects, err := s.src.Access.ListProjects(ctx, true)
+	projects, err := v.src.Access.ListProjects(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -38,12 +40,13 @@ func (s *Service) ofHeld(ctx context.Context, q Query, l *List) error {
 		if i := slices.IndexFunc(projects, func(p access.Project) bool { return p.No == it.ProjectNo }); i >= 0 {
 			id, slug = &projects[i].ID, projects[i].Slug
 		}
-		return q.Project != "" && q.Project != slug || !q.reads(HeldResource(it), id) && !q.reads("home", nil)
+		return q.Project != "" && q.Project != slug || !q.reads(HeldResource(it), id) && !v.sees(condition.WorkHeld)
 	})
 	if n := int64(len(items)); n > 0 {
-		l.add(Concern{Key: string(WorkHeld), Kind: WorkHeld, Level: Held, Project: q.Project, Count: n, Since: restoredAt,
+		v.put(condition.WorkHeld, Concern{Key: condition.WorkHeld.Name, Project: q.Project, Count: n, Since: restoredAt,
 			Title:  human.Plural(n, "item is", "items are") + " held after a restore",
-			Detail: "This work may have run after the backup was made. It waits until you run or skip it.", Next: "signalbox held list"})
+			Detail: "This work may have run after the backup was made. It waits until you run or skip it.",
+			stage:  restoredAt.UTC().String()})
 	}
 	return nil
 }

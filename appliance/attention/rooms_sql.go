@@ -12,48 +12,74 @@ import (
 )
 
 type roomAgent struct {
-	no   int64
-	id   uuid.UUID
-	name string
+	no      int64
+	id      uuid.UUID
+	name    string
+	hasRuns bool // queued for its runner
 }
 
-// selectAgentsWithEvents leaves out passive agents, which are not meant to listen.
-func selectAgentsWithEvents(tx store.Reader) ([]roomAgent, error) {
+// selectAwaitedRoomAgents leaves out passive agents, which are not meant to listen.
+func selectAwaitedRoomAgents(tx store.Reader) ([]roomAgent, error) {
 	return store.All(tx, func(row *store.Row) (a roomAgent, err error) {
-		err = row.Scan(&a.no, &a.id, &a.name)
+		err = row.Scan(&a.no, &a.id, &a.name, &a.hasRuns)
 		return a, err
-	}, `SELECT room_agent_no, id, name FROM room_agents a WHERE connection_model <> 'session_passive'
-		AND EXISTS (SELECT 1 FROM room_events e WHERE e.room_agent_no = a.room_agent_no)`)
+	}, `SELECT room_agent_no, id, name,
+		EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a
+		WHERE has_runs OR connection_model <> 'session_passive' AND EXISTS (SELECT 1 FROM room_events e WHERE e.room_agent_no = a.room_agent_no)`)
 }
 
 type keptEvent struct {
 	sequence, itemNo, roomNo int64
 	at                       time.Time
+	handled                  bool
 }
 
-const sqlAddressed = `SELECT sequence, item_no, room_no, queued_at FROM room_events_unrolled
-WHERE room_agent_no = ? AND kind = 1 AND flag = 1 AND queued_at >= ?`
+// A runner takes its mentions as runs, whether or not it has seen their events.
+const sqlAddressed = `SELECT e.sequence, e.item_no, e.room_no, e.queued_at,
+EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence)
+	OR EXISTS (SELECT 1 FROM room_runs n WHERE n.item_no = e.item_no AND n.room_agent_no = e.room_agent_no AND n.state <> 'queued')
+FROM room_events_unrolled e CROSS JOIN room_items m ON m.item_no = e.item_no
+WHERE e.room_agent_no = ? AND e.kind = 1 AND e.flag = 1 AND m.deleted_at IS NULL`
 
 // selectAddressed returns the kept messages that address the agent, newest first. Retention bounds them.
-func selectAddressed(tx store.Reader, agentNo int64, since time.Time) ([]keptEvent, error) {
+func selectAddressed(tx store.Reader, agentNo int64) ([]keptEvent, error) {
 	events, err := store.All(tx, func(row *store.Row) (e keptEvent, err error) {
-		err = row.Scan(&e.sequence, &e.itemNo, &e.roomNo, &e.at)
+		err = row.Scan(&e.sequence, &e.itemNo, &e.roomNo, &e.at, &e.handled)
 		return e, err
-	}, sqlAddressed, agentNo, since)
+	}, sqlAddressed, agentNo)
 	slices.SortFunc(events, func(a, b keptEvent) int { return cmp.Compare(b.sequence, a.sequence) })
 	return events, err
 }
 
+// Nothing expires the runs of a runner that never returns, so only the oldest are read.
+const sqlQueuedRuns = `SELECT n.item_no, n.room_no, i.created_at - i.ahead FROM room_runs n INDEXED BY room_runs_queued
+CROSS JOIN room_items i ON i.item_no = n.item_no
+WHERE n.room_agent_no = ? AND n.state = 'queued' AND i.deleted_at IS NULL ORDER BY n.item_no LIMIT 1000`
+
+// selectQueuedRuns returns the messages that wait for the agent's runner, by room and newest first.
+func selectQueuedRuns(tx store.Reader, agentNo int64) (map[int64][]keptEvent, error) {
+	runs, err := store.All(tx, func(row *store.Row) (e keptEvent, err error) {
+		err = row.Scan(&e.itemNo, &e.roomNo, &e.at)
+		return e, err
+	}, sqlQueuedRuns, agentNo)
+	byRoom := map[int64][]keptEvent{}
+	for _, e := range slices.Backward(runs) {
+		byRoom[e.roomNo] = append(byRoom[e.roomNo], e)
+	}
+	return byRoom, err
+}
+
 type message struct {
+	position   int64
 	id, roomID uuid.UUID
 	room       string
 }
 
 // selectMessage finds a message that the actor may read: people read only the rooms that they are in.
 func selectMessage(tx store.Reader, by room.Actor, itemNo int64) (m message, visible bool, err error) {
-	visible, err = store.Found(tx.QueryRow(`SELECT i.id, r.id, r.name FROM room_items i JOIN rooms r ON r.room_no = i.room_no
-		WHERE i.item_no = ? AND r.deleted_at IS NULL
+	visible, err = store.Found(tx.QueryRow(`SELECT i.id, r.id, r.name, i.position FROM room_items i JOIN rooms r ON r.room_no = i.room_no
+		WHERE i.item_no = ? AND r.deleted_at IS NULL AND r.archived_at IS NULL
 		AND `+room.MessagesReadableSQL, itemNo, by.PublicOnly, by.Admin, by.No).
-		Scan(&m.id, &m.roomID, &m.room))
+		Scan(&m.id, &m.roomID, &m.room, &m.position))
 	return m, visible, err
 }

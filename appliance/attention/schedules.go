@@ -4,8 +4,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/notify"
 )
 
 // overdueSchedules makes one entry for each scheduler, since one that has stopped makes all its schedules overdue.
@@ -26,8 +26,8 @@ func (v survey) overdueSchedules() error {
 		if n > 1 {
 			title = "schedule " + s.Name + " and " + human.Plural(n-1, "other", "others") + " are overdue"
 		}
-		v.add(Concern{Key: "overdue-" + uuid.NewSHA1(v.project.ID, []byte(s.Scheduler)).String(), Kind: notify.ScheduleOverdue, Level: Failing,
-			Of: "schedule", ID: s.ID, Name: s.Name, Title: title, Detail: s.WhyOverdue(), Next: "signalbox schedules explain " + s.ID.String(),
+		v.add(condition.ScheduleOverdue, Concern{Key: "overdue-" + uuid.NewSHA1(v.project.ID, []byte(s.Scheduler)).String(),
+			ID: s.ID, Name: s.Name, Title: title, Detail: s.WhyOverdue(),
 			Count: n, Since: *s.OverdueAt})
 	}
 	return err

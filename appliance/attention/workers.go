@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/notify"
+	"signalbox/appliance/attention/condition"
 )
 
 // workers lists those that went offline without a shutdown, until they are back or replaced, or for a day.
@@ -12,9 +12,7 @@ func (v survey) workers() error {
 	down, err := task.DownWorkers(v.tx, v.project.No)
 	for _, w := range down {
 		if v.outlastsRestart(*w.OfflineSince) {
-			v.add(Concern{Kind: notify.WorkerOffline, Level: Failing, Of: "worker", ID: w.ID, Name: w.Name,
-				Title: "worker " + w.Name + " is offline", Detail: w.OfflineReason.Text(),
-				Next: "signalbox workers show " + w.ID.String(), Count: 1, Since: *w.OfflineSince})
+			v.add(condition.WorkerOffline, Concern{ID: w.ID, Name: w.Name, Detail: w.OfflineReason.Text(), Since: *w.OfflineSince})
 		}
 	}
 	return err

@@ -14,19 +14,23 @@ import (
 
 // audience says who may know of an occurrence. It is stored with groups and messages.
 type audience struct {
-	ProjectNo int64  `json:"project_no,omitempty"` // 0: the whole server
-	Scope     string `json:"scope,omitempty"`
-	AdminOnly bool   `json:"admin_only,omitempty"`
+	ProjectNo int64     `json:"project_no,omitempty"` // 0: the whole server
+	Scope     string    `json:"scope,omitempty"`
+	AdminOnly bool      `json:"admin_only,omitempty"`
+	RoomID    uuid.UUID `json:"room_id,omitzero"`
 }
 
 // archiveReaders may know the names of content, machines and policies.
 var archiveReaders = audience{Scope: "archive"}
 
 func (o *Occurrence) audience() audience {
-	return audience{o.ProjectNo, cmp.Or(o.Scope, trigger.Of(string(o.Trigger)).Scope, "home"), o.AdminOnly}
+	return audience{o.ProjectNo, cmp.Or(o.Scope, trigger.Of(string(o.Trigger)).Scope, "home"), o.AdminOnly, o.RoomID}
 }
 
 func (a audience) includes(tx store.Reader, who access.Principal) (bool, error) {
+	if a.RoomID != uuid.Nil {
+		return readsRoom(tx, who, a.RoomID)
+	}
 	var in *uuid.UUID
 	if a.ProjectNo != 0 {
 		p, err := selectProject(tx, a.ProjectNo)

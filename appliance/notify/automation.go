@@ -57,13 +57,22 @@ func (s *Service) AutomationStopped(tx *store.Tx, m Said) error {
 		Title: m.Title, Detail: m.Detail, At: tx.Now(), Links: m.links(), sentTo: m.Channels})
 }
 
-// SetAutomation has the automation rules see every occurrence. It must be called before the first Collect.
-func (s *Service) SetAutomation(see func(*store.Tx, Occurrence) error) { s.automation = see }
+// SetAutomation has the automation rules see every occurrence. watches reports whether one of them may want a trigger. It must be
+// called before the first Collect.
+func (s *Service) SetAutomation(watches func(trigger string) bool, see func(*store.Tx, Occurrence) error) {
+	s.automates, s.automation = watches, see
+}
 
-// automate leaves out what only admins may know, because all readers of a project see its automation runs.
+// automate leaves out what only admins or a room's members may know, because all readers of a project see its automation runs.
 func (s *Service) automate(tx *store.Tx, o *Occurrence) error {
 	if s.automation == nil || o.AdminOnly {
 		return nil
+	}
+	if o.RoomID != uuid.Nil {
+		public, err := isPublicRoom(tx, o.RoomID)
+		if err != nil || !public {
+			return err
+		}
 	}
 	shown := *o
 	shown.Title = oneLine(cut(o.Title, maxTitle))

@@ -1,9 +1,7 @@
 package notify_test
 
 import (
-	"context"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -127,68 +125,6 @@ func TestFires(t *testing.T) {
 		}
 	}
 	g.settled(notify.Delivered, 3)
-}
-
-// TestTrouble: a trouble is told once while it lasts; when the database takes no write, from memory.
-func TestTrouble(t *testing.T) {
-	t.Parallel()
-	g := newRig(t)
-	g.rule("r", notify.SystemTrouble, "d*", time.Minute, g.channel("ops"))
-	stop := g.run(g.s.Run)
-	trouble := make(chan string, 1)
-	trouble <- ""
-	stopWatch := g.run(func(c context.Context) error {
-		return g.s.WatchTrouble(c, []notify.Probe{{Name: notify.TroubleDisk, Check: func() string {
-			text := <-trouble
-			trouble <- text
-			return text
-		}}})
-	})
-	look := func() {
-		g.clock.BlockUntil(1)
-		g.clock.Advance(5 * time.Second)
-	}
-	look()
-	<-trouble
-	trouble <- "1 MiB left"
-	for len(g.outbox(notify.Filter{})) == 0 {
-		look()
-	}
-	for range 3 {
-		look()
-	}
-	if m := g.out.await(1)[0]; m.Subject != "[one] Signalbox: disk space is low" || !strings.Contains(m.Text, "1 MiB left") {
-		t.Errorf("%s\n%s", m.Subject, m.Text)
-	}
-	g.settled(notify.Delivered, 1)
-	stopWatch()
-	stop()
-	g.must(g.db.Close()) // takes no write any more
-	g.s.Trouble(ctx, notify.TroubleDatabase, "Writes fail.")
-	g.s.WaitDirect(ctx)
-	if got := g.out.await(2); got[1].Subject != "[one] Signalbox: database writes are failing" {
-		t.Errorf("%s", got[1].Subject)
-	}
-}
-
-func TestForeseenTroubleIsToldAgainWhenItComes(t *testing.T) {
-	g := newRig(t)
-	g.rule("r", notify.SystemTrouble, "disk", time.Minute, g.channel("ops"))
-	defer g.run(g.s.Run)()
-	var come atomic.Bool
-	defer g.run(func(c context.Context) error {
-		return g.s.WatchTrouble(c, []notify.Probe{{Name: notify.TroubleDisk, Check: func() string { return "filling" }, Urgent: come.Load}})
-	})()
-	for told := range 2 {
-		for len(g.outbox(notify.Filter{})) == told {
-			g.clock.BlockUntil(1)
-			g.clock.Advance(5 * time.Second)
-		}
-		if m := g.out.await(told + 1)[told]; !strings.Contains(m.Text, "filling") {
-			t.Error(m.Text)
-		}
-		come.Store(true)
-	}
 }
 
 // TestArchivePatterns: a pattern that could never fit would be a rule that stays silent.

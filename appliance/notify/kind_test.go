@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -71,7 +72,7 @@ func TestDirectHeedsTheReceiver(t *testing.T) {
 	g.rule("r", notify.SystemTrouble, "", time.Hour, g.channel("ops"))
 	g.must(g.db.Close()) // leaves the pause as the clock's only timer
 	g.out.answer(url("ops"), &notify.SendError{Msg: "429", RetryAfter: time.Minute, Reached: []string{"a"}})
-	g.s.Direct(notify.TroubleDatabase, "full")
+	g.s.Direct(condition.Database, "full")
 	g.awaitTried(notify.OutcomeFailed)
 	g.out.answer(url("ops"), &notify.SendError{Msg: "410", Permanent: true})
 	for range 2 {

@@ -4,6 +4,8 @@ import (
 	"net/url"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/attention/condition"
 )
 
 // maxNameInLink keeps a link within what push services take.
@@ -50,20 +52,56 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one("/daemons", "daemon_id")
 	case RouteBroken:
 		return one("/routes", "route_id")
-	case SystemTrouble:
-		switch {
-		case data["job_id"] != "":
-			return one("/jobs", "job_id")
-		case data["batch_id"] != "":
-			return one("/batches", "batch_id")
-		case data["policy_id"] != "":
-			return one("/policies", "policy_id")
-		case data["daemon_id"] != "": // rot
-			return "/copies?verdict=rotten&daemon=" + url.QueryEscape(data["daemon_id"])
-		}
-		return "/system"
+	case SystemTrouble, Resolved:
+		return troublePage(data)
 	}
-	return ""
+	return subjectPage(in, data)
+}
+
+func troublePage(data map[string]string) string {
+	copies := "&daemon=" + url.QueryEscape(data["daemon_id"])
+	switch condition.Named(data["condition"]) {
+	case condition.WorkHeld:
+		return "/held"
+	case condition.ContentLost:
+		return "/copies?verdict=lost" + copies
+	case condition.CopyIncomplete:
+		return "/copies?missing=true" + copies
+	case condition.TorrentClient, condition.ContentRoot, condition.DaemonPaused:
+		return "/daemons/" + url.PathEscape(data["daemon_id"])
+	}
+	switch {
+	case data["api_key_id"] != "":
+		return "/keys?private_rooms=true"
+	case data["job_id"] != "":
+		return "/jobs/" + url.PathEscape(data["job_id"])
+	case data["batch_id"] != "":
+		return "/batches/" + url.PathEscape(data["batch_id"])
+	case data["policy_id"] != "":
+		return "/policies/" + url.PathEscape(data["policy_id"])
+	case data["daemon_id"] != "": // rot
+		return "/copies?verdict=rotten" + copies
+	}
+	return "/system"
+}
+
+// subjectPage is the page of any other condition, by the type of its subject.
+func subjectPage(project string, data map[string]string) string {
+	if data["position"] != "" {
+		return "/rooms/" + url.PathEscape(data["room_id"]) + "#" + url.PathEscape(data["position"])
+	}
+	row := condition.Named(data["condition"])
+	if row == nil {
+		return ""
+	}
+	page := "/" + row.Of + "s/"
+	if row.Of == "rule" {
+		page = "/automation/"
+	}
+	if row.Scope == condition.Project {
+		page = project + page
+	}
+	return page + url.PathEscape(data[row.Of+"_id"])
 }
 
 // link is the URL of a page, or nil when the console's address is unknown.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/notify"
 )
 
@@ -30,11 +31,11 @@ func TestArchivedProjectIsSilent(t *testing.T) {
 	}
 	g.out.answer(url("ops"), nil)
 	direct := func() []sent {
-		g.s.Direct(notify.TroubleDatabase, "Writes fail.")
+		g.s.Direct(condition.Database, "Writes fail.")
 		g.s.WaitDirect(ctx)
 		return g.out.await(1)[1:]
 	}
-	g.s.Trouble(ctx, notify.TroubleDisk, "1 MiB left.")
+	g.s.Trouble(ctx, condition.Disk, "1 MiB left.")
 	g.advance(2 * time.Hour)
 	if told := direct(); len(told) != 0 {
 		t.Errorf("an archived project was told %q", told[0].Subject)

@@ -44,7 +44,7 @@ var headlines = map[Trigger]string{
 	CircuitBreaker: "Schedule disabled", ScheduleOverdue: "Schedule overdue", SystemTrouble: "System problem",
 	JobFailed: "Archive job failed", JobHeld: "Archive job needs a decision", DaemonOffline: "Archive daemon offline",
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
-	QueueDeep: "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message",
+	QueueDeep: "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
 }
 
 // Post takes the message apart.
@@ -69,6 +69,9 @@ func (b *body) topic() string {
 		if id := b.Data[key]; id != "" {
 			return key + " " + id
 		}
+	}
+	if Trigger(b.Type) == Resolved { // in the thread of its alert
+		return b.Project.ID + " " + string(SystemTrouble) + " " + b.Name
 	}
 	return b.Project.ID + " " + b.Type + " " + b.Name
 }

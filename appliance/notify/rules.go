@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/pattern"
 	"signalbox/appliance/trigger"
@@ -91,8 +92,7 @@ func (r *Rule) checkPattern() error {
 	var names []string
 	switch r.Trigger {
 	case SystemTrouble:
-		names = []string{TroubleDisk, TroubleDatabase, TroubleDamage, TroubleArchive, TroubleTLS, TroubleBackup, TroubleDrill,
-			TroubleOffsite, TroubleReplica, TroubleReplaced, TroubleHistoryLimit, TroubleHistoryPruned, TroubleIngest, TroublePruning}
+		names = condition.Patterns()
 	case JobFailed, JobHeld:
 		names = []string{"transfer", "adopt", "evict"}
 	case NeedsAttention:

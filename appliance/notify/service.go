@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"encoding/json"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -63,6 +62,7 @@ type Options struct {
 type Service struct {
 	backlogs   map[queueKey]*backlog             // only the store's writer touches it
 	automation func(*store.Tx, Occurrence) error // may be nil
+	automates  func(trigger string) bool
 
 	st     store.Lane
 	upkeep store.Lane
@@ -74,7 +74,9 @@ type Service struct {
 	index  index
 	start  time.Time
 	direct directSends
-	began  sync.Map // the time.Time of each trouble that lasts, by its name
+
+	reported      reports
+	reportedUnder int // index.seen at the last Reconcile
 }
 
 // New makes a Service. Start must be called before the first Collect. upkeep runs retention.
@@ -98,7 +100,7 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 		o.Jitter = randomJitter
 	}
 	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o, start: o.Clock.Now(),
-		backlogs: map[queueKey]*backlog{}}
+		backlogs: map[queueKey]*backlog{}, automates: func(string) bool { return false }}
 }
 
 // resealBatch is how many channels one transaction of Start looks at.
@@ -149,9 +151,11 @@ func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err erro
 	}
 	err = s.st.View(ctx, func(tx store.Reader) error {
 		rows, err := selectIndex(tx)
-		if err == nil {
-			s.index.set(rows)
+		if err != nil {
+			return err
 		}
+		s.index.set(rows)
+		s.reported, err = selectReports(tx)
 		return err
 	})
 	return resealed, unreadable, err

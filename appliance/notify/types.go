@@ -23,7 +23,7 @@ const (
 	CommandTimeout    Trigger = "command_timeout"    // a command had no result in time; names are those of actions
 	CircuitBreaker    Trigger = "circuit_breaker"    // a schedule was turned off for its failures; names are those of schedules
 	ScheduleOverdue   Trigger = "schedule_overdue"   // a periodic task has stopped coming; names are those of schedules
-	SystemTrouble     Trigger = "system_trouble"     // of the appliance itself; its names are the constants Trouble…
+	SystemTrouble     Trigger = "system_trouble"     // of the appliance itself; its names are condition.Patterns
 	JobFailed         Trigger = "job_failed"         // an archive job failed; names are those of operations
 	JobHeld           Trigger = "job_held"           // an archive job goes no further without a person; names are those of operations
 	DaemonOffline     Trigger = "daemon_offline"     // an archive daemon was silent for too long; names are ids
@@ -45,6 +45,9 @@ func Triggers() (all []Trigger) {
 	}
 	return all
 }
+
+// Resolved marks the all-clear that a catch-all sends when one of the server's conditions has ended.
+const Resolved Trigger = "resolved"
 
 // State is what became of a message.
 type State string
@@ -138,9 +141,10 @@ type Occurrence struct {
 
 	Scope     string // the resource that one must be allowed to read to know of it; "" is the trigger's
 	AdminOnly bool
-	Label     string  // its name in the archive, for those who may read that
-	Routine   bool    // it needs nobody, or continues what was reported: catch-alls leave it out
-	Causes    []Cause // a channel that is alerted of all these does not get this one too
+	RoomID    uuid.UUID // if set, only the readers of this room may know of it
+	Label     string    // its name in the archive, for those who may read that
+	Routine   bool      // it needs nobody, or continues what was reported: catch-alls leave it out
+	Causes    []Cause   // a channel that is alerted of all these does not get this one too
 
 	sentTo []string // ids of the channels that an automation rule has notified itself
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -113,13 +114,13 @@ func TestTroubleRulesAfterUnknownOutcomes(t *testing.T) {
 			wantUnknown(t, err)
 			if by == "trouble" {
 				g.before.Arm(errors.New("no commit"), 1)
-				g.s.Trouble(ctx, notify.TroubleDisk, "no space")
+				g.s.Trouble(ctx, condition.Disk, "no space")
 				g.out.await(1)
 				g.s.WaitDirect(ctx)
 				return
 			}
 			for late := time.After(2 * time.Minute); ; {
-				g.s.Direct(notify.TroubleDisk, "no space")
+				g.s.Direct(condition.Disk, "no space")
 				g.s.WaitDirect(ctx)
 				if len(g.out.await(0)) > 0 {
 					return

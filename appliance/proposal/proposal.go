@@ -203,6 +203,26 @@ func (s *Service) Get(ctx context.Context, roomID, id uuid.UUID) (p Proposal, er
 	return p, err
 }
 
+// Pending returns the proposals that can still be approved.
+func (s *Service) Pending(tx store.Reader) (pending []Proposal, err error) {
+	open, err := selectOpen(tx)
+	for _, p := range open {
+		if p.State != Pending {
+			continue
+		}
+		err := s.checkStanding(tx, &p)
+		if err == nil {
+			pending = append(pending, p)
+		} else if !isFinal(err) {
+			return nil, err
+		}
+	}
+	return pending, err
+}
+
+// CardNo is the item number of the proposal's card.
+func (p *Proposal) CardNo() int64 { return p.itemNo }
+
 // Among returns the proposals whose cards are among the items, by id.
 func (s *Service) Among(ctx context.Context, items []room.Item) (map[uuid.UUID]*Proposal, error) {
 	var ids []uuid.UUID

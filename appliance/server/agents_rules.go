@@ -19,7 +19,7 @@ func (p *agents) buildRules(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("read automation rules: %w", err)
 	}
-	p.notify.SetAutomation(func(tx *store.Tx, o notify.Occurrence) error {
+	p.notify.SetAutomation(p.rules.Watches, func(tx *store.Tx, o notify.Occurrence) error {
 		return p.rules.OnAlert(tx, rule.Alert{ProjectNo: o.ProjectNo, Trigger: string(o.Trigger), Subject: o.Name, Title: o.Title,
 			NeedsAttention: !o.Routine && len(o.Causes) == 0})
 	})

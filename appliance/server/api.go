@@ -7,10 +7,8 @@ import (
 	"net/http"
 	"os"
 
-	"signalbox/appliance/attention"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/maker"
-	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/backup"
 	"signalbox/transport"
 	"signalbox/transport/api"
@@ -71,7 +69,7 @@ func apiServices(b *base, s *services) api.Services {
 		Recovery:      s.backups.recoveryKits(),
 		Pruning:       s.settings,
 		System:        system{b, s},
-		Attention:     newAttention(b, s),
+		Attention:     s.attention,
 		Held:          s.held,
 		Proposals:     s.proposals,
 		Upkeep:        checkedDatabase{b.db, b},
@@ -118,28 +116,6 @@ func apiServices(b *base, s *services) api.Services {
 	return all
 }
 
-func newAttention(b *base, s *services) *attention.Service {
-	src := attention.Sources{
-		Store:         b.db,
-		Clock:         b.clock,
-		Access:        s.access,
-		Directory:     s.agents.directory,
-		Backlog:       s.agents.backlog,
-		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
-		Notifications: s.notifications.service,
-		Probes:        s.notifications.probes,
-		LimitQuestion: func() string { return s.capacity.Latest().Question() },
-		Notices:       s.doctor.noticed,
-		Connections:   s.rooms.connections,
-		Held:          s.held,
-	}
-	if b.cfg.Archive.Enabled {
-		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,
-			Batches: s.archive.batches, Policies: s.archive.policies}
-	}
-	return attention.New(src)
-}
-
 // system tells how the process is.
 type system struct {
 	*base
@@ -177,12 +153,7 @@ func (s system) Status(ctx context.Context) (api.Status, error) {
 	if reason := s.readiness.Reason(ctx); reason != "" {
 		st.Degraded = append(st.Degraded, reason)
 	}
-	if text := s.ingestTrouble(); text != "" {
-		st.Degraded = append(st.Degraded, notify.TroubleConcern(notify.TroubleIngest, text).Title)
-	}
-	if text := s.damageTrouble(); text != "" {
-		st.Degraded = append(st.Degraded, notify.TroubleConcern(notify.TroubleDamage, text).Title)
-	}
+	st.Degraded = append(st.Degraded, s.degradedBy(ctx)...)
 	return st, nil
 }
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/notify"
 	"signalbox/store"
 	"signalbox/transport"
 )
@@ -129,7 +129,7 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 // databaseFailed ends the appliance after its database was damaged, and tells of it: nothing else will.
 func (a *Appliance) databaseFailed(err error) {
 	if n := a.services.notifications; n != nil {
-		n.service.Direct(notify.TroubleDamage, "The server stops. Check its log, and restore a backup once the disk is healthy.")
+		n.service.Direct(condition.Damage, "The server stops. Check its log, and restore a backup once the disk is healthy.")
 	}
 	a.group.fail(err)
 }

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -18,15 +19,41 @@ type jobPeople struct {
 	log    zerolog.Logger
 }
 
-// Tell implements job.People.
-func (p jobPeople) Tell(tx *store.Tx, id uuid.UUID, alert archive.AlertKind, title, text string) error {
-	tx.AfterCommit(func() { p.log.Warn().Stringer("job", id).Str("next", text).Msg(title) })
-	return p.notify.ArchiveTrouble(tx, id, string(alert), title, text)
+// Tell implements job.People. The alerts that it gets have rows of the same name.
+func (p jobPeople) Tell(tx *store.Tx, id uuid.UUID, alert archive.AlertKind, text string) error {
+	row := condition.Named(string(alert))
+	tx.AfterCommit(func() { p.log.Warn().Stringer("job", id).Str("next", text).Msg(row.Title) })
+	o := notify.ServerTrouble(row, text)
+	o.Links["alert"], o.Links["job_id"] = row.Name, id.String()
+	return p.notify.Began(tx, o)
 }
 
 // Stopped implements job.People.
 func (p jobPeople) Stopped(tx *store.Tx, s job.Stop) error {
-	return p.notify.Began(tx, notify.JobConcern(s.ID, s.Title, s.Operation, s.Held))
+	row := condition.JobFailed
+	if s.Held {
+		row = condition.JobHeld
+	}
+	o := labelled(row, s.ID, s.Title)
+	o.Name = s.Operation
+	return p.notify.Began(tx, o)
+}
+
+// labelled is the occurrence of a condition, with the name that only readers of the archive get.
+func labelled(row *condition.Condition, id uuid.UUID, label string) notify.Occurrence {
+	o := notify.About(row, id)
+	o.Label = label
+	return o
+}
+
+// beganAt collects an occurrence under the name of its daemon.
+func (p *archiveControl) beganAt(tx *store.Tx, daemon uuid.UUID, o notify.Occurrence) error {
+	d, err := registry.DaemonByID(tx, daemon)
+	if store.NoRowIsZero(err) != nil {
+		return err
+	}
+	o.Label = d.Name
+	return p.notify.Began(tx, o)
 }
 
 // daemonWentOffline needs no grace of its own: the registry has waited for the offline threshold, also after a start.
@@ -35,20 +62,21 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	if err != nil {
 		return err
 	}
-	return p.notify.Began(tx, notify.DaemonConcern(d.ID, d.Name))
+	return p.notify.Began(tx, labelled(condition.DaemonOffline, d.ID, d.Name))
 }
 
 func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef, kind archive.AlertKind) error {
+	row := condition.TorrentClient
 	if kind == archive.AlertContentRoot {
-		return p.notify.Began(tx, notify.ContentRootConcern(d.ID, ""))
+		row = condition.ContentRoot
 	}
-	return p.notify.Began(tx, notify.TorrentClientConcern(d.ID, ""))
+	return p.beganAt(tx, d.ID, notify.About(row, d.ID))
 }
 
 func (p *archiveControl) routeBroke(tx *store.Tx, r *route.Route) error {
-	return p.notify.Began(tx, notify.RouteConcern(r.ID, r.Name))
+	return p.notify.Began(tx, labelled(condition.RouteBroken, r.ID, r.Name))
 }
 
 func (p *archiveControl) routeFellBack(tx *store.Tx, r *route.Route) error {
-	return p.notify.Began(tx, notify.FallBackConcern(r.ID, r.Name))
+	return p.notify.Began(tx, labelled(condition.RouteFallback, r.ID, r.Name))
 }

@@ -12,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -32,16 +33,18 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		Trouble:   func(err error) { p.metrics.Trouble("copies", err) },
 		OnAccept:  policy.ForgetFailures,
 		OnAlert: func(tx *store.Tx, daemon uuid.UUID, alert copies.Alert, onlyInTrash bool) error {
-			concern := notify.AbsenceConcern(daemon, "", alert == copies.AlertLost, onlyInTrash)
-			tx.AfterCommit(func() { log.Error().Stringer("daemon", daemon).Str("next", concern.Next).Msg(concern.Title) })
-			return p.notify.Began(tx, concern)
+			row, title, prefix := condition.Absence(alert == copies.AlertLost, onlyInTrash)
+			tx.AfterCommit(func() { log.Error().Stringer("daemon", daemon).Str("next", row.Remedy).Msg(title) })
+			o := notify.About(row, daemon)
+			o.Title, o.GroupKey = title, prefix+daemon.String()
+			return p.beganAt(tx, daemon, o)
 		},
 		OnRot: func(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) error {
-			concern := notify.RotConcern(d.ID, "")
+			row := condition.CopyCorrupt
 			tx.AfterCommit(func() {
-				log.Error().Stringer("daemon", d.ID).Uint32("files", r.GetRottenCount()).Str("next", concern.Next).Msg(concern.Title)
+				log.Error().Stringer("daemon", d.ID).Uint32("files", r.GetRottenCount()).Str("next", row.Remedy).Msg(row.Title)
 			})
-			return p.notify.Began(tx, concern)
+			return p.beganAt(tx, d.ID, notify.About(row, d.ID))
 		},
 	})
 	p.metrics.ofCopies = []prometheus.Collector{scrubs,

@@ -3,6 +3,7 @@ package server
 import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -19,7 +20,7 @@ func (p *archiveControl) buildQueue() {
 		Jobs:      p.jobs,
 		Routes:    p.routes,
 		Tell: func(tx *store.Tx, s batch.Setback) error {
-			return p.reportFailures(tx, notify.BatchConcern(s.ID, s.Title), s.Failures)
+			return p.reportFailures(tx, labelled(condition.BatchFailed, s.ID, s.Title), s.Failures)
 		},
 		Trouble: func(err error) { p.metrics.Trouble("queue", err) },
 	})
@@ -32,17 +33,17 @@ func (p *archiveControl) buildQueue() {
 		Inventory: p.inventory,
 		Routes:    p.routes,
 		Tell: func(tx *store.Tx, unmet *policy.Policy, failures []batch.Failure) error {
-			return p.reportFailures(tx, notify.PolicyConcern(unmet.ID, unmet.Name), failures)
+			return p.reportFailures(tx, labelled(condition.PolicyUnmet, unmet.ID, unmet.Name), failures)
 		},
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
-			return p.notify.Began(tx, notify.HeldRefreshConcern(held.ID, held.Name))
+			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name))
 		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})
 }
 
 // reportFailures alerts the channels that have not heard of the failures' causes.
-func (p *archiveControl) reportFailures(tx *store.Tx, c notify.Concern, failures []batch.Failure) (err error) {
+func (p *archiveControl) reportFailures(tx *store.Tx, c notify.Occurrence, failures []batch.Failure) (err error) {
 	c.Causes, err = causesOfFailures(tx, failures)
 	if err != nil {
 		return err

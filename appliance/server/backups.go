@@ -10,9 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"signalbox/appliance/attention"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/store"
@@ -24,13 +24,14 @@ const BackupStateFile = "backups.json"
 // backups is the plane that copies the database and the attachments, on demand and by schedule.
 type backups struct {
 	*base
+	ownership *offsite.Ownership
 	directory backup.Directory
 	schedule  *backup.Schedule  // nil: turned off
 	offsite   *offsite.Uploader // nil: turned off
 }
 
 func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
-	p := &backups{base: b}
+	p := &backups{base: b, ownership: s.ownership}
 	var err error
 	if p.directory, err = b.backupDirectory(); err != nil {
 		return plane{}, err
@@ -58,27 +59,31 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 			PruningPaused: b.pruning.Paused,
 		})
 		p.directory.Owner = p.schedule.Owner()
-		trouble := func() string {
-			if own.Replaced() { // which has its own report
-				return ""
-			}
-			return p.schedule.Trouble()
-		}
-		s.notifications.probes = append(s.notifications.probes,
-			notify.Probe{Name: notify.TroubleBackup, Check: trouble},
-			notify.Probe{Name: notify.TroubleDrill, Check: p.schedule.DrillTrouble})
 		out.runners = append(out.runners, runner{"backups", own.While(p.schedule.Run)})
 	}
 	p.offsite = offsite.NewUploader(own, offsite.Options{Directory: p.directory, Epoch: b.db.Epoch(), Every: c.Every.Std(), Keep: keep,
 		Pruning: b.pruning, Start: b.startFetched})
 	if p.offsite != nil {
-		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleOffsite, Check: p.offsiteTrouble, Urgent: own.Cloned})
 		out.runners = append(out.runners, runner{"off-site backups", own.While(p.offsite.Run)})
 	}
-	if c.LitestreamReplica != "" {
-		s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleReplica, Check: p.replicaTrouble})
-	}
 	return out, nil
+}
+
+func (p *backups) checkSchedule(context.Context) (attention.Finding, error) {
+	if p.schedule == nil || p.ownership.Replaced() { // a replaced server has its own condition
+		return attention.Finding{Off: true}, nil
+	}
+	// After a start, the schedule reports no trouble while it catches up. Only a recent backup is a recovery.
+	status := p.schedule.Status()
+	catchingUp := p.clock.Now().Sub(status.Last) > 2*status.Every
+	return attention.Finding{Text: p.schedule.Trouble(), Off: catchingUp}, nil
+}
+
+func (p *backups) checkDrill(context.Context) (attention.Finding, error) {
+	if p.schedule == nil {
+		return attention.Finding{Off: true}, nil
+	}
+	return attention.Finding{Text: p.schedule.DrillTrouble()}, nil
 }
 
 func (b *base) backupStateFile() string { return filepath.Join(b.cfg.DataDir, BackupStateFile) }
@@ -203,7 +208,5 @@ func (p *backups) collectors() []prometheus.Collector {
 			func() float64 { return unix(p.offsite.Status().Last) }),
 		gauge("signalbox_offsite_last_restore_test_timestamp_seconds", "When an off-site backup last passed a restore test; 0 without one.",
 			func() float64 { return unix(p.offsite.Status().Tested) }),
-		boolGauge("signalbox_offsite_failing", "1 while uploads, pruning or the restore test of off-site backups fail, or a clone uploads too.",
-			func() bool { return p.offsiteTrouble() != "" }),
 	}
 }

@@ -6,11 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"signalbox/appliance/archive"
+	"signalbox/appliance/attention"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/store"
@@ -25,9 +23,7 @@ func buildOwnership(_ context.Context, b *base, s *services) (plane, error) {
 	if err != nil {
 		return plane{}, fmt.Errorf("off-site backups: %w", err)
 	}
-	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleReplaced, Check: s.ownership.Trouble})
-	p := plane{metrics: []prometheus.Collector{
-		boolGauge("signalbox_server_replaced", "1 from when another server has taken over until `signalbox backups take-over`.", s.ownership.Replaced)}}
+	var p plane
 	if bucket != nil {
 		p.prepare = func(ctx context.Context) error { s.ownership.Start(ctx); return nil }
 		p.runners = []runner{{"ownership", s.ownership.Run}}
@@ -97,4 +93,10 @@ func (b *base) startFetched(ctx context.Context, path string) (found backup.Dril
 	return found, ctx.Err()
 }
 
-func (p *backups) offsiteTrouble() string { return p.offsite.Status().Trouble }
+func (p *backups) checkOffsite(context.Context) (attention.Finding, error) {
+	if p.offsite == nil {
+		return attention.Finding{Off: true}, nil
+	}
+	status := p.offsite.Status()
+	return attention.Finding{Text: status.Trouble, Urgent: p.ownership.Cloned(), Off: status.Stopped}, nil
+}

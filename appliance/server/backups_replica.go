@@ -1,6 +1,9 @@
 package server
 
 import (
+	"context"
+
+	"signalbox/appliance/attention"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/ops/recovery/litestream"
 )
@@ -28,7 +31,7 @@ func (p *backups) replica() (state recovery.ReplicaState, trouble string) {
 	return recovery.ReplicaUnreported, "There has been no report on the Litestream replica " + since + ", so its state is unknown." + next
 }
 
-func (p *backups) replicaTrouble() string {
-	_, trouble := p.replica()
-	return trouble
+func (p *backups) checkReplica(context.Context) (attention.Finding, error) {
+	state, trouble := p.replica()
+	return attention.Finding{Text: trouble, Off: state == ""}, nil
 }

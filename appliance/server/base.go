@@ -156,8 +156,9 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 		return fmt.Errorf("open database: %w", err)
 	}
 	b.db = db
-	if text := b.damageTrouble(); text != "" {
-		b.log.Error().Msg(text)
+	damage := b.findings.Get(store.Damaged)
+	if damage != nil {
+		b.log.Error().Msg(doctor.Damaged(*damage).String())
 	}
 	// What a run that was killed has left. Only now is the directory ours.
 	return errors.Join(removeAddresses(b.cfg.DataDir), removeTemporary(b.cfg.DataDir))

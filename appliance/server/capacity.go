@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,8 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"signalbox/appliance/attention"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
-	"signalbox/appliance/notify"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/capacity"
 )
@@ -35,9 +38,9 @@ func buildCapacity(ctx context.Context, b *base, s *services) (plane, error) {
 		SuccessDays:   b.cfg.Agent.SuccessRetentionDays,
 		StateFile:     filepath.Join(b.cfg.DataDir, capacityStateFile),
 		FileID:        b.db.Epoch() + " " + backup.HomeOf(b.cfg.DataDir),
-		Announce: func(ctx context.Context, name, text string) {
+		Announce: func(ctx context.Context, event *condition.Condition, text string) {
 			log.Warn().Msg(text)
-			s.notifications.service.Trouble(ctx, name, text)
+			s.notifications.service.Trouble(ctx, event, text)
 		},
 		Failed: func(err error) {
 			seldom.Warn().Err(err).Msg("history was not measured or pruned; it will be tried again")
@@ -47,9 +50,6 @@ func buildCapacity(ctx context.Context, b *base, s *services) (plane, error) {
 		return plane{}, fmt.Errorf("size limit of history: %w", err)
 	}
 	s.capacity = service
-	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleDisk,
-		Check:  func() string { return b.diskTrouble(service) },
-		Urgent: func() bool { return b.lowSpace() != "" }})
 	return plane{metrics: []prometheus.Collector{capacityMetrics{service}},
 		runners: []runner{{"disk forecast", service.Measure}, {"history size limit", service.Enforce}}}, nil
 }
@@ -75,21 +75,24 @@ func measureDisk(b *base, s *services) (d capacity.Disk) {
 	return d
 }
 
-// diskTrouble is the forecast's warning, and the lack of space that no forecast saw coming.
-func (b *base) diskTrouble(service *capacity.Service) string {
-	if b.cfg.Agent.DiskFreeWarning == 0 {
-		return ""
+// checkDisk finds the forecast's warning, and the lack of space that no forecast saw coming.
+func (b *base) checkDisk(service *capacity.Service) probeFunc {
+	return func(context.Context) (attention.Finding, error) {
+		if b.cfg.Agent.DiskFreeWarning == 0 {
+			return attention.Finding{Off: true}, nil
+		}
+		free, _, err := backup.DiskSpace(b.cfg.DataDir)
+		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			return attention.Finding{}, fault.Wrap(fault.Unavailable, err, "the free space cannot be measured")
+		}
+		least := leastFree(b.cfg)
+		if err != nil || free >= least {
+			return attention.Finding{Text: service.Warning()}, nil
+		}
+		text := fmt.Sprintf("The data directory has %d MiB left, and the warning begins at %d MiB on this disk (see agent.disk_free_warning).",
+			free>>20, least>>20)
+		return attention.Finding{Text: text, Remedy: service.Warning(), Urgent: true}, nil
 	}
-	return strings.TrimSpace(b.lowSpace() + " " + service.Warning())
-}
-
-func (b *base) lowSpace() string {
-	free, _, err := backup.DiskSpace(b.cfg.DataDir)
-	least := leastFree(b.cfg)
-	if err != nil || free >= least {
-		return ""
-	}
-	return fmt.Sprintf("The data directory has %d MiB left, and the warning begins at %d MiB on this disk (see agent.disk_free_warning).", free>>20, least>>20)
 }
 
 // leastFree is agent.disk_free_warning as it applies to the data directory's disk, which may be smaller than the default.

@@ -34,7 +34,10 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 	if err != nil {
 		return plane{}, err
 	}
-	b.db.OnCommit(c.Changed)
+	b.db.OnCommit(func() {
+		c.Changed()
+		s.watcher.Changed()
+	})
 	return plane{
 		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
 			return transport.BodyLimit{Bytes: console.MaxForm, Origin: "use the command line for more"}, console.TakesLargeForm(r)

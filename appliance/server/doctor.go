@@ -17,7 +17,6 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/appliance/ops/doctor"
 	"signalbox/store"
@@ -50,7 +49,6 @@ func buildDoctor(_ context.Context, b *base, s *services) (plane, error) {
 	routes := doctorapi.New(b.sessions, doctorapi.Options{Admit: p.admit, Trusted: p.trusted, BehindProxy: b.cfg.Server.BehindProxy,
 		Version: b.version, Clock: b.clock})
 	isUpload := func(r *http.Request) bool { return r.URL.Path == doctorapi.SinkPath }
-	s.doctor = p
 	return plane{
 		routes:      func(r router) { routes.Routes(r.unguarded) },
 		adminRoutes: func(r transport.Router) { r.HandleFunc("GET "+doctorapi.MachinePath, p.serveMachine) },
@@ -58,7 +56,6 @@ func buildDoctor(_ context.Context, b *base, s *services) (plane, error) {
 			return transport.BodyLimit{Bytes: doctorapi.MaxBody, Origin: "no setting changes that"}, isUpload(r)
 		},
 		isUpload: isUpload,
-		metrics:  b.findingMetrics(),
 		answered: p.answered,
 		runners:  []runner{{"other writers", p.watchWriters}},
 		start:    p.noticeStorage,
@@ -171,20 +168,6 @@ func (p *examiner) watchWriters(ctx context.Context) error {
 	return nil
 }
 
-// noticed is what the server has found by itself. A clock comes from the book of refusals, which has logged it and forgets it
-// as soon as the agent gets in.
-func (p *examiner) noticed() []doctor.Notice {
-	list := p.notices.List()
-	if f := p.findings.Get(store.AuditBroken); f != nil {
-		list = append(list, doctor.Notice{Result: doctor.AuditBroken(*f), Since: f.At})
-	}
-	if r, at, found := p.services.agents.refused.Latest(agentconn.CauseClock, doctor.NoticeLasts); found {
-		result := doctor.Clock.Is(doctor.Problem, "Agent %s is refused: %s.", r.Name, r.Why).Do("%s", r.Remedy)
-		list = append(list, doctor.Notice{Result: result, LastAt: at})
-	}
-	return list
-}
-
 // serveMachine examines the machine from inside the server, whose user, limits and mounts may not be those of who asks.
 func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 	s := subjectOf(p.cfg)
@@ -203,26 +186,7 @@ func (p *examiner) serveMachine(w http.ResponseWriter, r *http.Request) {
 		report = append(report, doctor.Offsite.Is(doctor.OK, "Backups go to %s, which has %d.", s.Location, len(s.Backups)))
 	}
 	report = append(report, p.judgeGrowth(r.Context()))
-	for _, probe := range p.services.notifications.probes {
-		switch text := probe.Check(); {
-		case text == "", probe.Name == notify.TroubleDisk: // the disk is judged above
-		case probe.Name == notify.TroubleDamage:
-			if f := p.findings.Get(store.Damaged); f != nil {
-				report = report.With(doctor.Damaged(*f))
-			}
-		case probe.Name == notify.TroubleTLS:
-			report = report.With(doctor.TLS.Is(doctor.Warning, "%s", text))
-		case probe.Name == notify.TroubleOffsite, probe.Name == notify.TroubleReplica, probe.Name == notify.TroubleReplaced:
-			report = report.With(doctor.Offsite.Is(doctor.Problem, "%s", text))
-		default:
-			report = report.With(doctor.Server.Is(doctor.Problem, "%s", text))
-		}
-	}
-	for _, n := range p.noticed() {
-		if n.Check != doctor.FileSystem && n.Check != doctor.Synced { // so are these
-			report = report.With(n.Result)
-		}
-	}
+	report = p.services.withConditions(r.Context(), report)
 	transport.WriteJSON(w, r, http.StatusOK, report)
 }
 
@@ -260,6 +224,7 @@ func subjectOf(c *config.Config) doctor.Subject {
 	if abs, err := filepath.Abs(c.BackupDir()); err == nil && (c.Backup.Every != 0 || c.Backup.Dir != "") {
 		s.BackupDir, s.BackupState = abs, BackupStateFile
 		sent, _ := offsite.SavedStatus(s.Dir) // unreadable: none is known
+		s.OffsiteSet = c.Offsite.Enabled()
 		s.Offsite = c.Offsite.Enabled() && !sent.Last.IsZero()
 	}
 	if c.Secret.Secret.IsZero() {

@@ -5,14 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/ops/doctor"
 	"signalbox/store"
 )
 
@@ -28,21 +24,6 @@ func (b *base) noteDamage(cause error) {
 		cause = outer.Err
 	}
 	b.unrecorded(b.findings.Note(store.Damaged, cause.Error()))
-}
-
-func (b *base) damagedSince() (at time.Time) {
-	if f := b.findings.Get(store.Damaged); f != nil {
-		at = f.At
-	}
-	return at
-}
-
-// damageTrouble is no part of readiness: a restart repairs nothing, and the server may well serve.
-func (b *base) damageTrouble() string {
-	if f := b.findings.Get(store.Damaged); f != nil {
-		return doctor.Damaged(*f).String()
-	}
-	return ""
 }
 
 // checkedDatabase records what its checks find.
@@ -132,15 +113,4 @@ func (b *base) checkAuditEnd(ctx context.Context) error {
 	}
 	b.noteAudit(broken)
 	return nil
-}
-
-func (b *base) findingMetrics() []prometheus.Collector {
-	return []prometheus.Collector{
-		boolGauge("signalbox_database_damaged", "1 from when damage is found until `signalbox db check` passes or a backup is restored.",
-			func() bool { return b.findings.Get(store.Damaged) != nil }),
-		boolGauge("signalbox_audit_chain_broken", "1 from when a break is found until `signalbox audit verify` passes or a backup is restored.",
-			func() bool { return b.findings.Get(store.AuditBroken) != nil }),
-		boolGauge("signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run.",
-			func() bool { return b.notices.Has(doctor.Secret) }),
-	}
 }

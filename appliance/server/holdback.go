@@ -7,12 +7,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/notify"
 )
 
 // buildHoldBack is the plane that frees space on a disk that is nearly full, and says that events are held back meanwhile.
 func buildHoldBack(_ context.Context, b *base, s *services) (plane, error) {
-	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroubleIngest, Check: b.ingestTrouble})
 	prune := func(ctx context.Context) error {
 		if err := s.capacity.EnforceNow(ctx); err != nil {
 			return err
@@ -23,7 +21,6 @@ func buildHoldBack(_ context.Context, b *base, s *services) (plane, error) {
 	return plane{
 		runners: []runner{{"disk space", func(ctx context.Context) error { b.db.KeepSpace(ctx, prune); return nil }}},
 		metrics: []prometheus.Collector{
-			boolGauge("signalbox_ingest_held_back", "1 while task events are rejected for lack of disk space; agents buffer them.", b.holdsEventsBack),
 			gauge("signalbox_disk_reserve_bytes", "Space set aside for starting and pruning on a full disk.",
 				func() float64 { return float64(b.db.ReserveBytes()) }),
 		},

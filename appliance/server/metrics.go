@@ -52,12 +52,3 @@ func serverMetrics(version, dataDir string) []prometheus.Collector {
 		}),
 	}
 }
-
-func boolGauge(name, help string, set func() bool) prometheus.Collector {
-	return gauge(name, help, func() float64 {
-		if set() {
-			return 1
-		}
-		return 0
-	})
-}

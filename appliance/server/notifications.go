@@ -20,7 +20,6 @@ type notifications struct {
 	sender  *notifysend.Sender
 	toUsers *notifysend.Sender
 	toRooms roomChannel
-	probes  []notify.Probe // later planes add theirs while they are built
 }
 
 func buildNotifications(_ context.Context, b *base, s *services) (plane, error) {
@@ -30,11 +29,6 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	}
 	m := newNotifyMetrics(b.logOf("notify"))
 	p := &notifications{base: b}
-	p.probes = []notify.Probe{
-		{Name: notify.TroubleDatabase, Check: p.databaseTrouble},
-		{Name: notify.TroubleDamage, Check: b.damageTrouble, Since: b.damagedSince},
-		{Name: notify.TroubleTLS, Check: s.certificates.Trouble},
-	}
 	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
 	p.toUsers = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, PublicOnly: !b.cfg.Room.NotifyPrivateAddresses})
 	// The listener's address would be a dead link on the phone that gets the message.
@@ -61,7 +55,6 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		runners: []runner{
 			{"notifications", p.service.Run},
 			{"offline agents", p.service.WatchOffline},
-			{"system trouble", func(ctx context.Context) error { return p.service.WatchTrouble(ctx, p.probes) }},
 		},
 		workers: []worker{{"notification retention", retentionEvery, b.pruning.Guard(p.prune)}},
 		prepare: p.prepare,

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/account"
+	"signalbox/appliance/attention"
 	"signalbox/appliance/held"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/appliance/ops/capacity"
@@ -33,6 +34,7 @@ func planes() []builder {
 		buildBackups,
 		buildCapacity,
 		buildHoldBack,
+		buildConditions,
 		buildDoctor,
 		buildAPI,
 		buildConsole,
@@ -57,7 +59,8 @@ type services struct {
 	settings      *settings
 	backups       *backups
 	capacity      *capacity.Service
-	doctor        *examiner
+	attention     *attention.Service
+	watcher       *attention.Watcher
 	api           *api.API
 }
 

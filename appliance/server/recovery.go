@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"signalbox/appliance/attention"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
@@ -90,10 +93,31 @@ func kitDigest(k *recovery.Kit) string {
 
 // copies counts the bucket once a backup has arrived there. The replica is no backup: it has no attachments, and no earlier days.
 func (p *backups) copies() (c recovery.Copies) {
+	c.OffsiteSet = p.offsite != nil
 	c.Replica, _ = p.replica()
 	if p.schedule != nil && p.offsite.Status().Last.IsZero() {
 		c.SameDisk = doctor.SameDisk(p.directory.DataDir, p.directory.Path())
 		c.LocalOnly = c.SameDisk || !doctor.OnNetwork(p.directory.Path())
 	}
 	return c
+}
+
+func (p *backups) checkKit(ctx context.Context) (attention.Finding, error) {
+	status, err := p.recoveryKits().Status(ctx)
+	if err != nil || status.Current {
+		return attention.Finding{}, err
+	}
+	text := "The recovery kit is out of date. Settings or keys have changed since it was saved."
+	if status.SavedAt.IsZero() {
+		text = "The recovery kit has not been saved. A new machine needs its secrets to use the backups."
+	}
+	return attention.Finding{Text: text, Remedy: "Run `" + condition.RecoveryKit.Remedy + "` on the server."}, nil
+}
+
+func (p *backups) localAdvice() string {
+	c := p.copies()
+	if !c.LocalOnly {
+		return ""
+	}
+	return "The backups are on this machine, and would be lost with it. " + doctor.OffsiteRemedy(c.OffsiteSet)
 }

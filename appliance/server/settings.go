@@ -8,10 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"signalbox/appliance/config"
-	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/store"
 )
@@ -26,9 +23,7 @@ type settings struct {
 func buildSettings(_ context.Context, b *base, s *services) (plane, error) {
 	p := &settings{base: b}
 	s.settings = p
-	s.notifications.probes = append(s.notifications.probes, notify.Probe{Name: notify.TroublePruning, Check: p.pauseTrouble})
 	return plane{
-		metrics: []prometheus.Collector{boolGauge("signalbox_pruning_paused", "1 while pruning waits for `signalbox pruning resume`.", b.pruning.RetentionPaused)},
 		workers: []worker{{"stored settings", time.Minute, p.save}}, // for renewed files, and after a write that failed
 		start: func() {
 			p.saveNow()

@@ -17,3 +17,6 @@ func (a *Appliance) Patterns() (all []string) {
 func (a *Appliance) SweepStarted(ctx context.Context) (int, error) {
 	return a.services.agents.sweepStarted(ctx)
 }
+
+// CheckConditions takes one turn of the watcher, so that end-to-end tests know when it has seen a change.
+func (a *Appliance) CheckConditions(ctx context.Context) { a.services.watcher.Turn(ctx) }

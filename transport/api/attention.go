@@ -39,6 +39,7 @@ func (a *API) listAttention(c *call, in shape.AttentionQuery) (shape.Attention, 
 	list, err := a.Attention.List(c.Context(), q)
 	f := list.Failures
 	return shape.Attention{Items: each(list.Concerns, showConcern), Truncated: list.Truncated(), MoreOutages: list.More,
+		Advice:   each(list.Advice, showConcern),
 		Failures: shape.OpenFailures{Failing: f.Failing, Recovered: f.Recovered, JustRecovered: each(f.JustRecovered, showConcern)}}, err
 }
 
@@ -57,7 +58,8 @@ func showProjectSummary(p *attention.ProjectSummary) shape.ProjectSummary {
 }
 
 func showConcern(c *attention.Concern) shape.Concern {
-	return shape.Concern{Trigger: string(c.Kind), ID: optional.Of(c.ID), Name: optional.Of(c.Name), Title: c.Title, Next: c.Next,
+	return shape.Concern{Condition: c.Condition.Name, Trigger: c.Condition.Kind, Position: c.Position,
+		ID: optional.Of(c.ID), Name: optional.Of(c.Name), Title: c.Title, Next: c.Next,
 		Key: c.Key, Level: c.Level.String(), Project: optional.Of(c.Project), Of: optional.Of(c.Of), RoomID: optional.Of(c.RoomID),
 		Detail: optional.Of(c.Detail), Count: c.Count, Weight: c.Weight, Since: maybe(optional.Of(c.Since)), LastAt: maybe(optional.Of(c.LastAt)),
 		Until: maybe(optional.Of(c.Until))}

@@ -36,7 +36,7 @@ func (a *API) confirmKit(c *call, in shape.SavedRecoveryKit) (shape.RecoveryStat
 func (a *API) RecoveryStatus(ctx context.Context) (shape.RecoveryStatus, error) {
 	s, err := a.Recovery.Status(ctx)
 	out := shape.RecoveryStatus{Kit: shape.KitOutdated, KitSavedAt: instant(s.SavedAt), SameDisk: s.SameDisk, LocalOnly: s.LocalOnly,
-		Replica: string(s.Replica)}
+		OffsiteSet: s.OffsiteSet, Replica: string(s.Replica)}
 	if s.SavedAt.IsZero() {
 		out.Kit = shape.KitMissing
 	} else if s.Current {

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
@@ -34,7 +36,7 @@ func nowPage(v *visit) (*page, error) {
 		goingOn
 		Outages  outageList
 		Failures failureList
-		Recovery *shape.RecoveryStatus
+		Recovery *recoveryPanel
 	}
 	outages, failures := shape.SplitConcerns(a.Items)
 	data.Outages = v.outageList(outages, a.MoreOutages)
@@ -44,9 +46,11 @@ func nowPage(v *visit) (*page, error) {
 	if err := data.Failures.read(v, failures, a.Failures, data.Projects); err != nil {
 		return nil, err
 	}
-	var err error
-	if data.Recovery, err = v.recoveryAdvice(); err != nil {
-		return nil, err
+	if len(a.Advice) > 0 {
+		var err error
+		if data.Recovery, err = v.recoveryPanel(); err != nil {
+			return nil, err
+		}
 	}
 	things := len(outages) + a.Failures.Failing
 	p := &page{View: "now", Data: &data, Title: "Overview", Live: true, Lead: count(things, "thing needs", "things need") + " attention."}
@@ -213,16 +217,18 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		if v.may(http.MethodPost, path("api-keys", l.ID, "narrow")) {
 			l.Actions = append(l.Actions, action{Label: "Review…", URL: v.url("keys", l.ID, "narrow")})
 		}
+	case l.Position > 0:
+		l.leadTo("Review", fmt.Sprintf("%s#%d", v.url("rooms", l.RoomID), l.Position))
 	case of == "room":
 		l.leadTo("View room", v.url("rooms", l.ID))
 	case of == "message":
 		l.leadTo("See why", query(v.url("messages", l.ID), "agent", l.Name))
 	case !v.may(http.MethodGet, "/jobs"): // knows of the archive only through the status
-	case strings.HasPrefix(l.Key, "rot-"):
+	case l.Condition == condition.CopyCorrupt.Name:
 		l.leadTo("View copies", query(v.url("copies"), "verdict", "rotten", "daemon", l.ID))
-	case strings.HasPrefix(l.Key, "lost-"):
+	case l.Condition == condition.ContentLost.Name:
 		l.leadTo("View content", query(v.url("copies"), "verdict", "lost", "daemon", l.ID))
-	case strings.HasPrefix(l.Key, "missing-"):
+	case l.Condition == condition.CopyIncomplete.Name:
 		l.leadTo("View copies", query(v.url("copies"), "missing", "true", "daemon", l.ID))
 	case of == "batch":
 		l.leadTo("See why", query(v.url("batches", l.ID), "state", "failed"))

@@ -1,22 +1,28 @@
 package console
 
 import (
+	"signalbox/appliance/access"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
 
-// recoveryAdvice is nil when there is none, or the visitor could not follow it.
-func (v *visit) recoveryAdvice() (*shape.RecoveryStatus, error) {
-	if api.MayExportKit(v.who) != nil {
+// recoveryPanel is the data of the partial "recovery".
+type recoveryPanel struct {
+	shape.RecoveryStatus
+	MaySave bool
+}
+
+// recoveryPanel is nil unless the visitor is an admin of all projects. Saving the kit takes an admin of rooms as well, which
+// single sign-on makes nobody, so the others are told who can.
+func (v *visit) recoveryPanel() (*recoveryPanel, error) {
+	if access.Authorize(v.who, condition.RecoveryKit.Resource, false, access.Admin, nil) != nil {
 		return nil, nil
 	}
 	s, err := v.c.API.RecoveryStatus(v.Context())
-	if err != nil || s.Kit == shape.KitCurrent && !s.LocalOnly {
-		return nil, err
-	}
-	return &s, nil
+	return &recoveryPanel{s, api.MayExportKit(v.who) == nil}, err
 }
 
 // recoveryKitForm is a page of its own, like downloadBackupForm.

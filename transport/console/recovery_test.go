@@ -21,8 +21,9 @@ func TestAdminSavesTheRecoveryKit(t *testing.T) {
 	const page, phrase = "/system/recovery-kit", "a long passphrase"
 	s := appliancetest.Start(t)
 	s.Do("POST", "/memberships", map[string]any{"person": newAccount(s, "ben@example.org"), "role": "admin"}, 200, nil)
-	for _, v := range []*visitor{signedIn(t, s, "auditor"), signedInAs(t, s, "ben@example.org", goodPassword)} {
-		v.get("/").lacks("recovery kit")
+	auditor := signedIn(t, s, "auditor")
+	auditor.get("/").lacks("recovery kit")
+	for _, v := range []*visitor{auditor, signedInAs(t, s, "ben@example.org", goodPassword)} {
 		v.post(page, "passphrase", phrase, "repeated", phrase).is(403)
 	}
 	ada := adminAccount(t, s, "ada@example.org")

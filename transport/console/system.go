@@ -31,6 +31,7 @@ type systemView struct {
 	BackupError  string
 	OlderBackups int
 	MayDownload  bool
+	Panel        *recoveryPanel
 }
 
 func systemPage(v *visit) (*page, error) {
@@ -43,6 +44,10 @@ func systemPage(v *visit) (*page, error) {
 	}
 	if b := data.Backups; b != nil && len(b.Items) > shownBackups {
 		data.OlderBackups, b.Items = len(b.Items)-shownBackups, b.Items[:shownBackups]
+	}
+	var err error
+	if data.Panel, err = v.recoveryPanel(); err != nil {
+		return nil, err
 	}
 	data.Problems = slices.Clone(data.Degraded)
 	for _, c := range data.Attention {

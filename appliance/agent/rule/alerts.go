@@ -36,6 +36,16 @@ func (s *Service) OnAlert(tx *store.Tx, a Alert) error {
 	return nil
 }
 
+// Watches reports whether a rule of any project may fire for the trigger. It reads only memory.
+func (s *Service) Watches(name string) bool {
+	for w := range *s.armed.Load() {
+		if w.trigger == name || w.trigger == trigger.NeedsAttention {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *Service) fireAll(tx *store.Tx, w watched, run Run) error {
 	rules, err := rulesInForce(tx, w.projectNo, w.trigger)
 	if err != nil {

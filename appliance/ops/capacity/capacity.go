@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
@@ -59,8 +60,8 @@ type Options struct {
 	StateFile string
 	FileID    string // changes when the database is restored or moved
 
-	// Announce sends a notification under one of notify's names of trouble.
-	Announce func(ctx context.Context, name, text string)
+	// Announce sends a notification.
+	Announce func(ctx context.Context, event *condition.Condition, text string)
 	// Failed takes the errors of background work, which is tried again.
 	Failed func(error)
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
-	"signalbox/appliance/notify"
 )
 
 const (
@@ -121,14 +121,14 @@ func (s *Service) announce(ctx context.Context, r Report) {
 	a := before
 	const next = " To keep more, enlarge the disk or raise the limit; `signalbox disk show` has details."
 	if a.Limit != config.LimitUnset && !a.After && r.Evicted.Events > a.Events {
-		s.o.Announce(ctx, notify.TroubleHistoryPruned, r.evictedText()+" This goes on as new tasks arrive."+next)
+		s.o.Announce(ctx, condition.HistoryPruned, r.evictedText()+" This goes on as new tasks arrive."+next)
 		a.After = true
 	}
 	switch {
 	case !r.nearLimit(0.5, clearDays):
 		a = announced{}
 	case a.Limit != r.Limit && r.nearLimit(0.8, warnDays):
-		s.o.Announce(ctx, notify.TroubleHistoryLimit, fmt.Sprintf("The database has %s of its limit of %s. %s%s",
+		s.o.Announce(ctx, condition.HistoryLimit, fmt.Sprintf("The database has %s of its limit of %s. %s%s",
 			size(r.Used), size(r.LimitBytes), r.deletionText(), next))
 		a = announced{Limit: r.Limit, Events: r.Evicted.Events}
 	}

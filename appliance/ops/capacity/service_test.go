@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/ops/pruning"
@@ -50,8 +51,10 @@ func newRig(t *testing.T, table string, limit config.SizeLimit) *rig {
 		Disk: func() Disk {
 			return Disk{Total: 101 * gib, Free: 101*gib - r.used - r.foreign, Reserve: gib, Database: r.used, HasBackups: true}
 		},
-		Announce: func(_ context.Context, name, _ string) { r.happened = append(r.happened, name) },
-		Failed:   func(err error) { t.Error(err) }}
+		Announce: func(_ context.Context, event *condition.Condition, _ string) {
+			r.happened = append(r.happened, event.Name)
+		},
+		Failed: func(err error) { t.Error(err) }}
 	r.restart()
 	return r
 }

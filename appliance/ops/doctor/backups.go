@@ -69,10 +69,18 @@ func (m Machine) backups() Result {
 			humanize.IBytes(uint64(p.Need)), p.Path, free).Do("Free some space, or set `backup.dir` to a larger disk.")
 	case p.SameDisk && !p.Offsite:
 		return BackupDir.Is(Note, "The backups in %s share the database's file system, and would be lost with it.", p.Path).
-			Do("Set `[offsite]` and run `signalbox backups create`, or copy them to another machine.")
+			Do("%s", OffsiteRemedy(m.OffsiteSet))
 	case p.Found != nil && p.Found.Mode&0o002 != 0:
 		return BackupDir.Is(Note, "Backups can be written to %s, but it is open to every user (mode %04o).", p.Path, p.Found.Mode.Perm()).
 			Do("Run `chmod 700` on it; mount a share with the server's `uid` and `dir_mode=0700`.")
 	}
 	return BackupDir.Is(OK, "Backups can be written to %s, where %s is free.", p.Path, free)
+}
+
+// OffsiteRemedy says how to get a first backup off this machine.
+func OffsiteRemedy(configured bool) string {
+	if configured {
+		return "None has reached the bucket yet. Run `signalbox backups create`; `signalbox backups list` shows the upload."
+	}
+	return "Set `[offsite]` and run `signalbox backups create`, or copy them to another machine."
 }

@@ -32,6 +32,7 @@ type Subject struct {
 	BackupDir   string // absolute; "": none to look at
 	BackupState string // the name in Dir of the schedule's state
 	Offsite     bool   // a backup has arrived in the bucket
+	OffsiteSet  bool   // a bucket is configured
 
 	Running   bool // this process is the server
 	Sessions  int  // open now

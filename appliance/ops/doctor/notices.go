@@ -20,26 +20,6 @@ type Notice struct {
 	Since, LastAt time.Time // either may be zero; without LastAt it lasts as long as the process
 }
 
-var titles = map[Check]string{
-	Upgrade:     "a proxy blocks WebSockets",
-	Idle:        "connections are cut at the same age",
-	Address:     "the addresses of clients are lost",
-	Clock:       "an agent is refused for its clock",
-	FileSystem:  "the data directory is on a network file system",
-	Synced:      "the data directory is in a synced folder",
-	OtherWriter: "another program writes to the database",
-	Secret:      "the master secret does not match the database",
-	AuditChain:  "the audit chain is broken",
-}
-
-// Title is the notice in a few words.
-func (n Notice) Title() string { return titles[n.Check] }
-
-// EndangersData tells trouble with the data directory from trouble with connections.
-func (n Notice) EndangersData() bool {
-	return n.Check == FileSystem || n.Check == Synced || n.Check == OtherWriter || n.Check == AuditChain
-}
-
 // Notices keeps one notice for each check, in memory. Callers note only what a proven peer or the machine has shown, so a stranger
 // cannot make the server look ill. Safe for concurrent use.
 type Notices struct {
@@ -71,10 +51,19 @@ func (n *Notices) End(c Check) {
 	delete(n.notices, c)
 }
 
-// Has reports whether List has a notice of the check.
-func (n *Notices) Has(c Check) bool {
-	return slices.ContainsFunc(n.List(), func(notice Notice) bool { return notice.Check == c })
+// Get returns the notice of a check if it is worse than a note, and otherwise the zero value.
+func (n *Notices) Get(c Check) Notice {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.expire()
+	if n.notices[c].Level == Note {
+		return Notice{}
+	}
+	return n.notices[c]
 }
+
+// Has reports whether Get has a notice of the check.
+func (n *Notices) Has(c Check) bool { return n.Get(c).Check == c }
 
 func (n *Notices) put(next Notice) {
 	n.mu.Lock()
@@ -102,19 +91,6 @@ func (n *Notices) Fresh(c Check) bool {
 	defer n.mu.Unlock()
 	old, known := n.notices[c]
 	return known && n.clock.Now().Sub(old.LastAt) < time.Minute
-}
-
-// List returns the notices that are worse than a note, by the name of their check.
-func (n *Notices) List() (list []Notice) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.expire()
-	for _, c := range slices.Sorted(maps.Keys(n.notices)) {
-		if notice := n.notices[c]; notice.Level != Note {
-			list = append(list, notice)
-		}
-	}
-	return list
 }
 
 // drop is a connection that broke without a goodbye.

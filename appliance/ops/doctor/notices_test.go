@@ -34,7 +34,7 @@ func TestOnlyDropsInARowAtOneAgeAreNoticed(t *testing.T) {
 				n.Dropped(agent, time.Duration(r.age)*time.Second)
 			}
 		}
-		if got := n.List(); len(got) > 0 != c.want {
+		if got := n.Has(Idle); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

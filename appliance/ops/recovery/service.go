@@ -38,9 +38,10 @@ type Status struct {
 
 // Copies says where the data would survive.
 type Copies struct {
-	LocalOnly bool // no backup is known to be on another machine
-	SameDisk  bool // nor on another disk than the database's
-	Replica   ReplicaState
+	LocalOnly  bool // no backup is known to be on another machine
+	SameDisk   bool // nor on another disk than the database's
+	OffsiteSet bool // a bucket is configured, whether or not a backup has arrived
+	Replica    ReplicaState
 }
 
 // ReplicaState is how the Litestream replica stands; "" without one.

@@ -13,6 +13,7 @@ type RecoveryStatus struct {
 	KitSavedAt *Time  `json:"kit_saved_at"`
 	SameDisk   bool   `json:"backups_on_same_disk" doc:"Scheduled backups share the database's file system, and none is off-site"`
 	LocalOnly  bool   `json:"backups_local_only,omitempty" doc:"Scheduled backups are neither off-site nor on a network share"`
+	OffsiteSet bool   `json:"offsite_configured,omitempty" doc:"A bucket is configured, whether or not a backup has arrived"`
 	Replica    string `json:"replica,omitempty" doc:"The Litestream replica: current, failing or unreported. Absent without one"`
 }
 

@@ -84,17 +84,19 @@ type Concern struct {
 	Title   string     `json:"title"`
 	Next    string     `json:"next"`
 
-	Key     string     `json:"key" doc:"The same for as long as the cause lasts"`
-	Level   string     `json:"level"`
-	Project *string    `json:"project" doc:"Slug"`
-	Of      *string    `json:"of" doc:"The kind of thing that id names"`
-	RoomID  *uuid.UUID `json:"room_id"`
-	Detail  *string    `json:"detail"`
-	Count   int64      `json:"count"`
-	Weight  int64      `json:"weight" doc:"Of a failure group: its failures in the last 24 hours"`
-	Since   *Time      `json:"since"`
-	LastAt  *Time      `json:"last_at"`
-	Until   *Time      `json:"until"`
+	Condition string     `json:"condition" doc:"Its name in the reference of conditions"`
+	Position  int64      `json:"position,omitempty" doc:"Of a proposal's card in its room"`
+	Key       string     `json:"key" doc:"The same for as long as the cause lasts"`
+	Level     string     `json:"level"`
+	Project   *string    `json:"project" doc:"Slug"`
+	Of        *string    `json:"of" doc:"The kind of thing that id names"`
+	RoomID    *uuid.UUID `json:"room_id"`
+	Detail    *string    `json:"detail"`
+	Count     int64      `json:"count"`
+	Weight    int64      `json:"weight" doc:"Of a failure group: its failures in the last 24 hours"`
+	Since     *Time      `json:"since"`
+	LastAt    *Time      `json:"last_at"`
+	Until     *Time      `json:"until"`
 }
 
 // Attention is what needs a person: outages, the gravest first, then failure groups by weight.
@@ -103,6 +105,7 @@ type Attention struct {
 	Truncated   bool         `json:"truncated"`
 	MoreOutages bool         `json:"outages_truncated" doc:"More than failure groups was left out"`
 	Failures    OpenFailures `json:"failure_groups"`
+	Advice      []Concern    `json:"advice" doc:"Precautions that have not been taken"`
 }
 
 // OpenFailures counts all open failure groups, listed or not.

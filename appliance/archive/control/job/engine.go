@@ -56,7 +56,7 @@ type Routes interface {
 // People are those who do not look at alerts. It is implemented above this package.
 type People interface {
 	// Tell has a message about the job sent once the transaction has committed.
-	Tell(tx *store.Tx, job uuid.UUID, alert archive.AlertKind, title, text string) error
+	Tell(tx *store.Tx, job uuid.UUID, alert archive.AlertKind, text string) error
 	// Stopped does the same for a job that has just failed or come to be held.
 	Stopped(tx *store.Tx, s Stop) error
 }

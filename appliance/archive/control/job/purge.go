@@ -185,6 +185,6 @@ func (jt *jobTx) alarm(kind archive.AlertKind, daemonNo int64, detail string) er
 	if err := jt.e.daemons.RaiseAlert(jt.tx, kind, daemonNo, jt.row.No, detail); err != nil || open {
 		return err
 	}
-	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, kind.Alarm(), jt.does("%s says why; ", "jobs explain").Then(jt.does("%s restores the content.", "jobs restore")).String()+
+	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, jt.does("%s says why; ", "jobs explain").Then(jt.does("%s restores the content.", "jobs restore")).String()+
 		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
 }

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -120,7 +121,8 @@ func (p *preflight) CheckKept(context.Context, job.Peer, *pb.JobDefinition, stri
 func (*counts) Stopped(*store.Tx, job.Stop) error { return nil }
 
 // Tell implements job.People.
-func (c *counts) Tell(tx *store.Tx, _ uuid.UUID, _ archive.AlertKind, title, _ string) error {
+func (c *counts) Tell(tx *store.Tx, _ uuid.UUID, kind archive.AlertKind, _ string) error {
+	title := condition.Named(string(kind)).Title
 	tx.AfterCommit(func() { c.lock(func() { c.told = append(c.told, title) }) })
 	return nil
 }

@@ -42,8 +42,8 @@ func SelectDaemon(tx store.Reader, daemonNo int64) (Daemon, error) {
 	return oneDaemon(tx, `daemon_no = ?`, daemonNo)
 }
 
-// daemonByID finds a daemon, even a forgotten one; NotFound when there is none.
-func daemonByID(tx store.Reader, id uuid.UUID) (Daemon, error) {
+// DaemonByID finds a daemon, even a forgotten one; NotFound when there is none.
+func DaemonByID(tx store.Reader, id uuid.UUID) (Daemon, error) {
 	return oneDaemon(tx, `id = ?`, id)
 }
 

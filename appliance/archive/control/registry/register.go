@@ -150,7 +150,7 @@ func parse(req *pb.RegisterRequest) (in parsed, err error) {
 // admit writes the daemon's row: new, or with the next generation.
 func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Rollback, err error) {
 	req, now := q.Register, tx.Now()
-	d, err = daemonByID(tx, in.id)
+	d, err = DaemonByID(tx, in.id)
 	isNew := fault.Is(err, fault.NotFound)
 	if err != nil && !isNew {
 		return d, found, err

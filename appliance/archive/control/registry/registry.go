@@ -245,7 +245,7 @@ func (r *Registry) Daemon(ctx context.Context, id uuid.UUID) (d Daemon, err erro
 }
 
 func byID(tx store.Reader, id uuid.UUID) (Daemon, error) {
-	d, err := daemonByID(tx, id)
+	d, err := DaemonByID(tx, id)
 	if fault.Is(err, fault.NotFound) || err == nil && !d.ForgottenAt.IsZero() {
 		return Daemon{}, fault.New(fault.NotFound, "there is no daemon %s", id)
 	}

@@ -1,0 +1,124 @@
+package condition
+
+// The archive's content.
+var (
+	CopyCorrupt = declare(Condition{
+		Name: "copy_corrupt", Level: AtRisk, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Title:  "an archived copy has corrupt files",
+		Remedy: "signalbox copies --verdict rotten",
+		Cause:  "a scrub found [bit rot](../archive-copies.md#find-bit-rot)",
+	})
+	ContentLost = declare(Condition{
+		Name: "content_lost", Level: AtRisk, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Title:  "content is lost: its last copy was deleted, or its disk is not mounted",
+		Remedy: "signalbox copies --verdict lost",
+		Cause:  "the [last copy is gone](../archive-copies.md#handle-lost-content); one entry per daemon",
+	})
+	CopyIncomplete = declare(Condition{
+		Name: "copy_incomplete", Level: AtRisk, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Title:  "a copy in the archive is no longer complete",
+		Remedy: "signalbox copies --missing",
+		Cause:  "a copy is gone or [lacks files](../archive-copies.md#handle-lost-content); one entry per daemon",
+	})
+	LastCopy = declare(Condition{
+		Name: "last_copy", Level: AtRisk, Scope: Archive, Of: "job", Timing: WithCause,
+		Title:  "an archived copy is missing or changed; the trash may hold the last one",
+		Remedy: "signalbox jobs explain {id}",
+		Cause:  "the trash may hold the [last copy](archive-jobs.md#the-last-copy-is-never-deleted)",
+	})
+)
+
+// Jobs, batches and policies.
+var (
+	PurgeWaits = declare(Condition{
+		Name: "purge_waits", Level: Held, Scope: Archive, Of: "job", Timing: WithCause,
+		Title:  "a purge waits, and nothing is deleted meanwhile",
+		Remedy: "signalbox jobs explain {id}",
+		Cause:  "the retention is over, and the purge cannot begin",
+	})
+	JobHeld = declare(Condition{
+		Name: "job_held", Level: Held, Scope: Archive, Of: "job", Trigger: "job_held", Timing: WithCause,
+		Title:  "archive job {id} needs a decision",
+		Remedy: "signalbox jobs explain {id}",
+		Cause:  "a job is `manual` or out of attempts",
+	})
+	JobFailed = declare(Condition{
+		Name: "job_failed", Level: Failing, Scope: Archive, Of: "job", Trigger: "job_failed", Timing: WithCause,
+		Title:  "archive job {id} failed",
+		Remedy: "signalbox jobs explain {id}",
+		Cause:  "a job failed in the last 24 hours, and has not been redone between the same daemons",
+	})
+	BatchFailed = declare(Condition{
+		Name: "batch_failed", Level: Failing, Scope: Archive, Of: "batch", Timing: WithCause,
+		Title:  "archive batch {id} has failed items",
+		Remedy: "signalbox batches items {id} --state failed",
+		Cause:  "items of a batch failed in the last 24 hours, and have not been redone",
+	})
+	PolicyUnmet = declare(Condition{
+		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Timing: WithCause,
+		Title:  "archive policy {id} cannot be met",
+		Remedy: "signalbox policies show {id}",
+		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
+	})
+	RefreshHeld = event(Condition{
+		Name: "refresh_held", Scope: Archive, Of: "policy",
+		Title:  "archive policy {id} has held a refresh: check the source before you approve it",
+		Remedy: "signalbox policies show {id}",
+		Cause:  "a policy has [held a refresh](../archive-policies.md#approve-a-held-refresh)",
+	})
+)
+
+// Daemons and routes.
+var (
+	DaemonPaused = declare(Condition{
+		Name: "daemon_paused", Level: Held, Scope: Archive, Of: "daemon", Kind: "daemon_paused",
+		Title:  "archive daemon {id} gets no new jobs",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "two databases use one daemon id",
+	})
+	DaemonOffline = declare(Condition{
+		Name: "daemon_offline", Level: Waiting, Scope: Archive, Of: "daemon", Trigger: "daemon_offline", Timing: WithCause,
+		Title:  "archive daemon {id} is offline",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a daemon is offline and not forgotten",
+	})
+	TorrentClient = declare(Condition{
+		Name: "torrent_client", Level: Failing, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Title:  "archive daemon {id} cannot use its torrent client",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a [torrent client](../archive-clients.md#recover-from-a-client-outage) is down or refuses its daemon",
+	})
+	ContentRoot = declare(Condition{
+		Name: "content_root", Level: Failing, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Title:  "archive daemon {id} has a content root that is missing or not mounted",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a content root of a torrent client's daemon is not where it was",
+	})
+	RouteBroken = declare(Condition{
+		Name: "route_broken", Level: Failing, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: WithCause,
+		Title:  "archive route {id} is broken",
+		Remedy: "signalbox routes show {id}",
+		Cause:  "a route does not work",
+	})
+	RouteFallback = declare(Condition{
+		Name: "route_fallback", Level: Waiting, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: WithCause,
+		Title:  "archive route {id} has fallen back to a slower transport",
+		Remedy: "signalbox routes show {id}",
+		Cause:  "a route [fell back](../archive-routes.md#check-a-failing-route) to a slower transport",
+	})
+)
+
+// Absence returns the row for content that is gone from a daemon. Content that survives in a trash needs another step than
+// the rest, so it gets its own title, and its own prefix for keys.
+func Absence(lost, onlyInTrash bool) (c *Condition, title, prefix string) {
+	switch {
+	case lost && onlyInTrash:
+		return ContentLost, "content is lost unless you restore it: it survives only in a trash " +
+			"(its last copy was deleted, or its disk is not mounted)", "lost-trash-"
+	case lost:
+		return ContentLost, ContentLost.Title, "lost-"
+	case onlyInTrash:
+		return CopyIncomplete, CopyIncomplete.Title + ": the whole content survives only in a trash, from which you can restore it", "missing-trash-"
+	}
+	return CopyIncomplete, CopyIncomplete.Title, "missing-"
+}

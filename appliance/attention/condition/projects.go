@@ -1,0 +1,94 @@
+package condition
+
+// Task queues.
+var (
+	TaskFailed = declare(Condition{
+		Name: "task_failed", Level: Failing, Scope: Project, Resource: "failures", Of: "failure", Timing: WithCause,
+		Title:  "a task fails",
+		Remedy: "signalbox failures show {id}",
+		Cause:  "an open [failure group](notifications.md#failure-groups) has not recovered",
+	})
+	TaskLost = declare(Condition{
+		Name: "task_lost", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
+		Title:  "tasks were lost",
+		Remedy: "signalbox tasks list --state lost",
+		Cause:  "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried",
+	})
+	TaskOrphaned = declare(Condition{
+		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
+		Title:  "tasks were orphaned",
+		Remedy: "signalbox tasks list --state orphaned",
+		Cause:  "tasks that were orphaned in the last 24 hours have not been retried",
+		Kind:   "task_orphaned", Trigger: "task_lost",
+	})
+	AgentOffline = declare(Condition{
+		Name: "agent_offline", Level: Waiting, Scope: Project, Resource: "agents", Of: "agent", Timing: WithCause,
+		Title:  "agent {id} is offline",
+		Remedy: "signalbox agents show {id}",
+		Cause:  "an agent has been offline for the grace period; `expiring` if commands are pending",
+	})
+	CommandWaiting = declare(Condition{
+		Name: "command_waiting", Level: Expiring, Scope: Project, Resource: "commands", Of: "command", Timing: AfterGrace,
+		Title:  "commands wait for an agent",
+		Remedy: "signalbox commands explain {id}",
+		Cause:  "commands wait for an agent that is not connected, or have waited 10 seconds; also needs `agents:read`",
+	})
+	WorkerOffline = declare(Condition{
+		Name: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker", Timing: WithCause,
+		Title:  "worker {id} is offline",
+		Remedy: "signalbox workers show {id}",
+		Cause:  "a worker is [offline without a shutdown](task-queues.md#outage-alerts), for up to 24 hours",
+	})
+	QueueUnserved = declare(Condition{
+		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue", Timing: WithCause,
+		Title:  "queue {id} has no worker",
+		Remedy: "signalbox workers",
+		Cause:  "a queue has no worker, and holds tasks or, with unknown depth, recently had a worker",
+	})
+	BrokerUnreachable = declare(Condition{
+		Name: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: WithCause,
+		Title:  "a broker is unreachable",
+		Remedy: "signalbox brokers show",
+		Cause:  "the server or an online agent cannot reach a broker",
+	})
+)
+
+// Schedules, automation and notifications.
+var (
+	FireBuffered = declare(Condition{
+		Name: "fire_buffered", Level: Expiring, Scope: Project, Resource: "schedules", Of: "fire", Timing: WithCause,
+		Title:  "scheduled runs wait for an agent",
+		Remedy: "signalbox fires explain {id}",
+		Cause:  "scheduled runs wait for an agent; one entry per engine",
+	})
+	ScheduleOverdue = declare(Condition{
+		Name: "schedule_overdue", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
+		Title:  "schedule {id} is overdue",
+		Remedy: "signalbox schedules explain {id}",
+		Cause:  "a schedule is [overdue](schedules.md#overdue-schedules); one entry per scheduler",
+	})
+	CircuitBreaker = declare(Condition{
+		Name: "circuit_breaker", Level: Held, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
+		Title:  "schedule {id} was turned off",
+		Remedy: "signalbox schedules explain {id}",
+		Cause:  "the server disabled a schedule",
+	})
+	AutomationStopped = declare(Condition{
+		Name: "automation_stopped", Level: Held, Scope: Project, Resource: "rules", Of: "rule", Timing: WithCause,
+		Title:  "automation rule {id} was stopped",
+		Remedy: "signalbox rules show {id}",
+		Cause:  "an enabled automation rule is [stopped](../automation.md#limit-a-rule-and-reset-it)",
+	})
+	AutomationReview = declare(Condition{
+		Name: "automation_review", Level: Waiting, Scope: Project, Resource: "commands", Of: "rule",
+		Title:  "automation rule {id} retries fewer tasks since the upgrade",
+		Remedy: "signalbox rules update {id} --unknown-outcome=false",
+		Cause:  "an upgrade changed what an automation rule does, and nobody has saved it since",
+	})
+	ChannelFailing = declare(Condition{
+		Name: "channel_failing", Level: Failing, Scope: Project, Resource: "notifications", Of: "notification", Timing: AfterGrace,
+		Title:  "notifications have not reached a channel",
+		Remedy: "signalbox notifications show {id}",
+		Cause:  "an enabled channel is retrying, or dropped messages in the last 24 hours",
+	})
+)

@@ -1,0 +1,29 @@
+package condition
+
+// Rooms.
+var (
+	ProposalPending = declare(Condition{
+		Name: "proposal_pending", Level: Held, Scope: Room, Of: "room",
+		Title:  "an agent's proposal waits for approval",
+		Remedy: "signalbox rooms tail {id}",
+		Cause:  "a [proposal](../room-approvals.md#approve-or-decline-a-proposal) can be approved or declined in the console",
+	})
+	TurnLimit = declare(Condition{
+		Name: "room_turn_limit", Level: Held, Scope: Room, Of: "room", Trigger: "room_agent_loop",
+		Title:  "agents have reached the turn limit in {id}",
+		Remedy: "signalbox rooms tail {id}",
+		Cause:  "a room reached its [turn limit](../rooms.md#set-a-turn-limit)",
+	})
+	RoomAgentLoop = declare(Condition{
+		Name: "room_agent_loop", Level: Failing, Scope: Room, Of: "room", Timing: AfterGrace,
+		Title:  "agents keep addressing each other in {id}",
+		Remedy: "signalbox rooms tail {id}",
+		Cause:  "agents addressed each other 20 times without a person, the last time within 24 hours",
+	})
+	RoomAgentDeaf = declare(Condition{
+		Name: "room_agent_deaf", Level: Expiring, Scope: Room, Of: "message", Timing: AfterGrace,
+		Title:  "messages wait for a room agent that is not listening",
+		Remedy: "signalbox rooms explain {id}",
+		Cause:  "mentions wait for a room agent or a runner that is not listening",
+	})
+)

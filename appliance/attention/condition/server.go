@@ -1,0 +1,219 @@
+package condition
+
+// SetupFault is the Kind of the faults in a server's surroundings. Each has the name of its check in the doctor's report.
+const SetupFault = "setup_fault"
+
+// The database and its disk.
+var (
+	Disk = declare(Condition{
+		Name: "disk", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "disk space is low",
+		Remedy: "signalbox disk show",
+		Cause:  "[space is running out](../disk.md#see-when-the-disk-will-fill); notifies again when a forecast comes true",
+		Doctor: Doctor{Check: "disk", Level: "warning", Measured: true},
+	})
+	Database = declare(Condition{
+		Name: "database", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "database writes are failing",
+		Remedy: "signalbox doctor",
+		Cause:  "writes fail; this message bypasses the outbox, and gets three attempts",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+	})
+	Ingest = declare(Condition{
+		Name: "ingest", Level: AtRisk, Scope: Server, AllClear: true, Degrades: true,
+		Title:  "task events are held back for lack of disk space",
+		Remedy: "signalbox disk show",
+		Cause:  "task events are [held back](../disk.md#when-the-disk-is-nearly-full)",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+		Gauge:  Gauge{"signalbox_ingest_held_back", "1 while task events are rejected for lack of disk space; agents buffer them."},
+	})
+	Damage = declare(Condition{
+		Name: "damage", Level: AtRisk, Scope: Server, AllClear: true, Degrades: true,
+		Title:  "the database is damaged",
+		Remedy: "signalbox db check",
+		Cause:  "the [database is damaged](../troubleshooting.md#check-a-damaged-database)",
+		Doctor: Doctor{Check: "integrity", Level: "problem"},
+		Gauge:  Gauge{"signalbox_database_damaged", "1 from when damage is found until `signalbox db check` passes or a backup is restored."},
+	})
+	Pruning = declare(Condition{
+		Name: "pruning", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "pruning is paused",
+		Remedy: "signalbox pruning show",
+		Cause:  "[pruning is paused](backups.md#paused-pruning) until you confirm the settings or the date",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+		Gauge:  Gauge{"signalbox_pruning_paused", "1 while pruning waits for `signalbox pruning resume`."},
+	})
+	LimitUnset = declare(Condition{
+		Name: "history_limit_unset", Level: Waiting, Scope: Server, Kind: "history_limit_unset",
+		Title:  "choose a size limit for history",
+		Remedy: "signalbox disk limit auto",
+		Cause:  "an upgraded server has no [size limit](../disk.md#set-a-size-limit) chosen",
+		Doctor: Doctor{Check: "growth", Level: "note", Measured: true},
+	})
+	CheckFailed = declare(Condition{
+		Name: "check_failed", Level: Failing, Scope: Server, AllClear: true,
+		Title:  "some checks for problems are failing",
+		Remedy: "signalbox db check",
+		Cause:  "another condition cannot be checked, so it is unknown whether it holds",
+		Doctor: Doctor{Check: "attention", Level: "skipped"},
+	})
+	HistoryLimit = event(Condition{
+		Name: "history_limit", Scope: Server,
+		Title:  "history is near its size limit",
+		Remedy: "signalbox disk show",
+		Cause:  "history will soon be pruned by size",
+	})
+	HistoryPruned = event(Condition{
+		Name: "history_pruned", Scope: Server,
+		Title:  "old history was deleted to save space",
+		Remedy: "signalbox disk show",
+		Cause:  "pruning by size has begun",
+	})
+)
+
+// Backups and recovery.
+var (
+	Backup = declare(Condition{
+		Name: "backup", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "backups are not being made",
+		Remedy: "signalbox backups list",
+		Cause:  "a [scheduled backup](backups.md#alerts) failed or is overdue",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+	})
+	Drill = declare(Condition{
+		Name: "drill", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "the last backup may not restore",
+		Remedy: "signalbox backups verify",
+		Cause:  "a [restore test](backups.md#alerts) failed or is overdue",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+	})
+	Offsite = declare(Condition{
+		Name: "offsite", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "off-site backups are failing",
+		Remedy: "signalbox backups list",
+		Cause:  "[off-site backups](../backups.md#send-backups-off-site) fail; notifies again if a [clone](../backups.md#choose-between-two-servers) uploads too",
+		Doctor: Doctor{Check: "offsite", Level: "problem"},
+		Gauge:  Gauge{"signalbox_offsite_failing", "1 while uploads, pruning or the restore test of off-site backups fail, or a clone uploads too."},
+	})
+	Replica = declare(Condition{
+		Name: "replica", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "the Litestream replica may be out of date",
+		Remedy: "signalbox status",
+		Cause:  "the [Litestream replica](../backups.md#replicate-with-litestream) fails or is not reported on",
+		Doctor: Doctor{Check: "offsite", Level: "problem"},
+	})
+	Replaced = declare(Condition{
+		Name: "replaced", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "another server has taken over",
+		Remedy: "signalbox backups list",
+		Cause:  "[another server has taken over](../backups.md#choose-between-two-servers)",
+		Doctor: Doctor{Check: "offsite", Level: "problem"},
+		Gauge:  Gauge{"signalbox_server_replaced", "1 from when another server has taken over until `signalbox backups take-over`."},
+	})
+	WorkHeld = declare(Condition{
+		Name: "work_held", Level: Held, Scope: Server, Kind: "work_held",
+		Title:  "work is held after a restore",
+		Remedy: "signalbox held list",
+		Cause:  "[work is held after a restore](../backups.md#run-or-skip-held-work); also listed for those who may read that work",
+	})
+	RecoveryKit = declare(Condition{
+		Name: "recovery_kit", Level: Advice, Scope: Server, AdminOnly: true, Timing: AfterAnHour,
+		Title:  "save the recovery kit",
+		Remedy: "signalbox recovery-kit save FILE",
+		Cause:  "the [recovery kit](../backups.md#save-the-recovery-kit) has not been saved, or is out of date",
+	})
+	BackupsLocal = declare(Condition{
+		Name: "backups_local", Level: Advice, Scope: Server, AdminOnly: true, Timing: AfterAnHour,
+		Title:  "no backup is off-site",
+		Remedy: "signalbox backups create",
+		Cause:  "scheduled backups are neither [off-site](../backups.md#send-backups-off-site) nor on a network share",
+		Doctor: Doctor{Check: "backup_dir", Level: "note", Measured: true},
+	})
+)
+
+// Security.
+var (
+	AuditChain = declare(Condition{
+		Name: "audit_chain", Level: AtRisk, Scope: Server, Kind: SetupFault, AllClear: true,
+		Title:  "the audit chain is broken",
+		Remedy: "signalbox audit verify",
+		Cause:  "the audit log was changed outside Signalbox",
+		Doctor: Doctor{Check: "audit_chain", Level: "problem"},
+		Gauge:  Gauge{"signalbox_audit_chain_broken", "1 from when a break is found until `signalbox audit verify` passes or a backup is restored."},
+	})
+	MasterSecret = declare(Condition{
+		Name: "master_secret", Level: Failing, Scope: Server, Kind: SetupFault,
+		Title:  "the master secret does not match the database",
+		Remedy: "signalbox secret check",
+		Cause:  "the database was written under another master secret",
+		Doctor: Doctor{Check: "master_secret", Level: "problem"},
+		Gauge:  Gauge{"signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run."},
+	})
+	TLS = declare(Condition{
+		Name: "tls", Level: Failing, Scope: Server, AllClear: true,
+		Title:  "a TLS certificate is missing or about to expire",
+		Remedy: "signalbox tls",
+		Cause:  "a certificate is missing, or its [renewal](../tls.md#monitor-renewal) is overdue",
+		Doctor: Doctor{Check: "tls", Level: "warning"},
+	})
+	KeyUnreviewed = declare(Condition{
+		Name: "key_reads_private_rooms", Level: Waiting, Scope: Server, Resource: "auth", AdminOnly: true,
+		Title:  "API key {id} can read everybody's private rooms and direct chats",
+		Remedy: "signalbox apikeys narrow {id} --rooms public",
+		Cause:  "a key from before 0.4.0 has not been [reviewed](../security.md#narrow-an-api-key)",
+		Kind:   "key_reads_private_rooms", Of: "api_key",
+	})
+)
+
+// The server's surroundings.
+var (
+	OtherWriter = declare(Condition{
+		Name: "other_writer", Level: AtRisk, Scope: Server, Kind: SetupFault,
+		Title:  "another program writes to the database",
+		Remedy: "signalbox db check",
+		Cause:  "another program wrote to the database in the last 15 minutes",
+		Doctor: Doctor{Check: "other_writer", Level: "warning"},
+	})
+	FileSystem = declare(Condition{
+		Name: "file_system", Level: AtRisk, Scope: Server, Kind: SetupFault,
+		Title:  "the data directory is on a network file system",
+		Remedy: "signalbox doctor",
+		Cause:  "the data directory is on NFS, SMB or the like",
+		Doctor: Doctor{Check: "file_system", Level: "problem", Measured: true},
+	})
+	SyncedFolder = declare(Condition{
+		Name: "synced_folder", Level: AtRisk, Scope: Server, Kind: SetupFault,
+		Title:  "the data directory is in a synced folder",
+		Remedy: "signalbox doctor",
+		Cause:  "Syncthing, Dropbox or the like copies the data directory",
+		Doctor: Doctor{Check: "synced_folder", Level: "problem", Measured: true},
+	})
+	Upgrade = declare(Condition{
+		Name: "upgrade", Level: Failing, Scope: Server, Kind: SetupFault,
+		Title:  "a proxy blocks WebSockets",
+		Remedy: "signalbox doctor",
+		Cause:  "a proxy removed the header Upgrade in the last 15 minutes",
+		Doctor: Doctor{Check: "upgrade", Level: "problem"},
+	})
+	Idle = declare(Condition{
+		Name: "idle", Level: Failing, Scope: Server, Kind: SetupFault,
+		Title:  "connections are cut at the same age",
+		Remedy: "signalbox doctor",
+		Cause:  "three of an agent's connections broke at the same age, the last within 15 minutes",
+		Doctor: Doctor{Check: "idle", Level: "warning"},
+	})
+	ClientAddress = declare(Condition{
+		Name: "client_address", Level: Failing, Scope: Server, Kind: SetupFault,
+		Title:  "the addresses of clients are lost",
+		Remedy: "signalbox doctor",
+		Cause:  "a proxy that is not trusted forwarded a request in the last 15 minutes",
+		Doctor: Doctor{Check: "client_address", Level: "warning"},
+	})
+	Clock = declare(Condition{
+		Name: "clock", Level: Failing, Scope: Server, Kind: SetupFault,
+		Title:  "an agent is refused for its clock",
+		Remedy: "signalbox doctor",
+		Cause:  "an agent's clock differs too much from the server's",
+		Doctor: Doctor{Check: "clock", Level: "problem"},
+	})
+)

@@ -1,0 +1,51 @@
+package attention
+
+import (
+	"context"
+
+	"signalbox/appliance/attention/condition"
+)
+
+// A finder reads the cases of some conditions of one scope from the database. It has one of the two functions.
+type finder struct {
+	rows []*condition.Condition
+	read func(survey) error                  // in the survey's snapshot; once for each project, if that is the scope
+	ask  func(survey, context.Context) error // through a service, which takes its own snapshot
+	// filters is set if the finder applies the query itself, because its cases belong to several scopes.
+	filters bool
+}
+
+func rows(c ...*condition.Condition) []*condition.Condition { return c }
+
+// finders cover every row that has no Probe.
+var finders = []finder{
+	{rows: rows(condition.WorkHeld), ask: survey.heldWork, filters: true},
+	{rows: rows(condition.KeyUnreviewed), read: survey.keys},
+
+	{rows: rows(condition.TaskFailed), read: survey.failures},
+	{rows: rows(condition.TaskLost, condition.TaskOrphaned), read: survey.lost},
+	{rows: rows(condition.AgentOffline, condition.CommandWaiting), read: survey.agents},
+	{rows: rows(condition.WorkerOffline), read: survey.workers},
+	{rows: rows(condition.QueueUnserved), read: survey.queues},
+	{rows: rows(condition.BrokerUnreachable), read: survey.brokers},
+	{rows: rows(condition.FireBuffered), read: survey.fires},
+	{rows: rows(condition.ScheduleOverdue), read: survey.overdueSchedules},
+	{rows: rows(condition.CircuitBreaker), read: survey.schedules},
+	{rows: rows(condition.AutomationStopped), read: survey.rules},
+	{rows: rows(condition.AutomationReview), read: survey.rulesToReview},
+	{rows: rows(condition.ChannelFailing), read: survey.channels},
+
+	{rows: rows(condition.ProposalPending), read: survey.proposals},
+	{rows: rows(condition.RoomAgentLoop, condition.TurnLimit), read: survey.agentLoops},
+	{rows: rows(condition.RoomAgentDeaf), read: survey.deafAgents},
+
+	{rows: rows(condition.CopyCorrupt), ask: survey.corruptCopies},
+	{rows: rows(condition.ContentLost, condition.CopyIncomplete), ask: survey.absences},
+	{rows: rows(condition.LastCopy, condition.PurgeWaits), ask: survey.purges},
+	{rows: rows(condition.JobHeld, condition.JobFailed), ask: survey.jobs},
+	{rows: rows(condition.BatchFailed), ask: survey.batches},
+	{rows: rows(condition.PolicyUnmet), ask: survey.policies},
+	{rows: rows(condition.DaemonOffline, condition.DaemonPaused), ask: survey.daemons},
+	{rows: rows(condition.TorrentClient, condition.ContentRoot), ask: survey.torrentClients},
+	{rows: rows(condition.RouteBroken, condition.RouteFallback), ask: survey.routes},
+}

@@ -1,0 +1,51 @@
+package attention
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"signalbox/appliance/attention/condition"
+)
+
+// A Probe checks one of the server's own conditions. The composition root supplies the probes, since it knows the parts.
+type Probe struct {
+	Condition *condition.Condition
+	Check     func(context.Context) (Finding, error)
+	// Reads is set if Check reads the database or the backups' disk. The other probes run every few seconds, also on an idle server.
+	Reads bool
+	Key   string // of its concern, where a release has made it differ from "trouble-" and the name
+}
+
+// Finding is the result of a probe. The zero value says that all is well.
+type Finding struct {
+	Text, Remedy  string    // sentences; Text may hold the remedy
+	Since, LastAt time.Time // may be zero
+	Urgent        bool      // what was only foreseen has come, which notifies again
+	Off           bool      // the part is not running, so the absence of trouble is no recovery
+}
+
+func (v survey) probe(ctx context.Context, p Probe) error {
+	f, err := p.Check(ctx)
+	if err != nil {
+		return err
+	}
+	v.found.off[p.Condition] = f.Off
+	v.addFinding(p.Condition, p.Key, f)
+	return nil
+}
+
+func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
+	if f.Text == "" {
+		v.began.Delete(row)
+		return
+	}
+	first, _ := v.began.LoadOrStore(row, v.src.Clock.Now())
+	text := strings.TrimSpace(f.Text + " " + f.Remedy)
+	c := Concern{Key: cmp.Or(key, "trouble-"+row.Name), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
+	if f.Urgent {
+		c.stage = "urgent"
+	}
+	v.add(row, c)
+}

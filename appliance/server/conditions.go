@@ -1,0 +1,114 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"signalbox/appliance/attention"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/ops/doctor"
+	"signalbox/store"
+	"signalbox/transport/agentconn"
+)
+
+// buildConditions makes the plane that finds what needs a person, over all planes before it.
+func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
+	src := attention.Sources{
+		Store:         b.db,
+		Clock:         b.clock,
+		Access:        s.access,
+		Directory:     s.agents.directory,
+		Backlog:       s.agents.backlog,
+		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
+		Notifications: s.notifications.service,
+		Probes:        append(probes(b, s), adviceProbes(s.backups)...),
+		Proposals:     s.proposals,
+		Connections:   s.rooms.connections,
+		Held:          s.held,
+	}
+	if b.cfg.Archive.Enabled {
+		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,
+			Batches: s.archive.batches, Policies: s.archive.policies}
+	}
+	s.attention = attention.New(src)
+	s.watcher = attention.NewWatcher(s.attention, func(err error) {
+		b.log.Warn().Err(err).Str("part", "conditions").Msg("conditions were not checked or not reported; it will be tried again")
+	})
+	return plane{
+		metrics: []prometheus.Collector{newConditionMetrics(s.attention)},
+		runners: []runner{{"conditions", s.watcher.Run}},
+	}, nil
+}
+
+// probes says how each of the server's own conditions is found.
+func probes(b *base, s *services) []attention.Probe {
+	list := []attention.Probe{
+		{Condition: condition.Disk, Check: b.checkDisk(s.capacity)},
+		{Condition: condition.Database, Check: sentence(s.notifications.databaseTrouble)},
+		{Condition: condition.Ingest, Check: sentence(b.ingestTrouble)},
+		{Condition: condition.Damage, Check: b.recorded(store.Damaged, doctor.Damaged)},
+		{Condition: condition.Pruning, Check: sentence(s.settings.pauseTrouble)},
+		{Condition: condition.LimitUnset, Check: sentence(func() string { return s.capacity.Latest().Question() }), Key: "history-limit"},
+		{Condition: condition.Backup, Check: s.backups.checkSchedule},
+		{Condition: condition.Drill, Check: s.backups.checkDrill},
+		{Condition: condition.Offsite, Check: s.backups.checkOffsite},
+		{Condition: condition.Replica, Check: s.backups.checkReplica},
+		{Condition: condition.Replaced, Check: sentence(s.ownership.Trouble)},
+		{Condition: condition.AuditChain, Check: b.recorded(store.AuditBroken, doctor.AuditBroken)},
+		{Condition: condition.TLS, Check: sentence(s.certificates.Trouble)},
+		{Condition: condition.Clock, Check: s.agents.checkClocks},
+	}
+	for _, row := range condition.All() {
+		hasProbe := slices.ContainsFunc(list, func(p attention.Probe) bool { return p.Condition == row })
+		if row.Kind == condition.SetupFault && !hasProbe {
+			list = append(list, attention.Probe{Condition: row, Check: b.noticed(doctor.Check(row.Name))})
+		}
+	}
+	return list
+}
+
+func adviceProbes(p *backups) []attention.Probe {
+	return []attention.Probe{
+		{Condition: condition.RecoveryKit, Check: p.checkKit, Reads: true},
+		{Condition: condition.BackupsLocal, Check: sentence(p.localAdvice), Reads: true},
+	}
+}
+
+type probeFunc = func(context.Context) (attention.Finding, error)
+
+// sentence makes a probe of a function that describes the trouble, and returns "" when all is well.
+func sentence(describe func() string) probeFunc {
+	return func(context.Context) (attention.Finding, error) { return attention.Finding{Text: describe()}, nil }
+}
+
+// recorded is the probe for what a check of the database has left beside it.
+func (b *base) recorded(kind store.FindingKind, describe func(store.Finding) doctor.Result) probeFunc {
+	return func(context.Context) (attention.Finding, error) {
+		f := b.findings.Get(kind)
+		if f == nil {
+			return attention.Finding{}, nil
+		}
+		r := describe(*f)
+		return attention.Finding{Text: r.Found, Remedy: r.Remedy, Since: f.At}, nil
+	}
+}
+
+// noticed is the probe for what the server has come upon while it served.
+func (b *base) noticed(c doctor.Check) probeFunc {
+	return func(context.Context) (attention.Finding, error) {
+		n := b.notices.Get(c)
+		return attention.Finding{Text: n.Found, Remedy: n.Remedy, Since: n.Since, LastAt: n.LastAt}, nil
+	}
+}
+
+// checkClocks reads the refusals, which forget a wrong clock as soon as its agent gets in.
+func (p *agents) checkClocks(context.Context) (attention.Finding, error) {
+	r, at, found := p.refused.Latest(agentconn.CauseClock, doctor.NoticeLasts)
+	if !found {
+		return attention.Finding{}, nil
+	}
+	return attention.Finding{Text: fmt.Sprintf("Agent %s is refused: %s.", r.Name, r.Why), Remedy: r.Remedy, LastAt: at}, nil
+}
