@@ -14,6 +14,7 @@ tar.gz) sh deploy/package/stage.sh "$binary" "$manual" /usr/local "$work/$name" 
 *)
   sh deploy/package/stage.sh "$binary" "$manual" /usr "$work/usr"
   cp -R deploy/package "$work/scripts"
+  PACKAGE_VERSION=$(sh deploy/package/version.sh --format "$format" "$PACKAGE_VERSION")
   ;;
 esac
 cd "$work"
