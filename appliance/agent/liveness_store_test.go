@@ -276,13 +276,13 @@ func TestAgentHealth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := b.AgentHealth(ctx, b.shop.No, p.AgentID)
+	got, err := b.AgentHealth(ctx, b.shop.No, p.AgentID, 100)
 	if err != nil || len(got) != 100 || string(got[0].Payload) != `{"n":119}` || !got[99].CapturedAt.Equal(dirStart.Add(20*time.Second)) {
 		t.Errorf("%d samples, %v", len(got), err)
 	}
-	_, err = b.AgentHealth(ctx, b.shop.No, uuid.New())
+	_, err = b.AgentHealth(ctx, b.shop.No, uuid.New(), 100)
 	wantDirFault(t, err, fault.NotFound)
-	_, err = b.AgentHealth(ctx, b.shop.No+1, p.AgentID)
+	_, err = b.AgentHealth(ctx, b.shop.No+1, p.AgentID, 100)
 	wantDirFault(t, err, fault.NotFound)
 }
 

@@ -162,13 +162,10 @@ func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.U
 	return out, err
 }
 
-// healthSamples is how many samples AgentHealth returns (agents H.4).
-const healthSamples = 100
-
-// AgentHealth returns the newest 100 status samples of an agent, newest first.
-func (d *Directory) AgentHealth(ctx context.Context, projectNo int64, id uuid.UUID) ([]AgentSample, error) {
+// AgentHealth returns up to limit status samples of an agent, newest first.
+func (d *Directory) AgentHealth(ctx context.Context, projectNo int64, id uuid.UUID, limit int) ([]AgentSample, error) {
 	return ofAgent(ctx, d, projectNo, id, func(tx store.Reader, agentNo int64) ([]AgentSample, error) {
-		return agentSamples(tx, agentNo, healthSamples)
+		return agentSamples(tx, agentNo, limit)
 	})
 }
 

@@ -26,11 +26,10 @@ func agentRoutes() []route {
 		route{at: "POST " + base + "/{id:uuid}/hmac-secret", id: "revealAgentSecret", op: noInput[shape.AgentSecret]((*API).agentSecret),
 			about: "Get an agent's signing secret. It is derived from the current master secret. The request is audited."},
 		route{at: "GET " + base + "/{id:uuid}/health", id: "getAgentHealth", op: noInput[[]shape.AgentSample]((*API).agentHealth),
-			about: "List an agent's latest 100 health samples, newest first."},
+			about: "List an agent's health samples, newest first.", cutAt: "100 samples"},
 		route{at: "GET /projects/{slug}/agent-workers", id: "listAgentWorkers",
 			op: withQuery[shape.SlotsQuery, written[[]shape.WorkerSlot]]((*API).listSlots), forms: []content{asJSON[shape.Page[shape.WorkerSlot]]()},
-			about: "List the processes of all agents, those online first. Without `paged`, the response is an array of at most 1,000 rows, " +
-				"and a `Link` header leads to any further ones."},
+			about: "List the processes of all agents, those online first.", cutAt: "`limit` (default 1,000)" + aboutFleetPages},
 	)
 }
 
@@ -136,8 +135,9 @@ func showSample(s *agent.AgentSample) shape.AgentSample {
 }
 
 func (a *API) agentHealth(c *call) ([]shape.AgentSample, error) {
-	samples, err := a.Directory.AgentHealth(c.Context(), c.project.No, c.id("id"))
-	return each(samples, showSample), err
+	const limit = 100
+	samples, err := a.Directory.AgentHealth(c.Context(), c.project.No, c.id("id"), limit+1)
+	return each(cutTo(c, samples, limit), showSample), err
 }
 
 // maxSlots is the length of a list of worker slots that is not asked for in pages.

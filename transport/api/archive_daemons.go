@@ -60,12 +60,13 @@ func (a *API) forgetDaemon(c *call) (none, error) {
 }
 
 func (a *API) listAlerts(c *call, q shape.AlertsQuery) ([]shape.Alert, error) {
-	f := registry.AlertFilter{Cleared: q.Cleared, Before: q.Before, Limit: a.pageLimit(cmp.Or(q.Limit, 100))}
+	limit := a.pageLimit(cmp.Or(q.Limit, 100))
+	f := registry.AlertFilter{Cleared: q.Cleared, Before: q.Before, Limit: limit + 1}
 	list, err := a.Archive.Daemons.Alerts(c.Context(), f)
 	if err != nil {
 		return nil, err
 	}
-	return each(list, showAlert), nil
+	return each(cutTo(c, list, limit), showAlert), nil
 }
 
 func (a *API) dismissAlert(c *call) (none, error) {

@@ -51,7 +51,7 @@ func daemonRoutes() []route {
 			op:    withQuery[shape.StorageQuery, []shape.Storage]((*API).listStorage),
 			about: "List the roots of a daemon. `history` has the days with a report, oldest first."},
 		route{at: "GET /alerts", id: "listAlerts", op: withQuery[shape.AlertsQuery, []shape.Alert]((*API).listAlerts),
-			about: "List archive alerts, newest first."},
+			about: "List archive alerts, newest first.", cutAt: "`limit` (default 100); pass the last id as `before` for more"},
 		route{at: "POST /alerts/{id}/dismiss", id: "dismissAlert", op: noInput[none]((*API).dismissAlert),
 			about: "Dismiss an alert. 404 unless it is open. It is raised again if the cause recurs."},
 	)

@@ -22,7 +22,7 @@ func commandRoutes() []route {
 		route{at: "GET " + one + "/deliveries", id: "listCommandDeliveries", op: noInput[[]shape.Delivery]((*API).commandDeliveries),
 			about: "List a command's delivery attempts, oldest first."},
 		route{at: "GET " + one + "/timeline", id: "getCommandTimeline", op: noInput[[]shape.Transition]((*API).commandTimeline),
-			about: "List a command's transitions, oldest first."},
+			about: "List a command's transitions, oldest first.", cutAt: "the newest 1,000 transitions"},
 		route{at: "GET " + one + "/explain", id: "explainCommand", op: noInput[shape.CommandExplanation]((*API).explainCommand),
 			about: "Explain a command's state and what happens next."},
 	)
@@ -79,6 +79,9 @@ func showTransition(t *command.Transition) shape.Transition {
 }
 
 func (a *API) commandTimeline(c *call) ([]shape.Transition, error) {
-	rows, err := a.Commands.Timeline(c.Context(), c.project.No, c.id("id"))
+	rows, more, err := a.Commands.Timeline(c.Context(), c.project.No, c.id("id"))
+	if more {
+		c.markTruncated()
+	}
 	return each(rows, showTransition), err
 }

@@ -61,6 +61,7 @@ func renderReference(doc *openapi.Document) string {
 			}
 		}
 	}
+	renderArrays(&b)
 	b.WriteString("\n## Actions\n\n| Action | Target type | Role | Redelivered | |\n|---|---|---|---|---|\n")
 	for _, a := range command.Actions() {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", a.Name, a.TargetType, a.Role, cmp.Or(when(a.Redeliverable, "yes"), "no"), a.Doc)
@@ -74,6 +75,31 @@ func renderReference(doc *openapi.Document) string {
 		}
 	}
 	return b.String()
+}
+
+func returnsArray(rt route) bool {
+	return rt.op.response != nil && openapi.NewSchemas().Of(rt.op.response, openapi.InResponse).Items != nil
+}
+
+func renderArrays(b *strings.Builder) {
+	b.WriteString("\n## Routes that return arrays\n\n| Route | [Cut](api.md#arrays) at |\n|---|---|\n")
+	table := routes()
+	slices.SortStableFunc(table, func(x, y route) int { return cmp.Compare(x.path, y.path) })
+	for _, rt := range table {
+		if returnsArray(rt) {
+			fmt.Fprintf(b, "| `%s %s` | %s |\n", rt.method, rt.path, cmp.Or(rt.cutAt, "never"))
+		}
+	}
+}
+
+func TestArraysWithALimitSayWhereTheyAreCut(t *testing.T) {
+	t.Parallel()
+	isLimit := func(p openapi.Parameter) bool { return p.Name == "limit" }
+	for _, rt := range routes() {
+		if returnsArray(rt) && rt.cutAt == "" && slices.ContainsFunc(rt.describeParameters(openapi.NewSchemas()), isLimit) {
+			t.Errorf("%s needs cutAt, and its handler must announce the cut", rt.at)
+		}
+	}
 }
 
 func renderOperation(b *strings.Builder, op *openapi.Operation) {

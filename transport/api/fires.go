@@ -23,13 +23,14 @@ func fireRoutes() []route {
 			about: "Explain what a scheduled run is waiting for and which agents could take it."},
 		route{at: "GET /projects/{slug}/schedules/{id:uuid}/fires", id: "listScheduleFires",
 			op:    withQuery[shape.ScheduleFiresQuery, []shape.Fire]((*API).scheduleFires),
-			about: "List the runs of a schedule, newest first."},
+			about: "List the runs of a schedule, newest first.",
+			cutAt: "`limit` (default 100); `GET /projects/{slug}/fires` has pages"},
 		route{at: "GET /projects/{slug}/schedules/{id:uuid}/explain", id: "explainSchedule",
 			op:    noInput[shape.ScheduleExplanation]((*API).explainSchedule),
 			about: "Explain a schedule. Says when it runs next, how its last runs ended and what its buffered runs are waiting for."},
 		route{at: "GET /projects/{slug}/schedules/runs", id: "listRecentFires",
 			op:    withQuery[shape.RecentFiresQuery, []shape.Fire]((*API).scheduleRuns),
-			about: "List the recent runs of every schedule. Newest first, at most 5,000: if there are more, each schedule gets fewer."},
+			about: "List the last `limit` runs of every schedule, newest first.", cutAt: "5,000 runs in all, by giving each schedule fewer"},
 	)
 }
 
@@ -82,12 +83,16 @@ const (
 )
 
 func (a *API) scheduleFires(c *call, q shape.ScheduleFiresQuery) ([]shape.Fire, error) {
-	fires, err := a.Fires.OfSchedule(c.Context(), c.project.No, c.id("id"), cmp.Or(q.Limit, firesShown))
-	return each(fires, c.showFire), err
+	limit := cmp.Or(q.Limit, firesShown)
+	fires, err := a.Fires.OfSchedule(c.Context(), c.project.No, c.id("id"), limit+1)
+	return each(cutTo(c, fires, limit), c.showFire), err
 }
 
 func (a *API) scheduleRuns(c *call, q shape.RecentFiresQuery) ([]shape.Fire, error) {
-	fires, err := a.Fires.Runs(c.Context(), c.project.No, cmp.Or(q.Limit, runsShown))
+	fires, more, err := a.Fires.Runs(c.Context(), c.project.No, cmp.Or(q.Limit, runsShown))
+	if more {
+		c.markTruncated()
+	}
 	return each(fires, c.showFire), err
 }
 

@@ -121,8 +121,12 @@ func (f firesInLane) List(ctx context.Context, projectNo int64, filter fire.Filt
 	return search(ctx, f.lane, func() ([]fire.Fire, error) { return f.Fires.List(ctx, projectNo, filter, page) })
 }
 
-func (f firesInLane) Runs(ctx context.Context, projectNo int64, perSchedule int) ([]fire.Fire, error) {
-	return search(ctx, f.lane, func() ([]fire.Fire, error) { return f.Fires.Runs(ctx, projectNo, perSchedule) })
+func (f firesInLane) Runs(ctx context.Context, projectNo int64, perSchedule int) (fires []fire.Fire, more bool, err error) {
+	fires, err = search(ctx, f.lane, func() (rows []fire.Fire, err error) {
+		rows, more, err = f.Fires.Runs(ctx, projectNo, perSchedule)
+		return rows, err
+	})
+	return fires, more, err
 }
 
 type auditInLane struct {

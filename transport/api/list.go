@@ -214,6 +214,18 @@ func (l lister[R, T]) pages() pages {
 	}
 }
 
+// markTruncated announces that an array is incomplete. It is a header because an array has no place for a field.
+func (c *call) markTruncated() { c.w.Header().Set(shape.TruncatedHeader, "true") }
+
+// cutTo returns the first rows of an array, and announces a cut. Callers read one row more than the limit.
+func cutTo[R any](c *call, rows []R, limit int) []R {
+	if len(rows) <= limit {
+		return rows
+	}
+	c.markTruncated()
+	return rows[:limit]
+}
+
 // each shows every row; the result is never nil.
 func each[R, T any](rows []R, show func(*R) T) []T {
 	out := make([]T, len(rows))

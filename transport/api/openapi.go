@@ -70,6 +70,7 @@ func OpenAPI() *openapi.Document {
 			SecuritySchemes: map[string]map[string]string{"apiKey": {"type": "http", "scheme": "bearer", "bearerFormat": "z4k_..."}},
 			Headers: map[string]openapi.Parameter{
 				shape.IgnoredFieldsHeader: {Description: "Unknown body fields and query parameters", Schema: &openapi.Schema{Type: "string"}},
+				shape.TruncatedHeader:     {Description: "`true` if the array was cut at its limit", Schema: &openapi.Schema{Type: "string"}},
 				cursorHeader:              {Description: "Where the stream starts", Schema: &openapi.Schema{Type: "string"}},
 			},
 			Responses: map[string]openapi.Response{},
@@ -100,6 +101,9 @@ func OpenAPI() *openapi.Document {
 
 func (rt route) describe(schemas *openapi.Schemas) *openapi.Operation {
 	summary, description, _ := strings.Cut(rt.about, ". ")
+	if rt.cutAt != "" {
+		description = strings.TrimSpace(description + " The array is cut at " + rt.cutAt + ".")
+	}
 	permission := rt.permission()
 	op := &openapi.Operation{
 		ID: rt.id, Tags: []string{rt.section.title}, Summary: strings.TrimSuffix(summary, "."), Description: description,
@@ -190,6 +194,9 @@ func (rt route) describeResponse(schemas *openapi.Schemas, status int) openapi.R
 	r := openapi.Response{Description: http.StatusText(status), Headers: map[string]openapi.Parameter{}, Content: map[string]openapi.Media{}}
 	if rt.write || rt.op.query != nil {
 		r.Headers[shape.IgnoredFieldsHeader] = openapi.Parameter{Ref: "#/components/headers/" + shape.IgnoredFieldsHeader}
+	}
+	if rt.cutAt != "" {
+		r.Headers[shape.TruncatedHeader] = openapi.Parameter{Ref: "#/components/headers/" + shape.TruncatedHeader}
 	}
 	if status == http.StatusNoContent || status == http.StatusNotModified {
 		return r

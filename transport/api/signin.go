@@ -24,7 +24,7 @@ func signInRoutes() []route {
 		route{at: "DELETE /people/{id:uuid}/sso", id: "unlinkSSO", resource: "users", op: noInput[shape.Person]((*API).unlinkSSO),
 			about: "Unlink a user from single sign-on. This ends the sessions that it began and removes the roles that groups gave."},
 		route{at: "GET /sessions", id: "listSessions", op: withQuery[shape.SessionsQuery, []shape.SignIn]((*API).listSignIns),
-			about: "List the 1000 most recently used sessions."},
+			about: "List sessions, most recently used first."},
 		route{at: "DELETE /sessions/{id:uuid}", id: "endSession", op: noInput[none]((*API).endSignIn),
 			about: "End a session. 404 if it has already ended."},
 		route{at: "GET /invitations", id: "listInvitations", op: noInput[[]shape.Invitation]((*API).listInvitations),

@@ -48,6 +48,9 @@ type route struct {
 	also   []int     // other statuses, of success or failure, beyond those that errorStatuses derives
 	forms  []content // of the response, besides the operation's JSON
 
+	// cutAt says where an array response is cut, in Markdown; empty if it is always complete. The handler calls markTruncated.
+	cutAt string
+
 	// Set by section.of.
 	method, path string
 	uuids        []string

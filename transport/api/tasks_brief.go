@@ -55,8 +55,9 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 }
 
 func (a *API) taskNames(c *call) ([]string, error) {
-	names, err := a.Records.TaskNames(c.Context(), c.project.No)
-	return texts(names), err
+	const limit = 200
+	names, err := a.Records.TaskNames(c.Context(), c.project.No, limit+1)
+	return texts(cutTo(c, names, limit)), err
 }
 
 func (a *API) registeredTasks(c *call) ([]shape.RegisteredTask, error) {

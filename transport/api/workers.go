@@ -13,7 +13,7 @@ import (
 // maxFleetArray is the length of a list of workers or queues that is not asked for in pages.
 const maxFleetArray = 5000
 
-const aboutFleetPages = "Without `paged`, the response is an array of at most 5,000 rows, and a `Link` header leads to any further ones."
+const aboutFleetPages = "; follow the `Link` header for more, or pass `paged=true` to get pages"
 
 // readFleet reads the workers or queues that a query asks for. next is nil when no row follows.
 func readFleet[R any](a *API, c *call, q shape.FleetQuery, read func(task.FleetQuery) ([]R, error), key func(*R) task.FleetKey) (
@@ -41,7 +41,7 @@ func readAfter[R, K any](c *call, from string, limit int, read func(after K, lim
 	cursor, link := base64.RawURLEncoding.EncodeToString(text), c.URL.Query()
 	link.Set("cursor", cursor)
 	c.w.Header().Set("Link", "<?"+link.Encode()+`>; rel="next"`)
-	return rows[:limit], &cursor, err
+	return cutTo(c, rows, limit), &cursor, err
 }
 
 func (a *API) listWorkers(c *call, q shape.WorkersQuery) (out written[[]shape.Worker], err error) {

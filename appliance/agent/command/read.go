@@ -59,13 +59,16 @@ func (c *Commands) Deliveries(ctx context.Context, projectNo int64, id uuid.UUID
 // maxTimeline bounds what one answer holds of a timeline; a command has a handful of rows.
 const maxTimeline = 1000
 
-// Timeline returns the changes of a command, oldest first.
-func (c *Commands) Timeline(ctx context.Context, projectNo int64, id uuid.UUID) (ts []Transition, err error) {
+// Timeline returns the newest changes of a command, oldest first, and whether there are older ones.
+func (c *Commands) Timeline(ctx context.Context, projectNo int64, id uuid.UUID) (ts []Transition, more bool, err error) {
 	err = c.withCommand(ctx, projectNo, id, func(tx store.Reader, cmd Command) error {
-		ts, err = selectTransitions(tx, cmd.No, maxTimeline)
+		ts, err = selectTransitions(tx, cmd.No, maxTimeline+1)
 		return err
 	})
-	return ts, err
+	if len(ts) > maxTimeline {
+		return ts[1:], true, err
+	}
+	return ts, false, err
 }
 
 func (c *Commands) withCommand(ctx context.Context, projectNo int64, id uuid.UUID, fn func(store.Reader, Command) error) error {

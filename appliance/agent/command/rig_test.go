@@ -319,7 +319,7 @@ func (r *commandRig) outcomes(c command.Command) (out []command.DeliveryOutcome)
 // events is the timeline of a command in short.
 func (r *commandRig) events(c command.Command) (out []string) {
 	r.t.Helper()
-	ts, err := r.cmds.Timeline(context.Background(), r.project.No, c.ID)
+	ts, _, err := r.cmds.Timeline(context.Background(), r.project.No, c.ID)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -104,7 +104,7 @@ func TestNothingComesOfADeletedSchedule(t *testing.T) {
 	if got := w.listed(fire.Filter{}, nil); len(got) != 1 {
 		t.Errorf("listed %v", got)
 	}
-	if got, err := w.fires.Runs(ctx, w.project.No, 5); len(got) != 1 || err != nil {
+	if got, more, err := w.fires.Runs(ctx, w.project.No, 5); len(got) != 1 || more || err != nil {
 		t.Errorf("runs %+v, %v", got, err)
 	}
 	id := fires[0].FireID

@@ -63,19 +63,20 @@ func (f *Fires) OfSchedule(ctx context.Context, projectNo int64, schedule uuid.U
 }
 
 // Runs returns the newest fires of every schedule of the project, perSchedule each and at most 5000 in all,
-// newest first.
-func (f *Fires) Runs(ctx context.Context, projectNo int64, perSchedule int) (fires []Fire, err error) {
+// newest first. more reports that the limit of 5000 left some out.
+func (f *Fires) Runs(ctx context.Context, projectNo int64, perSchedule int) (fires []Fire, more bool, err error) {
 	err = f.st.View(ctx, func(tx store.Reader) error {
 		// Fewer runs of each, so that frequent schedules do not crowd out the nightly ones.
 		for n := perSchedule; ; n /= 2 {
 			fires, err = fireRuns(tx, projectNo, n, maxRunRows+1)
+			more = more || len(fires) > maxRunRows
 			if err != nil || len(fires) <= maxRunRows || n <= 1 {
 				fires = fires[:min(len(fires), maxRunRows)]
 				return err
 			}
 		}
 	})
-	return fires, err
+	return fires, more, err
 }
 
 // Resolve returns the fire_ids of the project that start with the hex digits of prefix, at most 10.

@@ -15,8 +15,8 @@ const (
 	briefChars = 200
 	// maxRetries is how many retries of one task are listed.
 	maxRetries = 20
-	// namesAmong is how many of the newest tasks TaskNames looks at, and maxNames how many names it returns.
-	namesAmong, maxNames = 1000, 200
+	// namesAmong is how many of the newest tasks TaskNames looks at.
+	namesAmong = 1000
 )
 
 // Brief is a task as a row of a list: without result, traceback and whole arguments, which may be large.
@@ -115,10 +115,10 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 	return rel, err
 }
 
-// TaskNames returns names to suggest, sorted: those of the newest tasks and of all that have failed.
-func (r *Records) TaskNames(ctx context.Context, projectNo int64) (names []string, err error) {
+// TaskNames returns up to limit names to suggest, sorted: those of the newest tasks and of all that have failed.
+func (r *Records) TaskNames(ctx context.Context, projectNo int64, limit int) (names []string, err error) {
 	err = r.st.View(ctx, func(tx store.Reader) (err error) {
-		names, err = taskNames(tx, projectNo)
+		names, err = taskNames(tx, projectNo, limit)
 		return err
 	})
 	return names, err

@@ -55,8 +55,8 @@ func lastFailure(tx store.Reader, taskNo int64) (string, uuid.UUID, error) {
 const SQLArguments = `CASE WHEN coalesce(octet_length(t.args), 0) + coalesce(octet_length(t.kwargs), 0) > 32768 THEN '…'
 ELSE substr(concat_ws(' ', nullif(t.args, '[]'), nullif(t.kwargs, '{}')), 1, 1000) END`
 
-func taskNames(tx store.Reader, projectNo int64) ([]string, error) {
+func taskNames(tx store.Reader, projectNo int64, limit int) ([]string, error) {
 	return store.Column[string](tx, `SELECT name FROM (SELECT name FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?2)
 UNION SELECT task_name FROM failure_groups WHERE project_no = ?1 AND task_name NOT IN ('', '*') ORDER BY 1 LIMIT ?3`,
-		projectNo, namesAmong, maxNames)
+		projectNo, namesAmong, limit)
 }

@@ -12,6 +12,9 @@ import (
 	"signalbox/appliance/kit/input"
 )
 
+// TruncatedHeader is "true" when an array was cut at its route's limit.
+const TruncatedHeader = "X-Signalbox-Truncated"
+
 // IgnoredFieldsHeader lists the unknown body fields and query parameters of a request, percent-encoded and separated by commas.
 const IgnoredFieldsHeader = "X-Signalbox-Ignored-Fields"
 
