@@ -20,11 +20,10 @@ type Verdict uint8
 
 // The verdicts. Durable and Drop are final for the sender; Transient asks it to send again.
 const (
-	Durable         Verdict = iota + 1 // committed, or nothing to persist
-	Drop                               // refused for good: an identical frame would be refused again
-	Transient                          // storage trouble: send again later
-	UpgradeRequired                    // schedule data of an adapter that must be upgraded
-	Revoked                            // the agent is no longer valid
+	Durable   Verdict = iota + 1 // committed, or nothing to persist
+	Drop                         // refused for good: an identical frame would be refused again
+	Transient                    // storage trouble: send again later
+	Revoked                      // the agent is no longer valid
 )
 
 // Outcome is the Router's answer to one frame.

@@ -31,7 +31,6 @@ const touchEvery = time.Second
 type upload struct {
 	accepted, rejected int
 	errors             []string
-	upgrade            bool
 }
 
 func (u *upload) count(verdict agent.Verdict, message string) {
@@ -40,9 +39,6 @@ func (u *upload) count(verdict agent.Verdict, message string) {
 		u.accepted++
 	default:
 		u.rejected++
-		if verdict == agent.UpgradeRequired {
-			u.upgrade = true
-		}
 	}
 	if message != "" && len(u.errors) < maxUploadErrors {
 		u.errors = append(u.errors, message)
@@ -60,9 +56,6 @@ func (u *upload) body() []byte {
 			b = append(b, ',')
 		}
 		b = rawjson.AppendString(b, e)
-	}
-	if u.upgrade {
-		return append(b, `],"error_code":"scheduler_upgrade_required"}`...)
 	}
 	return append(b, `],"error_code":null}`...)
 }

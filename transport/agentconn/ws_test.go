@@ -1,7 +1,6 @@
 package agentconn
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -89,48 +88,6 @@ func connect(t *testing.T, cfg agentclient.Config) *agentclient.WS {
 }
 
 func now(int) time.Time { return time.Now() }
-
-func verdict(v agent.Verdict) func([]agent.Frame) []agent.Outcome {
-	return func(frames []agent.Frame) []agent.Outcome {
-		out := make([]agent.Outcome, len(frames))
-		for i := range out {
-			out[i] = agent.Outcome{Verdict: v, Message: "why"}
-		}
-		return out
-	}
-}
-
-// Agents D.2: a frame of an adapter that must be upgraded gets a signed fatal error frame instead of an
-// acknowledgement, and over long-poll a rejection with the code.
-func TestUpgradeRequired(t *testing.T) {
-	o := newOneAgent(now)
-	o.dispatch = verdict(agent.UpgradeRequired)
-	cfg := o.serve(t)
-	ws := connect(t, cfg)
-	if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
-		t.Fatal(err)
-	}
-	f, err := ws.Receive()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Release()
-	var p struct {
-		Code, Message string
-		Fatal         bool
-	}
-	if err := json.Unmarshal(f.Payload.Raw(), &p); err != nil || f.Type != agentwire.TypeError || f.ID != "err_ev_1" || p.Code != "scheduler_upgrade_required" || !p.Fatal {
-		t.Errorf("answered %s, %v", f.Raw(), err)
-	}
-	lp, err := agentclient.OpenLP(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	up, err := lp.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeEventBatch, ID: "ev_2", Payload: []byte(`{}`)})
-	if err != nil || up.Rejected != 1 || up.Accepted != 0 || up.ErrorCode == nil || *up.ErrorCode != "scheduler_upgrade_required" {
-		t.Errorf("upload: %+v, %v", up, err)
-	}
-}
 
 // A handler that crashes costs its session over WebSocket, and counts as a rejection over long-poll (agents F.5).
 func TestHandlerCrash(t *testing.T) {

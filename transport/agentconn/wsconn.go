@@ -240,9 +240,6 @@ func (c *wsConn) answer(f *agentwire.Frame, o agent.Outcome) {
 	case o.Verdict == agent.Durable || o.Verdict == agent.Drop:
 		_ = c.send(agentwire.TypeEventBatchAck, agentwire.EventBatchAckID(f.ID),
 			agentwire.AppendEventBatchAck(nil, f.ID, o.Received, o.Accepted))
-	case o.Verdict == agent.UpgradeRequired:
-		_ = c.send(agentwire.TypeError, agentwire.ErrorID(f.ID),
-			agentwire.AppendError(nil, "scheduler_upgrade_required", o.Message, true))
 	}
 }
 

@@ -331,17 +331,11 @@ func TestPayloads(t *testing.T) {
 	if string(ack) != want {
 		t.Errorf("hello_ack\n got %s\nwant %s", ack, want)
 	}
-	if got := string(AppendError(nil, "c", "a\nb", true)); got != `{"code":"c","fatal":true,"message":"a\nb"}` {
-		t.Errorf("error: got %s", got)
-	}
 	if got := string(AppendEventBatchAck(nil, "b", 5, 3)); got != `{"accepted":3,"acked_id":"b","received":5,"rejected":2}` {
 		t.Errorf("event_batch_ack: got %s", got)
 	}
 	long := strings.Repeat("x", 64)
 	if got := EventBatchAckID(long); got != "eba_"+long[:60] {
 		t.Errorf("long event_batch_ack id: got %s", got)
-	}
-	if got := ErrorID(long); got != "err_"+long[:60] {
-		t.Errorf("long error id: got %s", got)
 	}
 }

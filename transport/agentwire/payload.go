@@ -45,9 +45,6 @@ func AppendHelloAck(dst []byte, now time.Time, a HelloAck) []byte {
 // EventBatchAckID is the frame id of the acknowledgement of an event_batch (agents D.1).
 func EventBatchAckID(batchID string) string { return CutID("eba_" + batchID) }
 
-// ErrorID is the frame id of an error about a frame (agents D.1).
-func ErrorID(frameID string) string { return CutID("err_" + frameID) }
-
 // AppendEventBatchAck appends the payload of an event_batch_ack in canonical form: batchID is the id of the event_batch,
 // received the number of its events, accepted how many of them were new. Duplicates count as rejected.
 func AppendEventBatchAck(dst []byte, batchID string, received, accepted int) []byte {
@@ -55,13 +52,5 @@ func AppendEventBatchAck(dst []byte, batchID string, received, accepted int) []b
 	dst = rawjson.AppendString(append(dst, `,"acked_id":`...), CutID(batchID))
 	dst = strconv.AppendInt(append(dst, `,"received":`...), int64(received), 10)
 	dst = strconv.AppendInt(append(dst, `,"rejected":`...), int64(received-accepted), 10)
-	return append(dst, '}')
-}
-
-// AppendError appends the payload of an error frame in canonical form. A fatal error makes the agent end the session.
-func AppendError(dst []byte, code, message string, fatal bool) []byte {
-	dst = rawjson.AppendString(append(dst, `{"code":`...), truncate.Runes(code, 80))
-	dst = strconv.AppendBool(append(dst, `,"fatal":`...), fatal)
-	dst = rawjson.AppendString(append(dst, `,"message":`...), truncate.Runes(message, 8192))
 	return append(dst, '}')
 }

@@ -66,7 +66,14 @@ func (r *reportedRow) schedule(scheduler string) Schedule {
 // OnSnapshot follows a new schedule.snapshot event in the transaction that stores it. It returns the store's errors only.
 func (s *Schedules) OnSnapshot(tx *store.Tx, from agent.Peer, occurredAt time.Time, data string) error {
 	var last snapshotFrame
-	if json.Unmarshal([]byte(data), &last) != nil || last.Frame.Kind != "terminal" {
+	if json.Unmarshal([]byte(data), &last) != nil {
+		return nil
+	}
+	if last.Frame.Kind == "" {
+		// The protocol's scheduler_upgrade_required would end the agent's session, and with it the monitoring of its tasks.
+		s.leftOut(tx, "unknown", fmt.Errorf("agent %s reports schedules in an outdated format; upgrade its scheduler adapter", from.AgentID))
+	}
+	if last.Frame.Kind != "terminal" {
 		return nil
 	}
 	end := &last.Frame
