@@ -1,11 +1,13 @@
 package appliance_test
 
 import (
+	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -178,6 +180,44 @@ func TestSQLStandsInSQLFiles(t *testing.T) {
 		}
 		if found != "" && !strings.HasSuffix(f.name, "_sql.go") {
 			t.Errorf("%s has SQL, which belongs in a file named *_sql.go: %s", f.name, found)
+		}
+	}
+}
+
+// maxRecompiledLines leaves room for a package's own test helpers and close neighbours, but not for the REST API or a plane.
+const maxRecompiledLines = 15_000
+
+// If a package has internal tests, Go compiles it anew for them, and also each package that its tests import and that depends on it.
+func TestTestsRecompileLittle(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	const format = `{{if .ForTest}}{{range .GoFiles}}{{$.ForTest}}|{{$.ImportPath}}|{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
+	list := exec.Command("go", "list", "-test", "-deps", "-f", format, "signalbox/...")
+	list.Stderr = t.Output()
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	recompiled := map[string]int{}
+	for line := range strings.Lines(string(out)) {
+		fields := strings.SplitN(strings.TrimSpace(line), "|", 3)
+		tested, variant, file := fields[0], fields[1], fields[2]
+		// Also the test files are read, so that a change to one invalidates this test's cached result.
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasPrefix(variant, tested+" ") && !strings.HasSuffix(file, "_test.go") {
+			recompiled[tested] += bytes.Count(text, []byte("\n"))
+		}
+	}
+	if len(recompiled) == 0 {
+		t.Error("go list names no recompiled package, not even a test helper")
+	}
+	for tested, lines := range recompiled {
+		if lines > maxRecompiledLines {
+			t.Errorf("the tests of %s recompile %d lines of packages that depend on it; move those that import them to appliance/e2e/services",
+				tested, lines)
 		}
 	}
 }

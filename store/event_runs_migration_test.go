@@ -31,7 +31,7 @@ func TestUpgradeKeepsEveryEvent(t *testing.T) {
 		}
 		return rows
 	}
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		_, err := tx.Exec(eventsOfSchema7)
 		return err
@@ -46,7 +46,7 @@ func TestUpgradeKeepsEveryEvent(t *testing.T) {
 
 func TestUpgradeCountsEarlierMentionsAsHandled(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		_, err := tx.Exec(eventsOfSchema7 + `;
 			INSERT INTO room_agents (id, name, description, connector_type, connection_model, profile, tools, models, metadata,

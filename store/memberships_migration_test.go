@@ -9,7 +9,7 @@ import (
 
 func TestUpgradeMakesNobodyAMemberAndNoKeyPersonal(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	for _, statement := range []string{
 		`INSERT INTO people (id, kind, name, email, role, sessions_after, created_at, updated_at)
 			VALUES (randomblob(16), 'person', 'Ada', 'ada@example.org', 'admin', 1, 1, 1)`,

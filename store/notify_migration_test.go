@@ -19,9 +19,9 @@ INSERT INTO notifications VALUES (1, randomblob(16), 1, 4, 3, 'task_failed', 'wa
 // TestUpgradeKeepsNotifications: channels and rules are rebuilt, and what depends on them must not be deleted with them.
 func TestUpgradeKeepsNotifications(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
-		_, err := tx.Exec(tasksOfSchema7 + notificationsOfSchema7)
+		_, err := tx.Exec(storetest.TasksOfSchema7 + notificationsOfSchema7)
 		return err
 	})
 	if err != nil {

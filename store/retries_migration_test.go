@@ -11,7 +11,7 @@ import (
 // Agents write Python's JSON, which may nest deeper than SQLite reads.
 func TestUpgradeIndexesRetriesWhateverTheirResult(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		if _, err := tx.Exec(`INSERT INTO projects (id, slug, name, environment, timezone, retention_days, is_active, default_scheduler_owner, created_at, updated_at)
 	VALUES (randomblob(16), 'one', 'One', 'production', 'UTC', 10, 1, 'z', 1, 1)`); err != nil {

@@ -9,7 +9,7 @@ import (
 
 func TestUpgradeLeavesRoomGroupsAtTheTop(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		_, err := tx.Exec(`INSERT INTO room_groups (id, name, description, created_at) VALUES (randomblob(16), 'wood', '', 1)`)
 		return err

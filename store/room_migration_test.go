@@ -9,7 +9,7 @@ import (
 
 func TestUpgradeRetiresTheNumbersOfDeletedAgents(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		_, err := tx.Exec(`INSERT INTO audit_log (event_id, target_type, result, outcome, occurred_at, key_id, mac, action, metadata)
 			SELECT randomblob(16), 'room_agent', 'success', 'allow', 1, 'k', randomblob(32), * FROM (VALUES

@@ -9,7 +9,7 @@ import (
 
 func TestUpgradeFindsWhoGaveAMailChannelItsSettings(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	for _, statement := range []string{
 		`INSERT INTO projects (id, slug, name, environment, timezone, retention_days, is_active, default_scheduler_owner, created_at, updated_at)
 	VALUES (randomblob(16), 'one', 'One', 'production', 'UTC', 10, 1, 'z', 1, 1)`,

@@ -1,4 +1,4 @@
-package store_test
+package services
 
 import (
 	"testing"
@@ -10,9 +10,9 @@ import (
 
 func TestUpgradeKeepsTheDaysOnWhichSchedulesFire(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
-		_, err := tx.Exec(tasksOfSchema7 + `;
+		_, err := tx.Exec(storetest.TasksOfSchema7 + `;
 			INSERT INTO schedules (id, project_no, engine, name, task_name, kind, expression, timezone, priority, args, kwargs, is_enabled,
 				catch_up, source, anchor_at, decided_at, created_at, updated_at, scheduler)
 			SELECT randomblob(16), 1, 'celery', 'n', 't', 'cron', '0 0 13 * 5', 'UTC', 'normal', '[]', '{}', 1, 'skip', 'imported_celerybeat',
@@ -36,9 +36,9 @@ func TestUpgradeKeepsTheDaysOnWhichSchedulesFire(t *testing.T) {
 
 func TestUpgradeLinksRunsToTheirTasks(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
-		_, err := tx.Exec(tasksOfSchema7 + `;
+		_, err := tx.Exec(storetest.TasksOfSchema7 + `;
 			INSERT INTO schedules (id, project_no, engine, name, task_name, kind, expression, timezone, priority, args, kwargs, is_enabled,
 				catch_up, source, anchor_at, decided_at, created_at, updated_at, scheduler)
 			VALUES (randomblob(16), 1, 'celery', 'n', 't', 'cron', '@daily', 'UTC', 'normal', '[]', '{}', 1, 'skip', 'git', 1, 1, 1, 1, 'signalbox');

@@ -1,4 +1,4 @@
-package attention_test
+package services
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package store_test
+package services
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 
 func TestUpgradeSaysFromWhenTrendsCount(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	var last time.Time
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		last = tx.Now().Add(-2 * time.Hour)

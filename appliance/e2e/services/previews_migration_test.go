@@ -1,4 +1,4 @@
-package store_test
+package services
 
 import (
 	"slices"
@@ -11,7 +11,7 @@ import (
 
 func TestUpgradeKeepsPreviews(t *testing.T) {
 	t.Parallel()
-	old := storetest.Open(t, atSchema7(t))
+	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
 		_, err := tx.Exec(`INSERT INTO archive_previews (id, operation, request, state, created_at) VALUES (randomblob(16), 1, '{}', 'passed', 1)`)
 		if err == nil {
