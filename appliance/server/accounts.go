@@ -62,7 +62,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 	}
 	return plane{
 		routes:  func(r router) { people.Routes(r.behind(b.doors.people, roomhttp.WriteErrorJSON)) },
-		runners: []runner{{"reset mails", s.accounts.SendResets}},
+		runners: []runner{{"reset mails", b.offClock(s.accounts.SendResets)}},
 		workers: []worker{{"expired sessions", retentionEvery, b.pruning.Guard(s.accounts.Prune)}},
 	}, nil
 }

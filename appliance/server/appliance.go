@@ -80,7 +80,7 @@ func newWith(ctx context.Context, o Options, builders []builder) (*Appliance, er
 	}
 	a := &Appliance{
 		base:     newBase(o),
-		group:    newGroup(),
+		group:    newGroup(o.Clock),
 		manager:  transport.NewServiceManager(o.Getenv, os.Getpid()),
 		logLevel: o.LogLevel,
 	}

@@ -118,7 +118,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"copies", p.copies.Run},
 			{"absent copies", p.copies.RunTraces},
 			{"regular listings", p.copies.RunListings},
-			{"preflights", p.preflight.Run},
+			{"preflights", p.offClock(p.preflight.Run)},
 			{"archive jobs", p.jobs.Run},
 			{"archive queue", s.ownership.While(p.batches.Run)},
 			{"archive policies", s.ownership.While(p.policies.Run)},

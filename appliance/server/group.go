@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // errStopped is the cause that ends the goroutines of a group which stops in good order.
@@ -14,6 +17,7 @@ var errStopped = errors.New("stopped")
 // group owns the appliance's goroutines: it starts them, waits for them, and refuses newcomers once it stops. The first
 // failure is kept and announced.
 type group struct {
+	clock  clock.Clock
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
@@ -22,8 +26,8 @@ type group struct {
 	stopping bool
 }
 
-func newGroup() *group {
-	g := &group{}
+func newGroup(c clock.Clock) *group {
+	g := &group{clock: c}
 	g.ctx, g.cancel = context.WithCancelCause(context.Background())
 	return g
 }
@@ -35,9 +39,7 @@ func (g *group) start(name string, fn func(context.Context) error) {
 	if g.stopping {
 		return
 	}
-	g.wg.Add(1)
-	go func() {
-		defer g.wg.Done()
+	g.wg.Go(loop.Track(g.clock, name, func() {
 		defer func() {
 			if v := recover(); v != nil {
 				g.cancel(fmt.Errorf("%s: panic: %v\n%s", name, v, debug.Stack()))
@@ -46,7 +48,7 @@ func (g *group) start(name string, fn func(context.Context) error) {
 		if err := fn(g.ctx); err != nil && g.ctx.Err() == nil {
 			g.cancel(fmt.Errorf("%s: %w", name, err))
 		}
-	}()
+	}))
 }
 
 // fail ends the group with the cause.

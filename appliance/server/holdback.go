@@ -19,7 +19,7 @@ func buildHoldBack(_ context.Context, b *base, s *services) (plane, error) {
 		return err
 	}
 	return plane{
-		runners: []runner{{"disk space", func(ctx context.Context) error { b.db.KeepSpace(ctx, prune); return nil }}},
+		runners: []runner{{"disk space", b.offClock(func(ctx context.Context) error { b.db.KeepSpace(ctx, prune); return nil })}},
 		metrics: []prometheus.Collector{
 			gauge("signalbox_disk_reserve_bytes", "Space set aside for starting and pruning on a full disk.",
 				func() float64 { return float64(b.db.ReserveBytes()) }),

@@ -198,9 +198,8 @@ const saveAgainAfter = 10 * time.Second
 // saveConnections writes the changes of connections that no request has written.
 func (p *rooms) saveConnections(ctx context.Context) error {
 	for {
-		select {
-		case <-p.connections.Unsaved():
-		case <-ctx.Done():
+		loop.Wait(ctx, p.clock, nil, p.connections.Unsaved(), nil)
+		if ctx.Err() != nil {
 			return nil
 		}
 		if err := p.connections.Save(ctx); err != nil && ctx.Err() == nil {

@@ -12,9 +12,18 @@ import (
 )
 
 // runner is background work that keeps its own time and returns when its context ends. An error before that ends the appliance.
+// It waits through package loop, or is wrapped in offClock: tests that move the clock wait until all runners wait.
 type runner struct {
 	name string
 	run  func(context.Context) error
+}
+
+// offClock marks a runner that never waits for the server's clock.
+func (b *base) offClock(run func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		defer loop.Idle(b.clock)()
+		return run(ctx)
+	}
 }
 
 // worker is one bounded job that is done again and again.

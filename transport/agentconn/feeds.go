@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
 	"signalbox/transport/session"
 )
@@ -128,7 +129,7 @@ func (a *feed) kick() {
 		return
 	}
 	a.running = true
-	a.feeds.wg.Go(a.run)
+	a.feeds.wg.Go(loop.Track(a.feeds.ws.clock, "command feed", a.run))
 }
 
 func (a *feed) run() {
@@ -156,12 +157,13 @@ func (a *feed) pause(d time.Duration) bool {
 	defer watch.Stop()
 	for {
 		a.expel()
-		select {
-		case <-watch.C():
-		case <-t.C():
+		if loop.Wait(context.Background(), a.feeds.ws.clock, t.C(), watch.C(), a.feeds.over) {
 			return len(a.feeds.ws.slots.newestFirst(a.id)) > 0
+		}
+		select {
 		case <-a.feeds.over:
 			return false
+		default:
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/transport"
@@ -241,7 +242,7 @@ func (w *WebSocket) enter(ctx context.Context, conn *wsConn, ack []byte) error {
 		w.leave(conn, agent.EndConnectionLost)
 		return session.Fail(reason, err)
 	}
-	go conn.awaitProof()
+	go loop.Track(w.clock, "agent's first frame", conn.awaitProof)()
 	return nil
 }
 

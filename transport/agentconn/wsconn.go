@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
@@ -259,12 +260,8 @@ func (c *wsConn) prove() {
 
 // awaitProof opens the session for commands when its time is over. It ends with the session.
 func (c *wsConn) awaitProof() {
-	t := c.ws.clock.NewTimer(provenAfter)
-	defer t.Stop()
-	select {
-	case <-t.C():
+	if loop.Sleep(c.session.Context(), c.ws.clock, provenAfter) {
 		c.prove()
-	case <-c.session.Context().Done():
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/acme"
 
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // Keeper picks the certificate of each handshake. ACME serves its names; Own or else Files serves all others. Each may be nil.
@@ -57,7 +58,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		for _, dir := range k.Own.place.published() {
 			sweep(dir)
 		}
-		all.Go(func() { k.Own.run(ctx) })
+		all.Go(loop.Track(k.Clock, "own certificate", func() { k.Own.run(ctx) }))
 	}
 	if k.ACME != nil {
 		sweep(k.ACME.dir)
@@ -65,6 +66,7 @@ func (k *Keeper) Run(ctx context.Context) {
 			all.Go(func() { k.ACME.run(ctx, host) })
 		}
 	}
+	defer loop.Idle(k.Clock)()
 	all.Wait()
 }
 

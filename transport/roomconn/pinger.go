@@ -48,7 +48,7 @@ type place struct {
 func newPinger(c clock.Clock) *pinger {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &pinger{clock: c, epoch: c.Elapsed(), wake: make(chan struct{}, 1), stop: stop, done: make(chan struct{})}
-	go p.run(ctx)
+	go loop.Track(c, "room pings", func() { p.run(ctx) })()
 	return p
 }
 

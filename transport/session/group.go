@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 )
 
 // Options are the settings of one plane; all its sessions share them. Zero means the default named, except where zero
@@ -98,10 +99,10 @@ func NewGroup(c clock.Clock, log zerolog.Logger, reg prometheus.Registerer) (*Gr
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	g.stop = cancel
-	go func() {
+	go loop.Track(c, "session timeouts", func() {
 		defer close(g.swept)
 		g.sweep.run(ctx)
-	}()
+	})()
 	return g, nil
 }
 
@@ -311,9 +312,7 @@ func (p *Plane) ended(s *Session, c Closed) {
 	g := p.group
 	defer g.forget(s) // last: whoever waits for the drain may then read the counts
 	g.metrics.closes.WithLabelValues(p.opts.Kind, c.Reason.String()).Inc()
-	s.mu.Lock()
-	principal := s.principal
-	s.mu.Unlock()
+	principal := s.Principal()
 	level := zerolog.InfoLevel
 	if p.opts.Brief && (c.Reason == Normal || c.Reason == PeerClosed) {
 		level = zerolog.DebugLevel

@@ -13,6 +13,7 @@ package session
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -140,6 +141,19 @@ func (s *Session) SetPrincipal(name string) {
 	s.principal = name
 	s.mu.Unlock()
 }
+
+// Principal is the name given to SetPrincipal.
+func (s *Session) Principal() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.principal
+}
+
+// RemoteAddr is the other end of the socket. Unlike Peer it has a port, and may be a proxy.
+func (s *Session) RemoteAddr() net.Addr { return s.conn.Conn.RemoteAddr() }
+
+// Busy reports whether the handshake or a message is being handled.
+func (s *Session) Busy() bool { return s.busy.Load() }
 
 // Reason returns why the session is closing, None while it is not.
 func (s *Session) Reason() Reason {

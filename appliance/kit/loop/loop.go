@@ -46,14 +46,7 @@ func (l Loop) Run(ctx context.Context) {
 				timer.ResetAt(next)
 			}
 		}
-		hinted = true
-		select {
-		case <-timer.C():
-			hinted = false
-		case <-l.Hint:
-		case <-l.OtherHint:
-		case <-ctx.Done():
-		}
+		hinted = !Wait(ctx, l.Clock, timer.C(), l.Hint, l.OtherHint)
 	}
 }
 
@@ -71,10 +64,5 @@ func Every(ctx context.Context, c clock.Clock, first, interval time.Duration, do
 func Sleep(ctx context.Context, c clock.Clock, d time.Duration) bool {
 	timer := c.NewTimer(d)
 	defer timer.Stop()
-	select {
-	case <-timer.C():
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return Wait(ctx, c, timer.C(), nil, nil)
 }

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/loop"
 )
 
 const (
@@ -42,11 +43,7 @@ func (s *Service) Enforce(ctx context.Context) error {
 			pause = min(pause, max(minCheckPause, time.Duration(min(r.LimitBytes-r.Used, 1<<40)/fastestGrowth)*time.Second))
 		}
 		timer := s.o.Clock.NewTimer(pause)
-		select {
-		case <-timer.C():
-		case <-s.changed:
-		case <-ctx.Done():
-		}
+		loop.Wait(ctx, s.o.Clock, timer.C(), s.changed, nil)
 		if timer.Stop(); ctx.Err() != nil {
 			return nil
 		}

@@ -316,7 +316,9 @@ func (s *Service) RunTraces(ctx context.Context) error {
 			for i, id := range ids {
 				wg.Go(func() { failures[i] = s.trace(ctx, id, !hinted) })
 			}
+			resume := loop.Idle(s.o.Clock)
 			wg.Wait()
+			resume()
 			return s.o.Clock.Now().Add(askAgain.Delay(retries, 0.99)), errors.Join(slices.DeleteFunc(failures, unanswered)...)
 		}}.Run(ctx)
 	return nil

@@ -126,7 +126,9 @@ func (s *Service) catchUp(ctx context.Context, hinted bool) (next time.Time, err
 	for i, d := range behind {
 		wg.Go(func() { failures[i] = s.ask(ctx, d) })
 	}
+	resume := loop.Idle(s.o.Clock)
 	wg.Wait()
+	resume()
 	for _, failure := range failures {
 		if unanswered(failure) {
 			next = s.o.Clock.Now().Add(askAgain.Delay(s.retries, 0.99))

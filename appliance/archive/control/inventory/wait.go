@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -42,6 +43,7 @@ func (i *Inventory) handOver(tx *store.Tx, r *Request) {
 
 // await is Wait for a request that was awaited from its beginning.
 func (i *Inventory) await(ctx context.Context, requestNo int64, ended <-chan Result) (Result, error) {
+	defer loop.Idle(i.o.Clock)()
 	select {
 	case result, ok := <-ended:
 		if ok {
@@ -55,6 +57,7 @@ func (i *Inventory) await(ctx context.Context, requestNo int64, ended <-chan Res
 
 // Wait blocks until the request has ended, or ctx has.
 func (i *Inventory) Wait(ctx context.Context, requestNo int64) (Result, error) {
+	defer loop.Idle(i.o.Clock)()
 	w := i.o.Hub.Watch(archive.QueryKey(requestNo))
 	defer w.Stop()
 	for {

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -63,6 +64,7 @@ func (s *Service) look(ctx context.Context, daemons []*batch.Machine) []error {
 			}
 		})
 	}
+	defer loop.Idle(s.o.Clock)()
 	wg.Wait()
 	return errs
 }

@@ -97,11 +97,7 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 func (s *Service) rest(ctx context.Context, d time.Duration) {
 	timer := s.o.Clock.NewTimer(d)
 	defer timer.Stop()
-	select {
-	case <-timer.C():
-	case <-s.changed:
-	case <-ctx.Done():
-	}
+	loop.Wait(ctx, s.o.Clock, timer.C(), s.changed, nil)
 }
 
 // difference is what makes the policy's queued items equal to the steps of its plan.

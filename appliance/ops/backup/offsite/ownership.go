@@ -118,9 +118,8 @@ func (o *Ownership) While(run func(context.Context) error) func(context.Context)
 					return err
 				}
 			}
-			select {
-			case <-resumed:
-			case <-ctx.Done():
+			loop.Wait(ctx, o.clock, nil, resumed, nil)
+			if ctx.Err() != nil {
 				return nil
 			}
 		}
