@@ -34,6 +34,7 @@ const (
 	Authentication = "(*Gate).authenticate"       // of an agent
 	Look           = "(*Commands).deliverable"    // of a session for commands
 	Sweep          = "(*Commands).boundDeadlines" // for commands whose time is over
+	Conditions     = "survey.read"                // for what needs attention
 )
 
 // ErrDatabase is what a database that was taken away says.
@@ -219,7 +220,7 @@ func readerAt(pc uintptr) string {
 	frames := runtime.CallersFrames([]uintptr{pc})
 	for {
 		frame, more := frames.Next()
-		for _, by := range []string{Authentication, Look, Sweep} {
+		for _, by := range []string{Authentication, Look, Sweep, Conditions} {
 			if strings.HasSuffix(frame.Function, by) || strings.Contains(frame.Function, by+".") {
 				return by
 			}

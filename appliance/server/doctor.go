@@ -58,7 +58,7 @@ func buildDoctor(_ context.Context, b *base, s *services) (plane, error) {
 		isUpload: isUpload,
 		answered: p.answered,
 		runners:  []runner{{"other writers", p.watchWriters}},
-		start:    p.noticeStorage,
+		start:    func() { b.noticeStorage(doctor.LookAtStorage(subjectOf(b.cfg).Dir)) },
 	}, nil
 }
 
@@ -132,13 +132,13 @@ func (p *examiner) answered(r *http.Request, status int) {
 }
 
 // noticeStorage only logs a directory that does not last, such as a container's own: that is right for a trial.
-func (p *examiner) noticeStorage() {
-	for _, r := range doctor.LookAtStorage(subjectOf(p.cfg).Dir).Judge() {
+func (b *base) noticeStorage(s doctor.Storage) {
+	for _, r := range s.Judge() {
 		if r.Level == doctor.Warning {
 			r.Level = doctor.Note
 		}
 		if r.Level == doctor.Note || r.Level == doctor.Problem {
-			p.notices.Keep(r)
+			b.notices.Keep(r)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"signalbox/appliance/ops/doctor"
 	"signalbox/transport"
 	"signalbox/transport/session"
 )
@@ -24,3 +25,6 @@ func (a *Appliance) CheckConditions(ctx context.Context) { a.services.watcher.Tu
 
 // Sessions are the WebSockets of all planes, so that end-to-end tests can wait for a handshake or a clean-up.
 func (a *Appliance) Sessions() *session.Group { return a.sessions }
+
+// NoticeStorage judges the data directory as a start would on such storage, which end-to-end tests cannot mount.
+func (a *Appliance) NoticeStorage(s doctor.Storage) { a.noticeStorage(s) }

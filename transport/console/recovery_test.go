@@ -76,3 +76,12 @@ func TestAdminConfirmsTheSettings(t *testing.T) {
 	admin.post(page).shows("running normally").lacks("Confirm settings")
 	admin.get(page).shows("not paused")
 }
+
+func TestAnAdminBySingleSignOnIsToldOfTheKit(t *testing.T) {
+	t.Parallel()
+	r := newSSORig(t, func(c *config.Config) { c.OIDC.Roles = []config.GroupRole{{Group: "ops", Role: "admin"}} })
+	ada := r.signIn(userClaims("ada", "groups", []string{"ops"}))
+	for _, page := range []string{"/", "/system"} {
+		ada.get(page).shows("has not been saved", "signalbox recovery-kit save").lacks("Save the recovery kit")
+	}
+}

@@ -308,3 +308,17 @@ func TestProposalRetriesAWaitingCopyButNoMove(t *testing.T) {
 		})
 	}
 }
+
+func TestAPendingProposalIsOnTheOverview(t *testing.T) {
+	t.Parallel()
+	r := newProposalRig(t)
+	path := r.proposeRetry("one")
+	const title = "A proposal waits for approval in ops"
+	overview := r.olga.get("/").shows(title, "bot proposes to retry")
+	if !strings.Contains(overview.html, r.room+"#") {
+		t.Error("no link leads to the card")
+	}
+	r.user("Otto", "/projects/default", "operator", false).get("/").lacks(title)
+	r.olga.post(path + "/decline")
+	r.olga.get("/").lacks(title)
+}

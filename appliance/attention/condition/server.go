@@ -145,7 +145,7 @@ var (
 		Name: "master_secret", Level: Failing, Scope: Server, Kind: SetupFault,
 		Title:  "the master secret does not match the database",
 		Remedy: "signalbox secret check",
-		Cause:  "the database was written under another master secret",
+		Cause:  "the database was written under another master secret; channels from before cannot be decrypted to send this, so watch the metric",
 		Doctor: Doctor{Check: "master_secret", Level: "problem"},
 		Gauge:  Gauge{"signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run."},
 	})

@@ -1,0 +1,187 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/config"
+)
+
+var archiveCases = map[*condition.Condition]conditionCase{
+	condition.CopyCorrupt: withFilms(func(a *archiveRig) func() {
+		_, c := a.copied("films")
+		a.rot(a.vault, "films/a")
+		c = a.foundRotten(c, "films/a")
+		return func() { a.await(a.startJob(a.mendPreview(c)).ID, "completed") }
+	}),
+	condition.ContentLost: withFilms(func(a *archiveRig) func() {
+		a.settles("films single", a.nas)
+		return takeAway(a, a.nas, "films")
+	}),
+	condition.CopyIncomplete: withFilms(func(a *archiveRig) func() {
+		a.copied("films")
+		return takeAway(a, a.vault, "films/a")
+	}),
+	condition.LastCopy: lastCopyInTrash,
+	condition.JobHeld:  lastCopyInTrash,
+	condition.PurgeWaits: withFilms(func(a *archiveRig) func() {
+		id, had := a.givenUp(nil)
+		a.vault.Stop()
+		a.endRetention()
+		return func() { a.restores(id, had) }
+	}),
+	condition.JobFailed:   batchThatFails,
+	condition.BatchFailed: batchThatFails,
+	condition.PolicyUnmet: withFilms(func(a *archiveRig) func() {
+		rule := func(copies int) map[string]any {
+			return map[string]any{"source": a.nas.ID, "select": map[string]any{"all": true}, "copies": copies,
+				"on": []any{map[string]any{"daemon": a.vault.ID}}, "keep_free_bytes": 1}
+		}
+		const path = "/archive/policies/keep"
+		a.Do("POST", "/archive/policies", map[string]any{"name": "keep", "rule": rule(3)}, 201, nil)
+		a.Do("POST", path+"/enable", `{"revision":1}`, 200, nil)
+		return func() {
+			a.Do("PUT", path, map[string]any{"rule": rule(1)}, 200, nil)
+			a.Do("POST", path+"/enable", `{"revision":2}`, 200, nil)
+		}
+	}),
+	condition.DaemonPaused: func(r *conditionRig) func() {
+		a := newArchiveRig(r.t, configure(func(c *config.Config) { c.Archive.StableReset = config.Duration(30 * time.Minute) }))
+		r.attachArchive(a, a.nas, a.vault)
+		a.start()
+		twin := a.machine("twin", func(m *appliancetest.Machine) { m.Config.ClientID = a.vault.ID.String() })
+		twin.Start()
+		a.alerted("duplicate_daemon")
+		twin.Stop()
+		r.step = 5 * time.Second
+		return func() { r.step = 10 * time.Minute }
+	},
+	condition.DaemonOffline: func(r *conditionRig) func() {
+		a := newArchiveRig(r.t)
+		r.attachArchive(a, a.vault)
+		a.vault.Start()
+		a.online(a.vault)
+		a.vault.Stop()
+		r.step = time.Hour
+		return func() {
+			r.step = 0
+			a.vault.Start()
+		}
+	},
+	condition.TorrentClient: withTorrentClient(func(_ *testing.T, _ *holder, away *atomic.Bool) func() {
+		away.Store(true)
+		return func() { away.Store(false) }
+	}),
+	condition.ContentRoot: withTorrentClient(func(t *testing.T, h *holder, _ *atomic.Bool) func() {
+		root := h.Path("content", "")
+		must(t, os.Rename(root, root+".away"))
+		return func() { must(t, os.Rename(root+".away", root)) }
+	}),
+	condition.RouteBroken: withFilms(func(a *archiveRig) func() {
+		var route struct{ ID string }
+		a.Do("POST", "/routes", map[string]any{"name": "astray", "source": a.nas.ID, "target": a.vault.ID, "source_root": "nas-outbox",
+			"target_root": "vault-receive", "shared_marker": "unknown"}, 201, &route)
+		return func() { a.Admin("DELETE", "/routes/"+route.ID, nil) }
+	}),
+	condition.RouteFallback: func(r *conditionRig) func() {
+		var direct forward
+		a := newApartRig(r.t, true, false, func(a *archiveRig) { direct = a.forward(a.nas) })
+		r.attachArchive(a, a.nas, a.vault)
+		a.makeRoute(nil)
+		a.awaitWay("target_dials")
+		direct.shut()
+		a.awaitWay("relayed")
+		return func() {
+			direct.Always(nil)
+			a.awaitWay("target_dials")
+		}
+	},
+}
+
+var lastCopyInTrash = withFilms(func(a *archiveRig) func() {
+	id, had := a.givenUp(nil)
+	must(a.t, os.RemoveAll(a.vault.Path("content", "films")))
+	a.endRetention()
+	a.hurry(id, "manual")
+	return func() { a.restores(id, had) }
+})
+
+var batchThatFails = withFilms(func(a *archiveRig) func() {
+	a.settles("films single", a.nas)
+	a.vault.onStep(pb.JobStep_JOB_STEP_MATERIALIZE, func(c *pb.Command) {
+		substitute(a.t, filepath.Join(jobDir(a.vault, "receive", c.GetJobId()), "payload/00000000"), noise(3, 1000))
+	})
+	var batch struct{ ID, State string }
+	a.Do("POST", "/batches", map[string]any{"operation": "transfer", "source": a.nas.ID, "target": a.vault.ID,
+		"select": map[string]any{"all": true}, "policies": map[string]any{"keep_free_bytes": 1}}, 202, &batch)
+	a.Eventually("the preview", func() bool {
+		a.Do("GET", "/batches/"+batch.ID, nil, 200, &batch)
+		return batch.State != "previewing"
+	})
+	a.Do("POST", "/batches/"+batch.ID+"/start", "{}", 200, nil)
+	return func() {
+		a.vault.reset()
+		a.connectedAgain()
+		a.rest()
+		a.copied("films")
+	}
+})
+
+func (r *conditionRig) attachArchive(a *archiveRig, machines ...*machine) {
+	r.attach(a.Server)
+	r.step, r.advance = 0, a.clock.By
+	r.restart = func() {
+		a.Restart()
+		for _, m := range machines {
+			m.wire.Retarget(strings.TrimPrefix(a.URL(), "http://"))
+			m.wire.CutAll()
+			if m.Host() != nil {
+				a.online(m)
+			}
+		}
+	}
+}
+
+// withFilms runs a case on two real daemons with a route, one of which has a folder.
+func withFilms(cause func(*archiveRig) (cure func())) conditionCase {
+	return func(r *conditionRig) func() {
+		a := newArchiveRig(r.t)
+		r.attachArchive(a, a.nas, a.vault)
+		a.nas.Put("content", "films/a", noise(1, 1000))
+		a.nas.Put("content", "films/b/c", noise(2, 2000))
+		a.start()
+		return cause(a)
+	}
+}
+
+func withTorrentClient(cause func(t *testing.T, h *holder, away *atomic.Bool) (cure func())) conditionCase {
+	return func(r *conditionRig) func() {
+		a := newClientRig(r.t)
+		h := a.mocked("seedbox", "transmission 4.0.6")
+		away := a.switched(h)
+		r.attachArchive(a.archiveRig, h.machine)
+		a.startAll()
+		r.repeat = func() { h.clock.By(5 * time.Second) }
+		return cause(r.t, h, away)
+	}
+}
+
+func takeAway(a *archiveRig, m *machine, name string) (putBack func()) {
+	here, away := m.Path("content", name), m.Path("content", "")+".away"
+	moved := func(from, to string, alerts float64) {
+		must(a.t, os.Rename(from, to))
+		a.Eventually("a listing that shows it", func() bool {
+			a.copiesNow(m)
+			return a.Metric("signalbox_archive_lost_copies")+a.Metric("signalbox_archive_missing_copies") == alerts
+		})
+	}
+	moved(here, away, 1)
+	return func() { moved(away, here, 0) }
+}

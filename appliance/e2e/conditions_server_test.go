@@ -1,0 +1,230 @@
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/config"
+	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/ops/recovery/litestream"
+	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/s3/s3test"
+	"signalbox/transport/sim/agentclient"
+)
+
+var serverCases = map[*condition.Condition]conditionCase{
+	condition.Disk: func(r *conditionRig) func() {
+		r.start(func(c *config.Config) { c.Agent.DiskFreeWarning = 1 << 50 })
+		return r.curedWhileDown(func() { r.Config.Agent.DiskFreeWarning = 1 })
+	},
+	condition.Database: func(r *conditionRig) func() {
+		r.start()
+		r.restart = func() {} // no server starts while its writes fail
+		r.Faults.FailCommits(appliancetest.ErrDatabase)
+		r.Admin("POST", "/projects", `{"slug":"other","name":"Other"}`)
+		return func() {
+			r.Faults.FailCommits(nil)
+			r.NewProject("other")
+		}
+	},
+	condition.Ingest: func(r *conditionRig) func() {
+		dir := appliancetest.ShortDir(r.t)
+		beneathtest.MountTmpfs(r.t, dir, "size=64m,mode=0700")
+		r.start(func(c *config.Config) { c.DataDir = dir })
+		return fill(r.t, dir, 4<<20)
+	},
+	condition.Damage: func(r *conditionRig) func() {
+		r.start()
+		return r.foundBy("/db/check", `INSERT INTO event_blocks VALUES (1, 1, 1, 1, 1, 1, x'00', x'00')`, `DELETE FROM event_blocks`)
+	},
+	condition.AuditChain: func(r *conditionRig) func() {
+		r.start()
+		return r.foundBy("/audit/verify", `UPDATE audit_log SET action = action || '!' WHERE audit_no = 1`, `UPDATE audit_log SET action = rtrim(action, '!')`)
+	},
+	condition.Pruning: func(r *conditionRig) func() {
+		r.start()
+		r.whileDown(func() { r.Clock.Step(365 * 24 * time.Hour) })
+		return r.calling("POST", "/pruning/resume", nil)
+	},
+	condition.LimitUnset: func(r *conditionRig) func() {
+		r.start()
+		r.editDatabase(`DELETE FROM meta WHERE key = 'history_limit'`) // as before the limit existed
+		return r.calling("PUT", "/disk/limit", map[string]any{"limit": "off"})
+	},
+	condition.CheckFailed: func(r *conditionRig) func() {
+		r.start()
+		cure := r.breakKeyCheck()
+		r.restart = func() { // a start refuses the changed schema
+			r.whileDown(cure)
+			r.breakKeyCheck()
+		}
+		return cure
+	},
+	condition.Backup: func(r *conditionRig) func() {
+		r.start(backedUpDaily)
+		r.step = time.Minute
+		must(r.t, os.WriteFile(r.Config.BackupDir(), nil, 0o600))
+		return func() { must(r.t, os.Remove(r.Config.BackupDir())) }
+	},
+	condition.Drill: func(r *conditionRig) func() {
+		r.start(backedUpDaily)
+		name := withAttachment(r.t, r.Server)
+		r.pass(9 * time.Minute)
+		r.until("the first restore test", func() bool { return statusOf(r.Server).Backup.DrilledAt != nil })
+		files := testkit.Must(filepath.Glob(filepath.Join(r.Config.BackupDir(), "*.media", name)))
+		verifyWith := func(content string) {
+			must(r.t, os.WriteFile(files[0], []byte(content), 0o600))
+			r.Do("POST", "/backups/verify", nil, http.StatusOK, nil)
+		}
+		verifyWith("hell0")
+		return func() { verifyWith("hello") }
+	},
+	condition.Offsite: func(r *conditionRig) func() {
+		bucket := s3test.Mock(r.t)
+		bucket.Intercept(refuseS3)
+		r.start(func(c *config.Config) { c.Offsite = bucket.Config() })
+		r.step = 30 * time.Second
+		return func() { bucket.Intercept(nil) }
+	},
+	condition.Replica: func(r *conditionRig) func() {
+		r.start(func(c *config.Config) { c.Backup.LitestreamReplica = "file:///replica" })
+		r.step = 30 * time.Second
+		return func() {
+			report := litestream.Report{At: r.Now(), Epoch: statusOf(r.Server).Epoch, Replica: r.Config.Backup.LitestreamReplica}
+			must(r.t, report.Write(r.Config.DataDir, nil))
+		}
+	},
+	condition.Replaced: func(r *conditionRig) func() {
+		bucket := s3test.Mock(r.t)
+		r.start(func(c *config.Config) { c.Offsite = bucket.Config() })
+		r.whileDown(func() { claimElsewhere(r.t, r.Server) })
+		return r.calling("POST", takeOverPath, nil)
+	},
+	condition.WorkHeld: func(r *conditionRig) func() {
+		r.start()
+		r.Issue(r.Mint("web"), "cancel-task", cancelFields("t"))
+		restoreServer(r.t, r.Server, backUpServer(r.t, r.Server))
+		return func() { decideHeld(r.t, r.Server, heldPath+"skip", 1) }
+	},
+	condition.RecoveryKit: func(r *conditionRig) func() {
+		r.start()
+		r.step = 30 * time.Minute
+		return func() {
+			var kit shape.RecoveryKit
+			r.Do("POST", "/recovery-kit", shape.ExportRecoveryKit{Passphrase: "a long passphrase"}, http.StatusOK, &kit)
+			r.Do("POST", "/recovery-kit/saved", shape.SavedRecoveryKit{Digest: kit.Digest}, http.StatusOK, nil)
+		}
+	},
+	condition.BackupsLocal: func(r *conditionRig) func() {
+		bucket := s3test.Mock(r.t)
+		r.start(backedUpDaily)
+		r.step = 30 * time.Minute
+		return r.curedWhileDown(func() { r.Config.Offsite = bucket.Config() })
+	},
+	condition.MasterSecret: func(r *conditionRig) func() {
+		// Channels from before the change cannot be decrypted, so these are made after it.
+		r.Server = appliancetest.Start(r.t, frozen())
+		r.whileDown(func() { r.Config.Secret.Secret = config.NewSecret(strings.Repeat("another ", 5)) })
+		r.attach(r.Server)
+		return r.calling("POST", "/secret/accept-loss", nil)
+	},
+	condition.TLS: func(r *conditionRig) func() {
+		const nearTheEndOfTheCA = (20*365 - 50) * 24 * time.Hour
+		r.start(func(c *config.Config) { c.Server.TLSMode = config.TLSInternal })
+		r.whileDown(func() { r.Clock.Step(nearTheEndOfTheCA) })
+		return func() { r.Clock.Step(-nearTheEndOfTheCA) }
+	},
+	condition.KeyUnreviewed: unreviewedKey,
+	condition.OtherWriter: func(r *conditionRig) func() {
+		r.start()
+		return r.repeating(func() { r.writeBeside(`REPLACE INTO meta VALUES ('theirs', randomblob(8))`) })
+	},
+	condition.FileSystem: func(r *conditionRig) func() {
+		r.start()
+		r.repeat = func() { r.Appliance().NoticeStorage(doctor.Storage{Type: "nfs"}) } // a test cannot mount one
+		return r.curedWhileDown(func() { r.repeat = nil })
+	},
+	condition.SyncedFolder: func(r *conditionRig) func() {
+		r.start()
+		mark := filepath.Join(r.Config.DataDir, ".stfolder")
+		r.whileDown(func() { must(r.t, os.Mkdir(mark, 0o700)) })
+		return r.curedWhileDown(func() { must(r.t, os.Remove(mark)) })
+	},
+	condition.Upgrade:       behindProxy("/ws/agent", "Sec-WebSocket-Key"),
+	condition.ClientAddress: behindProxy("/api/v1/health", "X-Forwarded-For"),
+	condition.Idle: func(r *conditionRig) func() {
+		r.start()
+		m := r.Mint("web")
+		return r.repeating(func() {
+			ws := dial(r.t, r.With(m, nil))
+			r.advance(12 * time.Second)
+			_ = ws.Abort()
+			r.Eventually("the session's end", func() bool { return statusOf(r.Server).Sessions.WS == 0 })
+		})
+	},
+	condition.Clock: func(r *conditionRig) func() {
+		r.start()
+		m := r.Mint("web")
+		return r.repeating(func() {
+			ws := dial(r.t, r.With(m, func(c *agentclient.Config) { c.Now = func() time.Time { return r.Now().Add(-time.Hour) } }))
+			must(r.t, ws.SendJSON(agentwire.TypeHeartbeat, "hb_1", agentclient.Heartbeat))
+			_, _ = ws.Receive() // the refusal
+			_ = ws.Abort()
+		})
+	},
+}
+
+func unreviewedKey(r *conditionRig) func() {
+	r.start()
+	var key struct{ ID string }
+	r.Do("POST", "/api-keys", `{"name":"wall","role":"viewer"}`, http.StatusCreated, &key)
+	r.editDatabase(`UPDATE api_keys SET unreviewed = 1 WHERE name = 'wall'`) // as the migration does
+	return r.calling("POST", "/api-keys/"+key.ID+"/narrow", map[string]any{"scopes": []string{"tasks:read"}})
+}
+
+func behindProxy(path, header string) conditionCase {
+	return func(r *conditionRig) func() {
+		r.start()
+		token := r.Mint("web").Token.Reveal()
+		return r.repeating(func() { request(r.t, r.Server, "GET", path, "", "Authorization", "Bearer "+token, header, "x") })
+	}
+}
+
+// repeating is for a fault that ends when it has not been seen for a while.
+func (r *conditionRig) repeating(fault func()) (cure func()) {
+	r.repeat = fault
+	return func() { r.repeat, r.step = nil, 5*time.Minute }
+}
+
+func (r *conditionRig) curedWhileDown(change func()) (cure func()) {
+	return func() {
+		r.whileDown(change)
+		r.step = 5 * time.Minute
+	}
+}
+
+// foundBy has a check find damage. The damage is undone at once, since the finding stays until the check passes.
+func (r *conditionRig) foundBy(check, damage, undo string) (cure func()) {
+	r.editDatabase(damage)
+	r.Do("POST", check, nil, http.StatusOK, nil)
+	r.editDatabase(undo)
+	return r.calling("POST", check, nil)
+}
+
+// writeBeside is another program that writes while the server runs.
+func (r *conditionRig) writeBeside(statement string) {
+	onDatabase(r.t, r.DatabasePath()+"?_pragma=busy_timeout(120000)", statement)
+}
+
+func (r *conditionRig) breakKeyCheck() (repair func()) {
+	r.writeBeside(`ALTER TABLE api_keys RENAME COLUMN unreviewed TO gone`)
+	return func() { r.writeBeside(`ALTER TABLE api_keys RENAME COLUMN gone TO unreviewed`) }
+}

@@ -1,0 +1,119 @@
+package e2e
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/config"
+	"signalbox/transport/s3/s3test"
+)
+
+func TestAFailedCheckEndsNothing(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
+	unreviewedKey(r)
+	r.awaitAlert()
+	repair := r.breakKeyCheck()
+	r.NewProject("a-commit")
+	r.wantAlerts(1)
+	if r.gauge() != -1 || !hasTrouble(r.Server, "check_failed") {
+		t.Errorf("the gauge is %v, and the status has %+v", r.gauge(), statusOf(r.Server).Attention)
+	}
+	repair()
+	r.wantAlerts(1)
+}
+
+func TestAConditionThatReturnsNotifiesAgain(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.ClientAddress}
+	cure := serverCases[r.row](r)
+	fault := r.repeat
+	r.awaitAlert()
+	cure()
+	r.awaitListed(false)
+	r.repeat = fault
+	r.wantAlerts(2)
+}
+
+func TestLaterRulesLearnOfAConditionOnce(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.AuditChain}
+	serverCases[r.row](r)
+	r.awaitAlert()
+	r.addRule("later", "system_trouble")
+	r.create("/rules", `{"name":"trouble","trigger":"system_trouble","action":"notify","channels":["later"]}`)
+	r.wantAlerts(1)
+	r.Restart()
+	r.wantAlerts(1)
+	got := [...]int{r.collected("all", r.row.Trigger), r.collected("later", r.row.Trigger), r.Count(`SELECT count(*) FROM automation_runs`)}
+	if got != [...]int{1, 1, 1} {
+		t.Errorf("the catch-all, the later rule and the automation rule: %v", got)
+	}
+}
+
+func TestARuleWithoutOwnerGetsAdminsConditionsOnceItIsSaved(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
+	unreviewedKey(r)
+	r.editDatabase(`UPDATE notification_rules SET made_by = ''; DELETE FROM notification_conditions; DELETE FROM notifications; DELETE FROM notification_groups`)
+	r.wantAlerts(0)
+	id := uuid.MustParse(r.Text(`SELECT hex(id) FROM notification_rules WHERE name = 'own'`))
+	r.Do("PATCH", "/projects/default/notifications/rules/"+id.String(), `{"group_seconds":11}`, http.StatusOK, nil)
+	r.wantAlerts(1)
+}
+
+func TestTurningACheckOffIsNoAllClear(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.Disk}
+	serverCases[r.row](r)
+	r.awaitAlert()
+	r.whileDown(func() { r.Config.Agent.DiskFreeWarning = 0 })
+	r.pass(20 * time.Minute)
+	r.wantAllClear(false)
+}
+
+func TestTheWatcherLeavesAnIdleServerIdle(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
+	unreviewedKey(r)
+	work := func() [2]int {
+		for range 60 {
+			r.pass(5 * time.Second)
+		}
+		return [2]int{r.Faults.Reads(appliancetest.Conditions), r.Faults.Queued("report conditions")}
+	}
+	settled := work()
+	later := work()
+	if later != settled || settled[0] == 0 || settled[1] != 1 {
+		t.Errorf("reads and writes were %v, and five minutes later %v", settled, later)
+	}
+}
+
+func TestNobodyIsToldToSetOffsiteWhenItIsSet(t *testing.T) {
+	t.Parallel()
+	bucket := s3test.Mock(t)
+	r := &conditionRig{t: t, row: condition.BackupsLocal}
+	r.start(backedUpDaily, func(c *config.Config) { c.Offsite = bucket.Config() })
+	a := newAccessRig(t, r.Server)
+	a.apiKey("root", "local", `"role":"admin"`)
+	a.alsoInTheConsole("root")
+	says := func(waits bool) {
+		t.Helper()
+		_, report := r.Admin("GET", "/doctor/machine", nil)
+		for _, text := range []string{string(report), a.want(200, "root", "GET /console/"), a.want(200, "root", "GET /console/system")} {
+			if strings.Contains(text, "[offsite]") || strings.Contains(text, "has reached") != waits {
+				t.Errorf("the first upload is still to come: %t, but: %s", waits, text)
+			}
+		}
+	}
+	says(true)
+	r.Do("POST", "/backups", nil, http.StatusCreated, nil)
+	r.awaitListed(false)
+	says(false)
+}
