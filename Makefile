@@ -8,8 +8,9 @@ SOURCES := $(shell find main.go appliance commands store transport -name testdat
   go.mod go.sum schema.sql config.example.toml VERSION
 
 # Tests and tools use the flags of the release build, so that each dependency is compiled once.
+# The linker strips debug information, so the compiler need not produce it.
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
@@ -17,8 +18,12 @@ ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
 
-# Which tests run, and for how long. The slowest packages start first.
-PKG        ?= ./appliance/e2e ./commands ./transport/console ./...
+# `make test` leaves these packages out: nearly each of their tests starts a whole server or daemon. Elsewhere they start first.
+SLOW_PACKAGES := ./appliance/e2e/... ./commands ./transport/console ./appliance/archive/daemon/work
+with_tests     = $(shell $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $1)
+
+# Which tests run, and for how long.
+PACKAGES    = $(if $(PKG),$(shell $(GO) list -e $(PKG)),$(call with_tests,$(SLOW_PACKAGES) ./...))
 SAMPLE     ?= 1
 KILLS      ?= 32
 SOAK       ?= 1h
@@ -39,17 +44,21 @@ endif
 # REPORT prints the failures and a summary. vet has its own target. Many tests wait, so two run per core.
 REPORT := $(GO) run ./appliance/appliancetest/report
 GOTEST := $(GO) test -vet=off
-SUITE  := -json -timeout 60m -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop $(PKG)
+SUITE  := -json -timeout 60m -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
+
+# $(call suite,PACKAGES,FLAGS OF GO TEST,FLAGS OF THE REPORT)
+suite = $(if $1,,$(error found no package with tests))$(IN_MEMORY) $(REPORT) -packages $(words $1) $3 $(GOTEST) $(SUITE) $2 $1
 
 # SQLite is translated C with its own memory: the race detector finds nothing there and makes tests three to five times slower.
 # The pointer checks that come with -race apply to our own code only. The last matching -gcflags wins.
 NO_RACE   := modernc.org/sqlite/lib modernc.org/libc modernc.org/memory signalbox/store/storetest/unwatched
-RACEFLAGS := -race -gcflags=all=-d=checkptr=0 -gcflags=signalbox/...= $(patsubst %,-gcflags=%=-race=false,$(NO_RACE))
+RACEFLAGS := -race -gcflags='all=-dwarf=false -d=checkptr=0' -gcflags=signalbox/...=-dwarf=false \
+  $(foreach p,$(NO_RACE),-gcflags='$p=-dwarf=false -race=false')
 
 .DEFAULT_GOAL := all
 include deploy/package/package.mk
 
-.PHONY: build run check release-check test race kill soak fuzz interop bench screenshots
+.PHONY: build run demo check release-check test test-all test-listed race kill soak fuzz interop trials bench screenshots
 .PHONY: static fmt vet lint lint-scripts lint-workflows tidy vuln proto proto-lint proto-release clean
 
 ## build: the binary for this machine in bin/, and in dist/ those for Linux (amd64, arm64, armv7) and macOS (amd64, arm64)
@@ -62,23 +71,40 @@ bin/signalbox: $(SOURCES)
 run: bin/signalbox
 	./bin/signalbox serve
 
+## demo: a throw-away server that shows task queues, rooms and the archive at work
+demo: bin/signalbox
+	./bin/signalbox demo
+
 ## check: what a change must pass
-check: static test race kill fuzz
+check: static test-all race kill fuzz
 
 ## release-check: the same and more, with every loop long
 release-check:
-	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 SIGNALBOX_LONG=1 $(MAKE) static test packages packages-mac image
+	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 SIGNALBOX_LONG=1 $(MAKE) static test-all packages packages-mac image
 	$(MAKE) race SAMPLE= PLAIN=None
-	$(MAKE) kill fuzz interop soak KILLS=1000 FUZZTIME=500000x FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m SIGNALBOX_LONG=1
+	$(MAKE) kill fuzz trials soak KILLS=1000 FUZZTIME=500000x SIGNALBOX_LONG=1
 
-## test: every test but the kill loops; PKG and RUN select fewer
+## test: the quick tests of each package, and a journey of the real binary for each plane; with PKG or RUN, the same as test-all
+ifeq ($(PKG)$(RUN),)
+test: slow = $(call with_tests,$(SLOW_PACKAGES))
 test:
-	@$(IN_MEMORY) $(REPORT) $(GOTEST) $(SUITE)
+	@$(call suite,$(filter-out $(slow),$(PACKAGES)),-short,-without '$(slow)')
+else
+test: test-all
+endif
+
+## test-all: every test but the kill loops; PKG and RUN select fewer
+test-all:
+	@$(call suite,$(PACKAGES))
+
+# CI runs what an earlier run left out, and nothing twice. The report writes the file LIST.
+test-listed:
+	@$(call suite,$(shell awk '!seen[$$1]++ {print $$1}' '$(LIST)'),-exec "'$(CURDIR)/.ci/listed-tests' '$(abspath $(LIST))'")
 
 ## race: the tests under the race detector, without the slow ones unless PLAIN=None; needs a C compiler
 race:
 	@$(IN_MEMORY) SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 \
-	  $(REPORT) env CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(if $(PLAIN),,-short) $(SUITE)
+	  $(REPORT) env CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(if $(PLAIN),,-short) $(SUITE) $(PACKAGES)
 
 ## kill: kill -9 the real binary KILLS times under load and compare it with the clients' ledgers
 kill:
@@ -100,12 +126,16 @@ fuzz/%:
 	@$(IN_MEMORY) FUZZTIME=$(or $(FUZZTIME),1000x) CORPUS="$$($(GO) env GOCACHE)/fuzz/signalbox/$*" $(GOTEST) -v -count=1 -timeout 0 \
 	  -exec "'$(CURDIR)/.ci/fuzz-targets'" $(if $(FUZZTIME),$(foreach p,$(PARSERS) ./$*,-gcflags=$p=-d=libfuzzer)) ./$*
 
-## interop: the real binary with Celery, proxies, mail servers, torrent clients and Chromium
+## interop: the real binary with Celery, proxies, mail servers, torrent clients and Chromium; the short form of trials
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
 	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' \
 	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/ops/backup/offsite \
 	  ./transport/agentwire ./transport/rsync ./transport/sso
+
+## trials: interop at full length: long outages, a library of 2,000 torrents, every page for every role; takes hours
+trials:
+	$(MAKE) interop SIGNALBOX_LONG=1 FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m
 
 ## bench: the figures of docs/dev/benchmarks.md
 bench:

@@ -37,6 +37,7 @@ func TestBenchDaemonsWithAServerOfItsOwn(t *testing.T) {
 
 // An interrupt of the real program, while daemons are at work, takes down the server that it started.
 func TestBenchDaemonsStopsItsServerAfterAnInterrupt(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	dir := appliancetest.ShortDir(t)
 	cmd := exec.Command(buildBinary(t), "bench", "daemons", "--own-server", "--dir", dir, "--daemons", "2", "--jobs", "2", "--duration", "1h")

@@ -15,15 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
-// TestFourCommands follows the first guide of the archive: serve, one line on each of two machines, and one policy.
-func TestFourCommands(t *testing.T) {
-	needs.Time(t)
+// TestJourneyOfACopy follows the first guide of the archive: serve, one line on each of two machines, and one policy.
+func TestJourneyOfACopy(t *testing.T) {
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))
 	server.args, server.scheme = []string{"--server-tls", "internal"}, "https"

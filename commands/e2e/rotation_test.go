@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
@@ -22,6 +23,7 @@ import (
 // tokens, API keys and the audit chain hold while the old one is named, agents need their new signing secret, and channels
 // work throughout without being set again.
 func TestRotation(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	p := newProcess(t, buildBinary(t))
 	p.start()

@@ -12,8 +12,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func TestRunnerAnswers(t *testing.T) {
-	needs.Time(t)
+// TestJourneyOfAMention follows messages from a room to a runner's program, and its answers and files back.
+func TestJourneyOfAMention(t *testing.T) {
 	t.Parallel()
 	r := newRunnerRig(t)
 	early := r.say("@bot $(echo expanded)", "")

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // awaitLog waits until the process has logged a text.
@@ -42,6 +44,7 @@ func (p *process) signal(sig syscall.Signal) {
 
 // SIGHUP takes over what can be taken over; a configuration that breaks a rule changes nothing.
 func TestHangupReloadsTheConfiguration(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	p := newProcess(t, buildBinary(t))
 	file := filepath.Join(p.dir, "signalbox.toml")
@@ -86,6 +89,7 @@ func TestHangupReloadsTheConfiguration(t *testing.T) {
 
 // The first SIGTERM waits for a request whose body is still to come, the second does not.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	p := newProcess(t, buildBinary(t))
 	p.args = []string{"--server-drain-timeout=5m"}

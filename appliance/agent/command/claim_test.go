@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 )
 
@@ -377,6 +378,7 @@ func TestFailedSignature(t *testing.T) {
 }
 
 func TestOneCallTakesBoundedBytes(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	r := newCommandRig(t)
 	for _, tr := range []agent.Transport{agent.WebSocket, agent.LongPoll} {

@@ -9,12 +9,14 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 )
 
 const killed = agent.EndConnectionLost
 
 func TestARetryOfALostTaskNeedsEvidence(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	type scene func(*celery, *workerProcess)
 	followedBy := func(name string, why agent.EndReason) scene {

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/task/tasktest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store/storetest"
@@ -251,6 +252,7 @@ func TestOneFailureIsRetriedOnce(t *testing.T) {
 
 // TestDeathAtEveryCommit lets each commit of a retry fail, before and after it is durable, and starts the server anew.
 func TestDeathAtEveryCommit(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	for _, option := range []func(*storetest.Failpoint) storetest.Option{storetest.WithBeforeCommit, storetest.WithAfterCommit} {
 		var point storetest.Failpoint

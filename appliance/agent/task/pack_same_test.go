@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
@@ -192,6 +193,7 @@ func (w *twins) prune() {
 }
 
 func TestPackingChangesNoAnswer(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	seeds := uint64(1)
 	if os.Getenv("SIGNALBOX_LONG") != "" {
 		seeds = 30

@@ -33,10 +33,19 @@ func Root(t testing.TB) {
 // TimeReason is what Time logs. The report counts these tests without listing them.
 const TimeReason = "too slow for -short"
 
-// Time skips a slow test under -short, which `make race` sets. `make release-check` runs it under the race detector too.
+// Time skips a slow test under -short, which `make test` and `make race` set. `make test-all` runs it, and `make release-check`
+// does so under the race detector too.
 func Time(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip(TimeReason)
+	}
+}
+
+// TimeUnlessRace is Time for a test that `make race` must still run, because no quicker test covers its goroutines.
+func TimeUnlessRace(t testing.TB) {
+	t.Helper()
+	if !raceDetector {
+		Time(t)
 	}
 }

@@ -1,7 +1,8 @@
 // Command report runs `go test -json`, given as its arguments, and prints what a person needs of it: a line for each package,
 // the output of what failed, the slowest tests, what was skipped and why, and the totals. It fails when the command does.
 //
-// If SIGNALBOX_ROOT_TESTS names a file, the tests that were skipped for want of root are written to it, as "package test" lines.
+// If SIGNALBOX_LEFT_OUT names a directory, what did not run is appended to its files "slow" and "root", by the reason. Each line
+// is "package test", or a package alone. `make test-listed` runs such a list.
 package main
 
 import (
@@ -9,6 +10,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -31,8 +33,15 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
+	flags := flag.NewFlagSet("report", flag.ContinueOnError)
+	packages := flags.Int("packages", 0, "how many packages the command tests, to show progress")
+	without := flags.String("without", "", "the slow packages that the command leaves out, separated by spaces")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	args = flags.Args()
 	if len(args) == 0 {
-		return errors.New("usage: report go test -json ARGUMENTS")
+		return errors.New("usage: report [FLAGS] go test -json ARGUMENTS")
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stderr = os.Stderr
@@ -44,6 +53,11 @@ func run(args []string, out io.Writer) error {
 		return err
 	}
 	r := report{out: out, held: map[string][]event{}, seconds: map[string]float64{}, ends: map[string]int{}}
+	r.packages = *packages
+	r.leftOut.packages = strings.Fields(*without)
+	if r.packages > 0 {
+		fmt.Fprintf(out, "Compiling and testing %d packages\n", r.packages)
+	}
 	for lines := bufio.NewReader(events); err == nil; {
 		var line []byte
 		line, err = lines.ReadBytes('\n')
@@ -55,8 +69,9 @@ func run(args []string, out io.Writer) error {
 	}
 	r.sum()
 	err = cmd.Wait()
-	if file := os.Getenv("SIGNALBOX_ROOT_TESTS"); file != "" {
-		err = errors.Join(err, os.WriteFile(file, []byte(strings.Join(append(r.needRoot, ""), "\n")), 0o644))
+	dir := os.Getenv("SIGNALBOX_LEFT_OUT")
+	if dir != "" {
+		err = errors.Join(err, r.leftOut.save(dir))
 	}
 	return err
 }
@@ -74,8 +89,9 @@ type report struct {
 	ends    map[string]int     // tests by their last action
 	failed  []string
 	skipped []string // each with its reason
+	leftOut leftOut
 
-	needRoot []string // package and name of the tests that were skipped for want of root, wholly or in part
+	packages, packagesDone int
 }
 
 func (r *report) take(e event) {
@@ -105,19 +121,31 @@ func (r *report) endTest(e event) {
 		}
 		return
 	}
-	if e.Action == "skip" && !strings.HasSuffix(r.lastWords(e), needs.TimeReason) && !strings.HasSuffix(r.lastWords(e), needs.LinuxReason) {
-		// A script prints its own log after the reason.
-		wantsRoot := func(h event) bool { return h.Test == e.Test && strings.HasSuffix(h.Output, ": "+needs.RootReason+"\n") }
-		if !slices.ContainsFunc(r.held[e.Package], wantsRoot) {
-			r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, r.lastWords(e)))
-		} else if !slices.Contains(r.needRoot, name) {
-			r.needRoot = append(r.needRoot, name)
-		}
+	if e.Action == "skip" {
+		r.noteSkip(e, name)
 	}
 	// The race detector's report goes to the test that spoke last, which may be one that passes.
 	own := func(h event) bool { return h.Test == e.Test }
 	if !slices.ContainsFunc(r.held[e.Package], func(h event) bool { return own(h) && strings.Contains(h.Output, "DATA RACE") }) {
 		r.held[e.Package] = slices.DeleteFunc(r.held[e.Package], own)
+	}
+}
+
+// noteSkip records why a test or subtest was skipped. The name is that of its package and its top-level test.
+func (r *report) noteSkip(end event, name string) {
+	// A script prints its own log after the reason, so the reason need not be the last line.
+	because := func(reason string) bool {
+		return slices.ContainsFunc(r.held[end.Package], func(h event) bool {
+			return h.Test == end.Test && strings.HasSuffix(h.Output, ": "+reason+"\n")
+		})
+	}
+	switch {
+	case because(needs.TimeReason):
+		r.leftOut.slow = appendNew(r.leftOut.slow, name)
+	case because(needs.RootReason):
+		r.leftOut.root = appendNew(r.leftOut.root, name)
+	case !because(needs.LinuxReason):
+		r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", end.Package, end.Test, r.lastWords(end)))
 	}
 }
 
@@ -156,6 +184,10 @@ func (r *report) lastWords(end event) string {
 
 // endPackage also prints the output of tests that never ended: there is the panic or the timeout.
 func (r *report) endPackage(e event) {
+	r.packagesDone++
+	if r.packages > 0 && e.Action != "skip" {
+		fmt.Fprintf(r.out, "[%3d/%d] ", r.packagesDone, r.packages)
+	}
 	for _, h := range r.held[e.Package] {
 		if e.Action == "fail" || strings.HasPrefix(h.Output, "ok  \t") {
 			fmt.Fprint(r.out, h.Output)
@@ -181,11 +213,14 @@ func (r *report) sum() {
 	for _, line := range r.skipped {
 		fmt.Fprintln(r.out, "skipped", line)
 	}
-	if n := len(r.needRoot); n > 0 {
+	if n := len(r.leftOut.root); n > 0 {
 		fmt.Fprintf(r.out, "skipped for want of root, wholly or in part: %d of the tests\n", n)
 	}
 	for _, name := range r.failed {
 		fmt.Fprintln(r.out, "FAILED", name)
 	}
 	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.ends["pass"], len(r.failed), r.ends["skip"])
+	if len(r.leftOut.packages) > 0 {
+		fmt.Fprintln(r.out, r.leftOut.sentence())
+	}
 }

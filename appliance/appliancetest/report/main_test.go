@@ -8,6 +8,7 @@ import (
 )
 
 func TestReport(t *testing.T) {
+	t.Setenv("SIGNALBOX_LEFT_OUT", "")
 	var many []event
 	for i := range slowest + 1 {
 		many = append(many, event{"pass", "p", fmt.Sprint("T", i), "", float64(i)})

@@ -4,7 +4,7 @@ package sweep
 
 import "os"
 
-// Size returns sample where SIGNALBOX_SAMPLE is set, as by `make race`, and whole otherwise, as in `make test`.
+// Size returns sample where SIGNALBOX_SAMPLE is set, as by `make race`, and whole otherwise, as in `make test-all`.
 func Size[T any](sample, whole T) T {
 	if os.Getenv("SIGNALBOX_SAMPLE") != "" {
 		return sample
@@ -12,7 +12,7 @@ func Size[T any](sample, whole T) T {
 	return whole
 }
 
-// IsLong reports whether SIGNALBOX_LONG is set, as by `make release-check`.
+// IsLong reports whether SIGNALBOX_LONG is set, as by `make trials` and `make release-check`.
 func IsLong() bool { return os.Getenv("SIGNALBOX_LONG") != "" }
 
 // Length returns long before a release, and short for each change.

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
@@ -436,6 +437,7 @@ func TestWhatAClientCannotHoldIsRefused(t *testing.T) {
 // TestCutAtEveryCall lets the client fail from each of its calls on, which leaves what a killed daemon leaves, and has a new
 // process do the same again.
 func TestCutAtEveryCall(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	for _, name := range []string{"qbittorrent 4.4.5", "transmission 4.1.4"} {
 		t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	_ "signalbox/appliance/appliancetest/ondisk"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -86,6 +87,7 @@ func contents(t *testing.T, dir string) map[string]string {
 // TestCrashAtEveryChange stops the life of an entry after every single change to the file system and lets the next
 // process repeat the call: it must come to the same end, and content must never be touched.
 func TestCrashAtEveryChange(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	raw := makeTorrent("s", 1)
 	calls := []func(b *Backend, id string) error{

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -59,6 +60,7 @@ func TestEntryIsTrashedAndRestoredOnAPool(t *testing.T) {
 }
 
 func TestEntryIsMovedByCopyKilledAtEveryChange(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	for n, died := 0, true; died; n++ {
 		base := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
@@ -341,6 +342,7 @@ func (c *chaos) tell(p *peer) {
 
 // TestRandomTroubleEndsInOneOutcome runs whole jobs through random trouble, then in peace to their end.
 func TestRandomTroubleEndsInOneOutcome(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	rows, ends, refused := map[string]int{}, map[pb.JobState]int{}, 0
 	first, _ := strconv.ParseUint(os.Getenv("SIGNALBOX_CHAOS_SEED"), 10, 64)

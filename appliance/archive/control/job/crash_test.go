@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -222,6 +223,7 @@ func (d *driver) check(id uuid.UUID) {
 // (archive 3.7, the letters of control): the job ends all the same, and each step was done once. Every other commit
 // is killed before it and the rest after it; before a release, both are done at each.
 func TestKilledAtEveryCommit(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	for _, after := range []bool{false, true} {
 		for at := 1; at <= every; at += sweep.Size(5, 1) {
@@ -251,6 +253,7 @@ func TestKilledAtEveryCommit(t *testing.T) {
 
 // TestKilledWhileWindingDown is the same for a job that is cancelled during TRANSFER.
 func TestKilledWhileWindingDown(t *testing.T) {
+	needs.TimeUnlessRace(t)
 	t.Parallel()
 	for _, after := range []bool{false, true} {
 		for at := 1; at <= every; at += sweep.Size(5, 1) {
