@@ -87,10 +87,7 @@ func newAgentsShowCommand(opts *options) *cobra.Command {
 			if err := s.get(cmd.Context(), s.path("agents", id), nil, &a); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("agent", a)
-			}
-			return opts.showAgent(a.V)
+			return opts.print(newDoc("agent", a), func() error { return opts.showAgent(a.V) })
 		},
 	}
 }
@@ -179,11 +176,8 @@ the new one and restart it. All agents of a project share the secret. This comma
 			if err := s.post(cmd.Context(), s.path("agents", id, "hmac-secret"), nil, &answer); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"agent_id", id}, field{"hmac_secret", answer.HMACSecret})
-			}
-			opts.out.text("export Z4J_HMAC_SECRET=%s", shellQuote(answer.HMACSecret))
-			return nil
+			doc := newDoc("agent_id", id).with("hmac_secret", answer.HMACSecret)
+			return opts.print(doc, opts.out.line("export Z4J_HMAC_SECRET=%s", shellQuote(answer.HMACSecret)))
 		},
 	}
 }
@@ -212,11 +206,7 @@ func newAgentsRevokeCommand(opts *options) *cobra.Command {
 			if err := s.do(cmd.Context(), http.MethodDelete, s.path("agents", id), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"agent_id", id}, field{"revoked", true})
-			}
-			opts.out.text("agent %s revoked", id)
-			return nil
+			return opts.print(newDoc("agent_id", id).with("revoked", true), opts.out.line("agent %s revoked", id))
 		},
 	}
 	confirm.add(cmd)

@@ -51,10 +51,7 @@ agent that reports the engine is always preferred. Without engines the command s
 			if err := s.get(cmd.Context(), path, nil, &d); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("declared_engines", d)
-			}
-			return opts.showDeclared(d.V)
+			return opts.print(newDoc("declared_engines", d), func() error { return opts.showDeclared(d.V) })
 		},
 	}
 	cmd.Flags().BoolVar(&drop, "clear", false, "take back what is declared")

@@ -114,18 +114,20 @@ func (o *options) mint(ctx context.Context, s *scope, name string, to mintTo) (e
 		if err := errors.Join(writeEnvironment(file, to.format, env), file.Sync()); err != nil {
 			return fmt.Errorf("write the environment of agent %s: %w", m.Agent.V.ID, err)
 		}
-		if o.json {
-			return o.out.document(field{"agent", m.Agent}, field{"path", to.path}, field{"minted", true})
-		}
-		o.out.text("%s", to.path)
-	} else if o.json {
-		return o.out.document(field{"agent", m.Agent}, field{"token", m.Token},
-			field{"hmac_secret", m.HMACSecret}, field{"env", env}, field{"minted", true})
+		err = o.print(newDoc("agent", m.Agent).with("path", to.path).with("minted", true), o.out.line("%s", to.path))
 	} else {
-		o.out.wrote = true
-		if err := writeEnvironment(o.stdio.Out, to.format, env); err != nil {
-			return fmt.Errorf("write result: %w", err)
-		}
+		doc := newDoc("agent", m.Agent).with("token", m.Token).
+			with("hmac_secret", m.HMACSecret).with("env", env).with("minted", true)
+		err = o.print(doc, func() error {
+			o.out.wrote = true
+			if err := writeEnvironment(o.stdio.Out, to.format, env); err != nil {
+				return fmt.Errorf("write result: %w", err)
+			}
+			return nil
+		})
+	}
+	if err != nil || o.json {
+		return err
 	}
 	o.adviseMinted(name, to.brainURL)
 	o.adviseWorkerTrust(ctx, s.client, to.brainURL)

@@ -47,15 +47,11 @@ func (o *options) mintIfMissing(ctx context.Context, s *scope, name string, to m
 			"run `signalbox agents revoke %s --project %s` and remove the file if it is there", oneLine(name), to.path, agents[i].V.ID, s.slug)
 	}
 	o.out.say("agent %s already exists; nothing was changed", oneLine(name))
-	switch {
-	case o.json && to.path != "":
-		return o.out.document(field{"agent", agents[i]}, field{"path", to.path}, field{"minted", false})
-	case o.json:
-		return o.out.document(field{"agent", agents[i]}, field{"minted", false})
-	case to.path != "":
-		o.out.text("%s", to.path)
+	doc := newDoc("agent", agents[i])
+	if to.path == "" {
+		return o.print(doc.with("minted", false), nil)
 	}
-	return nil
+	return o.print(doc.with("path", to.path).with("minted", false), o.out.line("%s", to.path))
 }
 
 var agentIDLine = regexp.MustCompile(`(?m)^(?:export )?Z4J_AGENT_ID=["']?([0-9a-f-]{36})\b`)

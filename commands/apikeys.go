@@ -84,12 +84,11 @@ Without --bind, --scope or --rooms, a key of any role can read private rooms and
 				return err
 			}
 			opts.warnOfWideKey(cmd, k.V, scopes, bound)
-			if opts.json {
-				return opts.out.object("api_key", k)
-			}
-			opts.out.text("%s", k.V.Token)
-			opts.out.say("API key %s (%s, role %s) created; it is not shown again", k.V.Name, shortID(k.V.ID), k.V.Role)
-			return nil
+			return opts.print(newDoc("api_key", k), func() error {
+				opts.out.text("%s", k.V.Token)
+				opts.out.say("API key %s (%s, role %s) created; it is not shown again", k.V.Name, shortID(k.V.ID), k.V.Role)
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "viewer", strings.Join(roles, ", "))
@@ -227,7 +226,7 @@ func (o *options) revokeAPIKey(ctx context.Context, c *client, id string, handOv
 	if !own {
 		left = offer.run(ctx, o, c, path)
 	}
-	return left.finish(o, field{"api_key_id", id}, field{"revoked", true})
+	return left.finish(o, newDoc("api_key_id", id).with("revoked", true))
 }
 
 // keysMadeBy names the keys of the list that descend from a key.

@@ -63,11 +63,8 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 			if k.V.ReadsPrivateRooms {
 				opts.out.say("warning: the key can still read private rooms and direct chats")
 			}
-			if opts.json {
-				return opts.out.object("api_key", k)
-			}
-			opts.out.text("API key %s now has the scopes %s", oneLine(k.V.Name), strings.Join(k.V.Scopes, ", "))
-			return nil
+			doc := newDoc("api_key", k)
+			return opts.print(doc, opts.out.line("API key %s now has the scopes %s", oneLine(k.V.Name), strings.Join(k.V.Scopes, ", ")))
 		},
 	}
 	confirm.add(cmd)

@@ -101,12 +101,10 @@ func newAuditVerifyCommand(opts *options) *cobra.Command {
 			if err := c.post(cmd.Context(), "/audit/verify", nil, &v); err != nil {
 				return err
 			}
-			if opts.json {
-				if err := opts.out.object("verify", v); err != nil {
-					return err
-				}
-			} else {
-				opts.out.text("checked %d rows, %s to %s", v.V.Checked, number(v.V.FirstSeq), number(v.V.LastSeq))
+			doc := newDoc("verify", v)
+			err = opts.print(doc, opts.out.line("checked %d rows, %s to %s", v.V.Checked, number(v.V.FirstSeq), number(v.V.LastSeq)))
+			if err != nil {
+				return err
 			}
 			switch {
 			case v.V.Broken != nil:

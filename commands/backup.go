@@ -139,11 +139,7 @@ The server also makes scheduled backups, which include those files: see "signalb
 			if err := opts.checkCopyIsHere(path); err != nil {
 				return err
 			}
-			if opts.json {
-				err = opts.out.object("backup", r)
-			} else {
-				opts.out.text("%s (%s)", r.Path, bytesText(r.SizeBytes))
-			}
+			err = opts.print(newDoc("backup", r), opts.out.line("%s (%s)", r.Path, bytesText(r.SizeBytes)))
 			opts.sayKeepSecret(u.cfg)
 			opts.sayCopyFiles(u.cfg)
 			return err

@@ -89,16 +89,15 @@ func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, e
 }
 
 func (o *options) showDrill(r shape.Drill) error {
-	var err error
-	switch {
-	case o.json:
-		err = o.out.object("verify", r)
-	case r.OK:
+	err := o.print(newDoc("verify", r), func() error {
+		if !r.OK {
+			return nil
+		}
 		o.out.text("%s restores and starts (%s, schema %d, %.1f s)", printable(r.Path), bytesText(r.SizeBytes), r.SchemaVersion, r.Seconds)
-		err = o.out.facts([2]string{"task agents", fmt.Sprint(r.Agents)}, [2]string{"room agents", fmt.Sprint(r.RoomAgents)},
+		return o.out.facts([2]string{"task agents", fmt.Sprint(r.Agents)}, [2]string{"room agents", fmt.Sprint(r.RoomAgents)},
 			[2]string{"rooms", fmt.Sprint(r.Rooms)}, [2]string{"audit rows", fmt.Sprint(r.AuditRows)},
 			[2]string{"attachments", fmt.Sprint(r.Attachments)})
-	}
+	})
 	if !r.OK {
 		return exitf(ExitFailed, "%s failed the restore test: %s", r.Path, text(r.Problem))
 	}

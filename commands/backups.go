@@ -42,14 +42,13 @@ the server last saw them.`,
 			if err != nil {
 				return err
 			}
-			if !opts.json {
-				return errors.Join(opts.showBackups(all), opts.showOffsiteBackups(all.Offsite))
-			}
-			fields := []field{{"items", nonNil(all.Items)}, {"next_cursor", nil}, {"directory", all.Directory}}
+			doc := newDoc("items", nonNil(all.Items)).with("next_cursor", nil).with("directory", all.Directory)
 			if all.Offsite != nil {
-				fields = append(fields, field{"offsite", all.Offsite})
+				doc = doc.with("offsite", all.Offsite)
 			}
-			return opts.out.document(fields...)
+			return opts.print(doc, func() error {
+				return errors.Join(opts.showBackups(all), opts.showOffsiteBackups(all.Offsite))
+			})
 		},
 	}
 }
@@ -128,15 +127,14 @@ The backup stays until you delete it. The master secret is not in it. With off-s
 					opts.out.say("warning: another server has taken over, so this backup will not be sent off-site; see `signalbox status`")
 				}
 			}
-			if opts.json {
-				return opts.out.object("backup", b)
-			}
-			opts.out.text("%s (%s)", printable(b.Path), bytesText(b.SizeBytes))
-			if b.Offsite {
-				opts.out.say("it is not off-site yet; `signalbox backups list` shows when it has arrived, or why the upload fails")
-			}
-			opts.out.say("the master secret is not in it: `signalbox recovery-kit save FILE` keeps that")
-			return nil
+			return opts.print(newDoc("backup", b), func() error {
+				opts.out.text("%s (%s)", printable(b.Path), bytesText(b.SizeBytes))
+				if b.Offsite {
+					opts.out.say("it is not off-site yet; `signalbox backups list` shows when it has arrived, or why the upload fails")
+				}
+				opts.out.say("the master secret is not in it: `signalbox recovery-kit save FILE` keeps that")
+				return nil
+			})
 		},
 	}
 }

@@ -34,12 +34,11 @@ No data moves between the two. Work that came due meanwhile runs as after downti
 			if err := u.client.post(cmd.Context(), "/backups/offsite/take-over", nil, &taken); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("take_over", taken)
-			}
-			opts.out.text("this server has taken over from %s", oneLine(taken.FromHost))
-			opts.out.say("run `signalbox backups create` now: this server's last off-site backup may be old")
-			return nil
+			return opts.print(newDoc("take_over", taken), func() error {
+				opts.out.text("this server has taken over from %s", oneLine(taken.FromHost))
+				opts.out.say("run `signalbox backups create` now: this server's last off-site backup may be old")
+				return nil
+			})
 		},
 	}
 	confirm.add(cmd)

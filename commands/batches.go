@@ -76,15 +76,14 @@ func (o *options) changeBatch(ctx context.Context, c *client, b record[shape.Bat
 	if err := c.post(ctx, apiPath("batches", b.V.ID, verb), body, &b); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("batch", b)
-	}
-	place := ""
-	if b.V.Place != nil {
-		place = fmt.Sprintf(", at position %d", *b.V.Place)
-	}
-	o.out.text("batch %s is %s%s: %s", shortID(b.V.ID), batchState(&b.V), place, batchCounts(&b.V))
-	return nil
+	return o.print(newDoc("batch", b), func() error {
+		place := ""
+		if b.V.Place != nil {
+			place = fmt.Sprintf(", at position %d", *b.V.Place)
+		}
+		o.out.text("batch %s is %s%s: %s", shortID(b.V.ID), batchState(&b.V), place, batchCounts(&b.V))
+		return nil
+	})
 }
 
 func newBatchesListCommand(opts *options) *cobra.Command {
@@ -115,10 +114,7 @@ func newBatchesListCommand(opts *options) *cobra.Command {
 
 func newBatchesShowCommand(opts *options) *cobra.Command {
 	return opts.batchCommand("show BATCH", "Show the status or the preview of a batch", "", func(_ context.Context, _ *client, b record[shape.Batch], _ []string) error {
-		if opts.json {
-			return opts.out.object("batch", b)
-		}
-		return opts.showBatch(&b.V)
+		return opts.print(newDoc("batch", b), func() error { return opts.showBatch(&b.V) })
 	})
 }
 

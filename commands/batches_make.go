@@ -219,10 +219,8 @@ func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *job
 	default:
 		return o.startBatch(ctx, c, run, p, b)
 	}
-	if o.json {
-		if err := o.out.object("batch", b); err != nil {
-			return err
-		}
+	if err := o.print(newDoc("batch", b), nil); err != nil {
+		return err
 	}
 	return stop
 }
@@ -249,9 +247,8 @@ func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *j
 	if run.watch {
 		return o.watchBatch(ctx, c, b)
 	}
-	if o.json {
-		return o.out.object("batch", b)
-	}
-	o.out.say("follow it with `signalbox batches watch %s`", shortID(b.V.ID))
-	return nil
+	return o.print(newDoc("batch", b), func() error {
+		o.out.say("follow it with `signalbox batches watch %s`", shortID(b.V.ID))
+		return nil
+	})
 }

@@ -132,9 +132,7 @@ func (o *options) watchBatch(ctx context.Context, c *client, b record[shape.Batc
 	if err := o.awaitBatch(ctx, c, &b, "started"); err != nil {
 		return err
 	}
-	if !o.json {
-		o.out.text("%s: %s", b.V.State, batchCounts(&b.V))
-	} else if err := o.out.object("batch", b); err != nil {
+	if err := o.print(newDoc("batch", b), o.out.line("%s: %s", b.V.State, batchCounts(&b.V))); err != nil {
 		return err
 	}
 	if left := b.V.Items - b.V.Counts["done"].Items - b.V.Counts["skipped"].Items; left > 0 || b.V.State != "finished" {
@@ -157,22 +155,21 @@ func (o *options) sayFailures(ctx context.Context, c *client, id string) {
 }
 
 func (o *options) showQueue(q record[shape.ArchiveQueue]) error {
-	if o.json {
-		return o.out.object("queue", q)
-	}
-	if q.V.Paused {
-		o.out.text("the queue is paused; `signalbox batches resume --all` resumes it")
-	}
-	var machines, batches [][]string
-	for _, m := range q.V.Machines {
-		machines = append(machines, []string{m.Name, onlineText(m.Online), itoa(m.Working), itoa(m.Limit)})
-	}
-	for i, b := range q.V.Batches {
-		batches = append(batches, []string{itoa(i + 1), shortID(b.ID), truncate.FitRunes(b.Title, 60), batchCounts(&b), dash(text(b.Waits))})
-	}
-	if err := o.out.table([]string{"DAEMON", "IS", "AT WORK", "LIMIT"}, machines); err != nil || len(batches) == 0 {
-		return err
-	}
-	o.out.text("")
-	return o.out.table([]string{"PLACE", "BATCH", "TITLE", "ITEMS", "NEXT ITEM"}, batches)
+	return o.print(newDoc("queue", q), func() error {
+		if q.V.Paused {
+			o.out.text("the queue is paused; `signalbox batches resume --all` resumes it")
+		}
+		var machines, batches [][]string
+		for _, m := range q.V.Machines {
+			machines = append(machines, []string{m.Name, onlineText(m.Online), itoa(m.Working), itoa(m.Limit)})
+		}
+		for i, b := range q.V.Batches {
+			batches = append(batches, []string{itoa(i + 1), shortID(b.ID), truncate.FitRunes(b.Title, 60), batchCounts(&b), dash(text(b.Waits))})
+		}
+		if err := o.out.table([]string{"DAEMON", "IS", "AT WORK", "LIMIT"}, machines); err != nil || len(batches) == 0 {
+			return err
+		}
+		o.out.text("")
+		return o.out.table([]string{"PLACE", "BATCH", "TITLE", "ITEMS", "NEXT ITEM"}, batches)
+	})
 }

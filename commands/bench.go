@@ -117,13 +117,13 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 		}
 	}()
 	opts.out.say("%d agents over %s at %s", len(pool.Configs), b.Transport, pool.Configs[0].URL)
-	fields := []field{{"agents", len(pool.Configs)}, {"transport", b.Transport}}
+	doc := newDoc("agents", len(pool.Configs)).with("transport", b.Transport)
 	if b.Duration > 0 {
 		res, err := b.Ingest(ctx, pool.Configs)
 		if err != nil {
 			return err
 		}
-		fields = append(fields, field{"ingest", res})
+		doc = doc.with("ingest", res)
 		if !opts.json {
 			opts.out.text("events acknowledged  %d in %.1f s: %.0f/s (%d of them new)", res.Acked, res.Seconds, res.PerSecond, res.Accepted)
 			opts.out.text("send to ack          %s", res.Latency)
@@ -134,17 +134,14 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 		if err != nil {
 			return err
 		}
-		fields = append(fields, field{"commands", res})
+		doc = doc.with("commands", res)
 		if !opts.json {
 			opts.out.text("commands             %d issued one after the other", res.Issued)
 			opts.out.text("issue to receipt     %s", res.Receipt)
 			opts.out.text("issue to result      %s", res.Result)
 		}
 	}
-	if opts.json {
-		return opts.out.document(fields...)
-	}
-	return nil
+	return opts.print(doc, nil)
 }
 
 // openPool mints the agents, or reads those that were given.

@@ -163,43 +163,43 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 }
 
 func (o *options) showDaemonsReport(b *benchDaemons, r *bench.DaemonsReport) error {
-	if o.json {
-		return o.out.document(field{"daemons", b.Daemons}, field{"parallel_jobs", b.Jobs}, field{"progress", b.Progress}, field{"window", b.Window},
-			field{"registrations", r.Registrations}, field{"resources", r.Resources}, field{"tree_files", r.TreeFiles}, field{"jobs", r.Jobs},
-			field{"commands", r.Commands}, field{"events", r.Events}, field{"ceilings", r.Ceilings}, field{"trouble", r.Trouble})
-	}
-	line := func(name string, q *bench.Rate) {
-		o.out.text("%-17s%d in %.2f s: %.0f/s", name, q.Count, q.Seconds, q.PerSecond)
-	}
-	line("registrations", &r.Registrations.Rate)
-	o.out.text("  each           %s", r.Registrations.Each)
-	if r.Resources != nil {
-		line("resources", r.Resources)
-	}
-	if r.TreeFiles != nil {
-		line("files of trees", r.TreeFiles)
-	}
-	if r.Jobs != nil {
-		line("jobs", &r.Jobs.Rate)
-		o.out.text("  preview        %s", r.Jobs.Preview)
-		o.out.text("  start to end   %s", r.Jobs.Run)
-		line("commands", &r.Commands.Rate)
-		o.out.text("  to stored ack  %s", r.Commands.Stored)
-		o.out.text("  step to step   %s", r.Commands.Step)
-		line("events", &r.Events.Rate)
-		o.out.text("  send to ack    %s", r.Events.ToAck)
-	}
-	if c := r.Ceilings; c != nil {
-		o.out.text("one sync         %s", c.Sync)
+	doc := newDoc("daemons", b.Daemons).with("parallel_jobs", b.Jobs).with("progress", b.Progress).with("window", b.Window).
+		with("registrations", r.Registrations).with("resources", r.Resources).with("tree_files", r.TreeFiles).with("jobs", r.Jobs).
+		with("commands", r.Commands).with("events", r.Events).with("ceilings", r.Ceilings).with("trouble", r.Trouble)
+	return o.print(doc, func() error {
+		line := func(name string, q *bench.Rate) {
+			o.out.text("%-17s%d in %.2f s: %.0f/s", name, q.Count, q.Seconds, q.PerSecond)
+		}
+		line("registrations", &r.Registrations.Rate)
+		o.out.text("  each           %s", r.Registrations.Each)
+		if r.Resources != nil {
+			line("resources", r.Resources)
+		}
 		if r.TreeFiles != nil {
-			o.out.text("raw entries      %.0f/s, %d chunks for each sync: files of trees are %.3f of it", c.Entries, b.Daemons, r.TreeFiles.PerSecond/c.Entries)
+			line("files of trees", r.TreeFiles)
 		}
-		if r.Events != nil {
-			o.out.text("raw events       %.0f/s, %d for each sync: events are %.3f of it", c.Events, b.EventsTogether(), r.Events.PerSecond/c.Events)
+		if r.Jobs != nil {
+			line("jobs", &r.Jobs.Rate)
+			o.out.text("  preview        %s", r.Jobs.Preview)
+			o.out.text("  start to end   %s", r.Jobs.Run)
+			line("commands", &r.Commands.Rate)
+			o.out.text("  to stored ack  %s", r.Commands.Stored)
+			o.out.text("  step to step   %s", r.Commands.Step)
+			line("events", &r.Events.Rate)
+			o.out.text("  send to ack    %s", r.Events.ToAck)
 		}
-	}
-	o.out.text("trouble          %d", r.Trouble)
-	return nil
+		if c := r.Ceilings; c != nil {
+			o.out.text("one sync         %s", c.Sync)
+			if r.TreeFiles != nil {
+				o.out.text("raw entries      %.0f/s, %d chunks for each sync: files of trees are %.3f of it", c.Entries, b.Daemons, r.TreeFiles.PerSecond/c.Entries)
+			}
+			if r.Events != nil {
+				o.out.text("raw events       %.0f/s, %d for each sync: events are %.3f of it", c.Events, b.EventsTogether(), r.Events.PerSecond/c.Events)
+			}
+		}
+		o.out.text("trouble          %d", r.Trouble)
+		return nil
+	})
 }
 func (b *benchDaemons) newLoad(opts *options, c *client) (*bench.DaemonLoad, error) {
 	c.timeout = max(c.timeout, bench.DaemonTimeout)

@@ -155,29 +155,29 @@ type roomsReport struct {
 }
 
 func (o *options) showRoomsReport(b *benchRooms, r *roomsReport) error {
-	if o.json {
-		fields := []field{{"senders", b.Senders}, {"rooms", b.Rooms}, {"receivers", b.Receivers}, {"transport", b.transport()}}
-		if r.load != nil {
-			fields = append(fields, field{"posts", r.load.Posts}, field{"deliveries", r.load.Deliveries})
-		}
-		return o.out.document(append(fields, field{"resume_storms", nonNil(r.storms)}, field{"gaps", r.trouble.Gaps},
-			field{"missing", r.trouble.Missing}, field{"out_of_order", r.trouble.OutOfOrder},
-			field{"broken_streams", r.trouble.Broken})...)
-	}
+	doc := newDoc("senders", b.Senders).with("rooms", b.Rooms).with("receivers", b.Receivers).with("transport", b.transport())
 	if r.load != nil {
-		p, d := &r.load.Posts, &r.load.Deliveries
-		o.out.text("posts stored     %d in %.1f s: %.0f/s", p.Stored, p.Seconds, p.PerSecond)
-		o.out.text("post to ack      %s", p.ToAck)
-		o.out.text("deliveries       %d in %.1f s: %.0f/s", d.Received, d.Seconds, d.PerSecond)
-		if d.Received > 0 {
-			o.out.text("post to receipt  %s", d.ToReceipt)
+		doc = doc.with("posts", r.load.Posts).with("deliveries", r.load.Deliveries)
+	}
+	doc = doc.with("resume_storms", nonNil(r.storms)).with("gaps", r.trouble.Gaps).
+		with("missing", r.trouble.Missing).with("out_of_order", r.trouble.OutOfOrder).
+		with("broken_streams", r.trouble.Broken)
+	return o.print(doc, func() error {
+		if r.load != nil {
+			p, d := &r.load.Posts, &r.load.Deliveries
+			o.out.text("posts stored     %d in %.1f s: %.0f/s", p.Stored, p.Seconds, p.PerSecond)
+			o.out.text("post to ack      %s", p.ToAck)
+			o.out.text("deliveries       %d in %.1f s: %.0f/s", d.Received, d.Seconds, d.PerSecond)
+			if d.Received > 0 {
+				o.out.text("post to receipt  %s", d.ToReceipt)
+			}
 		}
-	}
-	for i, s := range r.storms {
-		o.out.text("resume storm %-3d %d receivers, %d deliveries: all caught up in %.2f s", i+1, s.Receivers, s.Received, s.Seconds)
-		o.out.text("  each           %s", s.Each)
-	}
-	o.out.text("gaps             %d; %d missing, %d out of order, %d streams broken and resumed", r.trouble.Gaps, r.trouble.Missing,
-		r.trouble.OutOfOrder, r.trouble.Broken)
-	return nil
+		for i, s := range r.storms {
+			o.out.text("resume storm %-3d %d receivers, %d deliveries: all caught up in %.2f s", i+1, s.Receivers, s.Received, s.Seconds)
+			o.out.text("  each           %s", s.Each)
+		}
+		o.out.text("gaps             %d; %d missing, %d out of order, %d streams broken and resumed", r.trouble.Gaps, r.trouble.Missing,
+			r.trouble.OutOfOrder, r.trouble.Broken)
+		return nil
+	})
 }

@@ -67,11 +67,7 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
 			if err := s.post(cmd.Context(), s.path("brokers"), body, &b); err != nil {
 				return err
 			}
-			if opts.json {
-				err = opts.out.object("broker", b)
-			} else {
-				err = opts.showBroker(&b.V)
-			}
+			err = opts.print(newDoc("broker", b), func() error { return opts.showBroker(&b.V) })
 			if err == nil && b.V.Error != nil {
 				return exitf(ExitFailed, "saved, but %s", oneLine(*b.V.Error))
 			}
@@ -132,24 +128,23 @@ func newBrokersShowCommand(opts *options) *cobra.Command {
 			if err := s.get(cmd.Context(), s.path("brokers"), nil, &all); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"items", all.Items}, field{"reports", all.Reports})
-			}
-			for i := range all.Items {
-				if i > 0 {
-					opts.out.text("")
+			return opts.print(newDoc("items", all.Items).with("reports", all.Reports), func() error {
+				for i := range all.Items {
+					if i > 0 {
+						opts.out.text("")
+					}
+					if err := opts.showBroker(&all.Items[i]); err != nil {
+						return err
+					}
 				}
-				if err := opts.showBroker(&all.Items[i]); err != nil {
-					return err
+				for _, r := range all.Reports {
+					opts.out.text("%s since %s: %s", oneLine(r.Title), opts.out.stamp(&r.FailingSince), oneLine(r.Detail))
 				}
-			}
-			for _, r := range all.Reports {
-				opts.out.text("%s since %s: %s", oneLine(r.Title), opts.out.stamp(&r.FailingSince), oneLine(r.Detail))
-			}
-			if len(all.Items) == 0 {
-				opts.out.say("No broker is set up. To see queue depths, run `signalbox brokers set`.")
-			}
-			return nil
+				if len(all.Items) == 0 {
+					opts.out.say("No broker is set up. To see queue depths, run `signalbox brokers set`.")
+				}
+				return nil
+			})
 		},
 	}
 }
@@ -186,11 +181,7 @@ func newBrokersRemoveCommand(opts *options) *cobra.Command {
 			if err := s.do(cmd.Context(), http.MethodDelete, s.path("brokers", b.V.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"broker_id", b.V.ID}, field{"deleted", true})
-			}
-			opts.out.text("broker %s removed", oneLine(b.V.Target))
-			return nil
+			return opts.print(newDoc("broker_id", b.V.ID).with("deleted", true), opts.out.line("broker %s removed", oneLine(b.V.Target)))
 		},
 	}
 	confirm.add(cmd)

@@ -91,13 +91,12 @@ func (o *options) resolveBulkRetry(cmd *cobra.Command, arg string) (*scope, stri
 }
 
 func (o *options) showBulkRetry(b record[shape.BulkRetry]) error {
-	if o.json {
-		return o.out.object("bulk_retry", b)
-	}
-	v := b.V
-	return o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", text(v.AgentID)},
-		[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)}, [2]string{"started", o.out.when(&v.CreatedAt)},
-		[2]string{"ended", o.out.when(v.EndedAt)}, [2]string{"error", text(v.Error)}, [2]string{"caveat", v.Caveat})
+	return o.print(newDoc("bulk_retry", b), func() error {
+		v := b.V
+		return o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", text(v.AgentID)},
+			[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)}, [2]string{"started", o.out.when(&v.CreatedAt)},
+			[2]string{"ended", o.out.when(v.EndedAt)}, [2]string{"error", text(v.Error)}, [2]string{"caveat", v.Caveat})
+	})
 }
 
 func newBulkRetriesShowCommand(opts *options) *cobra.Command {
@@ -131,16 +130,15 @@ and is safe to retry. A task that timed out was sent and may have run: check bef
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return printPage(opts, p)
-			}
-			table := make([][]string, 0, len(p.Items))
-			for _, r := range p.Items {
-				table = append(table, []string{itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, dash(text(r.V.CommandID)),
-					truncate.FitRunes(text(r.V.Error), 80)})
-			}
-			defer sayMore(opts, cmd, p)
-			return opts.out.table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
+			return opts.print(pageDoc(p), func() error {
+				table := make([][]string, 0, len(p.Items))
+				for _, r := range p.Items {
+					table = append(table, []string{itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, dash(text(r.V.CommandID)),
+						truncate.FitRunes(text(r.V.Error), 80)})
+				}
+				defer sayMore(opts, cmd, p)
+				return opts.out.table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&tasks, "tasks", false, "show the tasks")

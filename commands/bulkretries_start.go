@@ -144,10 +144,7 @@ when some were not, 7 when it timed out.`,
 				opts.out.say("warning: %s", oneLine(plan.V.Warning))
 			}
 			if dryRun {
-				if opts.json {
-					return opts.out.object("plan", plan)
-				}
-				return opts.showPlan(plan.V)
+				return opts.print(newDoc("plan", plan), func() error { return opts.showPlan(plan.V) })
 			}
 			if cmd.Flags().Changed("count") && exactly != plan.V.Count {
 				return exitf(ExitConflict, "%s, not %d: nothing is retried", matching(plan.V.Count), exactly)

@@ -35,7 +35,7 @@ func runList[T any](o *options, l listing[T]) func(*cobra.Command, []string) err
 		if err != nil {
 			return err
 		}
-		if err := l.print(o, p); err != nil {
+		if err := o.print(pageDoc(p), func() error { return l.table(o, p) }); err != nil {
 			return err
 		}
 		sayMore(o, cmd, p)
@@ -66,11 +66,8 @@ func limitRows[T any](o *options, rows []record[T], limit int) []record[T] {
 	return rows[:min(len(rows), limit)]
 }
 
-func (l listing[T]) print(o *options, p *page[T]) error {
-	switch {
-	case o.json:
-		return printPage(o, p)
-	case l.show != nil:
+func (l listing[T]) table(o *options, p *page[T]) error {
+	if l.show != nil {
 		return l.show(values(p.Items))
 	}
 	rows := make([][]string, len(p.Items))
@@ -80,12 +77,13 @@ func (l listing[T]) print(o *options, p *page[T]) error {
 	return o.out.table(l.header, rows)
 }
 
-// printPage writes the JSON document of a list.
-func printPage[T any](o *options, p *page[T], more ...field) error {
+// pageDoc is the JSON document of a list.
+func pageDoc[T any](p *page[T], more ...document) document {
+	doc := newDoc("items", nonNil(p.Items)).with("next_cursor", p.NextCursor).and(more...)
 	if p.SearchedBackTo != nil {
-		more = append(more, field{"searched_back_to", p.SearchedBackTo})
+		doc = doc.with("searched_back_to", p.SearchedBackTo)
 	}
-	return o.out.document(append([]field{{"items", nonNil(p.Items)}, {"next_cursor", p.NextCursor}}, more...)...)
+	return doc
 }
 
 // searchPages is fetchPages for a list that takes partial=true: however long the search, no request of it runs out of time.

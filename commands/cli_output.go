@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -24,8 +25,27 @@ type printer struct {
 	wrote bool
 }
 
+// print writes the result of a command: doc with --json, and otherwise whatever text writes. A nil text writes nothing.
+func (o *options) print(doc document, text func() error) error {
+	switch {
+	case o.json:
+		return o.out.document(doc)
+	case text == nil:
+		return nil
+	}
+	return text()
+}
+
+// line is the text of a result that takes one line.
+func (p *printer) line(format string, args ...any) func() error {
+	return func() error {
+		p.text(format, args...)
+		return nil
+	}
+}
+
 // document writes fields as one JSON object. The values are marshalled in order after schema_version.
-func (p *printer) document(fields ...field) error {
+func (p *printer) document(fields document) error {
 	p.wrote = true
 	line, err := encodeObject(fields)
 	if err != nil {
@@ -41,9 +61,6 @@ func (p *printer) document(fields ...field) error {
 	return p.writeLine(line)
 }
 
-// object writes a document with one field.
-func (p *printer) object(name string, value any) error { return p.document(field{name, value}) }
-
 func (p *printer) writeLine(line []byte) error {
 	if _, err := p.stdio.Out.Write(append(line, '\n')); err != nil {
 		return fmt.Errorf("write result: %w", err)
@@ -51,7 +68,18 @@ func (p *printer) writeLine(line []byte) error {
 	return nil
 }
 
-// field is one member of a document; the order of fields is kept.
+// document is the JSON form of a result. Its fields keep their order.
+type document []field
+
+// newDoc returns a document with one field.
+func newDoc(name string, value any) document { return document{{name, value}} }
+
+// with returns a copy of d with one more field.
+func (d document) with(name string, value any) document { return d.and(newDoc(name, value)) }
+
+// and returns a copy of d followed by the fields of others.
+func (d document) and(others ...document) document { return slices.Concat(d, slices.Concat(others...)) }
+
 type field struct {
 	name  string
 	value any

@@ -19,7 +19,7 @@ func TestTablesShowLocalTimesOnATerminalOnly(t *testing.T) {
 			t.Errorf("terminal %t: table %q, %v; want %q", terminal, &out, err, want)
 		}
 		out.Reset()
-		if err := o.out.object("at", at); err != nil || !strings.Contains(out.String(), `"2030-01-02T23:04:05.678901Z"`) {
+		if err := o.out.document(newDoc("at", at)); err != nil || !strings.Contains(out.String(), `"2030-01-02T23:04:05.678901Z"`) {
 			t.Errorf("terminal %t: JSON %q, %v; want the time in UTC", terminal, &out, err)
 		}
 	}

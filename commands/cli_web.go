@@ -59,20 +59,19 @@ func (o *options) showOnWeb(p *webPage, cmd *cobra.Command, args []string) error
 	if section != "" {
 		link += "#" + section
 	}
-	if o.json {
-		return o.out.object("url", link)
-	}
-	o.out.text("%s", oneLine(link))
-	if program := browserProgram(o.stdio, runtime.GOOS); len(program) > 0 {
-		browser := exec.Command(program[0], append(program[1:], link)...)
-		browser.Env = slices.DeleteFunc(slices.Clone(o.stdio.Env), func(v string) bool { return strings.HasPrefix(v, "SIGNALBOX_") })
-		if err := browser.Start(); err != nil {
-			o.out.say("could not open a browser: %v", err)
-			return nil
+	return o.print(newDoc("url", link), func() error {
+		o.out.text("%s", oneLine(link))
+		if program := browserProgram(o.stdio, runtime.GOOS); len(program) > 0 {
+			browser := exec.Command(program[0], append(program[1:], link)...)
+			browser.Env = slices.DeleteFunc(slices.Clone(o.stdio.Env), func(v string) bool { return strings.HasPrefix(v, "SIGNALBOX_") })
+			if err := browser.Start(); err != nil {
+				o.out.say("could not open a browser: %v", err)
+				return nil
+			}
+			return browser.Process.Release() // it may run until its window is closed
 		}
-		return browser.Process.Release() // it may run until its window is closed
-	}
-	return nil
+		return nil
+	})
 }
 
 // browserAddress is server.public_url, or else the address by which this machine reaches the server.

@@ -31,10 +31,7 @@ prefix must be unique across all three.`,
 			if err := s.get(cmd.Context(), s.path("commands", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("explanation", e)
-			}
-			return opts.showExplanation(e.V)
+			return opts.print(newDoc("explanation", e), func() error { return opts.showExplanation(e.V) })
 		},
 	}
 }

@@ -118,10 +118,9 @@ func (o *options) explainDaemonCommand(ctx context.Context, c *client, id string
 	if err := c.get(ctx, apiPath("archive", "commands", id, "explain"), nil, &e); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("explanation", e)
-	}
-	return o.showArchiveExplanation(&e.V.ArchiveExplanation, []shape.DaemonCommand{e.V.Command})
+	return o.print(newDoc("explanation", e), func() error {
+		return o.showArchiveExplanation(&e.V.ArchiveExplanation, []shape.DaemonCommand{e.V.Command})
+	})
 }
 
 // explainJob says where a job stands.
@@ -130,10 +129,7 @@ func (o *options) explainJob(ctx context.Context, c *client, id string) error {
 	if err := c.get(ctx, apiPath("jobs", id, "explain"), nil, &e); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("explanation", e)
-	}
-	return o.showArchiveExplanation(&e.V.ArchiveExplanation, e.V.Commands)
+	return o.print(newDoc("explanation", e), func() error { return o.showArchiveExplanation(&e.V.ArchiveExplanation, e.V.Commands) })
 }
 
 func (o *options) showArchiveExplanation(e *shape.ArchiveExplanation, commands []shape.DaemonCommand) error {

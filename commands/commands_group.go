@@ -157,18 +157,17 @@ func (s *scope) agentText(ctx context.Context, id string) string {
 	return a.V.Name + " (" + id + ")"
 }
 
-func (o *options) showCommand(ctx context.Context, s *scope, c record[shape.Command], more ...field) error {
-	if o.json {
-		return o.out.document(append([]field{{"command", c}}, more...)...)
-	}
-	v := c.V
-	return o.out.facts(
-		[2]string{"id", v.ID}, [2]string{"action", v.Action}, [2]string{"target", targetText(v)},
-		[2]string{"state", v.Status}, [2]string{"agent", s.agentText(ctx, text(v.AgentID))}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)},
-		[2]string{"issued", o.out.when(&v.IssuedAt)}, [2]string{"dispatched", o.out.when(v.DispatchedAt)},
-		[2]string{"completed", o.out.when(v.CompletedAt)}, [2]string{"times out", timeoutText(o, v)},
-		[2]string{"payload", string(v.Payload)}, [2]string{"result", jsonText(v.Result)}, [2]string{"error", text(v.Error)},
-		[2]string{"rule", text(v.RuleName)}, [2]string{"caveat", v.Caveat}, [2]string{"warning", v.Warning})
+func (o *options) showCommand(ctx context.Context, s *scope, c record[shape.Command], more ...document) error {
+	return o.print(newDoc("command", c).and(more...), func() error {
+		v := c.V
+		return o.out.facts(
+			[2]string{"id", v.ID}, [2]string{"action", v.Action}, [2]string{"target", targetText(v)},
+			[2]string{"state", v.Status}, [2]string{"agent", s.agentText(ctx, text(v.AgentID))}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)},
+			[2]string{"issued", o.out.when(&v.IssuedAt)}, [2]string{"dispatched", o.out.when(v.DispatchedAt)},
+			[2]string{"completed", o.out.when(v.CompletedAt)}, [2]string{"times out", timeoutText(o, v)},
+			[2]string{"payload", string(v.Payload)}, [2]string{"result", jsonText(v.Result)}, [2]string{"error", text(v.Error)},
+			[2]string{"rule", text(v.RuleName)}, [2]string{"caveat", v.Caveat}, [2]string{"warning", v.Warning})
+	})
 }
 
 // timeoutText is shown only while the deadline still matters.

@@ -179,7 +179,7 @@ func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) err
 	if !offline {
 		return o.showCommand(ctx, s, c)
 	}
-	if err := o.showCommand(ctx, s, c, field{"agent_offline", true}); err != nil {
+	if err := o.showCommand(ctx, s, c, newDoc("agent_offline", true)); err != nil {
 		return err
 	}
 	exit := exitf(ExitDegraded, "the agent is offline: command %s stays pending", c.V.ID)
@@ -228,7 +228,7 @@ func (o *options) waitFor(ctx context.Context, s *scope, c record[shape.Command]
 	if ctx.Err() != nil {
 		return exitf(ExitFailed, "stopped waiting; command %s continues", c.V.ID)
 	}
-	if err := o.showCommand(ctx, s, c, field{"timed_out", !c.V.Terminal()}); err != nil {
+	if err := o.showCommand(ctx, s, c, newDoc("timed_out", !c.V.Terminal())); err != nil {
 		return err
 	}
 	return outcome(c.V, timeout)

@@ -38,10 +38,9 @@ reached.`,
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"shell", args[0]}, field{"script", b.String()})
-			}
-			return opts.out.writeLine([]byte(strings.TrimRight(b.String(), "\n")))
+			return opts.print(newDoc("shell", args[0]).with("script", b.String()), func() error {
+				return opts.out.writeLine([]byte(strings.TrimRight(b.String(), "\n")))
+			})
 		},
 	}
 	return cmd

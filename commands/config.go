@@ -125,12 +125,11 @@ func newConfigShowCommand(opts *options) *cobra.Command {
 				return &usageError{err: err}
 			}
 			entries := config.Show(cfg, origins)
-			if opts.json {
-				return opts.out.document(field{"settings", entries}, field{"warnings", warningTexts(warnings)})
-			}
-			opts.sayWarnings(warnings)
-			opts.out.wrote = true
-			return config.WriteShow(opts.stdio.Out, entries)
+			return opts.print(newDoc("settings", entries).with("warnings", warningTexts(warnings)), func() error {
+				opts.sayWarnings(warnings)
+				opts.out.wrote = true
+				return config.WriteShow(opts.stdio.Out, entries)
+			})
 		},
 	}
 	settings.add(cmd)
@@ -152,13 +151,13 @@ func newConfigCheckCommand(opts *options) *cobra.Command {
 			if err != nil && !errors.As(err, &invalid) {
 				return err
 			}
-			if opts.json {
-				if err := opts.out.document(field{"ok", err == nil}, field{"problems", problemDocs(invalid)},
-					field{"warnings", warningTexts(warnings)}); err != nil {
-					return err
-				}
-			} else {
+			if !opts.json {
 				opts.sayWarnings(warnings)
+			}
+			doc := newDoc("ok", err == nil).with("problems", problemDocs(invalid)).
+				with("warnings", warningTexts(warnings))
+			if err := opts.print(doc, nil); err != nil {
+				return err
 			}
 			if err != nil {
 				return &usageError{err: err}
@@ -225,12 +224,11 @@ func newConfigInitCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("path", path)
-			}
-			opts.out.text("%s", path)
-			opts.out.say("start with: signalbox serve --config %s", path)
-			return nil
+			return opts.print(newDoc("path", path), func() error {
+				opts.out.text("%s", path)
+				opts.out.say("start with: signalbox serve --config %s", path)
+				return nil
+			})
 		},
 	}
 }

@@ -238,11 +238,11 @@ func (o *options) showReport(server string, r *conformance.Report) error {
 	for i := range r.Results {
 		sums[r.Results[i].Outcome]++
 	}
-	if o.json {
-		return o.out.document(field{"server", server}, field{"passed", sums[conformance.Passed]}, field{"failed", sums[conformance.Failed]},
-			field{"skipped", sums[conformance.Skipped]}, field{"vectors", nonNil(r.Results)}, field{"left", nonNil(r.Left)})
-	}
-	o.out.text("%s passed, %s failed, %s skipped", strconv.Itoa(sums[conformance.Passed]), strconv.Itoa(sums[conformance.Failed]),
-		strconv.Itoa(sums[conformance.Skipped]))
-	return nil
+	doc := newDoc("server", server).with("passed", sums[conformance.Passed]).with("failed", sums[conformance.Failed]).
+		with("skipped", sums[conformance.Skipped]).with("vectors", nonNil(r.Results)).with("left", nonNil(r.Left))
+	return o.print(doc, func() error {
+		o.out.text("%s passed, %s failed, %s skipped", strconv.Itoa(sums[conformance.Passed]), strconv.Itoa(sums[conformance.Failed]),
+			strconv.Itoa(sums[conformance.Skipped]))
+		return nil
+	})
 }

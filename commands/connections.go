@@ -103,10 +103,7 @@ func newConnectionsShowCommand(opts *options) *cobra.Command {
 			if err := c.get(cmd.Context(), apiPath("connections", id), nil, &r); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("connection", r)
-			}
-			return opts.showConnection(r.V)
+			return opts.print(newDoc("connection", r), func() error { return opts.showConnection(r.V) })
 		},
 	}
 }
@@ -159,11 +156,7 @@ after the last event it handled; to keep an agent out, rotate its key first.`,
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("connections", id), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"connection_id", id}, field{"evicted", true})
-			}
-			opts.out.text("connection %s evicted", oneLine(id))
-			return nil
+			return opts.print(newDoc("connection_id", id).with("evicted", true), opts.out.line("connection %s evicted", oneLine(id)))
 		},
 	}
 	confirm.add(cmd)

@@ -98,12 +98,9 @@ func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, bod
 		}
 	}
 	if user != "" {
-		return o.reviewKeys(cmd, c, user, field{"link", link})
+		return o.reviewKeys(cmd, c, user, newDoc("link", link))
 	}
-	if o.json {
-		return o.out.document(field{"link", link})
-	}
-	return nil
+	return o.print(newDoc("link", link), nil)
 }
 
 // printLink keeps stdout for the link alone.

@@ -260,49 +260,49 @@ func (o *options) askHolders(ctx context.Context, c *client, v *copiesView) erro
 }
 
 func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) error {
-	if o.json {
-		return printPage(o, p, field{"counts", t.Counts}, field{"unhashed", t.Unhashed}, field{"max_age_seconds", t.MaxAgeSeconds}, field{"daemons", t.Daemons},
-			field{"unasked", t.Unasked})
-	}
-	var rows [][]string
-	for _, c := range values(p.Items) {
-		rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), o.archiveLabel(c.Verdict), c.Reason, shortKey(c.Key)})
-	}
-	header := []string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}
-	if slices.ContainsFunc(values(p.Items), func(c shape.Content) bool { return c.Qualifier != "" }) {
-		header = append(header, "WHICH")
-		for i, c := range p.Items {
-			rows[i] = append(rows[i], dash(c.V.Qualifier))
+	doc := pageDoc(p, newDoc("counts", t.Counts).with("unhashed", t.Unhashed).with("max_age_seconds", t.MaxAgeSeconds).with("daemons", t.Daemons).
+		with("unasked", t.Unasked))
+	return o.print(doc, func() error {
+		var rows [][]string
+		for _, c := range values(p.Items) {
+			rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), o.archiveLabel(c.Verdict), c.Reason, shortKey(c.Key)})
 		}
-	}
-	if err := o.out.table(header, rows); err != nil {
-		return err
-	}
-	if p.NextCursor != nil {
-		o.out.say("there are more; --limit shows more at once")
-	}
-	var sums []string
-	for _, v := range verdictWords() {
-		if n := t.Counts[v]; n > 0 {
-			sums = append(sums, fmt.Sprintf("%d %s", n, shape.VerdictLabel(v)))
+		header := []string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}
+		if slices.ContainsFunc(values(p.Items), func(c shape.Content) bool { return c.Qualifier != "" }) {
+			header = append(header, "WHICH")
+			for i, c := range p.Items {
+				rows[i] = append(rows[i], dash(c.V.Qualifier))
+			}
 		}
-	}
-	if len(sums) == 0 {
-		o.out.say("hint: %s; then try again with --refresh", hintReading)
-	} else {
-		o.out.say("%s", strings.Join(sums, ", "))
-	}
-	if t.Counts["lost"] > 0 {
-		o.out.say("lost: if a disk is not mounted, mount it, and the next listing ends the alert")
-		o.out.say("lost: if it was deleted on purpose, `signalbox copies dismiss KEY` or `signalbox copies dismiss --all` ends the alert")
-	}
-	if t.Counts["shared"] > 0 {
-		o.out.say("shared: %s", shape.Content{Verdict: "shared"}.Remedy())
-	}
-	for _, d := range t.Daemons {
-		o.out.say("%s %s", oneLine(d.Name), o.holderText(&d))
-	}
-	return nil
+		if err := o.out.table(header, rows); err != nil {
+			return err
+		}
+		if p.NextCursor != nil {
+			o.out.say("there are more; --limit shows more at once")
+		}
+		var sums []string
+		for _, v := range verdictWords() {
+			if n := t.Counts[v]; n > 0 {
+				sums = append(sums, fmt.Sprintf("%d %s", n, shape.VerdictLabel(v)))
+			}
+		}
+		if len(sums) == 0 {
+			o.out.say("hint: %s; then try again with --refresh", hintReading)
+		} else {
+			o.out.say("%s", strings.Join(sums, ", "))
+		}
+		if t.Counts["lost"] > 0 {
+			o.out.say("lost: if a disk is not mounted, mount it, and the next listing ends the alert")
+			o.out.say("lost: if it was deleted on purpose, `signalbox copies dismiss KEY` or `signalbox copies dismiss --all` ends the alert")
+		}
+		if t.Counts["shared"] > 0 {
+			o.out.say("shared: %s", shape.Content{Verdict: "shared"}.Remedy())
+		}
+		for _, d := range t.Daemons {
+			o.out.say("%s %s", oneLine(d.Name), o.holderText(&d))
+		}
+		return nil
+	})
 }
 
 func holders(c *shape.Content) string { return strings.Join(c.Holders(), ", ") }

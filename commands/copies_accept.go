@@ -54,11 +54,7 @@ sizes and modification times. No file is changed, but the alert ends, and the ne
 			if err := c.post(ctx, apiPath("copies", content.V.Key, "accept"), request, &accepted); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("copy", accepted)
-			}
-			opts.out.text("accepted %s", what)
-			return nil
+			return opts.print(newDoc("copy", accepted), opts.out.line("accepted %s", what))
 		},
 	}
 	confirm.add(cmd)

@@ -55,13 +55,12 @@ without another copy leaves the list, and is listed again if it comes back.`,
 					opts.out.text("dismissed %s", oneLine(shape.Qualified(content.Name, content.Qualifier)))
 				}
 			}
-			if opts.json {
-				return opts.out.object("dismissed", keys)
-			}
-			if len(keys) == 0 {
-				opts.out.say("no copy is missing")
-			}
-			return nil
+			return opts.print(newDoc("dismissed", keys), func() error {
+				if len(keys) == 0 {
+					opts.out.say("no copy is missing")
+				}
+				return nil
+			})
 		},
 	}
 	confirm.add(cmd)

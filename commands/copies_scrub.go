@@ -74,14 +74,13 @@ periodically from then on. --all refreshes the inventories and scrubs everything
 					opts.out.say("%s is skipped (%s)", oneLine(a.Daemon), a.Label())
 				}
 			}
-			switch {
-			case watch:
+			if watch {
 				return opts.watchScrubs(ctx, c, &content.V, order.V.Copies)
-			case opts.json:
-				return opts.out.object("scrub", order)
 			}
-			opts.out.say("`signalbox copies show %s` shows the progress", shortKey(content.V.Key))
-			return nil
+			return opts.print(newDoc("scrub", order), func() error {
+				opts.out.say("`signalbox copies show %s` shows the progress", shortKey(content.V.Key))
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only the copy at this daemon")
@@ -121,11 +120,11 @@ func (o *options) scrubAll(ctx context.Context, c *client, body shape.ScrubAllRe
 		}
 		rows = append(rows, []string{d.Name, itoa(d.Copies), sizeText(d.Bytes), note})
 	}
-	if o.json {
-		return cmp.Or(o.out.object("scrub", order), gap)
-	}
-	defer o.out.say("`signalbox status` reports corruption, and `signalbox copies show CONTENT` shows a scrub's progress")
-	return cmp.Or(o.out.table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows), gap)
+	err := o.print(newDoc("scrub", order), func() error {
+		defer o.out.say("`signalbox status` reports corruption, and `signalbox copies show CONTENT` shows a scrub's progress")
+		return o.out.table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows)
+	})
+	return cmp.Or(err, gap)
 }
 
 func sameCopy(x *shape.Copy) func(shape.Copy) bool {

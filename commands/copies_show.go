@@ -122,86 +122,85 @@ func (o *options) completeContent(cmd *cobra.Command, _ []string, prefix string)
 }
 
 func (o *options) showCopies(r record[shape.Content]) error {
-	if o.json {
-		return o.out.object("content", r)
-	}
-	c := &r.V
-	if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
-		[2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
-		[2]string{"verdict", o.archiveLabel(c.Verdict) + ": " + c.Reason}); err != nil {
-		return err
-	}
-	var rows, findings [][]string
-	for i := range c.Copies {
-		x, free := &c.Copies[i], "-"
-		if x.FreeBytes != nil {
-			free = sizeText(*x.FreeBytes)
-		}
-		rows = append(rows, []string{x.Daemon, dash(path.Join(x.Root, x.RelativeDir)), o.archiveLabel(copyState(x)), o.readBackText(x),
-			o.archiveLabel(scrubText(x)), free, o.out.when(&x.SeenAt)})
-		if x.Scrub != nil {
-			for _, f := range x.Scrub.Findings {
-				findings = append(findings, []string{x.Daemon, o.archiveLabel(f.Kind), cmp.Or(f.Name, f.Path)})
-			}
-			if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
-				findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})
-			}
-		}
-	}
-	var absent [][]string
-	for _, a := range c.Absent {
-		absent = append(absent, []string{a.Daemon, dash(path.Join(a.Root, a.RelativeDir)), a.Label(), o.out.when(&a.Since), o.out.when(a.PurgeAt)})
-	}
-	var pairs [][]string
-	for _, p := range c.Pairs {
-		pairs = append(pairs, []string{c.Copies[p.A].Daemon + " and " + c.Copies[p.B].Daemon, p.SharesBytes, p.SharesDisk})
-	}
-	for _, t := range []struct {
-		header []string
-		rows   [][]string
-	}{{[]string{"DAEMON", "WHERE", "COMPLETE", o.archiveLabel("READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
-		{[]string{"DAEMON", "WAS IN", "ABSENT", "SINCE", "KEPT UNTIL"}, absent},
-		{[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
-		{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
-		if len(t.rows) == 0 {
-			continue
-		}
-		o.out.text("")
-		if err := o.out.table(t.header, t.rows); err != nil {
+	return o.print(newDoc("content", r), func() error {
+		c := &r.V
+		if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
+			[2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
+			[2]string{"verdict", o.archiveLabel(c.Verdict) + ": " + c.Reason}); err != nil {
 			return err
 		}
-	}
-	for _, x := range c.Copies {
-		if x.Change() != "" && x.RottenFiles == 0 {
-			o.out.say("%s at %s: %s", x.Change(), oneLine(x.Daemon), oneLine(x.ChangeText()))
+		var rows, findings [][]string
+		for i := range c.Copies {
+			x, free := &c.Copies[i], "-"
+			if x.FreeBytes != nil {
+				free = sizeText(*x.FreeBytes)
+			}
+			rows = append(rows, []string{x.Daemon, dash(path.Join(x.Root, x.RelativeDir)), o.archiveLabel(copyState(x)), o.readBackText(x),
+				o.archiveLabel(scrubText(x)), free, o.out.when(&x.SeenAt)})
+			if x.Scrub != nil {
+				for _, f := range x.Scrub.Findings {
+					findings = append(findings, []string{x.Daemon, o.archiveLabel(f.Kind), cmp.Or(f.Name, f.Path)})
+				}
+				if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
+					findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})
+				}
+			}
 		}
-		if x.Scrub != nil && x.Scrub.EditedFiles > 0 && len(c.Copies) == 1 && strings.HasPrefix(c.Key, "tree:") {
-			o.out.say("if the edit was a mistake and the daemon SOURCE has the original, `signalbox jobs refresh SOURCE %s %s` undoes it",
-				oneLine(copies.ShellWord(c.Name)), oneLine(copies.ShellWord(x.Daemon)))
+		var absent [][]string
+		for _, a := range c.Absent {
+			absent = append(absent, []string{a.Daemon, dash(path.Join(a.Root, a.RelativeDir)), a.Label(), o.out.when(&a.Since), o.out.when(a.PurgeAt)})
 		}
-	}
-	for _, a := range c.Absent {
-		if a.JobID != nil && a.Cause != "" {
-			o.out.say("the trash of %s may be empty; `signalbox jobs explain %s` says why", oneLine(a.Daemon), shortID(*a.JobID))
-		} else if a.JobID != nil {
-			o.out.say("`signalbox jobs restore %s` restores it from the trash of %s", shortID(*a.JobID), oneLine(a.Daemon))
-		} else if undo := undoEdit(c, a.DaemonID, a.Daemon); undo != "" && a.State == "lacking" {
-			o.out.say("to undo edits or deletions at %s, %s", oneLine(a.Daemon), oneLine(undo))
+		var pairs [][]string
+		for _, p := range c.Pairs {
+			pairs = append(pairs, []string{c.Copies[p.A].Daemon + " and " + c.Copies[p.B].Daemon, p.SharesBytes, p.SharesDisk})
 		}
-	}
-	if c.Dismissible() && !slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return a.Cause == "other_folder" }) {
-		o.out.say("if what is missing was removed on purpose, `signalbox copies dismiss %s` forgets it", shortKey(c.Key))
-	}
-	if c.Verdict == "rotten" {
-		o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
-			"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
-		if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Acceptable }) {
-			o.out.say("if all of them were edited on purpose, `signalbox copies accept %s` keeps them instead", shortKey(c.Key))
+		for _, t := range []struct {
+			header []string
+			rows   [][]string
+		}{{[]string{"DAEMON", "WHERE", "COMPLETE", o.archiveLabel("READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
+			{[]string{"DAEMON", "WAS IN", "ABSENT", "SINCE", "KEPT UNTIL"}, absent},
+			{[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
+			{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
+			if len(t.rows) == 0 {
+				continue
+			}
+			o.out.text("")
+			if err := o.out.table(t.header, t.rows); err != nil {
+				return err
+			}
 		}
-	} else if remedy := c.Remedy(); remedy != "" {
-		o.out.say("%s", oneLine(remedy))
-	}
-	return nil
+		for _, x := range c.Copies {
+			if x.Change() != "" && x.RottenFiles == 0 {
+				o.out.say("%s at %s: %s", x.Change(), oneLine(x.Daemon), oneLine(x.ChangeText()))
+			}
+			if x.Scrub != nil && x.Scrub.EditedFiles > 0 && len(c.Copies) == 1 && strings.HasPrefix(c.Key, "tree:") {
+				o.out.say("if the edit was a mistake and the daemon SOURCE has the original, `signalbox jobs refresh SOURCE %s %s` undoes it",
+					oneLine(copies.ShellWord(c.Name)), oneLine(copies.ShellWord(x.Daemon)))
+			}
+		}
+		for _, a := range c.Absent {
+			if a.JobID != nil && a.Cause != "" {
+				o.out.say("the trash of %s may be empty; `signalbox jobs explain %s` says why", oneLine(a.Daemon), shortID(*a.JobID))
+			} else if a.JobID != nil {
+				o.out.say("`signalbox jobs restore %s` restores it from the trash of %s", shortID(*a.JobID), oneLine(a.Daemon))
+			} else if undo := undoEdit(c, a.DaemonID, a.Daemon); undo != "" && a.State == "lacking" {
+				o.out.say("to undo edits or deletions at %s, %s", oneLine(a.Daemon), oneLine(undo))
+			}
+		}
+		if c.Dismissible() && !slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return a.Cause == "other_folder" }) {
+			o.out.say("if what is missing was removed on purpose, `signalbox copies dismiss %s` forgets it", shortKey(c.Key))
+		}
+		if c.Verdict == "rotten" {
+			o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
+				"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
+			if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Acceptable }) {
+				o.out.say("if all of them were edited on purpose, `signalbox copies accept %s` keeps them instead", shortKey(c.Key))
+			}
+		} else if remedy := c.Remedy(); remedy != "" {
+			o.out.say("%s", oneLine(remedy))
+		}
+		return nil
+	})
 }
 
 func copyState(x *shape.Copy) string {

@@ -154,76 +154,75 @@ database, trash that the daemon has no record of, and old versions kept by refre
 }
 
 func (o *options) showDaemonStatus(s daemonhost.Status) error {
-	if o.json {
-		return o.out.object("daemon", s)
-	}
-	err := o.out.facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
-		[2]string{"Connection", s.Connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
-		[2]string{"Inventory revision", fmt.Sprint(s.InventoryRevision)}, [2]string{"Events to deliver", fmt.Sprint(s.OutboxDepth)},
-		[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
-	if err != nil {
-		return err
-	}
-	if len(s.Jobs) > 0 {
-		rows := make([][]string, 0, len(s.Jobs))
-		for _, j := range s.Jobs {
-			committed := ""
-			if j.Committed {
-				committed = "committed"
-			}
-			rows = append(rows, []string{j.JobID, j.Role, j.State, j.Step, fmt.Sprint(j.Sequence), committed})
-		}
-		fmt.Fprintln(o.stdio.Out)
-		if err := o.out.table([]string{"JOB", "ROLE", "STATE", "STEP", "SEQUENCE", ""}, rows); err != nil {
+	return o.print(newDoc("daemon", s), func() error {
+		err := o.out.facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
+			[2]string{"Connection", s.Connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
+			[2]string{"Inventory revision", fmt.Sprint(s.InventoryRevision)}, [2]string{"Events to deliver", fmt.Sprint(s.OutboxDepth)},
+			[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
+		if err != nil {
 			return err
 		}
-	}
-	if len(s.Closing) > 0 {
-		fmt.Fprintf(o.stdio.Out, "\nRemoving the working files of ended jobs: %s\n", strings.Join(s.Closing, ", "))
-	}
-	if len(s.Routes) > 0 {
-		rows := make([][]string, 0, len(s.Routes))
-		for _, r := range s.Routes {
-			rows = append(rows, []string{r.Name, r.Side, r.State, fmt.Sprint(r.Sequence), r.RouteID})
+		if len(s.Jobs) > 0 {
+			rows := make([][]string, 0, len(s.Jobs))
+			for _, j := range s.Jobs {
+				committed := ""
+				if j.Committed {
+					committed = "committed"
+				}
+				rows = append(rows, []string{j.JobID, j.Role, j.State, j.Step, fmt.Sprint(j.Sequence), committed})
+			}
+			fmt.Fprintln(o.stdio.Out)
+			if err := o.out.table([]string{"JOB", "ROLE", "STATE", "STEP", "SEQUENCE", ""}, rows); err != nil {
+				return err
+			}
 		}
-		fmt.Fprintln(o.stdio.Out)
-		if err := o.out.table([]string{"ROUTE", "SIDE", "STATE", "SEQUENCE", "ID"}, rows); err != nil {
+		if len(s.Closing) > 0 {
+			fmt.Fprintf(o.stdio.Out, "\nRemoving the working files of ended jobs: %s\n", strings.Join(s.Closing, ", "))
+		}
+		if len(s.Routes) > 0 {
+			rows := make([][]string, 0, len(s.Routes))
+			for _, r := range s.Routes {
+				rows = append(rows, []string{r.Name, r.Side, r.State, fmt.Sprint(r.Sequence), r.RouteID})
+			}
+			fmt.Fprintln(o.stdio.Out)
+			if err := o.out.table([]string{"ROUTE", "SIDE", "STATE", "SEQUENCE", "ID"}, rows); err != nil {
+				return err
+			}
+		}
+		if len(s.Reading) > 0 {
+			rows := make([][]string, 0, len(s.Reading))
+			for _, r := range s.Reading {
+				name, size, state := r.Name, "-", "waits for its turn"
+				if name == "" {
+					name = r.ResourceID
+				}
+				if r.Bytes > 0 {
+					size = sizeText(r.Bytes)
+				}
+				if r.Active {
+					state = "being read"
+				}
+				rows = append(rows, []string{name, size, state})
+			}
+			fmt.Fprintln(o.stdio.Out)
+			if err := o.out.table([]string{"TO BE LISTED", "SIZE", "STATE"}, rows); err != nil {
+				return err
+			}
+		}
+		if err := o.leftoverTable("OLD VERSIONS", s.OldVersions); err != nil {
 			return err
 		}
-	}
-	if len(s.Reading) > 0 {
-		rows := make([][]string, 0, len(s.Reading))
-		for _, r := range s.Reading {
-			name, size, state := r.Name, "-", "waits for its turn"
-			if name == "" {
-				name = r.ResourceID
-			}
-			if r.Bytes > 0 {
-				size = sizeText(r.Bytes)
-			}
-			if r.Active {
-				state = "being read"
-			}
-			rows = append(rows, []string{name, size, state})
+		if len(s.OldVersions) > 0 {
+			o.out.say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
+				"remove the directory when you no longer need them")
 		}
-		fmt.Fprintln(o.stdio.Out)
-		if err := o.out.table([]string{"TO BE LISTED", "SIZE", "STATE"}, rows); err != nil {
+		if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
 			return err
 		}
-	}
-	if err := o.leftoverTable("OLD VERSIONS", s.OldVersions); err != nil {
-		return err
-	}
-	if len(s.OldVersions) > 0 {
-		o.out.say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
-			"remove the directory when you no longer need them")
-	}
-	if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
-		return err
-	}
-	defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` on the server restores it " +
-		"(JOB is the directory's name); if the job has ended, move the files back by hand")
-	return o.leftoverTable("FORGOTTEN TRASH", s.ForgottenTrash)
+		defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` on the server restores it " +
+			"(JOB is the directory's name); if the job has ended, move the files back by hand")
+		return o.leftoverTable("FORGOTTEN TRASH", s.ForgottenTrash)
+	})
 }
 
 func (o *options) leftoverTable(title string, list []daemonhost.Leftover) error {

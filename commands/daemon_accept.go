@@ -35,19 +35,18 @@ root's id in the configuration must match the one on the disk.`,
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("accepted", a)
-			}
-			switch a.Was {
-			case a.Daemon:
-				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) already belongs to this daemon\n", a.Root, a.Path)
-			case "":
-				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon\n", a.Root, a.Path)
-			default:
-				_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon; it belonged to daemon %s\n",
-					a.Root, a.Path, a.Was)
-			}
-			return err
+			return opts.print(newDoc("accepted", a), func() error {
+				switch a.Was {
+				case a.Daemon:
+					_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) already belongs to this daemon\n", a.Root, a.Path)
+				case "":
+					_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon\n", a.Root, a.Path)
+				default:
+					_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon; it belonged to daemon %s\n",
+						a.Root, a.Path, a.Was)
+				}
+				return err
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&empty, "empty", false, "mark the root although it is empty; make sure that its file system is mounted")

@@ -54,11 +54,7 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 			bad++
 		}
 	}
-	if o.json {
-		if err := o.out.document(field{"ok", bad == 0}, field{"findings", list}); err != nil {
-			return err
-		}
-	} else {
+	err := o.print(newDoc("ok", bad == 0).with("findings", list), func() error {
 		rows := make([][]string, 0, len(list))
 		for _, f := range list {
 			mark := "ok"
@@ -72,6 +68,10 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 		if err := o.out.table(nil, rows); err != nil {
 			return err
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	if bad > 0 {
 		return exitf(ExitFailed, "%s to fix", human.Plural(bad, "finding", "findings"))

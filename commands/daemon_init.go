@@ -218,19 +218,19 @@ func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) er
 		return err
 	}
 	c, file := d.config, d.file
-	if o.json {
-		return o.out.document(field{"config", file}, field{"client_id", c.ClientID}, field{"made", d.made}, field{"authorized_keys", d.authorized})
-	}
-	for _, path := range d.made {
-		o.out.say("made %s", path)
-	}
-	o.showSSHKeys(&d)
-	if _, err := os.Stat(c.TokenFile); err != nil {
-		o.out.say("Put the server's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
-	} else {
-		o.out.say("Next: signalbox daemon check --config %s", file)
-	}
-	return nil
+	doc := newDoc("config", file).with("client_id", c.ClientID).with("made", d.made).with("authorized_keys", d.authorized)
+	return o.print(doc, func() error {
+		for _, path := range d.made {
+			o.out.say("made %s", path)
+		}
+		o.showSSHKeys(&d)
+		if _, err := os.Stat(c.TokenFile); err != nil {
+			o.out.say("Put the server's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
+		} else {
+			o.out.say("Next: signalbox daemon check --config %s", file)
+		}
+		return nil
+	})
 }
 
 // namedPath reads [ID=]PATH.

@@ -58,11 +58,9 @@ func (j *join) start(ctx context.Context, c *daemonconfig.Config, how string) er
 }
 
 func (j *join) result(c *daemonconfig.Config, service *string) error {
-	if !j.json {
-		return nil
-	}
-	return j.out.document(field{"config", j.file}, field{"name", c.Name}, field{"client_id", c.ClientID}, field{"findings", j.findings},
-		field{"service", service})
+	doc := newDoc("config", j.file).with("name", c.Name).with("client_id", c.ClientID).with("findings", j.findings).
+		with("service", service)
+	return j.print(doc, nil)
 }
 
 func (j *join) askHowToStart(ctx context.Context) string {

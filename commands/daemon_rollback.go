@@ -49,7 +49,7 @@ their step, or holds them for you to resolve. Let them finish first if you can.`
 				forgotten = nil // null: not known
 			}
 			defer opts.out.say("install the version that ran before the upgrade, run its `daemon check`, and start it; a newer one would upgrade again")
-			return opts.showRestored(r, field{"snapshot", back.Snapshot.Path}, field{"kept_jobs", nonNil(back.Kept)}, field{"forgotten_jobs", forgotten})
+			return opts.showRestored(r, newDoc("snapshot", back.Snapshot.Path).with("kept_jobs", nonNil(back.Kept)).with("forgotten_jobs", forgotten))
 		},
 	}
 	confirm.add(cmd)

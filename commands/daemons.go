@@ -69,10 +69,7 @@ func newDaemonsShowCommand(opts *options) *cobra.Command {
 			if err := c.get(cmd.Context(), apiPath("daemons", daemon.ID), nil, &d); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("daemon", d)
-			}
-			return opts.showDaemon(&d.V)
+			return opts.print(newDoc("daemon", d), func() error { return opts.showDaemon(&d.V) })
 		},
 	}
 }
@@ -151,11 +148,8 @@ Its past jobs are kept. It can register again.`,
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("daemons", daemon.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"daemon_id", daemon.ID}, field{"forgotten", true})
-			}
-			opts.out.text("daemon %s forgotten", oneLine(daemon.Name))
-			return nil
+			doc := newDoc("daemon_id", daemon.ID).with("forgotten", true)
+			return opts.print(doc, opts.out.line("daemon %s forgotten", oneLine(daemon.Name)))
 		},
 	}
 	confirm.add(cmd)
@@ -225,11 +219,7 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 			if err := c.post(cmd.Context(), apiPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"alert", args[0]}, field{"dismissed", true})
-			}
-			opts.out.text("alert %s dismissed", args[0])
-			return nil
+			return opts.print(newDoc("alert", args[0]).with("dismissed", true), opts.out.line("alert %s dismissed", args[0]))
 		},
 	}
 	cmd.AddCommand(show, dismiss)

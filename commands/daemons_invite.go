@@ -34,21 +34,20 @@ earlier one. With the built-in CA, the link pins that CA, so no certificate has 
 					return err
 				}
 			}
-			if opts.json {
-				return opts.out.object("invitations", made)
-			}
-			for i, inv := range made {
-				if names[i] != "" {
-					opts.out.say("On %s:", names[i])
+			return opts.print(newDoc("invitations", made), func() error {
+				for i, inv := range made {
+					if names[i] != "" {
+						opts.out.say("On %s:", names[i])
+					}
+					opts.out.text("signalbox daemon join %s", shellQuote(oneLine(inv.V.Link)))
 				}
-				opts.out.text("signalbox daemon join %s", shellQuote(oneLine(inv.V.Link)))
-			}
-			opts.out.say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
-			if made[0].V.LocalOnly {
-				opts.out.say("warning: it works only on the server's own machine. For others, start the server with " +
-					"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address")
-			}
-			return nil
+				opts.out.say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
+				if made[0].V.LocalOnly {
+					opts.out.say("warning: it works only on the server's own machine. For others, start the server with " +
+						"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address")
+				}
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&address, "address", "", "the server as the machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")

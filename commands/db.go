@@ -66,14 +66,14 @@ func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (
 }
 
 func (o *options) showCheck(r shape.Check) error {
-	if o.json {
-		if err := o.out.object("check", r); err != nil {
-			return err
-		}
-	} else {
+	err := o.print(newDoc("check", r), func() error {
 		for _, p := range r.Problems {
 			o.out.text("%s", printable(p))
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	if !r.OK {
 		e := exitf(ExitFailed, "the database is damaged: %d findings", len(r.Problems))
@@ -108,11 +108,7 @@ wanted for something else.`,
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("vacuum", r)
-			}
-			opts.out.text("%s before, %s now", bytesText(r.BytesBefore), bytesText(r.BytesAfter))
-			return nil
+			return opts.print(newDoc("vacuum", r), opts.out.line("%s before, %s now", bytesText(r.BytesBefore), bytesText(r.BytesAfter)))
 		},
 	}
 }

@@ -48,21 +48,20 @@ each; 7 if there is no response within 15 seconds; 1 if the agent failed.`,
 			if err := s.get(cmd.Context(), s.path("dead-letters"), query, &p); err != nil {
 				return explainCandidates(err)
 			}
-			if opts.json {
-				return opts.out.object("dead_letters", p)
-			}
-			rows := make([][]string, 0, len(p.V.Entries))
-			for _, e := range p.V.Entries {
-				rows = append(rows, []string{e.TaskID, dash(text(e.TaskName)), dash(text(e.Queue)), number(e.Attempts),
-					dash(text(e.FailedAt)), truncate.FitRunes(text(e.ErrorExcerpt), 80)})
-			}
-			if err := opts.out.table([]string{"TASK", "NAME", "QUEUE", "ATTEMPTS", "FAILED", "ERROR"}, rows); err != nil {
-				return err
-			}
-			if p.V.NextCursor != nil {
-				opts.out.say("more with --cursor %s", *p.V.NextCursor)
-			}
-			return nil
+			return opts.print(newDoc("dead_letters", p), func() error {
+				rows := make([][]string, 0, len(p.V.Entries))
+				for _, e := range p.V.Entries {
+					rows = append(rows, []string{e.TaskID, dash(text(e.TaskName)), dash(text(e.Queue)), number(e.Attempts),
+						dash(text(e.FailedAt)), truncate.FitRunes(text(e.ErrorExcerpt), 80)})
+				}
+				if err := opts.out.table([]string{"TASK", "NAME", "QUEUE", "ATTEMPTS", "FAILED", "ERROR"}, rows); err != nil {
+					return err
+				}
+				if p.V.NextCursor != nil {
+					opts.out.say("more with --cursor %s", *p.V.NextCursor)
+				}
+				return nil
+			})
 		},
 	}
 	fs := cmd.Flags()

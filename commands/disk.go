@@ -35,17 +35,17 @@ func newDiskShowCommand(opts *options) *cobra.Command {
 				return err
 			case s.Disk == nil:
 				return exitf(ExitFailed, "the server is too old to report its disk usage")
-			case opts.json:
-				return opts.out.object("disk", s.Disk)
 			}
-			var rows [][]string
-			for _, p := range s.Disk.Usage {
-				rows = append(rows, []string{p.Label, bytesText(p.Bytes)})
-			}
-			space, forecast, history := diskFacts(s)
-			err = opts.out.facts(space, forecast, history)
-			opts.out.text("")
-			return errors.Join(err, opts.out.table([]string{"USED BY", "SIZE"}, rows))
+			return opts.print(newDoc("disk", s.Disk), func() error {
+				var rows [][]string
+				for _, p := range s.Disk.Usage {
+					rows = append(rows, []string{p.Label, bytesText(p.Bytes)})
+				}
+				space, forecast, history := diskFacts(s)
+				err = opts.out.facts(space, forecast, history)
+				opts.out.text("")
+				return errors.Join(err, opts.out.table([]string{"USED BY", "SIZE"}, rows))
+			})
 		},
 	}
 }
@@ -87,17 +87,17 @@ It asks first if the database is already larger than the limit.`,
 					return err
 				}
 			}
-			switch err := put(false); {
-			case err != nil:
+			if err := put(false); err != nil {
 				return err
-			case opts.json:
-				return opts.out.object("limit", effect)
-			case effect.LimitBytes == 0:
-				opts.out.text("no size limit: history is deleted only by age")
-			default:
-				opts.out.text("the oldest history is deleted when the database exceeds %s", bytesText(effect.LimitBytes))
 			}
-			return nil
+			return opts.print(newDoc("limit", effect), func() error {
+				if effect.LimitBytes == 0 {
+					opts.out.text("no size limit: history is deleted only by age")
+				} else {
+					opts.out.text("the oldest history is deleted when the database exceeds %s", bytesText(effect.LimitBytes))
+				}
+				return nil
+			})
 		},
 	}
 	confirm.add(cmd)

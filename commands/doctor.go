@@ -206,17 +206,17 @@ func silentServer(err error, m doctor.Machine) doctor.Result {
 }
 
 func (o *options) showChecks(report doctor.Report) error {
-	if o.json {
-		return o.out.document(field{"ok", report.Count(doctor.Warning)+report.Count(doctor.Problem) == 0}, field{"checks", report})
-	}
-	var rows [][]string
-	for _, r := range report {
-		rows = append(rows, []string{string(r.Level), string(r.Check), r.Found})
-		if r.Remedy != "" {
-			rows = append(rows, []string{"", "", r.Remedy})
+	doc := newDoc("ok", report.Count(doctor.Warning)+report.Count(doctor.Problem) == 0).with("checks", report)
+	return o.print(doc, func() error {
+		var rows [][]string
+		for _, r := range report {
+			rows = append(rows, []string{string(r.Level), string(r.Check), r.Found})
+			if r.Remedy != "" {
+				rows = append(rows, []string{"", "", r.Remedy})
+			}
 		}
-	}
-	return o.out.table(nil, rows)
+		return o.out.table(nil, rows)
+	})
 }
 
 // doctorExit is the exit code of a report; stopped says why the examination ended early.

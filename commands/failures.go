@@ -116,10 +116,7 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 			if err := s.get(cmd.Context(), s.path("failures", id), query, &g); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("failure", g)
-			}
-			return opts.showFailure(&g.V)
+			return opts.print(newDoc("failure", g), func() error { return opts.showFailure(&g.V) })
 		},
 	}
 	cmd.Flags().IntVar(&latest, "latest", 20, "number of failures to show, newest first; 0 for none")
@@ -187,12 +184,11 @@ func newFailuresStateCommand(opts *options, verb, short, long string) *cobra.Com
 			if err := s.post(cmd.Context(), s.path("failures", id, verb), nil, &g); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("failure", g)
-			}
-			opts.out.text("%s  %s  %s:%s  %s", shortID(g.V.ID), g.V.State, oneLine(g.V.Engine), oneLine(g.V.TaskName),
-				dash(oneLine(g.V.ExceptionClass)))
-			return nil
+			return opts.print(newDoc("failure", g), func() error {
+				opts.out.text("%s  %s  %s:%s  %s", shortID(g.V.ID), g.V.State, oneLine(g.V.Engine), oneLine(g.V.TaskName),
+					dash(oneLine(g.V.ExceptionClass)))
+				return nil
+			})
 		},
 	}
 }

@@ -111,17 +111,16 @@ func newFiresShowCommand(opts *options) *cobra.Command {
 			if err := s.get(cmd.Context(), s.path("fires", id), nil, &f); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("fire", f)
-			}
-			v := f.V
-			return opts.out.facts(
-				[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
-				[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
-				[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
-				[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
-				[2]string{"command", text(v.CommandID)}, [2]string{"task", text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
-				[2]string{"error", strings.TrimSpace(text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(text(v.ErrorCode)))})
+			return opts.print(newDoc("fire", f), func() error {
+				v := f.V
+				return opts.out.facts(
+					[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
+					[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
+					[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
+					[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
+					[2]string{"command", text(v.CommandID)}, [2]string{"task", text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
+					[2]string{"error", strings.TrimSpace(text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(text(v.ErrorCode)))})
+			})
 		},
 	}
 }
@@ -144,10 +143,7 @@ can or cannot, what happens next and when. If it was sent to an agent, its comma
 			if err := s.get(cmd.Context(), s.path("fires", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("explanation", e)
-			}
-			return opts.showFireExplanation(e.V)
+			return opts.print(newDoc("explanation", e), func() error { return opts.showFireExplanation(e.V) })
 		},
 	}
 }
@@ -206,12 +202,11 @@ what its buffered runs are waiting for.`,
 			if err := s.get(cmd.Context(), s.path("schedules", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("explanation", e)
-			}
-			opts.saySentences(e.V.Summary, e.V.Sentences)
-			opts.sayNext(&e.V.Next)
-			return nil
+			return opts.print(newDoc("explanation", e), func() error {
+				opts.saySentences(e.V.Summary, e.V.Sentences)
+				opts.sayNext(&e.V.Next)
+				return nil
+			})
 		},
 	}
 }

@@ -76,16 +76,16 @@ func newHeldListCommand(opts *options) *cobra.Command {
   signalbox held list --kind scheduled_run --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, items, err := opts.fetchHeld(cmd.Context(), kind)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case opts.json:
-				return opts.out.document(field{"items", nonNil(items)}, field{"next_cursor", nil})
-			case len(items) == 0:
-				opts.out.say("nothing is held")
-				return nil
 			}
-			return opts.showHeld(items)
+			return opts.print(newDoc("items", nonNil(items)).with("next_cursor", nil), func() error {
+				if len(items) == 0 {
+					opts.out.say("nothing is held")
+					return nil
+				}
+				return opts.showHeld(items)
+			})
 		},
 	}
 	heldKindFlag(cmd, &kind)
@@ -181,12 +181,10 @@ func (o *options) decideHeld(ctx context.Context, c *client, verb string, items 
 		}
 		total.Decided, total.Refused = total.Decided+part.Decided, append(total.Refused, part.Refused...)
 	}
-	if o.json {
-		if err := o.out.document(field{"decided", total.Decided}, field{"refused", total.Refused}); err != nil {
-			return err
-		}
-	} else {
-		o.out.text("%s %s", human.Plural(total.Decided, "item", "items"), map[string]string{"run": "released to run", "skip": "skipped"}[verb])
+	doc := newDoc("decided", total.Decided).with("refused", total.Refused)
+	err := o.print(doc, o.out.line("%s %s", human.Plural(total.Decided, "item", "items"), map[string]string{"run": "released to run", "skip": "skipped"}[verb]))
+	if err != nil {
+		return err
 	}
 	for _, r := range total.Refused {
 		o.out.say("%s %s: %s", r.ID, oneLine(r.Name), oneLine(r.Reason))

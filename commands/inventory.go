@@ -106,47 +106,46 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return printPage(opts, p, field{"view", printedView(view)})
-			}
-			table := make([][]string, 0, len(p.Items))
-			names := map[string]int{}
-			for _, r := range p.Items {
-				names[r.V.Name]++
-				table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), itoa(r.V.FileCount), resourceState(&r.V), r.V.Root, r.V.ResourceID})
-			}
-			header := []string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}
-			if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Labels) > 0 || r.Category != "" }) {
-				header = append(header, "CATEGORY", "LABELS")
-				for i, r := range p.Items {
-					table[i] = append(table[i], dash(r.V.Category), dash(strings.Join(r.V.Labels, ", ")))
+			return opts.print(pageDoc(p, newDoc("view", printedView(view))), func() error {
+				table := make([][]string, 0, len(p.Items))
+				names := map[string]int{}
+				for _, r := range p.Items {
+					names[r.V.Name]++
+					table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), itoa(r.V.FileCount), resourceState(&r.V), r.V.Root, r.V.ResourceID})
 				}
-			}
-			if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Trackers) > 0 }) {
-				header = append(header, "TRACKERS")
-				for i, r := range p.Items {
-					table[i] = append(table[i], dash(truncate.FitRunes(strings.Join(r.V.Trackers, ", "), 50)))
+				header := []string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}
+				if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Labels) > 0 || r.Category != "" }) {
+					header = append(header, "CATEGORY", "LABELS")
+					for i, r := range p.Items {
+						table[i] = append(table[i], dash(r.V.Category), dash(strings.Join(r.V.Labels, ", ")))
+					}
 				}
-			}
-			if err := opts.out.table(header, table); err != nil {
-				return err
-			}
-			for _, r := range p.Items {
-				opts.remark(daemon, &r.V, names[r.V.Name] > 1)
-			}
-			if p.NextCursor != nil {
-				opts.out.say("there are more; --limit shows more at once")
-			}
-			if view != nil && view.Unhashed > 0 {
-				opts.out.say("%s: %s", oneLine(daemon.Name), unhashedText(view.Unhashed))
-			}
-			if len(p.Items) == 0 && f.cursor == "" {
-				opts.out.say("hint: %s; then try again with --refresh", hintReading)
-			}
-			if view != nil {
-				opts.asOf(&view.CommittedAt)
-			}
-			return nil
+				if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Trackers) > 0 }) {
+					header = append(header, "TRACKERS")
+					for i, r := range p.Items {
+						table[i] = append(table[i], dash(truncate.FitRunes(strings.Join(r.V.Trackers, ", "), 50)))
+					}
+				}
+				if err := opts.out.table(header, table); err != nil {
+					return err
+				}
+				for _, r := range p.Items {
+					opts.remark(daemon, &r.V, names[r.V.Name] > 1)
+				}
+				if p.NextCursor != nil {
+					opts.out.say("there are more; --limit shows more at once")
+				}
+				if view != nil && view.Unhashed > 0 {
+					opts.out.say("%s: %s", oneLine(daemon.Name), unhashedText(view.Unhashed))
+				}
+				if len(p.Items) == 0 && f.cursor == "" {
+					opts.out.say("hint: %s; then try again with --refresh", hintReading)
+				}
+				if view != nil {
+					opts.asOf(&view.CommittedAt)
+				}
+				return nil
+			})
 		},
 	}
 	fresh.add(cmd)

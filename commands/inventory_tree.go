@@ -58,29 +58,28 @@ are not plain text, links that point outside, and what cannot be transferred, su
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				doc, err := tree.shown()
-				if err != nil {
+			doc, err := tree.shown()
+			if err != nil {
+				return err
+			}
+			return opts.print(newDoc("tree", doc), func() error {
+				if entries == "noted" {
+					return opts.showNoted(tree)
+				}
+				if err := opts.showContent(tree); err != nil {
 					return err
 				}
-				return opts.out.object("tree", doc)
-			}
-			if entries == "noted" {
-				return opts.showNoted(tree)
-			}
-			if err := opts.showContent(tree); err != nil {
-				return err
-			}
-			noted, err := readTree(ctx, c, daemon, resource, "noted", limit)
-			// An older server knows no notes: it refuses the selection, or answers with all files.
-			if fault.Is(err, fault.Invalid) {
-				return nil
-			}
-			if err != nil || len(noted.files) == 0 || noted.files[0].V.Note == nil {
-				return err
-			}
-			opts.out.text("")
-			return opts.showNoted(noted)
+				noted, err := readTree(ctx, c, daemon, resource, "noted", limit)
+				// An older server knows no notes: it refuses the selection, or answers with all files.
+				if fault.Is(err, fault.Invalid) {
+					return nil
+				}
+				if err != nil || len(noted.files) == 0 || noted.files[0].V.Note == nil {
+					return err
+				}
+				opts.out.text("")
+				return opts.showNoted(noted)
+			})
 		},
 	}
 	fresh.add(cmd)

@@ -88,14 +88,13 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 			if into == "" && cmd.Flags().Changed("room") {
 				opts.out.say("warning: --room is empty, so the invitation is not limited to a room; it gives the role %s", role)
 			}
-			if opts.json {
-				return opts.out.object("invitation", made)
-			}
-			opts.printLink(shape.OneTimeLink{URL: made.V.URL, ExpiresAt: made.V.ExpiresAt})
-			if made.V.RoomRole == "guest" {
-				opts.out.say("%s", made.V.GuestNote())
-			}
-			return nil
+			return opts.print(newDoc("invitation", made), func() error {
+				opts.printLink(shape.OneTimeLink{URL: made.V.URL, ExpiresAt: made.V.ExpiresAt})
+				if made.V.RoomRole == "guest" {
+					opts.out.say("%s", made.V.GuestNote())
+				}
+				return nil
+			})
 		},
 	}
 	cmd.Flags().Var(&oneOf{into: &role, words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")

@@ -115,20 +115,19 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"job", j}, field{"timeline", story}, field{"next_cursor", next})
-			}
-			if err := opts.showJob(&j.V); err != nil {
-				return err
-			}
-			opts.out.text("")
-			for i := range story {
-				opts.out.text("%s", opts.storyLine(&story[i].V))
-			}
-			if next != nil && len(story) == limit {
-				opts.out.say("there may be more events; --limit shows more")
-			}
-			return nil
+			return opts.print(newDoc("job", j).with("timeline", story).with("next_cursor", next), func() error {
+				if err := opts.showJob(&j.V); err != nil {
+					return err
+				}
+				opts.out.text("")
+				for i := range story {
+					opts.out.text("%s", opts.storyLine(&story[i].V))
+				}
+				if next != nil && len(story) == limit {
+					opts.out.say("there may be more events; --limit shows more")
+				}
+				return nil
+			})
 		},
 	}
 	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of events, oldest first")
@@ -222,17 +221,16 @@ func (o *options) decideJob(ctx context.Context, c *client, id, verb string, bod
 	if err := c.post(ctx, apiPath("jobs", id, verb), body, &j); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("job", j)
-	}
-	o.out.text("job %s is %s", j.V.ID, jobState(&j.V.Job))
-	if j.V.CancelEffect != nil {
-		o.out.text("%s", *j.V.CancelEffect)
-	}
-	if j.V.Explanation.NextAction != "" {
-		o.out.say("Next: %s", j.V.Explanation.NextAction)
-	}
-	return nil
+	return o.print(newDoc("job", j), func() error {
+		o.out.text("job %s is %s", j.V.ID, jobState(&j.V.Job))
+		if j.V.CancelEffect != nil {
+			o.out.text("%s", *j.V.CancelEffect)
+		}
+		if j.V.Explanation.NextAction != "" {
+			o.out.say("Next: %s", j.V.Explanation.NextAction)
+		}
+		return nil
+	})
 }
 
 // theJob reads the job that an argument names.

@@ -44,13 +44,13 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 			return err
 		}
 	}
-	fields := []field{{"preview", preview}}
+	doc := newDoc("preview", preview)
 	if p.listFiles && preview.V.Planned() {
 		files, _, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
 		if err != nil {
 			return err
 		}
-		fields = append(fields, field{"files", files})
+		doc = doc.with("files", files)
 		if !o.json {
 			if err := o.plannedTable(files); err != nil {
 				return err
@@ -68,18 +68,13 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		}
 	}
 	if preview.V.State != "passed" {
-		if o.json {
-			if err := o.out.document(fields...); err != nil {
-				return err
-			}
+		if err := o.print(doc, nil); err != nil {
+			return err
 		}
 		return faultExit(preview.V.Error, "the %s cannot be done", archiveTerm(r.operation(&preview.V)))
 	}
 	if only {
-		if o.json {
-			return o.out.document(fields...)
-		}
-		return nil
+		return o.print(doc, nil)
 	}
 	if err := p.confirm.ask(o, question(r, p, &preview.V)); err != nil {
 		return err
@@ -101,12 +96,11 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 		}
 		return nil
 	}
-	if o.json {
-		return o.out.document(append(fields, field{"job", j})...)
-	}
-	o.out.text("job %s started", j.V.ID)
-	o.out.say("follow it with `signalbox jobs watch %s`", j.V.ID)
-	return nil
+	return o.print(doc.with("job", j), func() error {
+		o.out.text("job %s started", j.V.ID)
+		o.out.say("follow it with `signalbox jobs watch %s`", j.V.ID)
+		return nil
+	})
 }
 
 // previewPatience is the longest wait of one request for a preview.

@@ -40,24 +40,23 @@ the job has started. Use the full id, which jobs preview and jobs show print. Un
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"preview", v}, field{"files", files}, field{"next_cursor", next})
-			}
-			if len(files) > 0 {
-				if err := opts.plannedTable(files); err != nil {
+			return opts.print(newDoc("preview", v).with("files", files).with("next_cursor", next), func() error {
+				if len(files) > 0 {
+					if err := opts.plannedTable(files); err != nil {
+						return err
+					}
+					opts.out.text("")
+				}
+				head := [][2]string{{"preview", v.V.ID}, {"operation", v.V.Operation}, {"state", v.V.State}, {"made", opts.out.when(&v.V.CreatedAt)},
+					{"job", text(v.V.JobID)}, {"error", v.V.Error.String()}}
+				if err := opts.previewFacts(head, &v.V); err != nil {
 					return err
 				}
-				opts.out.text("")
-			}
-			head := [][2]string{{"preview", v.V.ID}, {"operation", v.V.Operation}, {"state", v.V.State}, {"made", opts.out.when(&v.V.CreatedAt)},
-				{"job", text(v.V.JobID)}, {"error", v.V.Error.String()}}
-			if err := opts.previewFacts(head, &v.V); err != nil {
-				return err
-			}
-			if next != nil {
-				opts.out.say("there are more files; --cursor %s continues after these, --limit shows more at once", *next)
-			}
-			return nil
+				if next != nil {
+					opts.out.say("there are more files; --cursor %s continues after these, --limit shows more at once", *next)
+				}
+				return nil
+			})
 		},
 	}
 	f.addLimit(cmd)

@@ -99,11 +99,7 @@ func exitOfPath(err error) error {
 }
 
 func (o *options) showVerdict(v *verdict) error {
-	if o.json {
-		if err := o.out.object("verdict", v); err != nil {
-			return err
-		}
-	} else {
+	err := o.print(newDoc("verdict", v), func() error {
 		err := o.out.facts([2]string{"job", v.JobID}, [2]string{"attempt", fmt.Sprint(v.Attempt)}, [2]string{"manifest sha256", v.ManifestSHA256},
 			[2]string{"read and right", fmt.Sprintf("%s, %s", human.Count(uint64(v.Files), "file"), sizeText(v.Bytes))})
 		if err != nil {
@@ -122,6 +118,10 @@ func (o *options) showVerdict(v *verdict) error {
 		if v.ExtraNames > 0 {
 			o.out.say("not in the manifest and ignored: %s, such as %s", human.Count(uint64(v.ExtraNames), "name"), oneLine(v.Extras[0]))
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	if v.OK {
 		if !o.json {

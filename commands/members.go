@@ -93,11 +93,7 @@ func newMembersSetCommand(opts *membersOptions) *cobra.Command {
 			if err := c.post(cmd.Context(), path, shape.NewMembership{Person: args[0], Role: args[1]}, &m); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("membership", m)
-			}
-			opts.out.text("%s is %s in %s", oneLine(m.V.Email), m.V.Role, memberOf(m.V))
-			return nil
+			return opts.print(newDoc("membership", m), opts.out.line("%s is %s in %s", oneLine(m.V.Email), m.V.Role, memberOf(m.V)))
 		},
 	}
 }
@@ -120,11 +116,7 @@ removes only the one for all projects. To block a user entirely, use signalbox p
 			if err := c.do(cmd.Context(), http.MethodDelete, path+apiPath(args[0]), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"person", args[0]}, field{"removed", true})
-			}
-			opts.out.text("membership of %s removed", oneLine(args[0]))
-			return nil
+			return opts.print(newDoc("person", args[0]).with("removed", true), opts.out.line("membership of %s removed", oneLine(args[0])))
 		},
 	}
 }

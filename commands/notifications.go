@@ -98,21 +98,20 @@ func newNotificationsShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showNotification(n record[shape.NotificationDetail]) error {
-	if o.json {
-		return o.out.object("notification", n)
-	}
-	v := n.V
-	err := o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.State}, [2]string{"channel", v.ChannelName}, [2]string{"rule", v.RuleName},
-		[2]string{"trigger", v.Trigger}, [2]string{"subject", v.Subject}, [2]string{"occurrences", itoa(v.Collected)},
-		[2]string{"attempts", itoa(v.Attempts)}, [2]string{"next attempt", o.out.when(v.NextAttemptAt)},
-		[2]string{"last error", text(v.LastError)}, [2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"ended", o.out.when(v.EndedAt)})
-	var body *struct {
-		Text string `json:"text"`
-	}
-	if err == nil && json.Unmarshal(v.Body.Raw, &body) == nil && body != nil {
-		o.out.text("\n%s", strings.TrimRight(printable(body.Text), "\n"))
-	}
-	return err
+	return o.print(newDoc("notification", n), func() error {
+		v := n.V
+		err := o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.State}, [2]string{"channel", v.ChannelName}, [2]string{"rule", v.RuleName},
+			[2]string{"trigger", v.Trigger}, [2]string{"subject", v.Subject}, [2]string{"occurrences", itoa(v.Collected)},
+			[2]string{"attempts", itoa(v.Attempts)}, [2]string{"next attempt", o.out.when(v.NextAttemptAt)},
+			[2]string{"last error", text(v.LastError)}, [2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"ended", o.out.when(v.EndedAt)})
+		var body *struct {
+			Text string `json:"text"`
+		}
+		if err == nil && json.Unmarshal(v.Body.Raw, &body) == nil && body != nil {
+			o.out.text("\n%s", strings.TrimRight(printable(body.Text), "\n"))
+		}
+		return err
+	})
 }
 
 func newNotificationsRetryCommand(opts *options) *cobra.Command {
@@ -157,12 +156,14 @@ It exits with 1 when the message was not accepted.`,
 			if err := patient.post(cmd.Context(), s.path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
 				return err
 			}
-			if opts.json {
-				if err := opts.out.object("notification", n); err != nil {
-					return err
+			err = opts.print(newDoc("notification", n), func() error {
+				if n.V.State == "delivered" {
+					opts.out.text("the message was accepted by %s", oneLine(c.V.Target))
 				}
-			} else if n.V.State == "delivered" {
-				opts.out.text("the message was accepted by %s", oneLine(c.V.Target))
+				return nil
+			})
+			if err != nil {
+				return err
 			}
 			if n.V.State != "delivered" {
 				return exitf(ExitFailed, "the message was not accepted: %s", text(n.V.LastError))
@@ -238,9 +239,5 @@ func (o *options) deleteNamed(ctx context.Context, s *scope, confirm *confirmati
 	if err := s.do(ctx, http.MethodDelete, s.path("notifications", plural, id), nil, nil, nil); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.document(field{what + "_id", id}, field{"deleted", true})
-	}
-	o.out.text("notification %s %s deleted", what, oneLine(name))
-	return nil
+	return o.print(newDoc(what+"_id", id).with("deleted", true), o.out.line("notification %s %s deleted", what, oneLine(name)))
 }

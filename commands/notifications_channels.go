@@ -140,16 +140,15 @@ func (o *options) showChannel(c record[shape.MadeChannel], what string) error {
 	for _, w := range c.V.Warnings {
 		o.out.say("warning: %s", w)
 	}
-	if o.json {
-		return o.out.object("channel", c)
-	}
-	if secret := text(c.V.SigningSecret); secret != "" {
-		o.out.text("%s", secret)
-		o.out.say("channel %s (%s) %s; its signing secret is not shown again", c.V.Name, c.V.Target, what)
+	return o.print(newDoc("channel", c), func() error {
+		if secret := text(c.V.SigningSecret); secret != "" {
+			o.out.text("%s", secret)
+			o.out.say("channel %s (%s) %s; its signing secret is not shown again", c.V.Name, c.V.Target, what)
+			return nil
+		}
+		o.out.text("channel %s (%s) %s", oneLine(c.V.Name), oneLine(c.V.Target), what)
 		return nil
-	}
-	o.out.text("channel %s (%s) %s", oneLine(c.V.Name), oneLine(c.V.Target), what)
-	return nil
+	})
 }
 
 func newChannelsUpdateCommand(opts *options) *cobra.Command {

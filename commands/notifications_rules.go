@@ -132,14 +132,13 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (*sh
 }
 
 func (o *options) showRule(r record[shape.Rule], what string) error {
-	if o.json {
-		return o.out.object("rule", r)
-	}
-	o.out.text("rule %s %s", oneLine(r.V.Name), what)
-	if r.V.CoversServer != nil && !*r.V.CoversServer {
-		o.out.say("beyond this project, it reports only what the owners of both the rule and its channel may read")
-	}
-	return nil
+	return o.print(newDoc("rule", r), func() error {
+		o.out.text("rule %s %s", oneLine(r.V.Name), what)
+		if r.V.CoversServer != nil && !*r.V.CoversServer {
+			o.out.say("beyond this project, it reports only what the owners of both the rule and its channel may read")
+		}
+		return nil
+	})
 }
 
 // offerCatchAll follows a project's first channel, which sends nothing without a rule.

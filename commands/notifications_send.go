@@ -64,9 +64,7 @@ failed, and 7 that it is still pending.`,
 }
 
 func (o *options) showSent(n record[shape.NotificationDetail], channel *shape.MadeChannel, waited bool) error {
-	if !o.json {
-		o.out.text("notification %s is %s", n.V.ID, n.V.State)
-	} else if err := o.out.object("notification", n); err != nil {
+	if err := o.print(newDoc("notification", n), o.out.line("notification %s is %s", n.V.ID, n.V.State)); err != nil {
 		return err
 	}
 	switch {

@@ -87,13 +87,12 @@ func newPeopleShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showPerson(p record[shape.Person]) error {
-	if o.json {
-		return o.out.object("person", p)
-	}
-	return o.out.facts(
-		[2]string{"name", p.V.Name}, [2]string{"email", p.V.Email}, [2]string{"id", p.V.ID}, [2]string{"role", p.V.Role},
-		[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.out.when(p.V.DisabledAt)},
-		[2]string{"created", o.out.when(&p.V.CreatedAt)}, [2]string{"updated", o.out.when(&p.V.UpdatedAt)})
+	return o.print(newDoc("person", p), func() error {
+		return o.out.facts(
+			[2]string{"name", p.V.Name}, [2]string{"email", p.V.Email}, [2]string{"id", p.V.ID}, [2]string{"role", p.V.Role},
+			[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.out.when(p.V.DisabledAt)},
+			[2]string{"created", o.out.when(&p.V.CreatedAt)}, [2]string{"updated", o.out.when(&p.V.UpdatedAt)})
+	})
 }
 
 // personRoles are the roles of people (not of API keys).
@@ -219,7 +218,7 @@ It is never an argument, which other users of the machine could see.`,
 			if !opts.json {
 				opts.out.text("password of %s set", oneLine(args[0]))
 			}
-			return opts.reviewKeys(cmd, c, id, field{"person_id", id}, field{"password_set", true})
+			return opts.reviewKeys(cmd, c, id, newDoc("person_id", id).with("password_set", true))
 		},
 	}
 }
@@ -298,7 +297,7 @@ change: rotate or revoke any that the disabled user still has.
 					return err
 				}
 			}
-			return offer.run(cmd.Context(), opts, c, apiPath("people", id)).finish(opts, field{"person", p})
+			return offer.run(cmd.Context(), opts, c, apiPath("people", id)).finish(opts, newDoc("person", p))
 		},
 	}
 	offer.add(cmd)

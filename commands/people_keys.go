@@ -33,15 +33,12 @@ func offersKeys(cmd *cobra.Command) *cobra.Command {
 
 // reviewKeys follows a password reset: it lists the user's keys on stderr, and revokes them if that is wanted. The reset has
 // happened, so a failure is an error only where keys were to be revoked. own begins the command's JSON.
-func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string, own ...field) error {
+func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string, own document) error {
 	ctx := cmd.Context()
 	revoke, _ := cmd.Flags().GetBool(revokeKeysFlag)
 	l, err := userkeys.Of(user, func(path string, query url.Values, out any) error { return c.get(ctx, path, query, out) })
 	finish := func(err error) error {
-		if !o.json {
-			return err
-		}
-		return cmp.Or(o.out.document(append(own, field{"user_keys", l})...), err)
+		return cmp.Or(o.print(own.with("user_keys", l), nil), err)
 	}
 	if err != nil {
 		if revoke {
@@ -64,7 +61,7 @@ func (o *options) reviewKeys(cmd *cobra.Command, c *client, user string, own ...
 	if left.err == nil && len(l.Gaps) > 0 {
 		left.err = exitf(ExitAuth, "some keys may still work: %s", strings.Join(l.Gaps, "; "))
 	}
-	return left.finish(o, append(own, field{"user_keys", l})...)
+	return left.finish(o, own.with("user_keys", l))
 }
 
 func (o *options) listKeys(l userkeys.List) {

@@ -80,11 +80,7 @@ func (o *options) policyVerb(verb, short, question string) *cobra.Command {
 		if err := c.do(ctx, http.MethodDelete, policyPath(p.V.ID), nil, nil, nil); err != nil {
 			return err
 		}
-		if o.json {
-			return o.out.object("removed", p)
-		}
-		o.out.text("policy %s is removed", p.V.Name)
-		return nil
+		return o.print(newDoc("removed", p), o.out.line("policy %s is removed", p.V.Name))
 	})
 	if question != "" {
 		confirm.add(cmd)
@@ -97,11 +93,7 @@ func (o *options) changePolicy(ctx context.Context, c *client, id, verb string, 
 	if err := c.post(ctx, policyPath(id, verb), body, &p); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("policy", p)
-	}
-	o.out.text("policy %s is %s", p.V.Name, archiveTerm(policyState(&p.V)))
-	return nil
+	return o.print(newDoc("policy", p), o.out.line("policy %s is %s", p.V.Name, archiveTerm(policyState(&p.V))))
 }
 
 func policyState(p *shape.ArchivePolicy) string {
@@ -248,13 +240,10 @@ func (o *options) policyPlan(ctx context.Context, c *client, name string, fresh 
 	if fresh {
 		patient.timeout, method, path = c.timeout+dryRunPatience, http.MethodPost, policyPath(name, "dry-run")
 	}
-	switch err := patient.do(ctx, method, path, bind.Values(query), nil, &plan); {
-	case err != nil || !shown:
+	if err := patient.do(ctx, method, path, bind.Values(query), nil, &plan); err != nil || !shown {
 		return &plan.V, err
-	case o.json:
-		return &plan.V, o.out.object("plan", plan)
 	}
-	return &plan.V, o.showPolicyPlan(&plan.V)
+	return &plan.V, o.print(newDoc("plan", plan), func() error { return o.showPolicyPlan(&plan.V) })
 }
 
 func (o *options) showPolicyPlan(v *shape.PolicyPlan) error {

@@ -19,9 +19,7 @@ func newPoliciesRoutesCommand(opts *options) *cobra.Command {
 				return err
 			}
 			ready := opts.reportPolicyRoutes(&routes.V)
-			if opts.json {
-				err = opts.out.object("policy_routes", routes)
-			}
+			err = opts.print(newDoc("policy_routes", routes), nil)
 			if err == nil && !ready {
 				err = exitf(ExitFailed, "policy %s lacks a working route", name)
 			}

@@ -83,15 +83,14 @@ func newProjectsShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showProject(p record[shape.Project]) error {
-	if o.json {
-		return o.out.object("project", p)
-	}
-	return o.out.facts(
-		[2]string{"slug", p.V.Slug}, [2]string{"name", p.V.Name}, [2]string{"id", p.V.ID},
-		[2]string{"description", text(p.V.Description)}, [2]string{"environment", p.V.Environment},
-		[2]string{"timezone", p.V.Timezone}, [2]string{"retention", fmt.Sprintf("%d days", p.V.RetentionDays)},
-		[2]string{"state", projectState(p.V)}, [2]string{"created", o.out.when(&p.V.CreatedAt)},
-		[2]string{"updated", o.out.when(&p.V.UpdatedAt)})
+	return o.print(newDoc("project", p), func() error {
+		return o.out.facts(
+			[2]string{"slug", p.V.Slug}, [2]string{"name", p.V.Name}, [2]string{"id", p.V.ID},
+			[2]string{"description", text(p.V.Description)}, [2]string{"environment", p.V.Environment},
+			[2]string{"timezone", p.V.Timezone}, [2]string{"retention", fmt.Sprintf("%d days", p.V.RetentionDays)},
+			[2]string{"state", projectState(p.V)}, [2]string{"created", o.out.when(&p.V.CreatedAt)},
+			[2]string{"updated", o.out.when(&p.V.UpdatedAt)})
+	})
 }
 
 // projectFlags are the settable fields; only flags that were given are sent.
@@ -209,11 +208,7 @@ func newProjectsArchiveCommand(opts *options) *cobra.Command {
 			if err := s.do(cmd.Context(), http.MethodDelete, s.path(), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"slug", args[0]}, field{"archived", true})
-			}
-			opts.out.text("project %s archived", args[0])
-			return nil
+			return opts.print(newDoc("slug", args[0]).with("archived", true), opts.out.line("project %s archived", args[0]))
 		},
 	}
 	confirm.add(cmd)

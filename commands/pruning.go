@@ -79,18 +79,17 @@ func (o *options) readPruning(ctx context.Context) (c *client, state shape.Pruni
 }
 
 func (o *options) showPruning(state shape.Pruning) error {
-	if o.json {
-		return o.out.object("pruning", state)
-	}
-	facts := [][2]string{{"pruning", "not paused"}}
-	if state.Paused {
-		facts[0][1] = "paused"
-	}
-	if state.Reason != nil {
-		facts = append(facts, [2]string{"reason", *state.Reason})
-	}
-	for _, s := range state.Settings {
-		facts = append(facts, [2]string{s.Key, s.Value})
-	}
-	return o.out.facts(facts...)
+	return o.print(newDoc("pruning", state), func() error {
+		facts := [][2]string{{"pruning", "not paused"}}
+		if state.Paused {
+			facts[0][1] = "paused"
+		}
+		if state.Reason != nil {
+			facts = append(facts, [2]string{"reason", *state.Reason})
+		}
+		for _, s := range state.Settings {
+			facts = append(facts, [2]string{s.Key, s.Value})
+		}
+		return o.out.facts(facts...)
+	})
 }

@@ -110,16 +110,15 @@ func (o *options) lostSince(s rebuild.Source) string {
 
 func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r rebuild.Result) (err error) {
 	due := o.forecast(ctx, r.Database, o.now())
-	if o.json {
-		var at *shape.Time
-		if !r.Source.At.IsZero() {
-			at = new(shape.Time(r.Source.At))
-		}
-		err = o.out.document(field{"data_dir", plan.DataDir}, field{"config", plan.Config}, field{"source", r.Source.Kind},
-			field{"name", r.Source.Name}, field{"lost_after", at}, field{"missing_attachments", r.MissingAttachments},
-			field{"settings_from", settingsSource(r.Settings)}, field{"pruning_paused", r.Settings.Stale != ""},
-			field{"skipped", nonNil(r.Skipped)}, field{"kept", nonNil(r.Kept)}, field{"owner_recorded", r.Claimed}, due.field())
-	} else {
+	var at *shape.Time
+	if !r.Source.At.IsZero() {
+		at = new(shape.Time(r.Source.At))
+	}
+	doc := newDoc("data_dir", plan.DataDir).with("config", plan.Config).with("source", r.Source.Kind).
+		with("name", r.Source.Name).with("lost_after", at).with("missing_attachments", r.MissingAttachments).
+		with("settings_from", settingsSource(r.Settings)).with("pruning_paused", r.Settings.Stale != "").
+		with("skipped", nonNil(r.Skipped)).with("kept", nonNil(r.Kept)).with("owner_recorded", r.Claimed).and(due.doc())
+	err = o.print(doc, func() error {
 		facts := [][2]string{{"recovered", plan.DataDir}, {"from", r.Source.Name}, {"configuration", plan.Config}, {"lost", o.lostSince(r.Source)}}
 		facts = append(facts, [2]string{"settings", "from the " + settingsSource(r.Settings)})
 		if r.MissingAttachments > 0 {
@@ -131,8 +130,8 @@ func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r reb
 		for _, path := range r.Kept {
 			facts = append(facts, [2]string{"kept", path})
 		}
-		err = o.out.facts(facts...)
-	}
+		return o.out.facts(facts...)
+	})
 	err = cmp.Or(err, o.sayHeld(due))
 	o.out.say("keys, agents and users that were revoked or disabled since then work again: revoke or disable them once more")
 	if !r.Claimed {

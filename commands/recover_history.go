@@ -50,8 +50,7 @@ func (o *options) showHistories(all []rebuild.History) error {
 		items = append(items, item{h.ID, h.Standing, h.Server, shape.Time(s.At), s.Kind, s.Name})
 		rows = append(rows, []string{h.ID, h.Standing, s.At.UTC().Format(time.RFC3339), cmp.Or(h.Server, "unknown"), s.Name})
 	}
-	if o.json {
-		return o.out.object("histories", nonNil(items))
-	}
-	return writeTable(o.stdio.Err, []string{"ID", "STANDING", "NEWEST DATA", "SERVER", "FROM"}, rows)
+	return o.print(newDoc("histories", nonNil(items)), func() error {
+		return writeTable(o.stdio.Err, []string{"ID", "STANDING", "NEWEST DATA", "SERVER", "FROM"}, rows)
+	})
 }

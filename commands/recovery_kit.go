@@ -82,10 +82,7 @@ func (o *options) saveKit(ctx context.Context, c *client, path string) error {
 	if status.LocalOnly {
 		o.out.say("the kit holds no data: %s", backupAdvice(status))
 	}
-	if o.json {
-		return o.out.document(field{"path", absolute(path)}, field{"recovery", status})
-	}
-	return nil
+	return o.print(newDoc("path", absolute(path)).with("recovery", status), nil)
 }
 
 func (o *options) writeKit(path string, file []byte) error {
@@ -132,11 +129,10 @@ func (o *options) showKit(path string) error {
 		return err
 	}
 	settings, files := slices.Sorted(maps.Keys(k.Settings)), slices.Concat(slices.Sorted(maps.Keys(k.Data)), slices.Sorted(maps.Keys(k.Files)))
-	if o.json {
-		return o.out.document(field{"kit", k}, field{"settings", settings}, field{"files", nonNil(files)})
-	}
-	return o.out.facts([2]string{"created", o.out.when(new(shape.Time(k.CreatedAt)))}, [2]string{"host", k.Host}, [2]string{"version", k.Version},
-		[2]string{"settings", strings.Join(settings, ", ")}, [2]string{"files", strings.Join(files, ", ")})
+	return o.print(newDoc("kit", k).with("settings", settings).with("files", nonNil(files)), func() error {
+		return o.out.facts([2]string{"created", o.out.when(new(shape.Time(k.CreatedAt)))}, [2]string{"host", k.Host}, [2]string{"version", k.Version},
+			[2]string{"settings", strings.Join(settings, ", ")}, [2]string{"files", strings.Join(files, ", ")})
+	})
 }
 
 // kitLine is "" for a server that does not report it.

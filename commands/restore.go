@@ -92,7 +92,7 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 				return inUse(err, "stop the server first; nothing was changed")
 			}
 			due := opts.forecast(cmd.Context(), r.Path, opts.now())
-			if err := opts.showRestored(r, due.field(), field{"master_secret", fit}); err != nil {
+			if err := opts.showRestored(r, due.doc(), newDoc("master_secret", fit)); err != nil {
 				return err
 			}
 			if err := opts.sayHeld(due); err != nil {
@@ -179,16 +179,15 @@ func refuseDirectory(path string) error {
 	return usagef(what+"; the newest in it is %s", path, files[0].Path)
 }
 
-func (o *options) showRestored(r store.Restored, more ...field) error {
-	if o.json {
-		result := restoreResult{Path: r.Path, Kept: orNull(r.Kept), SizeBytes: r.Bytes, SchemaVersion: r.Version}
-		return o.out.document(append([]field{{"restore", result}}, more...)...)
-	}
-	o.out.text("%s restored (%s, schema %d)", r.Path, bytesText(r.Bytes), r.Version)
-	if r.Kept != "" {
-		o.out.text("the previous database is %s", r.Kept)
-	}
-	return nil
+func (o *options) showRestored(r store.Restored, more ...document) error {
+	result := restoreResult{Path: r.Path, Kept: orNull(r.Kept), SizeBytes: r.Bytes, SchemaVersion: r.Version}
+	return o.print(newDoc("restore", result).and(more...), func() error {
+		o.out.text("%s restored (%s, schema %d)", r.Path, bytesText(r.Bytes), r.Version)
+		if r.Kept != "" {
+			o.out.text("the previous database is %s", r.Kept)
+		}
+		return nil
+	})
 }
 
 // sayAfterRestore tells what a restored database still needs.

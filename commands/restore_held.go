@@ -27,7 +27,7 @@ func (o *options) forecast(ctx context.Context, path string, now time.Time) (due
 }
 
 // field is the work in JSON; null if it is not known.
-func (w dueWork) field() field {
+func (w dueWork) doc() document {
 	type item struct {
 		Kind    held.Kind  `json:"kind"`
 		Name    string     `json:"name"`
@@ -36,13 +36,13 @@ func (w dueWork) field() field {
 		Outcome string     `json:"outcome"`
 	}
 	if w.err != nil {
-		return field{"due", nil}
+		return newDoc("due", nil)
 	}
 	items := []item{}
 	for _, d := range w.Due {
 		items = append(items, item{d.Kind, d.Name, d.Detail, shape.Time(d.At), w.outcome(d)})
 	}
-	return field{"due", items}
+	return newDoc("due", items)
 }
 
 func (w dueWork) outcome(d held.Due) string {

@@ -91,10 +91,7 @@ func newRoomAgentsShowCommand(opts *options) *cobra.Command {
 			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("room_agent", a)
-			}
-			return opts.showRoomAgent(a.V)
+			return opts.print(newDoc("room_agent", a), func() error { return opts.showRoomAgent(a.V) })
 		},
 	}
 }
@@ -164,11 +161,7 @@ removed. Its messages stay in the rooms, and its name can be reused.`,
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("room-agents", id), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"room_agent_id", id}, field{"deleted", true})
-			}
-			opts.out.text("room agent %s deleted", id)
-			return nil
+			return opts.print(newDoc("room_agent_id", id).with("deleted", true), opts.out.line("room agent %s deleted", id))
 		},
 	}
 	confirm.add(cmd)
@@ -255,17 +248,16 @@ only null, which opens the agent; on a terminal you are asked first.`,
 
 func (o *options) showAddressing(name string, p record[shape.AgentPolicy]) error {
 	defer o.warnOfPolicy(name, p.V.PolicyWarnings...)
-	if o.json {
-		return o.out.object("policy", p)
-	}
-	o.out.text("%s is addressable by: %s", oneLine(name), p.V.Addressable)
-	if p.V.OpenCommand != nil {
-		o.out.say("open it to everybody with: %s", *p.V.OpenCommand)
-	}
-	if p.V.Addressable == "some" || len(p.V.PolicyWarnings) > 0 {
-		o.out.text("%s", printable(string(p.V.Policy.Raw)))
-	}
-	return nil
+	return o.print(newDoc("policy", p), func() error {
+		o.out.text("%s is addressable by: %s", oneLine(name), p.V.Addressable)
+		if p.V.OpenCommand != nil {
+			o.out.say("open it to everybody with: %s", *p.V.OpenCommand)
+		}
+		if p.V.Addressable == "some" || len(p.V.PolicyWarnings) > 0 {
+			o.out.text("%s", printable(string(p.V.Policy.Raw)))
+		}
+		return nil
+	})
 }
 
 func (o *options) warnOfPolicy(agent string, warnings ...string) {

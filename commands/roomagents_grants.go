@@ -82,14 +82,13 @@ func (o *options) addGrants(ctx context.Context, agent string, rooms []string, a
 	if err := c.post(ctx, "/room-grants", body, &grants); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("grants", grants)
-	}
-	for _, g := range grants {
-		o.out.text("%s can read %s in %s (grant %s)", g.V.Agent.Name, g.V.Target(), oneLine(g.V.RoomName()), g.V.ID)
-	}
-	o.out.say("Members of these rooms can learn whatever the agent can read. A connected MCP host must reconnect to see new tools.")
-	return nil
+	return o.print(newDoc("grants", grants), func() error {
+		for _, g := range grants {
+			o.out.text("%s can read %s in %s (grant %s)", g.V.Agent.Name, g.V.Target(), oneLine(g.V.RoomName()), g.V.ID)
+		}
+		o.out.say("Members of these rooms can learn whatever the agent can read. A connected MCP host must reconnect to see new tools.")
+		return nil
+	})
 }
 
 func newRoomGrantsListCommand(opts *options) *cobra.Command {

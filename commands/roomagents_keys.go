@@ -93,18 +93,15 @@ func (o *options) mintRegistrationKey(ctx context.Context, c *client, body shape
 			return fmt.Errorf("write registration key %s: %w", k.V.ID, err)
 		}
 	}
-	switch {
-	case file != nil && o.json:
-		return o.out.document(field{"registration_key", k.V.RegistrationKey}, field{"path", out})
-	case o.json:
-		return o.out.object("registration_key", k)
-	case file != nil:
-		o.out.text("%s", out)
-	default:
-		o.out.text("%s", k.V.Key)
+	doc, shown := newDoc("registration_key", k), k.V.Key
+	if file != nil {
+		doc, shown = newDoc("registration_key", k.V.RegistrationKey).with("path", out), out
 	}
-	o.out.say("%s key %s (%s) created for %s; it is not shown again", k.V.Kind, shortID(k.V.ID), oneLine(k.V.Label), oneLine(nameOf(k.V.Person)))
-	return nil
+	return o.print(doc, func() error {
+		o.out.text("%s", shown)
+		o.out.say("%s key %s (%s) created for %s; it is not shown again", k.V.Kind, shortID(k.V.ID), oneLine(k.V.Label), oneLine(nameOf(k.V.Person)))
+		return nil
+	})
 }
 
 func newRegistrationKeysListCommand(opts *options) *cobra.Command {
@@ -158,7 +155,7 @@ func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
 				opts.out.text("registration key %s revoked", id)
 			}
 			offer.noAsk = confirm.yes
-			return offer.run(cmd.Context(), opts, c, apiPath("registration-keys", id)).finish(opts, field{"registration_key_id", id}, field{"revoked", true})
+			return offer.run(cmd.Context(), opts, c, apiPath("registration-keys", id)).finish(opts, newDoc("registration_key_id", id).with("revoked", true))
 		},
 	}
 	confirm.add(cmd)

@@ -199,16 +199,12 @@ func (o *options) showKeyOnce(ctx context.Context, c *client, name string, to ke
 		if err := errors.Join(to.writeTo(file, r.Agent.V, env), file.Sync()); err != nil {
 			return fmt.Errorf("write the key of room agent %s: %w", r.Agent.V.ID, err)
 		}
-		if o.json {
-			err = o.out.document(field{"room_agent", r.Agent}, field{"path", final})
-		} else {
-			o.out.text("%s", final)
-		}
-	} else if o.json {
-		err = o.out.document(field{"room_agent", r.Agent}, field{"api_key", r.APIKey}, field{"env", env})
+		err = o.print(newDoc("room_agent", r.Agent).with("path", final), o.out.line("%s", final))
 	} else {
-		o.out.wrote = true
-		err = to.writeEnv(o.stdio.Out, env)
+		err = o.print(newDoc("room_agent", r.Agent).with("api_key", r.APIKey).with("env", env), func() error {
+			o.out.wrote = true
+			return to.writeEnv(o.stdio.Out, env)
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("write result: %w", err)

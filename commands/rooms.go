@@ -100,50 +100,49 @@ func newRoomsShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showRoom(r record[shape.RoomDetail]) error {
-	if o.json {
-		return o.out.object("room", r)
-	}
-	turnLimit := "none"
-	if r.V.TurnLimit > 0 {
-		turnLimit = fmt.Sprint(r.V.TurnLimit)
-	}
-	err := o.out.facts(
-		[2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"description", r.V.Description},
-		[2]string{"state", roomState(r.V.Room)}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V.Room)},
-		[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", itoa(r.V.Head)},
-		[2]string{"turn limit", turnLimit}, [2]string{"created", o.out.when(&r.V.CreatedAt)})
-	if err != nil {
-		return err
-	}
-	if err := o.showMembers(r.V.Members); err != nil {
-		return err
-	}
-	if len(r.V.People) > 0 {
-		o.out.text("")
-		rows := make([][]string, 0, len(r.V.People))
-		for _, p := range r.V.People {
-			rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(&p.JoinedAt), yesNo(p.Guest)})
+	return o.print(newDoc("room", r), func() error {
+		turnLimit := "none"
+		if r.V.TurnLimit > 0 {
+			turnLimit = fmt.Sprint(r.V.TurnLimit)
 		}
-		if err := o.out.table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
+		err := o.out.facts(
+			[2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"description", r.V.Description},
+			[2]string{"state", roomState(r.V.Room)}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V.Room)},
+			[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", itoa(r.V.Head)},
+			[2]string{"turn limit", turnLimit}, [2]string{"created", o.out.when(&r.V.CreatedAt)})
+		if err != nil {
 			return err
 		}
-	}
-	if len(r.V.Roles) > 0 {
-		o.out.text("")
-		if err := o.showRoles(r.V.Roles); err != nil {
+		if err := o.showMembers(r.V.Members); err != nil {
 			return err
 		}
-	}
-	if len(r.V.Links) > 0 {
-		o.out.text("")
-		if err := o.showLinks(r.V.Links); err != nil {
-			return err
+		if len(r.V.People) > 0 {
+			o.out.text("")
+			rows := make([][]string, 0, len(r.V.People))
+			for _, p := range r.V.People {
+				rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(&p.JoinedAt), yesNo(p.Guest)})
+			}
+			if err := o.out.table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
+				return err
+			}
 		}
-	}
-	if r.V.Instructions != "" {
-		o.out.text("\nInstructions:\n%s", printable(r.V.Instructions))
-	}
-	return nil
+		if len(r.V.Roles) > 0 {
+			o.out.text("")
+			if err := o.showRoles(r.V.Roles); err != nil {
+				return err
+			}
+		}
+		if len(r.V.Links) > 0 {
+			o.out.text("")
+			if err := o.showLinks(r.V.Links); err != nil {
+				return err
+			}
+		}
+		if r.V.Instructions != "" {
+			o.out.text("\nInstructions:\n%s", printable(r.V.Instructions))
+		}
+		return nil
+	})
 }
 
 // whoWord says of whom a room agent takes messages, in the words of tables: REACHED BY is who reaches it as things are now, which
@@ -336,11 +335,7 @@ func newRoomVerbCommand(opts *options, v roomVerb) *cobra.Command {
 			if err := c.post(cmd.Context(), apiPath("rooms", id, v.name), nil, &r); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("room", r)
-			}
-			opts.out.text("room %s %s", oneLine(r.V.Name), v.done)
-			return nil
+			return opts.print(newDoc("room", r), opts.out.line("room %s %s", oneLine(r.V.Name), v.done))
 		},
 	}
 }
@@ -377,11 +372,7 @@ a gap being reported. To keep the history, archive the room instead.`,
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"room_id", id}, field{"deleted", true})
-			}
-			opts.out.text("room %s deleted", id)
-			return nil
+			return opts.print(newDoc("room_id", id).with("deleted", true), opts.out.line("room %s deleted", id))
 		},
 	}
 	confirm.add(cmd)

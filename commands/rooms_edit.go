@@ -97,9 +97,5 @@ func (o *options) reviseMessage(ctx context.Context, c *client, method, path str
 	for _, warning := range done.V.Warnings() {
 		o.out.say("warning: %s", warning)
 	}
-	if o.json {
-		return o.out.object("message", done)
-	}
-	o.out.text("%s", o.itemLine(&done.V.Item))
-	return nil
+	return o.print(newDoc("message", done), o.out.line("%s", o.itemLine(&done.V.Item)))
 }

@@ -41,11 +41,10 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveri
 			if err := c.get(cmd.Context(), apiPath("rooms", "messages", id, "explain"), query, &e); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("explanation", e)
-			}
-			opts.saySentences(e.V.Summary, e.V.Sentences)
-			return nil
+			return opts.print(newDoc("explanation", e), func() error {
+				opts.saySentences(e.V.Summary, e.V.Sentences)
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&agent, "agent", "", "agent to check: name, id or unique id prefix")

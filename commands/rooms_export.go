@@ -86,12 +86,11 @@ func (o *options) reportRoomExport(export shape.RoomExport, path string) error {
 			o.out.say("Missing: %s (%s)", oneLine(f.Filename), oneLine(f.Missing))
 		}
 	}
-	switch {
-	case missing > 0:
+	if missing > 0 {
 		return fmt.Errorf("%s was saved without %s; see %s in it", path, human.Count(missing, "attachment"), shape.RoomExportManifest)
-	case o.json:
-		return o.out.object("export", export)
 	}
-	o.out.say("Saved %s and %s to %s.", human.Count(export.Messages, "message"), human.Count(len(export.Attachments), "attachment"), path)
-	return nil
+	return o.print(newDoc("export", export), func() error {
+		o.out.say("Saved %s and %s to %s.", human.Count(export.Messages, "message"), human.Count(len(export.Attachments), "attachment"), path)
+		return nil
+	})
 }

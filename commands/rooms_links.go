@@ -73,10 +73,7 @@ func newLinksAddCommand(opts *options) *cobra.Command {
 			if err := c.post(cmd.Context(), apiPath("rooms", ids[0], "links"), body, &l); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("link", l)
-			}
-			return opts.showLinks([]shape.Link{l.V})
+			return opts.print(newDoc("link", l), func() error { return opts.showLinks([]shape.Link{l.V}) })
 		},
 	}
 	cmd.Flags().StringVar(&label, "label", "", "description of the link")
@@ -103,11 +100,8 @@ func newLinksRemoveCommand(opts *options) *cobra.Command {
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", ids[0], "links", ids[1]), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"room_id", ids[0]}, field{"target_room_id", ids[1]}, field{"deleted", true})
-			}
-			opts.out.text("link removed")
-			return nil
+			doc := newDoc("room_id", ids[0]).with("target_room_id", ids[1]).with("deleted", true)
+			return opts.print(doc, opts.out.line("link removed"))
 		},
 	}
 }

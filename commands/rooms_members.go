@@ -152,35 +152,34 @@ are still delivered but not marked as addressed, so an agent that only acts when
 			if err := c.get(cmd.Context(), apiPath("rooms", id, "policy"), nil, &answer); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"room_id", id}, field{"agents", nonNil(answer.Agents)})
-			}
-			rows := make([][]string, 0, len(answer.Agents))
-			var hints []string
-			for _, a := range answer.Agents {
-				var may, mayNot []string
-				for _, s := range a.V.Senders {
-					if s.Admitted {
-						may = append(may, s.Name)
-					} else {
-						mayNot = append(mayNot, s.Name)
+			return opts.print(newDoc("room_id", id).with("agents", nonNil(answer.Agents)), func() error {
+				rows := make([][]string, 0, len(answer.Agents))
+				var hints []string
+				for _, a := range answer.Agents {
+					var may, mayNot []string
+					for _, s := range a.V.Senders {
+						if s.Admitted {
+							may = append(may, s.Name)
+						} else {
+							mayNot = append(mayNot, s.Name)
+						}
+					}
+					rows = append(rows, []string{a.V.Name, a.V.Addressable, dash(strings.Join(may, ", ")), dash(strings.Join(mayNot, ", "))})
+					if a.V.OpenCommand != nil {
+						hints = append(hints, oneLine(a.V.Name+" responds only to its owner; open it to everybody with: "+*a.V.OpenCommand))
 					}
 				}
-				rows = append(rows, []string{a.V.Name, a.V.Addressable, dash(strings.Join(may, ", ")), dash(strings.Join(mayNot, ", "))})
-				if a.V.OpenCommand != nil {
-					hints = append(hints, oneLine(a.V.Name+" responds only to its owner; open it to everybody with: "+*a.V.OpenCommand))
+				if err := opts.out.table([]string{"AGENT", "ADDRESSABLE BY", "MAY ADDRESS IT", "MAY NOT"}, rows); err != nil {
+					return err
 				}
-			}
-			if err := opts.out.table([]string{"AGENT", "ADDRESSABLE BY", "MAY ADDRESS IT", "MAY NOT"}, rows); err != nil {
-				return err
-			}
-			for _, h := range hints {
-				opts.out.say("%s", h)
-			}
-			for _, a := range answer.Agents {
-				opts.warnOfPolicy(a.V.Name, a.V.PolicyWarnings...)
-			}
-			return nil
+				for _, h := range hints {
+					opts.out.say("%s", h)
+				}
+				for _, a := range answer.Agents {
+					opts.warnOfPolicy(a.V.Name, a.V.PolicyWarnings...)
+				}
+				return nil
+			})
 		},
 	}
 }

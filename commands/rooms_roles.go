@@ -91,10 +91,7 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showRole(r record[shape.Role]) error {
-	if o.json {
-		return o.out.object("role", r)
-	}
-	return o.showRoles([]shape.Role{r.V})
+	return o.print(newDoc("role", r), func() error { return o.showRoles([]shape.Role{r.V}) })
 }
 
 func newRolesEditCommand(opts *options) *cobra.Command {
@@ -152,11 +149,8 @@ func newRolesDeleteCommand(opts *options) *cobra.Command {
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"room_id", id}, field{"role", args[1]}, field{"deleted", true})
-			}
-			opts.out.text("role %s deleted", oneLine(args[1]))
-			return nil
+			doc := newDoc("room_id", id).with("role", args[1]).with("deleted", true)
+			return opts.print(doc, opts.out.line("role %s deleted", oneLine(args[1])))
 		},
 	}
 }

@@ -102,12 +102,11 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 				}
 				return err
 			}
-			if opts.json {
-				return opts.out.object("posted", p)
-			}
-			opts.showPosted(args[0], p.V)
-			opts.adviseAddressed(cmd.Context(), s, p.V)
-			return nil
+			return opts.print(newDoc("posted", p), func() error {
+				opts.showPosted(args[0], p.V)
+				opts.adviseAddressed(cmd.Context(), s, p.V)
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")

@@ -211,8 +211,8 @@ func wordArgsError(cmd *cobra.Command, args []string, err error) error {
 
 // report tells about a failed command: text on stderr, and with --json the document on stdout that a script still expects.
 func (o *options) report(cmd *cobra.Command, err error) {
-	if o.json && !o.out.wrote {
-		_ = o.out.object("error", errorDocument(err))
+	if !o.out.wrote {
+		_ = o.print(newDoc("error", errorDocument(err)), nil)
 	}
 	msg := printable(err.Error()) // a server may have worded it, from what peers call themselves
 	if msg == "" {

@@ -202,44 +202,43 @@ func newRoutesShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showRoute(r record[shape.RouteDetail]) error {
-	if o.json {
-		return o.out.object("route", r)
-	}
-	err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", routeKindText(r.V.Route)}, [2]string{"state", r.V.State},
-		[2]string{"ssh", sshText(r.V.SSH)},
-		[2]string{"bandwidth", bandwidthText(r.V.Bandwidth)}, [2]string{"hours", o.hoursText(r.V.Route)},
-		[2]string{"source listens at", strings.Join(r.V.Source.Addresses, ", ")}, [2]string{"target listens at", strings.Join(r.V.Target.Addresses, ", ")},
-		[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(&r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})
-	if err != nil {
-		return err
-	}
-	for _, why := range r.V.NotReadyBecause {
-		o.out.text("not ready: %s", oneLine(why))
-	}
-	if err := o.showWays(r.V.Route); err != nil {
-		return err
-	}
-	o.out.text("")
-	rows := [][]string{}
-	for i, s := range []shape.RouteSide{r.V.Source, r.V.Target} {
-		state := dash(s.State)
-		if s.Quarantined {
-			state += ", in quarantine"
+	return o.print(newDoc("route", r), func() error {
+		err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", routeKindText(r.V.Route)}, [2]string{"state", r.V.State},
+			[2]string{"ssh", sshText(r.V.SSH)},
+			[2]string{"bandwidth", bandwidthText(r.V.Bandwidth)}, [2]string{"hours", o.hoursText(r.V.Route)},
+			[2]string{"source listens at", strings.Join(r.V.Source.Addresses, ", ")}, [2]string{"target listens at", strings.Join(r.V.Target.Addresses, ", ")},
+			[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(&r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})
+		if err != nil {
+			return err
 		}
-		rows = append(rows, []string{[]string{"source", "target"}[i], s.Daemon, onlineText(s.Online), s.RootID, state, o.out.when(s.UpdatedAt), dash(s.Error.String())})
-	}
-	if err := o.out.table([]string{"SIDE", "DAEMON", "DAEMON IS", "ROOT", "REPORTS", "LAST", "ERROR"}, rows); err != nil {
-		return err
-	}
-	if len(r.V.Updates) == 0 {
-		return nil
-	}
-	o.out.text("")
-	rows = rows[:0]
-	for _, u := range r.V.Updates {
-		rows = append(rows, []string{o.out.when(&u.At), u.Side, fmt.Sprint(u.Sequence), u.State, dash(u.Error.String())})
-	}
-	return o.out.table([]string{"REPORT", "SIDE", "NUMBER", "STATE", "ERROR"}, rows)
+		for _, why := range r.V.NotReadyBecause {
+			o.out.text("not ready: %s", oneLine(why))
+		}
+		if err := o.showWays(r.V.Route); err != nil {
+			return err
+		}
+		o.out.text("")
+		rows := [][]string{}
+		for i, s := range []shape.RouteSide{r.V.Source, r.V.Target} {
+			state := dash(s.State)
+			if s.Quarantined {
+				state += ", in quarantine"
+			}
+			rows = append(rows, []string{[]string{"source", "target"}[i], s.Daemon, onlineText(s.Online), s.RootID, state, o.out.when(s.UpdatedAt), dash(s.Error.String())})
+		}
+		if err := o.out.table([]string{"SIDE", "DAEMON", "DAEMON IS", "ROOT", "REPORTS", "LAST", "ERROR"}, rows); err != nil {
+			return err
+		}
+		if len(r.V.Updates) == 0 {
+			return nil
+		}
+		o.out.text("")
+		rows = rows[:0]
+		for _, u := range r.V.Updates {
+			rows = append(rows, []string{o.out.when(&u.At), u.Side, fmt.Sprint(u.Sequence), u.State, dash(u.Error.String())})
+		}
+		return o.out.table([]string{"REPORT", "SIDE", "NUMBER", "STATE", "ERROR"}, rows)
+	})
 }
 
 func onlineText(b bool) string {
@@ -305,11 +304,7 @@ it; no content is touched.`,
 			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("routes", id.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"route_id", id.ID}, field{"removed", true})
-			}
-			opts.out.text("route %s removed", oneLine(id.Name))
-			return nil
+			return opts.print(newDoc("route_id", id.ID).with("removed", true), opts.out.line("route %s removed", oneLine(id.Name)))
 		},
 	}
 	confirm.add(cmd)

@@ -89,20 +89,19 @@ func newAutomationShowCommand(opts *options) *cobra.Command {
 			}
 			r, d := &found.V, &found.V.Definition
 			opts.warn(r.Warnings)
-			if opts.json {
-				return opts.out.object("rule", found)
-			}
-			breaker := fmt.Sprintf("%d of %d runs in a row have failed or not helped", r.Strikes, d.StopAfter)
-			if r.StoppedAt != nil {
-				breaker = fmt.Sprintf("stopped it %s: %s", opts.out.relative(r.StoppedAt), text(r.StoppedReason))
-			}
-			err = opts.out.facts([2]string{"name", d.Name}, [2]string{"id", r.ID}, [2]string{"rule", r.Sentence}, [2]string{"state", r.State},
-				[2]string{"budget", fmt.Sprintf("%d of %d used in the last hour", r.ActedLastHour, d.BudgetPerHour)},
-				[2]string{"circuit breaker", breaker}, [2]string{"acts as", r.MadeByName}, [2]string{"last run", opts.out.when(r.LastRunAt)})
-			if err == nil && r.StoppedAt != nil {
-				opts.out.text("\nSee what happened with `signalbox rules runs %[1]s`; then `signalbox rules reset %[1]s`.", shortID(r.ID))
-			}
-			return err
+			return opts.print(newDoc("rule", found), func() error {
+				breaker := fmt.Sprintf("%d of %d runs in a row have failed or not helped", r.Strikes, d.StopAfter)
+				if r.StoppedAt != nil {
+					breaker = fmt.Sprintf("stopped it %s: %s", opts.out.relative(r.StoppedAt), text(r.StoppedReason))
+				}
+				err = opts.out.facts([2]string{"name", d.Name}, [2]string{"id", r.ID}, [2]string{"rule", r.Sentence}, [2]string{"state", r.State},
+					[2]string{"budget", fmt.Sprintf("%d of %d used in the last hour", r.ActedLastHour, d.BudgetPerHour)},
+					[2]string{"circuit breaker", breaker}, [2]string{"acts as", r.MadeByName}, [2]string{"last run", opts.out.when(r.LastRunAt)})
+				if err == nil && r.StoppedAt != nil {
+					opts.out.text("\nSee what happened with `signalbox rules runs %[1]s`; then `signalbox rules reset %[1]s`.", shortID(r.ID))
+				}
+				return err
+			})
 		},
 	}
 }
@@ -183,11 +182,7 @@ func newAutomationDeleteCommand(opts *options) *cobra.Command {
 			if err := s.do(cmd.Context(), http.MethodDelete, s.path("rules", r.V.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"rule_id", r.V.ID}, field{"deleted", true})
-			}
-			opts.out.text("automation rule %s deleted", name)
-			return nil
+			return opts.print(newDoc("rule_id", r.V.ID).with("deleted", true), opts.out.line("automation rule %s deleted", name))
 		},
 	}
 	confirm.add(cmd)

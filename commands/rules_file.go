@@ -31,10 +31,9 @@ func newAutomationExportCommand(opts *options) *cobra.Command {
 			for _, r := range rules {
 				definitions = append(definitions, r.V.Definition)
 			}
-			if opts.json {
-				return opts.out.object("rules", definitions)
-			}
-			return toml.NewEncoder(opts.stdio.Out).Encode(map[string]any{"rules": definitions})
+			return opts.print(newDoc("rules", definitions), func() error {
+				return toml.NewEncoder(opts.stdio.Out).Encode(map[string]any{"rules": definitions})
+			})
 		},
 	}
 }
@@ -130,23 +129,22 @@ func confirmPruning(o *options, confirm *confirmation, changes []shape.RuleChang
 }
 
 func (o *options) showRuleChanges(changes []shape.RuleChange, dry bool) error {
-	if o.json {
-		return o.out.document(field{"changes", nonNil(changes)}, field{"dry_run", dry})
-	}
-	var rows [][]string
-	for _, c := range changes {
-		if c.Action != "unchanged" {
-			rows = append(rows, []string{c.Action, c.Name, c.Sentence})
+	return o.print(newDoc("changes", nonNil(changes)).with("dry_run", dry), func() error {
+		var rows [][]string
+		for _, c := range changes {
+			if c.Action != "unchanged" {
+				rows = append(rows, []string{c.Action, c.Name, c.Sentence})
+			}
 		}
-	}
-	if len(rows) > 0 {
-		if err := o.out.table([]string{"CHANGE", "NAME", "RULE"}, rows); err != nil {
-			return err
+		if len(rows) > 0 {
+			if err := o.out.table([]string{"CHANGE", "NAME", "RULE"}, rows); err != nil {
+				return err
+			}
 		}
-	}
-	o.out.text("%d different, %d unchanged", len(rows), len(changes)-len(rows))
-	if dry {
-		o.out.text("nothing was changed")
-	}
-	return nil
+		o.out.text("%d different, %d unchanged", len(rows), len(changes)-len(rows))
+		if dry {
+			o.out.text("nothing was changed")
+		}
+		return nil
+	})
 }

@@ -77,11 +77,7 @@ func (o *options) saveAutomation(ctx context.Context, s *scope, method, path str
 	if r.V.State == "stopped" {
 		o.warn([]string{"its circuit breaker has stopped it: `signalbox rules reset " + shortID(r.V.ID) + "` lets it act again"})
 	}
-	if o.json {
-		return o.out.object("rule", r)
-	}
-	o.out.text("automation rule %s %s\n%s", oneLine(r.V.Definition.Name), did, oneLine(r.V.Sentence))
-	return nil
+	return o.print(newDoc("rule", r), o.out.line("automation rule %s %s\n%s", oneLine(r.V.Definition.Name), did, oneLine(r.V.Sentence)))
 }
 
 func newAutomationCreateCommand(opts *options) *cobra.Command {
@@ -164,20 +160,19 @@ func (o *options) dryRunAutomation(ctx context.Context, s *scope, definition any
 	if err := s.post(ctx, s.path("rules")+":dry-run", definition, &d); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.object("dry_run", d)
-	}
-	o.out.text("%s\n%s", oneLine(d.V.Sentence), d.V.Summary)
-	if len(d.V.Examples) > 0 {
-		var rows [][]string
-		for _, e := range d.V.Examples {
-			rows = append(rows, []string{o.out.when(&e.At), e.Reason})
+	return o.print(newDoc("dry_run", d), func() error {
+		o.out.text("%s\n%s", oneLine(d.V.Sentence), d.V.Summary)
+		if len(d.V.Examples) > 0 {
+			var rows [][]string
+			for _, e := range d.V.Examples {
+				rows = append(rows, []string{o.out.when(&e.At), e.Reason})
+			}
+			o.out.text("")
+			if err := o.out.table([]string{"WHEN", "BECAUSE"}, rows); err != nil {
+				return err
+			}
 		}
-		o.out.text("")
-		if err := o.out.table([]string{"WHEN", "BECAUSE"}, rows); err != nil {
-			return err
-		}
-	}
-	o.showNotes(d.V.Notes)
-	return nil
+		o.showNotes(d.V.Notes)
+		return nil
+	})
 }

@@ -129,10 +129,7 @@ func newSchedulesShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"schedule", r}, field{"open_fires", open})
-			}
-			return opts.showSchedule(&r.V, values(open))
+			return opts.print(newDoc("schedule", r).with("open_fires", open), func() error { return opts.showSchedule(&r.V, values(open)) })
 		},
 	}
 }
@@ -227,10 +224,9 @@ func (o *options) warn(warnings []string) {
 // showChanged shows a schedule after a change.
 func (o *options) showChanged(r record[shape.WrittenSchedule]) error {
 	o.warn(r.V.Warnings)
-	if o.json {
-		return o.out.object("schedule", r)
-	}
-	return o.showSchedule(&shape.ScheduleDetail{Schedule: r.V.Schedule, Notes: r.V.Notes}, nil)
+	return o.print(newDoc("schedule", r), func() error {
+		return o.showSchedule(&shape.ScheduleDetail{Schedule: r.V.Schedule, Notes: r.V.Notes}, nil)
+	})
 }
 
 func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
@@ -265,11 +261,8 @@ func newSchedulesEnableCommand(opts *options, enable bool) *cobra.Command {
 			if r.V.WaitingRuns > 0 {
 				opts.out.say("To drop the waiting runs: signalbox schedules disable %s --withdraw", id)
 			}
-			if opts.json {
-				return opts.out.object("schedule", r)
-			}
-			opts.out.text("%s is %s; next run %s", oneLine(r.V.Name), enabledText(r.V.IsEnabled), opts.out.relative(r.V.NextRunAt))
-			return nil
+			doc := newDoc("schedule", r)
+			return opts.print(doc, opts.out.line("%s is %s; next run %s", oneLine(r.V.Name), enabledText(r.V.IsEnabled), opts.out.relative(r.V.NextRunAt)))
 		},
 	}
 	if !enable {
@@ -296,19 +289,20 @@ func newSchedulesTriggerCommand(opts *options) *cobra.Command {
 			if err := s.post(cmd.Context(), s.path("schedules", id, "trigger"), body, &r); err != nil {
 				return err
 			}
-			switch f := r.V.Fire; {
-			case r.V.Pending:
+			if r.V.Pending {
 				return unanswered(r.V.Asked)
-			case opts.json:
-				return opts.out.object("schedule", r)
-			case f == nil:
-				opts.out.text("%s: the scheduler %s has triggered it", oneLine(r.V.Name), oneLine(r.V.Scheduler))
-			case f.Buffered:
-				opts.out.text("%s: run %s is waiting for an online agent that lists the engine %s", oneLine(r.V.Name), f.FireID, oneLine(r.V.Engine))
-			default:
-				opts.out.text("%s: run %s is command %s", oneLine(r.V.Name), f.FireID, dash(text(f.CommandID)))
 			}
-			return nil
+			return opts.print(newDoc("schedule", r), func() error {
+				switch f := r.V.Fire; {
+				case f == nil:
+					opts.out.text("%s: the scheduler %s has triggered it", oneLine(r.V.Name), oneLine(r.V.Scheduler))
+				case f.Buffered:
+					opts.out.text("%s: run %s is waiting for an online agent that lists the engine %s", oneLine(r.V.Name), f.FireID, oneLine(r.V.Engine))
+				default:
+					opts.out.text("%s: run %s is command %s", oneLine(r.V.Name), f.FireID, dash(text(f.CommandID)))
+				}
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&fireID, "fire-id", "", "UUID of the run; repeating the command with it creates no second run")
@@ -341,11 +335,7 @@ that lists the scheduler; --forget removes only the record here. A run that was 
 			if err := unanswered(asked); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"id", id}, field{"deleted", true})
-			}
-			opts.out.text("schedule %s deleted", oneLine(args[0]))
-			return nil
+			return opts.print(newDoc("id", id).with("deleted", true), opts.out.line("schedule %s deleted", oneLine(args[0])))
 		},
 	}
 	confirm.add(cmd)
@@ -368,12 +358,11 @@ func newSchedulesResyncCommand(opts *options) *cobra.Command {
 			if err := s.post(cmd.Context(), s.path("schedules")+":resync", nil, &done); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("resync", done)
-			}
-			opts.out.text("%d agents were asked, for %d schedulers", done.V.AgentsDispatched, done.V.SchedulersObserved)
-			opts.out.say("What they report appears in `signalbox schedules list`, read-only.")
-			return nil
+			return opts.print(newDoc("resync", done), func() error {
+				opts.out.text("%d agents were asked, for %d schedulers", done.V.AgentsDispatched, done.V.SchedulersObserved)
+				opts.out.say("What they report appears in `signalbox schedules list`, read-only.")
+				return nil
+			})
 		},
 	}
 }

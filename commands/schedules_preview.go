@@ -49,18 +49,17 @@ func newSchedulesPreviewCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showNextRuns(p record[shape.SchedulePreview]) error {
-	if o.json {
-		return o.out.object("preview", p)
-	}
-	zone, err := input.Zone(p.V.Timezone)
-	if err != nil { // only the server's machine knows it
-		zone = time.UTC
-	}
-	for _, at := range p.V.Runs {
-		o.out.text("%s", at.Std().In(zone).Format("Mon "+time.RFC3339))
-	}
-	for _, note := range p.V.Notes {
-		o.out.say("%s", printable(note))
-	}
-	return nil
+	return o.print(newDoc("preview", p), func() error {
+		zone, err := input.Zone(p.V.Timezone)
+		if err != nil { // only the server's machine knows it
+			zone = time.UTC
+		}
+		for _, at := range p.V.Runs {
+			o.out.text("%s", at.Std().In(zone).Format("Mon "+time.RFC3339))
+		}
+		for _, note := range p.V.Notes {
+			o.out.say("%s", printable(note))
+		}
+		return nil
+	})
 }

@@ -237,27 +237,27 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 		return err
 	}
 	o.warn(done.Warnings)
-	if o.json {
-		return o.out.document(field{"changes", nonNil(done.Changes)}, field{"warnings", nonNil(done.Warnings)},
-			field{"notes", nonNil(done.Notes)})
-	}
-	table, unchanged := [][]string{}, 0
-	for _, c := range done.Changes {
-		if c.V.Action == "unchanged" {
-			unchanged++
-			continue
+	doc := newDoc("changes", nonNil(done.Changes)).with("warnings", nonNil(done.Warnings)).
+		with("notes", nonNil(done.Notes))
+	return o.print(doc, func() error {
+		table, unchanged := [][]string{}, 0
+		for _, c := range done.Changes {
+			if c.V.Action == "unchanged" {
+				unchanged++
+				continue
+			}
+			table = append(table, []string{c.V.Action, c.V.Name, strings.Join(c.V.Fields, ", ")})
 		}
-		table = append(table, []string{c.V.Action, c.V.Name, strings.Join(c.V.Fields, ", ")})
-	}
-	if len(table) > 0 {
-		if err := o.out.table([]string{"CHANGE", "NAME", "FIELDS"}, table); err != nil {
-			return err
+		if len(table) > 0 {
+			if err := o.out.table([]string{"CHANGE", "NAME", "FIELDS"}, table); err != nil {
+				return err
+			}
 		}
-	}
-	o.out.text("%d different, %d unchanged", len(table), unchanged)
-	if verb == ":import" && len(table) > 0 {
-		o.out.say("the changes were applied")
-	}
-	o.showNotes(done.Notes)
-	return nil
+		o.out.text("%d different, %d unchanged", len(table), unchanged)
+		if verb == ":import" && len(table) > 0 {
+			o.out.say("the changes were applied")
+		}
+		o.showNotes(done.Notes)
+		return nil
+	})
 }

@@ -82,18 +82,17 @@ func (o *options) askSecret(cmd *cobra.Command, path string) (s shape.MasterSecr
 }
 
 func (o *options) showSecret(s shape.MasterSecret, ifMatches string) error {
-	if o.json {
-		return o.out.object("master_secret", s)
-	}
-	if s.Matches {
-		o.out.text("%s (fingerprint %s)", ifMatches, oneLine(s.Fingerprint))
-	} else {
-		o.out.text("the master secret has fingerprint %s; the database expects %s", oneLine(s.Fingerprint), oneLine(s.DatabaseFingerprint))
-	}
-	if len(s.Lost) == 0 {
-		return nil
-	}
-	return o.out.table([]string{"LOST", "PROJECT", "NAME", "WHAT TO DO"}, lostRows(s))
+	return o.print(newDoc("master_secret", s), func() error {
+		if s.Matches {
+			o.out.text("%s (fingerprint %s)", ifMatches, oneLine(s.Fingerprint))
+		} else {
+			o.out.text("the master secret has fingerprint %s; the database expects %s", oneLine(s.Fingerprint), oneLine(s.DatabaseFingerprint))
+		}
+		if len(s.Lost) == 0 {
+			return nil
+		}
+		return o.out.table([]string{"LOST", "PROJECT", "NAME", "WHAT TO DO"}, lostRows(s))
+	})
 }
 
 func lostRows(s shape.MasterSecret) (rows [][]string) {

@@ -97,9 +97,5 @@ func (o *options) deleteListed(ctx context.Context, list, kind, arg, did string)
 	if err := c.do(ctx, http.MethodDelete, apiPath(list, id), nil, nil, nil); err != nil {
 		return err
 	}
-	if o.json {
-		return o.out.document(field{kind + "_id", id}, field{did, true})
-	}
-	o.out.text("%s %s %s", kind, id, did)
-	return nil
+	return o.print(newDoc(kind+"_id", id).with(did, true), o.out.line("%s %s %s", kind, id, did))
 }

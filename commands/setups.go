@@ -297,7 +297,7 @@ func printedSetups(list []shape.Setup) []printedSetup {
 }
 
 // finish writes the command's JSON, if that is asked for, and returns the outcome.
-func (r offerResult) finish(o *options, own ...field) error {
+func (r offerResult) finish(o *options, own document) error {
 	if !o.json {
 		return r.err
 	}
@@ -310,8 +310,9 @@ func (r offerResult) finish(o *options, own ...field) error {
 		}
 	}
 	o.sayHidden(hidden)
-	return cmp.Or(o.out.document(append(own, field{"still_working", active}, field{"unknown_maker", unknown}, field{"hidden", hidden},
-		field{"disabled", printedSetups(r.disabled)})...), r.err)
+	doc := own.with("still_working", active).with("unknown_maker", unknown).with("hidden", hidden).
+		with("disabled", printedSetups(r.disabled))
+	return cmp.Or(o.print(doc, nil), r.err)
 }
 
 // newSetupsCommand lists what a key or a user has set up, and changes nothing. find returns the path of the argument.
@@ -331,7 +332,7 @@ func newSetupsCommand(opts *options, arg, whose, example string, find func(*cobr
 				return err
 			}
 			if opts.json {
-				return offerResult{left: &left}.finish(opts)
+				return offerResult{left: &left}.finish(opts, nil)
 			}
 			var rows [][]string
 			for _, s := range slices.Concat(left.Items, left.Unknown) {

@@ -34,15 +34,14 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 				return err
 			}
 			first, err := heldOfStatus(cmd.Context(), c, s.V)
-			switch {
-			case err != nil:
-			case opts.json && first.Total > 0:
-				err = opts.out.document(field{"status", s}, field{"held", first})
-			case opts.json:
-				err = opts.out.object("status", s)
-			default:
-				err = errors.Join(opts.showStatus(s.V), opts.showStatusHeld(first))
+			if err != nil {
+				return err
 			}
+			doc := newDoc("status", s)
+			if first.Total > 0 {
+				doc = doc.with("held", first)
+			}
+			err = opts.print(doc, func() error { return errors.Join(opts.showStatus(s.V), opts.showStatusHeld(first)) })
 			if err != nil {
 				return err
 			}
@@ -122,12 +121,8 @@ Exit code 0 when ready, 8 when it responds but is not ready, 6 when it is unreac
 			if unready != nil {
 				status, reason = "unready", unready.fault.Msg
 			}
-			if opts.json {
-				err = opts.out.document(field{"status", status}, field{"reason", orNull(reason)})
-			} else {
-				err = nil
-				opts.out.text("%s", oneLine(strings.TrimSpace(status+" "+reason)))
-			}
+			doc := newDoc("status", status).with("reason", orNull(reason))
+			err = opts.print(doc, opts.out.line("%s", oneLine(strings.TrimSpace(status+" "+reason))))
 			if err != nil {
 				return err
 			}

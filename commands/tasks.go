@@ -97,11 +97,9 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 			if older != nil {
 				defer opts.out.say("there are older events; raise --events")
 			}
-			if opts.json {
-				return opts.out.document(field{"task", t}, field{"events", rows}, field{"attempts", append([]shape.TaskAttempt{}, related.Attempts...)},
-					field{"attempts_ambiguous", related.AttemptsAmbiguous})
-			}
-			return opts.showTask(t.V, related, rows)
+			doc := newDoc("task", t).with("events", rows).with("attempts", append([]shape.TaskAttempt{}, related.Attempts...)).
+				with("attempts_ambiguous", related.AttemptsAmbiguous)
+			return opts.print(doc, func() error { return opts.showTask(t.V, related, rows) })
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
@@ -166,11 +164,10 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
 			if err := s.get(cmd.Context(), s.path("tasks", task.V.Engine, task.V.TaskID, "tree"), nil, &t); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("tree", t)
-			}
-			opts.showTree(t.V)
-			return nil
+			return opts.print(newDoc("tree", t), func() error {
+				opts.showTree(t.V)
+				return nil
+			})
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")

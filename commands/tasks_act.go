@@ -307,30 +307,29 @@ func (s *scope) agentFor(ctx context.Context, agents []record[shape.Agent], task
 }
 
 func (o *options) showOutcomes(out []taskOutcome) error {
-	if o.json {
-		return o.out.object("items", out)
-	}
-	rows := make([][]string, 0, len(out))
-	for _, t := range out {
-		saidBeforeRetry := task.RetryCaveat(t.Engine)
-		task := taskRef{t.Engine, t.TaskID}.String()
-		if t.Command == nil {
-			rows = append(rows, []string{task, "not issued", "-", text(t.Error)})
-			continue
+	return o.print(newDoc("items", out), func() error {
+		rows := make([][]string, 0, len(out))
+		for _, t := range out {
+			saidBeforeRetry := task.RetryCaveat(t.Engine)
+			task := taskRef{t.Engine, t.TaskID}.String()
+			if t.Command == nil {
+				rows = append(rows, []string{task, "not issued", "-", text(t.Error)})
+				continue
+			}
+			c := t.Command.V
+			rows = append(rows, []string{task, c.Status, c.ID, text(c.Error)})
+			var result struct {
+				NewTaskID string `json:"new_task_id"`
+			}
+			if json.Unmarshal(c.Result, &result) == nil && result.NewTaskID != "" {
+				o.out.say("%s is queued again as %s", task, oneLine(taskRef{t.Engine, result.NewTaskID}.String()))
+			}
+			if c.Caveat != "" && c.Caveat != saidBeforeRetry {
+				o.out.say("%s: %s", task, oneLine(c.Caveat))
+			}
 		}
-		c := t.Command.V
-		rows = append(rows, []string{task, c.Status, c.ID, text(c.Error)})
-		var result struct {
-			NewTaskID string `json:"new_task_id"`
-		}
-		if json.Unmarshal(c.Result, &result) == nil && result.NewTaskID != "" {
-			o.out.say("%s is queued again as %s", task, oneLine(taskRef{t.Engine, result.NewTaskID}.String()))
-		}
-		if c.Caveat != "" && c.Caveat != saidBeforeRetry {
-			o.out.say("%s: %s", task, oneLine(c.Caveat))
-		}
-	}
-	return o.out.table([]string{"TASK", "STATE", "COMMAND", "ERROR"}, rows)
+		return o.out.table([]string{"TASK", "STATE", "COMMAND", "ERROR"}, rows)
+	})
 }
 
 // exit is the worst of what became of the tasks.

@@ -31,10 +31,7 @@ not due, or a retry is pending. Signalbox cannot see the broker and relies on wh
 			if err := s.get(cmd.Context(), s.path("tasks", t.V.Engine, t.V.TaskID, "explain"), nil, &e); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("explanation", e)
-			}
-			return opts.showTaskExplanation(e.V)
+			return opts.print(newDoc("explanation", e), func() error { return opts.showTaskExplanation(e.V) })
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")

@@ -163,16 +163,15 @@ func newTasksCountCommand(opts *options) *cobra.Command {
 					break
 				}
 			}
-			if opts.json {
-				return opts.out.document(field{"total", total}, field{"states", states})
-			}
-			var rows [][]string
-			for _, state := range task.FilterStates() {
-				if states[state] > 0 {
-					rows = append(rows, []string{state, itoa(states[state])})
+			return opts.print(newDoc("total", total).with("states", states), func() error {
+				var rows [][]string
+				for _, state := range task.FilterStates() {
+					if states[state] > 0 {
+						rows = append(rows, []string{state, itoa(states[state])})
+					}
 				}
-			}
-			return opts.out.table([]string{"STATE", "TASKS"}, append(rows, []string{"total", itoa(total)}))
+				return opts.out.table([]string{"STATE", "TASKS"}, append(rows, []string{"total", itoa(total)}))
+			})
 		},
 	}
 	f.add(cmd)

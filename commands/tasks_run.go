@@ -112,17 +112,18 @@ func (o *options) showQueued(c record[shape.Command], task newTask) error {
 	}
 	_ = json.Unmarshal(c.V.Result, &result) // agents may answer with anything
 	ref := taskRef{cmp.Or(result.Engine, task.engine), result.TaskID}
-	switch {
-	case o.json:
-		return o.out.document(field{"engine", orNull(ref.engine)}, field{"task_id", orNull(ref.taskID)}, field{"command", c})
-	case c.V.Status != "completed":
-	case ref.taskID == "":
-		o.out.text("%s is queued; the agent did not report its id", oneLine(task.name))
-	default:
-		o.out.text("%s", oneLine(ref.String()))
-		o.out.say("%s is queued; `signalbox tasks show %s` shows it once a worker has it", oneLine(task.name), oneLine(ref.String()))
-	}
-	return nil
+	doc := newDoc("engine", orNull(ref.engine)).with("task_id", orNull(ref.taskID)).with("command", c)
+	return o.print(doc, func() error {
+		switch {
+		case c.V.Status != "completed":
+		case ref.taskID == "":
+			o.out.text("%s is queued; the agent did not report its id", oneLine(task.name))
+		default:
+			o.out.text("%s", oneLine(ref.String()))
+			o.out.say("%s is queued; `signalbox tasks show %s` shows it once a worker has it", oneLine(task.name), oneLine(ref.String()))
+		}
+		return nil
+	})
 }
 
 func (o *options) completeRegisteredTasks(cmd *cobra.Command, _ []string, prefix string) (names []string, _ cobra.ShellCompDirective) {

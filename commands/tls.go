@@ -46,10 +46,9 @@ func newTLSFileCommand(opts *options, name, short string, content func(ca []byte
 			if err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("pem", string(content(ca)))
-			}
-			return opts.out.writeLine([]byte(strings.TrimSpace(string(content(ca)))))
+			return opts.print(newDoc("pem", string(content(ca))), func() error {
+				return opts.out.writeLine([]byte(strings.TrimSpace(string(content(ca)))))
+			})
 		},
 	}
 }
@@ -130,29 +129,28 @@ func (o *options) showStoppedTLS(a *certs.Authority) error {
 }
 
 func (o *options) printTLS(all []shape.Certificate, a *shape.Authority) error {
-	if o.json {
-		return o.out.document(field{"certificates", all}, field{"authority", a})
-	}
-	if len(all) == 0 {
-		o.out.text(`The server serves no TLS itself. It does with server.tls = "internal", server.acme_hosts or server.tls_cert_file.`)
-		return nil
-	}
-	var rows [][]string
-	for _, c := range all {
-		rows = append(rows, []string{c.Source, o.out.when(c.ExpiresAt), strings.Join(c.Names, ", ")})
-	}
-	if err := o.out.table([]string{"SOURCE", "EXPIRES", "NAMES"}, rows); err != nil {
-		return err
-	}
-	for _, c := range all {
-		if c.Trouble != "" {
-			o.out.text("\n%s", oneLine(c.Trouble))
+	return o.print(newDoc("certificates", all).with("authority", a), func() error {
+		if len(all) == 0 {
+			o.out.text(`The server serves no TLS itself. It does with server.tls = "internal", server.acme_hosts or server.tls_cert_file.`)
+			return nil
 		}
-	}
-	if a != nil {
-		o.out.text("\n%s", printable(o.trustLines(a)))
-	}
-	return nil
+		var rows [][]string
+		for _, c := range all {
+			rows = append(rows, []string{c.Source, o.out.when(c.ExpiresAt), strings.Join(c.Names, ", ")})
+		}
+		if err := o.out.table([]string{"SOURCE", "EXPIRES", "NAMES"}, rows); err != nil {
+			return err
+		}
+		for _, c := range all {
+			if c.Trouble != "" {
+				o.out.text("\n%s", oneLine(c.Trouble))
+			}
+		}
+		if a != nil {
+			o.out.text("\n%s", printable(o.trustLines(a)))
+		}
+		return nil
+	})
 }
 
 // certificateFacts is the line of status; "" without TLS.

@@ -41,19 +41,18 @@ func newTrendsCommand(opts *options) *cobra.Command {
 			if err := s.get(cmd.Context(), s.path("trends"), query, &t); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.out.object("trend", t)
-			}
-			if t.V.CountedSince != nil {
-				opts.out.say("counted since %s: earlier tasks were stored by a version without trends", opts.out.stamp(t.V.CountedSince))
-			}
-			if f.points {
-				return opts.showTrendPoints(&t.V)
-			}
-			if t.V.Names > len(t.V.Series) && len(t.V.Series) == f.limit {
-				defer opts.out.say("%d of %d are shown; raise --limit", len(t.V.Series), t.V.Names)
-			}
-			return opts.showTrend(&t.V)
+			return opts.print(newDoc("trend", t), func() error {
+				if t.V.CountedSince != nil {
+					opts.out.say("counted since %s: earlier tasks were stored by a version without trends", opts.out.stamp(t.V.CountedSince))
+				}
+				if f.points {
+					return opts.showTrendPoints(&t.V)
+				}
+				if t.V.Names > len(t.V.Series) && len(t.V.Series) == f.limit {
+					defer opts.out.say("%d of %d are shown; raise --limit", len(t.V.Series), t.V.Names)
+				}
+				return opts.showTrend(&t.V)
+			})
 		},
 	}
 	fs := cmd.Flags()

@@ -93,21 +93,21 @@ func (o *options) showRehearsal(r store.Rehearsal, rules []string) (err error) {
 		o.out.say("warning: the upgrade changes automation rule %s. %s", name, rule.ReviewNotice)
 	}
 	took, fits := r.SnapshotTime+r.MigrationTime, r.NeededBytes() <= r.FreeBytes
-	switch {
-	case o.json:
-		err = o.out.object("rehearsal", rehearsalResult{FromSchema: r.From, ToSchema: r.To, Seconds: took.Seconds(),
-			SnapshotSeconds: r.SnapshotTime.Seconds(), SnapshotBytes: r.SnapshotBytes, NeededBytes: r.NeededBytes(),
-			FreeBytes: r.FreeBytes, Fits: fits, ChangedRules: rules})
-	case r.From == r.To:
-		o.out.text("nothing to migrate: the database has schema %d, as this version does", r.To)
-	default:
+	doc := newDoc("rehearsal", rehearsalResult{FromSchema: r.From, ToSchema: r.To, Seconds: took.Seconds(),
+		SnapshotSeconds: r.SnapshotTime.Seconds(), SnapshotBytes: r.SnapshotBytes, NeededBytes: r.NeededBytes(),
+		FreeBytes: r.FreeBytes, Fits: fits, ChangedRules: rules})
+	err = o.print(doc, func() error {
+		if r.From == r.To {
+			o.out.text("nothing to migrate: the database has schema %d, as this version does", r.To)
+			return nil
+		}
 		const step = 10 * time.Millisecond
-		err = o.out.facts(
+		return o.out.facts(
 			[2]string{"schema", fmt.Sprintf("%d to %d, migrated without error", r.From, r.To)},
 			[2]string{"time", fmt.Sprintf("%s of downtime, %s of it for the snapshot", took.Round(step), r.SnapshotTime.Round(step))},
 			[2]string{"space", fmt.Sprintf("%s, %s of it for the snapshot", bytesText(r.NeededBytes()), bytesText(r.SnapshotBytes))},
 			[2]string{"free", bytesText(r.FreeBytes)})
-	}
+	})
 	if err == nil && !fits {
 		return exitf(ExitFailed, "the upgrade will not fit: free another %s on the disk of the data directory", bytesText(r.NeededBytes()-r.FreeBytes))
 	}

@@ -103,8 +103,8 @@ func (o *options) rollBack(cmd *cobra.Command, confirm confirmation) error {
 	if err != nil {
 		return err
 	}
-	if err := o.showRestored(r, field{"before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
-		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: nonNil(w.Drops)}}, due.field()); err != nil {
+	if err := o.showRestored(r, newDoc("before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
+		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: nonNil(w.Drops)}), due.doc()); err != nil {
 		return err
 	}
 	o.out.say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")

@@ -25,14 +25,10 @@ func newVersionCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) showVersion() error {
-	doc := readVersion(o.assets.Version)
-	if o.json {
-		return o.out.document(
-			field{"version", doc.Version}, field{"revision", doc.Revision},
-			field{"go", doc.Go}, field{"platform", doc.Platform})
-	}
-	o.out.text("signalbox %s (%s, %s)", doc.Version, doc.Go, doc.Platform)
-	return nil
+	v := readVersion(o.assets.Version)
+	doc := newDoc("version", v.Version).with("revision", v.Revision).
+		with("go", v.Go).with("platform", v.Platform)
+	return o.print(doc, o.out.line("signalbox %s (%s, %s)", v.Version, v.Go, v.Platform))
 }
 
 // readVersion takes the stamped version, else what the Go tool recorded about the build.

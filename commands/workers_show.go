@@ -39,10 +39,8 @@ func newWorkersShowCommand(opts *options) *cobra.Command {
 			if err != nil && !fault.Is(err, fault.Forbidden) && !fault.Is(err, fault.Invalid) { // no tasks:read, or a name too long to filter by
 				return err
 			}
-			if opts.json {
-				return opts.out.document(field{"worker", w}, field{"started_tasks", running}, field{"more_started_tasks", next != nil})
-			}
-			return opts.showWorker(w.V, values(running), next != nil)
+			doc := newDoc("worker", w).with("started_tasks", running).with("more_started_tasks", next != nil)
+			return opts.print(doc, func() error { return opts.showWorker(w.V, values(running), next != nil) })
 		},
 	}
 }
