@@ -36,13 +36,10 @@ func newAgentsListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.Agent]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Agent], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				query := bind.Values(shape.AgentsQuery{IncludeRevoked: revoked})
 				var all []record[shape.Agent]
-				err = s.get(cmd.Context(), s.path("agents"), query, &all)
+				err := s.get(cmd.Context(), s.path("agents"), query, &all)
 				all = keep(all, len(all), func(a shape.Agent) bool { return f.state == "" || a.State == f.state })
 				return onePage(limitRows(opts, all, f.limit), err)
 			},
@@ -75,10 +72,7 @@ func newAgentsShowCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completeAgents),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])
 			if err != nil {
 				return err
@@ -164,10 +158,7 @@ the new one and restart it. All agents of a project share the secret. This comma
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completeAgents),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])
 			if err != nil {
 				return err
@@ -192,10 +183,7 @@ func newAgentsRevokeCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completeAgents),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])
 			if err != nil {
 				return err

@@ -28,10 +28,7 @@ agent that reports the engine is always preferred. Without engines the command s
 			if drop && len(args) == 2 {
 				return usagef("--clear: takes no engines")
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])
 			if err != nil {
 				return err

@@ -51,8 +51,8 @@ With --if-missing the command can run at every start: it succeeds and changes no
 			if to.groupReadable && to.path == "" {
 				return usagef("--group-readable needs --out")
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
+			s := opts.newScope(cmd.Context())
+			if err := s.Err(); err != nil {
 				return err
 			}
 			if ifMissing {

@@ -22,10 +22,7 @@ func newAPIKeysCommand(opts *options) *cobra.Command {
 	}
 	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysNarrowCommand(opts), newAPIKeysRevokeCommand(opts),
 		newSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", func(cmd *cobra.Command, arg string) (*client, string, error) {
-			c, err := opts.newClient()
-			if err != nil {
-				return nil, "", err
-			}
+			c := opts.newClient()
 			id, err := resolveAPIKey(cmd, c, arg)
 			return c, apiPath("api-keys", id), err
 		}))
@@ -64,15 +61,9 @@ Without --bind, --scope or --rooms, a key of any role can read private rooms and
 			if cmd.Flags().Changed("expires-in-days") {
 				body.ExpiresInDays = &expiresDays
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if bound {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return err
-				}
+				s := opts.newScope(cmd.Context())
 				var p record[shape.Project]
 				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 					return err
@@ -110,10 +101,7 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
   signalbox apikeys list --revoked --json`,
 		RunE: runList(opts, listing[shape.APIKey]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.APIKey], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				keys, err := fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", bind.Values(q))
 				if err == nil && !q.PrivateRooms && !opts.json {
 					opts.notePrivateReaders(keys.Items)
@@ -152,10 +140,7 @@ With --hand-over they stay valid, as if you had created them.
   signalbox apikeys revoke 91c4 --hand-over --yes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			id, err := resolveAPIKey(cmd, c, args[0])
 			if err != nil {
 				return err
@@ -243,7 +228,7 @@ func keysMadeBy(keys []record[shape.APIKey], id string) (names []string) {
 // only if no other matches, since a key's successor often has its name.
 func resolveAPIKey(cmd *cobra.Command, c *client, arg string) (string, error) {
 	if id, ok := fullID(arg); ok {
-		return id, nil
+		return id, c.Err()
 	}
 	prefix := strings.ToLower(strings.ReplaceAll(arg, "-", ""))
 	for _, revoked := range []bool{false, true} {

@@ -33,10 +33,7 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 			if len(scopes) == 0 && (rooms == "" || cmd.Flags().Changed("scope")) {
 				return usagef("say what the key keeps: give --rooms, or --scope with at least one scope")
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			key, err := unrevokedAPIKey(cmd, c, args[0])
 			if err != nil {
 				return err

@@ -70,14 +70,11 @@ func (o *options) namesProject() bool {
 // auditRoute is the project's route when a project was named, else the global one.
 func (o *options) auditRoute(cmd *cobra.Command) (getter, string, error) {
 	if !o.namesProject() {
-		c, err := o.newClient()
-		return c, "/audit", err
+		c := o.newClient()
+		return c, "/audit", c.Err()
 	}
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return nil, "", err
-	}
-	return s, s.path("audit"), nil
+	s := o.newScope(cmd.Context())
+	return s, s.path("audit"), s.Err()
 }
 
 // verifyPatience is the default wait for a verdict: the server reads every row.
@@ -90,10 +87,7 @@ func newAuditVerifyCommand(opts *options) *cobra.Command {
 		Example: `  signalbox audit verify
   signalbox audit verify --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if !cmd.Flags().Changed("request-timeout") {
 				c.timeout = verifyPatience
 			}
@@ -102,7 +96,7 @@ func newAuditVerifyCommand(opts *options) *cobra.Command {
 				return err
 			}
 			doc := newDoc("verify", v)
-			err = opts.print(doc, opts.out.line("checked %d rows, %s to %s", v.V.Checked, number(v.V.FirstSeq), number(v.V.LastSeq)))
+			err := opts.print(doc, opts.out.line("checked %d rows, %s to %s", v.V.Checked, number(v.V.FirstSeq), number(v.V.LastSeq)))
 			if err != nil {
 				return err
 			}

@@ -74,10 +74,7 @@ func backupKind(scheduled bool) string {
 
 // fetchBackups also works while this machine's server is down, which is when a backup is chosen for a restore.
 func (o *options) fetchBackups(ctx context.Context) (all shape.Backups, err error) {
-	c, err := o.newClient()
-	if err != nil {
-		return all, err
-	}
+	c := o.newClient()
 	if err = c.get(ctx, "/backups", nil, &all); o.namesRemoteServer() || !nothingListens(err) {
 		return all, err
 	}
@@ -105,15 +102,12 @@ The backup stays until you delete it. The master secret is not in it. With off-s
   signalbox backups create --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if !cmd.Flags().Changed("request-timeout") {
 				c.timeout = upkeepPatience
 			}
 			var b shape.Backup
-			err = c.do(cmd.Context(), "POST", "/backups", nil, nil, &b)
+			err := c.do(cmd.Context(), "POST", "/backups", nil, nil, &b)
 			if down := (*unreachableError)(nil); errors.As(err, &down) && nothingListens(err) && !opts.namesRemoteServer() {
 				down.hint = "start the server or name its --data-dir; `signalbox backup FILE` copies the database of a stopped one"
 			}

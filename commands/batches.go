@@ -45,10 +45,7 @@ func (o *options) batchCommand(use, short, flags string, run func(context.Contex
 			if args[0] == "" {
 				return usagef("BATCH: is empty")
 			}
-			c, err := o.newClient()
-			if err != nil {
-				return err
-			}
+			c := o.newClient()
 			var b record[shape.Batch]
 			if err := c.get(cmd.Context(), apiPath("batches", args[0]), nil, &b); err != nil {
 				return err
@@ -62,11 +59,10 @@ func (o *options) batchCommand(use, short, flags string, run func(context.Contex
 func (o *options) completeBatches(cmd *cobra.Command, _ []string, _ string) (ids []string, _ cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 	defer cancel()
-	if c, err := o.newClient(); err == nil {
-		rows, _, _ := list[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
-		for _, b := range values(rows) {
-			ids = append(ids, b.ID+"\t"+oneLine(b.Title+", "+b.State))
-		}
+	c := o.newClient()
+	rows, _, _ := list[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
+	for _, b := range values(rows) {
+		ids = append(ids, b.ID+"\t"+oneLine(b.Title+", "+b.State))
 	}
 	return ids, cobra.ShellCompDirectiveNoFileComp
 }
@@ -95,10 +91,7 @@ func newBatchesListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.Batch]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Batch], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				return fetchPages[shape.Batch](cmd.Context(), c, "/batches", url.Values{}, &f)
 			},
 			header: []string{"ID", "TITLE", "STATE", "ITEMS", "CREATED"},
@@ -191,10 +184,7 @@ func newBatchesQueueCommand(opts *options) *cobra.Command {
 		Example: "  signalbox batches queue\n  signalbox batches queue --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			return opts.onQueue(cmd.Context(), c, http.MethodGet, "/archive/queue", nil)
 		},
 	}
@@ -217,10 +207,7 @@ func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
 		if !all {
 			return ofBatch(cmd, args)
 		}
-		c, err := opts.newClient()
-		if err != nil {
-			return err
-		}
+		c := opts.newClient()
 		return opts.onQueue(cmd.Context(), c, http.MethodPatch, "/archive/queue", shape.ArchiveQueueChange{Paused: paused})
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "the whole queue, policies included; individually paused batches stay paused")

@@ -92,8 +92,8 @@ a repeated flag.`,
 			if err := p.checkEviction(true); err != nil {
 				return err
 			}
-			c, err := opts.newClient()
-			if err != nil {
+			c := opts.newClient()
+			if err := c.Err(); err != nil {
 				return err
 			}
 			body, err := p.batchBody(cmd.Context(), c, args)

@@ -159,8 +159,8 @@ func (b *benchAgents) openPool(ctx context.Context, opts *options) (*bench.Agent
 	if len(b.envFiles) > 0 && b.Commands == 0 {
 		return pool, nil
 	}
-	s, err := opts.newScope(ctx)
-	if err != nil {
+	s := opts.newScope(ctx)
+	if err := s.Err(); err != nil {
 		return nil, err
 	}
 	pool.Target.API, pool.Project = s.do, s.slug

@@ -113,8 +113,8 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 		own.dataDir, own.stdio.Env = dir, nil
 		at = &own
 	}
-	c, err := at.newClient()
-	if err != nil {
+	c := at.newClient()
+	if err := c.Err(); err != nil {
 		return err
 	}
 	defer c.http.CloseIdleConnections()

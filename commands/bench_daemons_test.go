@@ -68,10 +68,7 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 	r.url = serveForTest(t, r.dir)
 	opts, _, _ := r.options("", false)
 	b := &benchDaemons{DaemonOptions: bench.DaemonOptions{Daemons: 2, Jobs: 2, Duration: 1 << 40, Progress: 1000, Window: 1}}
-	c, err := opts.newClient()
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := opts.newClient()
 	defer c.http.CloseIdleConnections()
 	l, err := b.newLoad(opts, c)
 	if err != nil {

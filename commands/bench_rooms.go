@@ -99,8 +99,8 @@ func (b *benchRooms) run(ctx context.Context, opts *options) (err error) {
 		return err
 	}
 	opts.out.say("registering %d agents", b.Senders+b.Receivers)
-	c, err := opts.newClient()
-	if err != nil {
+	c := opts.newClient()
+	if err := c.Err(); err != nil {
 		return err
 	}
 	target, err := opts.benchTarget(c, "--agent-url", b.url)

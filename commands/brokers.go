@@ -45,8 +45,8 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
 		},
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			body.KeyPrefix, body.Separator = ifChanged(cmd, "key-prefix", prefix), ifChanged(cmd, "separator", separator)
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
+			s := opts.newScope(cmd.Context())
+			if err := s.Err(); err != nil {
 				return err
 			}
 			switch {
@@ -120,10 +120,7 @@ func newBrokersShowCommand(opts *options) *cobra.Command {
 		Example: "  signalbox brokers show\n  signalbox brokers show --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var all shape.Brokers
 			if err := s.get(cmd.Context(), s.path("brokers"), nil, &all); err != nil {
 				return err
@@ -157,10 +154,7 @@ func newBrokersRemoveCommand(opts *options) *cobra.Command {
 		Example: "  signalbox brokers remove\n  signalbox brokers remove rq --yes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var all struct{ Items []record[shape.Broker] }
 			if err := s.get(cmd.Context(), s.path("brokers"), nil, &all); err != nil {
 				return err

@@ -61,10 +61,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.BulkRetry]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.BulkRetry], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				query := bind.Values(shape.BulkRetriesQuery{Open: open})
 				return fetchPages[shape.BulkRetry](cmd.Context(), s, s.path("bulk-retry-requests"), query, &f)
 			},
@@ -82,10 +79,7 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 
 // resolveBulkRetry settles the project and the id of a bulk retry, which is that of its command.
 func (o *options) resolveBulkRetry(cmd *cobra.Command, arg string) (*scope, string, error) {
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return nil, "", err
-	}
+	s := o.newScope(cmd.Context())
 	id, err := s.resolveAs(cmd.Context(), "command", "bulk retry", arg)
 	return s, id, err
 }

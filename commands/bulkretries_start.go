@@ -112,10 +112,7 @@ when some were not, 7 when it timed out.`,
 			if most < 1 || most > 10000 {
 				return usagef("--max: must be between 1 and 10000, got %d", most)
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
 				RecordedArguments: recorded}
 			if body.Filter.Failure, err = s.resolveFlag(cmd.Context(), "failure", filter.failure); err != nil {

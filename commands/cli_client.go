@@ -45,11 +45,26 @@ type client struct {
 	timeout     time.Duration
 	ignored     func(fields string) // receives the value of shape.IgnoredFieldsHeader
 	beforeWrite func()              // may be nil
+	err         error               // see Err
 }
 
-// newClient picks the transport. A flag wins over the environment as a whole: --data-dir means the socket even when
+// newClient opens a client of the server that the flags and the environment name. If they are wrong, each request and each
+// lookup of a name returns that error, just as it would report a server that cannot be reached.
+func (o *options) newClient() *client {
+	c, err := o.chooseClient()
+	if err != nil {
+		return &client{err: err}
+	}
+	return c
+}
+
+// Err returns the error that kept the client from opening. Only a command that prompts, prints or writes a file before its
+// first request needs to check it.
+func (c *client) Err() error { return c.err }
+
+// chooseClient picks the transport. A flag wins over the environment as a whole: --data-dir means the socket even when
 // SIGNALBOX_SERVER is set.
-func (o *options) newClient() (*client, error) {
+func (o *options) chooseClient() (*client, error) {
 	server := o.server
 	if server == "" && o.dataDir == "" {
 		server = o.stdio.env("SIGNALBOX_SERVER")
@@ -287,6 +302,9 @@ var errAnswerTimeout = errors.New("no response within the request timeout")
 
 // send returns the response with its body open, whatever its status.
 func (c *client) send(ctx context.Context, method, path string, query url.Values, body any) (*http.Response, error) {
+	if c.err != nil {
+		return nil, c.err
+	}
 	target := c.base + apiPrefix + path
 	if len(query) > 0 {
 		target += "?" + query.Encode()

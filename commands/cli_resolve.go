@@ -54,7 +54,7 @@ func (s *scope) post(ctx context.Context, path string, body, out any) error {
 
 // blameProject asks for the project after a "not found": the answer does not say which part of the path was not.
 func (s *scope) blameProject(ctx context.Context, err error) error {
-	if fault.Is(err, fault.NotFound) && fault.Is(s.client.get(ctx, s.path(), nil, nil), fault.NotFound) {
+	if s.err == nil && fault.Is(err, fault.NotFound) && fault.Is(s.client.get(ctx, s.path(), nil, nil), fault.NotFound) {
 		return &unknownProjectError{slug: s.slug, err: err}
 	}
 	return err
@@ -70,28 +70,33 @@ func (s *scope) path(segments ...string) string {
 	return b.String()
 }
 
-// newScope makes the client and settles the project: the flag, SIGNALBOX_PROJECT, else the only or oldest project.
-func (o *options) newScope(ctx context.Context) (*scope, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return nil, err
+// newScope is newClient for the routes of a project. A failure to choose the project is reported in the same way.
+func (o *options) newScope(ctx context.Context) *scope {
+	s := &scope{client: o.newClient()}
+	if s.err == nil {
+		s.slug, s.err = o.chooseProject(ctx, s.client)
 	}
+	return s
+}
+
+// chooseProject returns the slug from the flag or SIGNALBOX_PROJECT, else that of the only or oldest project.
+func (o *options) chooseProject(ctx context.Context, c *client) (string, error) {
 	slug := o.project
 	if slug == "" {
 		slug = o.stdio.env("SIGNALBOX_PROJECT")
 		if err := input.Bare(slug); err != nil {
-			return nil, usagef("SIGNALBOX_PROJECT: %w, got %q", err, slug)
+			return "", usagef("SIGNALBOX_PROJECT: %w, got %q", err, slug)
 		}
 	}
 	if slug != "" {
-		return &scope{client: c, slug: slug}, nil
+		return slug, nil
 	}
 	projects, err := listProjects(ctx, c, false)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if len(projects) == 0 {
-		return nil, &apiError{
+		return "", &apiError{
 			fault:    fault.New(fault.NotFound, "there is no project yet; create one with `signalbox projects create SLUG`"),
 			wireCode: string(fault.NotFound),
 		}
@@ -100,7 +105,7 @@ func (o *options) newScope(ctx context.Context) (*scope, error) {
 	if len(projects) > 1 && o.stdio.IsTerminal {
 		o.out.say("using project %s, the oldest of %d; choose with --project", projects[0].V.Slug, len(projects))
 	}
-	return &scope{client: c, slug: projects[0].V.Slug}, nil
+	return projects[0].V.Slug, nil
 }
 
 func listProjects(ctx context.Context, c *client, archived bool) ([]record[shape.Project], error) {
@@ -145,6 +150,9 @@ func (s *scope) resolve(ctx context.Context, kind, arg string) (string, error) {
 
 // resolveAs is resolve with the word that people call the kind.
 func (s *scope) resolveAs(ctx context.Context, kind, word, arg string) (string, error) {
+	if s.err != nil {
+		return "", s.err
+	}
 	if id, ok := fullID(arg); ok {
 		return id, nil
 	}

@@ -76,10 +76,7 @@ func (o *options) showOnWeb(p *webPage, cmd *cobra.Command, args []string) error
 
 // browserAddress is server.public_url, or else the address by which this machine reaches the server.
 func (o *options) browserAddress(ctx context.Context) (string, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return "", err
-	}
+	c := o.newClient()
 	var address shape.Address
 	switch err := c.get(ctx, "/address", nil, &address); {
 	case fault.Is(err, fault.NotFound):
@@ -100,8 +97,8 @@ func (o *options) webPath(p *webPage, path string, cmd *cobra.Command, args []st
 		path = "/audit"
 	}
 	if !strings.HasPrefix(path, "/") {
-		s, err := o.newScope(cmd.Context())
-		if err != nil {
+		s := o.newScope(cmd.Context())
+		if err := s.Err(); err != nil {
 			return "", err
 		}
 		o.project, path = s.slug, apiPath("p", s.slug)+"/"+path // settled once for all finders

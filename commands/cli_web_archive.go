@@ -16,21 +16,15 @@ func webAsTyped(_ *options, _ *cobra.Command, text string) (string, error) {
 // webIDAt finds the id of what a route takes by its name or the beginning of its id.
 func webIDAt(route ...string) webFinder {
 	return func(o *options, cmd *cobra.Command, text string) (string, error) {
-		c, err := o.newClient()
-		if err != nil {
-			return "", err
-		}
+		c := o.newClient()
 		var found struct{ ID string }
-		err = c.get(cmd.Context(), apiPath(route...)+apiPath(text), nil, &found)
+		err := c.get(cmd.Context(), apiPath(route...)+apiPath(text), nil, &found)
 		return found.ID, err
 	}
 }
 
 func webContent(o *options, cmd *cobra.Command, text string) (string, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return "", err
-	}
+	c := o.newClient()
 	found, err := theContent(cmd.Context(), c, text, shape.CopiesQuery{}, nil)
 	return url.PathEscape(found.V.Key), err
 }

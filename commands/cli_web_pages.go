@@ -113,10 +113,7 @@ func webEnabled(_ *options, _ *cobra.Command, state string) (string, error) {
 
 func idInProject(kind string) webFinder {
 	return func(o *options, cmd *cobra.Command, text string) (string, error) {
-		s, err := o.newScope(cmd.Context())
-		if err != nil {
-			return "", err
-		}
+		s := o.newScope(cmd.Context())
 		return s.resolve(cmd.Context(), kind, text)
 	}
 }
@@ -136,10 +133,7 @@ func idInArchive(kind string) webFinder {
 }
 
 func webTask(o *options, cmd *cobra.Command, text string) (string, error) {
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return "", err
-	}
+	s := o.newScope(cmd.Context())
 	t, err := s.findTask(cmd.Context(), taskRef{cmd.Flag("engine").Value.String(), text})
 	return apiPath(t.V.Engine, t.V.TaskID)[1:], err
 }
@@ -207,10 +201,7 @@ func webNotification(o *options, cmd *cobra.Command, text string) (string, error
 }
 
 func webMessage(o *options, cmd *cobra.Command, text string) (string, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return "", err
-	}
+	c := o.newClient()
 	return c.findItem(cmd.Context(), text)
 }
 

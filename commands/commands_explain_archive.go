@@ -50,10 +50,7 @@ func (o *options) onAnyPlane(cmd *cobra.Command, arg string) (planeID, error) {
 			return planeID{}, agentErr
 		}
 	}
-	c, err := o.newClient()
-	if err != nil {
-		return planeID{}, err
-	}
+	c := o.newClient()
 	var found []planeID
 	if agentErr == nil {
 		found = append(found, planeID{planeAgentCommand, id, s, nil})

@@ -74,9 +74,7 @@ func (o *options) commandQuery(cmd *cobra.Command, f *filters) (s *scope, filter
 			return nil, filter, err
 		}
 	}
-	if s, err = o.newScope(cmd.Context()); err != nil {
-		return nil, filter, err
-	}
+	s = o.newScope(cmd.Context())
 	agentID, err := s.resolveFlag(cmd.Context(), "agent", f.agent)
 	return s, shape.CommandFilter{Status: f.state, Action: f.action, AgentID: agentID}, err
 }
@@ -84,7 +82,7 @@ func (o *options) commandQuery(cmd *cobra.Command, f *filters) (s *scope, filter
 // resolveFlag resolves the name or id prefix in an optional flag.
 func (s *scope) resolveFlag(ctx context.Context, kind, value string) (shape.UUID, error) {
 	if value == "" {
-		return "", nil
+		return "", s.Err()
 	}
 	id, err := s.resolve(ctx, kind, value)
 	return shape.UUID(id), err
@@ -116,10 +114,7 @@ func newCommandsShowCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) resolveCommand(cmd *cobra.Command, arg string) (*scope, string, error) {
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return nil, "", err
-	}
+	s := o.newScope(cmd.Context())
 	id, err := s.resolve(cmd.Context(), "command", arg)
 	return s, id, err
 }

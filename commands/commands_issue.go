@@ -146,10 +146,7 @@ func newIssueVerbCommand(opts *options, verb issueVerb) *cobra.Command {
 
 // issue sends the request and shows what became of it.
 func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) error {
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return err
-	}
+	s := o.newScope(ctx)
 	agentID, err := s.theAgent(ctx, f.agent)
 	if err != nil {
 		return err

@@ -52,10 +52,7 @@ const completionPatience = time.Second
 func (o *options) completeProjects(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 	defer cancel()
-	c, err := o.newClient()
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
+	c := o.newClient()
 	projects, err := listProjects(ctx, c, false)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
@@ -72,10 +69,7 @@ func (o *options) completeProjects(cmd *cobra.Command, _ []string, prefix string
 func (o *options) completeAgents(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 	defer cancel()
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
+	s := o.newScope(ctx)
 	var agents []record[shape.Agent]
 	if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

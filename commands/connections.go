@@ -37,11 +37,9 @@ transport, last heartbeat and the client's version.`,
   signalbox connections list --agent build-bot --json`,
 		RunE: runList(opts, listing[shape.Connection]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Connection], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				var query shape.ConnectionsQuery
+				var err error
 				if query.Agent, err = c.findOptional(cmd.Context(), kindRoomAgent, agent); err != nil {
 					return nil, err
 				}

@@ -48,7 +48,7 @@ func newConsoleLinkCommand(opts *options) *cobra.Command {
 			case cmd.Flags().Changed(revokeKeysFlag):
 				err = usagef("--revoke-keys needs --person")
 			default:
-				c, err = opts.newClient()
+				c = opts.newClient()
 			}
 			if err != nil {
 				return err

@@ -98,10 +98,7 @@ a new one. A missing inventory is requested automatically.`,
 				query.Text = args[0]
 			}
 			ctx := cmd.Context()
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
 				return err
 			}

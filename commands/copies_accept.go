@@ -26,10 +26,7 @@ sizes and modification times. No file is changed, but the alert ends, and the ne
 		ValidArgsFunction: opts.then(opts.completeContent),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			id, err := c.optionalID(ctx, kindDaemon, daemon)
 			if err != nil {
 				return err

@@ -30,11 +30,9 @@ without another copy leaves the list, and is listed again if it comes back.`,
 				return usagef("name the content or pass --all, but not both")
 			}
 			ctx := cmd.Context()
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			chosen := make([]record[shape.Content], 1)
+			var err error
 			if all {
 				chosen, _, err = list[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Missing: true}), math.MaxInt)
 			} else if chosen[0], err = theContent(ctx, c, args[0], shape.CopiesQuery{}, shape.Content.Dismissible); err == nil {

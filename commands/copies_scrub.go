@@ -42,10 +42,7 @@ periodically from then on. --all refreshes the inventories and scrubs everything
 				return usagef("--in-hours: requires --all")
 			}
 			ctx := cmd.Context()
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			id, err := c.optionalID(ctx, kindDaemon, daemon)
 			if err != nil {
 				return err

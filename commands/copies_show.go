@@ -31,10 +31,7 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if err := opts.askHolders(cmd.Context(), c, &view); err != nil {
 				return err
 			}
@@ -72,6 +69,9 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 
 func matchingContent(ctx context.Context, c *client, arg string, query shape.CopiesQuery, meant func(shape.Content) bool) (
 	[]record[shape.Content], error) {
+	if err := c.Err(); err != nil {
+		return nil, err
+	}
 	if arg = resourceName(arg); arg == "" {
 		return nil, usagef("content: name or key is empty")
 	}
@@ -111,12 +111,11 @@ func (o *options) completeContent(cmd *cobra.Command, _ []string, prefix string)
 	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 	defer cancel()
 	var names []string
-	if c, err := o.newClient(); err == nil {
-		query := bind.Values(shape.CopiesQuery{Text: prefix})
-		rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
-		for _, r := range rows {
-			names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)
-		}
+	c := o.newClient()
+	query := bind.Values(shape.CopiesQuery{Text: prefix})
+	rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
+	for _, r := range rows {
+		names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
 }

@@ -92,10 +92,7 @@ func TestNamesAreResolvedOverAllPages(t *testing.T) {
 	opts, _, _ := (&run{dir: t.TempDir()}).options("", false)
 	opts.requestTimeout = time.Minute
 	opts.stdio.Env = []string{"SIGNALBOX_SERVER=" + server.URL, "SIGNALBOX_API_KEY=" + uuid.NewString()}
-	c, err := opts.newClient()
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := opts.newClient()
 	if got, err := theContent(t.Context(), c, "film", shape.CopiesQuery{}, isCorrupt); got.V.Name != "film" {
 		t.Errorf("content %q: %.100v", got.V.Name, err)
 	}

@@ -38,10 +38,7 @@ func newDaemonsListCommand(opts *options) *cobra.Command {
   signalbox daemons list --json`,
 		RunE: runList(opts, listing[shape.Daemon]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Daemon], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				return fetchAll[shape.Daemon](cmd.Context(), c, "/daemons", nil)
 			},
 			header: []string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"},
@@ -190,10 +187,7 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 				if limit < 1 {
 					return nil, usagef("--limit: must be at least 1, got %d", limit)
 				}
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				alerts, err := c.alerts(cmd.Context(), all, limit)
 				return onePage(limitRows(opts, alerts, limit), err)
 			},
@@ -212,10 +206,7 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 			if _, err := strconv.ParseUint(args[0], 10, 63); err != nil {
 				return usagef("%q is not an alert: use the number from the list", args[0])
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if err := c.post(cmd.Context(), apiPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
 				return err
 			}

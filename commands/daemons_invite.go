@@ -21,10 +21,7 @@ earlier one. With the built-in CA, the link pins that CA, so no certificate has 
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			if len(names) == 0 {
 				names = []string{""}
 			}

@@ -42,13 +42,16 @@ func (c *client) namedResource(ctx context.Context, daemon shape.Named, arg stri
 // optionalID resolves the value of a flag, which may be empty.
 func (c *client) optionalID(ctx context.Context, kind, arg string) (shape.UUID, error) {
 	if arg == "" {
-		return "", nil
+		return "", c.Err()
 	}
 	found, err := c.named(ctx, kind, arg)
 	return shape.UUID(found.ID), err
 }
 
 func (c *client) onlyMatch(ctx context.Context, query shape.ArchiveResolveQuery) (shape.Named, error) {
+	if err := c.Err(); err != nil {
+		return shape.Named{}, err
+	}
 	kind, arg := query.Kind, query.Text
 	if arg == "" {
 		return shape.Named{}, usagef("%s: name or id is empty", kind)
@@ -79,12 +82,9 @@ func (c *client) resolveInArchive(ctx context.Context, query shape.ArchiveResolv
 
 // archiveClient makes the client and resolves one argument.
 func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client, shape.Named, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return nil, shape.Named{}, err
-	}
+	c := o.newClient()
 	if id, ok := fullID(arg); ok && kind == kindJob { // however old it is
-		return c, shape.Named{ID: id}, nil
+		return c, shape.Named{ID: id}, c.Err()
 	}
 	n, err := c.named(ctx, kind, arg)
 	return c, n, err
@@ -200,8 +200,8 @@ func (o *options) completeJobs(query shape.JobsQuery) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 		defer cancel()
-		c, err := o.newClient()
-		if err != nil || len(args) > 0 {
+		c := o.newClient()
+		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		rows, _, err := list[shape.Job](ctx, c, "/jobs", bind.Values(query), 100)

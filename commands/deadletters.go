@@ -39,10 +39,7 @@ each; 7 if there is no response within 15 seconds; 1 if the agent failed.`,
 			if limit < 1 || limit > 200 {
 				return usagef("--limit: must be between 1 and 200, got %d", limit)
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			query := bind.Values(shape.DeadLettersQuery{Engine: engine, Queue: queue, Limit: limit, Cursor: cursor})
 			var p record[shape.DeadLetterPage]
 			if err := s.get(cmd.Context(), s.path("dead-letters"), query, &p); err != nil {

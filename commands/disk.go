@@ -25,10 +25,7 @@ func newDiskShowCommand(opts *options) *cobra.Command {
 		Short:   "Show what takes the space, how fast it grows, and which retention would fit",
 		Example: "  signalbox disk show\n  signalbox disk show --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			var s shape.Status
 			switch err := c.get(cmd.Context(), "/status", nil, &s); {
 			case err != nil:
@@ -42,7 +39,7 @@ func newDiskShowCommand(opts *options) *cobra.Command {
 					rows = append(rows, []string{p.Label, bytesText(p.Bytes)})
 				}
 				space, forecast, history := diskFacts(s)
-				err = opts.out.facts(space, forecast, history)
+				err := opts.out.facts(space, forecast, history)
 				opts.out.text("")
 				return errors.Join(err, opts.out.table([]string{"USED BY", "SIZE"}, rows))
 			})
@@ -71,10 +68,7 @@ It asks first if the database is already larger than the limit.`,
 		Example: "  signalbox disk limit auto\n  signalbox disk limit 20GiB --yes\n  signalbox disk limit off",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			var effect shape.HistoryLimitEffect
 			put := func(dryRun bool) error {
 				return c.do(cmd.Context(), http.MethodPut, "/disk/limit", nil, shape.SetHistoryLimit{Limit: args[0], DryRun: dryRun}, &effect)

@@ -52,10 +52,7 @@ func newEventsListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				query, err := f.query(cmd, s, since)
 				if err != nil {
 					return nil, err
@@ -95,8 +92,8 @@ func newEventsTailCommand(opts *options) *cobra.Command {
   signalbox events tail --since 15m
   signalbox events tail --cursor 1f2e3d4c.812 --follow=false --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
+			s := opts.newScope(cmd.Context())
+			if err := s.Err(); err != nil {
 				return err
 			}
 			since, err := f.sinceTime(opts.now())

@@ -55,10 +55,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				query := bind.Values(shape.FailuresQuery{State: f.state, Engine: engine, TaskName: name, Since: shape.Timestamp(since)})
 				return fetchPages[shape.Failure](cmd.Context(), s, s.path("failures"), query, &f)
 			},
@@ -87,10 +84,7 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 
 // resolveFailure makes the scope and finds the group that an argument means.
 func (o *options) resolveFailure(ctx context.Context, arg string) (*scope, string, error) {
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return nil, "", err
-	}
+	s := o.newScope(ctx)
 	id, err := s.resolve(ctx, "failure", arg)
 	return s, id, err
 }

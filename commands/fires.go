@@ -49,10 +49,7 @@ func newFiresListCommand(opts *options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				query := shape.FiresQuery{Status: f.state, Since: shape.Timestamp(since)}
 				if schedule != "" {
 					id, err := s.resolve(cmd.Context(), "schedule", schedule)
@@ -87,10 +84,7 @@ func latencyText(ms *int64) string {
 
 // resolveFire makes the scope and finds the fire that an argument means.
 func (o *options) resolveFire(ctx context.Context, arg string) (*scope, string, error) {
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return nil, "", err
-	}
+	s := o.newScope(ctx)
 	id, err := s.resolve(ctx, "fire", arg)
 	return s, id, err
 }
@@ -190,10 +184,7 @@ what its buffered runs are waiting for.`,
   signalbox schedules explain 3f1c --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "schedule", args[0])
 			if err != nil {
 				return err

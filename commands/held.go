@@ -45,10 +45,7 @@ func heldKindFlag(cmd *cobra.Command, kind *string) {
 
 // fetchHeld reads the held work that --project and --kind leave.
 func (o *options) fetchHeld(ctx context.Context, kind string) (*client, []shape.HeldItem, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return nil, nil, err
-	}
+	c := o.newClient()
 	var all shape.Held
 	if err := c.get(ctx, "/held", nil, &all); err != nil {
 		return nil, nil, err

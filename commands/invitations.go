@@ -55,10 +55,7 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 			if role == "none" && (everywhere || cmd.Flags().Changed("project")) {
 				return usagef("--role none gives access to no project, so it excludes --project and --all-projects")
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			body := shape.NewInvitation{Email: args[0]}
 			if into != "" {
 				id, err := c.find(cmd.Context(), kindRoom, into)
@@ -71,10 +68,7 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 				body.Role = role
 			}
 			if role != "none" && !everywhere {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return err
-				}
+				s := opts.newScope(cmd.Context())
 				var p shape.Project
 				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 					return err
@@ -113,10 +107,7 @@ func newInvitationsListCommand(opts *options) *cobra.Command {
   signalbox invitations list --json`,
 		RunE: runList(opts, listing[shape.Invitation]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Invitation], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				return fetchAll[shape.Invitation](cmd.Context(), c, "/invitations", nil)
 			},
 			header: []string{"EMAIL", "ROLE", "PROJECT", "ROOM", "BY", "EXPIRES", "ID", "CREATES"},

@@ -56,11 +56,9 @@ func newJobsListCommand(opts *options) *cobra.Command {
 					return nil, usagef("--open and --state exclude each other")
 				}
 				ctx := cmd.Context()
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				query := shape.JobsQuery{Open: open, State: shape.JobState(f.state), Operation: shape.JobOperation(operation)}
+				var err error
 				if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
 					return nil, err
 				}

@@ -20,8 +20,8 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 	if p.wait < time.Second {
 		return usagef("--wait: must be at least 1s, got %s", p.wait)
 	}
-	c, err := o.newClient()
-	if err != nil {
+	c := o.newClient()
+	if err := c.Err(); err != nil {
 		return err
 	}
 	r, err := request(ctx, c)

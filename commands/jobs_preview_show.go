@@ -27,10 +27,7 @@ the job has started. Use the full id, which jobs preview and jobs show print. Un
 				return usagef("PREVIEW: %q is not the full id of a preview; `jobs show` prints that of a job", args[0])
 			}
 			ctx := cmd.Context()
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			var v record[shape.Preview]
 			if err := c.get(ctx, apiPath("job-previews", id.String()), nil, &v); err != nil {
 				return err

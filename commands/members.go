@@ -37,14 +37,11 @@ func (m *membersOptions) route(cmd *cobra.Command) (*client, string, error) {
 		return nil, "", usagef("--all-projects excludes --project")
 	}
 	if m.all {
-		c, err := m.newClient()
-		return c, "/memberships", err
+		c := m.newClient()
+		return c, "/memberships", c.Err()
 	}
-	s, err := m.newScope(cmd.Context())
-	if err != nil {
-		return nil, "", err
-	}
-	return s.client, s.path("memberships"), nil
+	s := m.newScope(cmd.Context())
+	return s.client, s.path("memberships"), s.Err()
 }
 
 func memberOf(m shape.Membership) string { return cmp.Or(text(m.ProjectSlug), "all projects") }

@@ -47,10 +47,7 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.Notification]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Notification], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				query := shape.NotificationsQuery{State: f.state}
 				if channel != "" {
 					c, err := s.channel(cmd.Context(), channel)
@@ -175,8 +172,8 @@ It exits with 1 when the message was not accepted.`,
 
 // notification finds the id of a notification by a beginning of it, among the newest.
 func (o *options) notification(ctx context.Context, arg string) (*scope, string, error) {
-	s, err := o.newScope(ctx)
-	if err != nil {
+	s := o.newScope(ctx)
+	if err := s.Err(); err != nil {
 		return nil, "", err
 	}
 	if id, ok := fullID(arg); ok {

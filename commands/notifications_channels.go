@@ -26,10 +26,7 @@ func (s *scope) channel(ctx context.Context, arg string) (record[shape.MadeChann
 }
 
 func (o *options) theChannel(ctx context.Context, arg string) (*scope, record[shape.MadeChannel], error) {
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return nil, record[shape.MadeChannel]{}, err
-	}
+	s := o.newScope(ctx)
 	c, err := s.channel(ctx, arg)
 	return s, c, err
 }
@@ -53,10 +50,7 @@ func newChannelsListCommand(opts *options) *cobra.Command {
   signalbox notifications channels list --json`,
 		RunE: runList(opts, listing[shape.MadeChannel]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.MadeChannel], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				return onePage(s.channels(cmd.Context()))
 			},
 			header: []string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"},
@@ -113,10 +107,7 @@ With a project's first channel, the command offers one rule for everything that 
 			if err != nil {
 				return err
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var c record[shape.MadeChannel]
 			body := shape.NewChannel{Name: args[0], Kind: kind, Settings: settings, IsEnabled: new(!off)}
 			if err := s.post(cmd.Context(), s.path("notifications", "channels"), body, &c); err != nil {

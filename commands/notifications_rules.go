@@ -26,10 +26,7 @@ func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule
 }
 
 func (o *options) theRule(ctx context.Context, arg string) (*scope, record[shape.Rule], error) {
-	s, err := o.newScope(ctx)
-	if err != nil {
-		return nil, record[shape.Rule]{}, err
-	}
+	s := o.newScope(ctx)
 	rows, err := s.notificationRules(ctx)
 	if err != nil {
 		return nil, record[shape.Rule]{}, err
@@ -58,10 +55,7 @@ func newRulesListCommand(opts *options) *cobra.Command {
   signalbox notifications rules list --json`,
 		RunE: runList(opts, listing[shape.Rule]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Rule], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				rows, err := s.notificationRules(cmd.Context())
 				if err != nil || opts.json {
 					return onePage(rows, err)
@@ -208,8 +202,8 @@ Start with the trigger needs_attention. It covers everything that needs a person
 			if len(f.channels) == 0 {
 				return usagef("--channel: is required")
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
+			s := opts.newScope(cmd.Context())
+			if err := s.Err(); err != nil {
 				return err
 			}
 			body, err := f.body(cmd.Context(), cmd, s)

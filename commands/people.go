@@ -47,10 +47,7 @@ func newPeopleListCommand(opts *options) *cobra.Command {
   signalbox people list --json`,
 		RunE: runList(opts, listing[shape.Person]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Person], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				query := bind.Values(shape.UsersQuery{ByRoomInvitation: invited})
 				return fetchAll[shape.Person](cmd.Context(), c, "/people", query)
 			},
@@ -119,11 +116,12 @@ other users of the machine could see. The admin role can manage everybody's room
 			if name == "" {
 				body.Name, _, _ = strings.Cut(args[0], "@")
 			}
-			c, err := opts.newClient()
-			if err != nil {
+			c := opts.newClient()
+			if err := c.Err(); err != nil {
 				return err
 			}
 			if withPassword {
+				var err error
 				if body.Password, err = opts.readPassword(args[0]); err != nil {
 					return err
 				}

@@ -52,8 +52,8 @@ func (o *options) policyCommand(verb, short, flags string, run func(ctx context.
 			if args[0] == "" {
 				return usagef("NAME: is empty")
 			}
-			c, err := o.newClient()
-			if err != nil {
+			c := o.newClient()
+			if err := c.Err(); err != nil {
 				return err
 			}
 			return run(cmd.Context(), c, args[0])
@@ -169,8 +169,8 @@ func newPoliciesListCommand(opts *options) *cobra.Command {
 		Example: "  signalbox policies list\n  signalbox policies list --json",
 		RunE: runList(opts, listing[shape.ArchivePolicy]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.ArchivePolicy], error) {
-				c, err := opts.newClient()
-				if err != nil {
+				c := opts.newClient()
+				if err := c.Err(); err != nil {
 					return nil, err
 				}
 				opts.sayIfReplaced()

@@ -33,10 +33,7 @@ func newProjectsListCommand(opts *options) *cobra.Command {
   signalbox projects list --archived --json`,
 		RunE: runList(opts, listing[shape.Project]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Project], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				return onePage(listProjects(cmd.Context(), c, archived))
 			},
 			header: []string{"SLUG", "NAME", "ENVIRONMENT", "STATE", "RETENTION", "CREATED", "ID"},
@@ -69,10 +66,7 @@ func newProjectsShowCommand(opts *options) *cobra.Command {
 			if len(args) == 1 {
 				opts.project = args[0]
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var p record[shape.Project]
 			if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
 				return err
@@ -139,10 +133,7 @@ func newProjectsCreateCommand(opts *options) *cobra.Command {
 			given := flags.patch(cmd)
 			body := shape.NewProject{Slug: args[0], Name: cmp.Or(flags.name, args[0]), Description: given.Description.Value,
 				Environment: flags.environment, Timezone: flags.timezone, RetentionDays: given.RetentionDays}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			var p record[shape.Project]
 			if err := c.post(cmd.Context(), "/projects", body, &p); err != nil {
 				return err
@@ -175,10 +166,7 @@ func newProjectsUpdateCommand(opts *options) *cobra.Command {
 }
 
 func (o *options) patchProject(ctx context.Context, slug string, body shape.ProjectPatch) error {
-	c, err := o.newClient()
-	if err != nil {
-		return err
-	}
+	c := o.newClient()
 	s := &scope{client: c, slug: slug}
 	var p record[shape.Project]
 	if err := s.do(ctx, http.MethodPatch, s.path(), nil, body, &p); err != nil {
@@ -197,8 +185,8 @@ func newProjectsArchiveCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: firstArg(opts.completeProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := opts.newClient()
-			if err != nil {
+			c := opts.newClient()
+			if err := c.Err(); err != nil {
 				return err
 			}
 			if err := confirm.ask(opts, fmt.Sprintf("Archive project %s? Its agents are disconnected.", args[0])); err != nil {

@@ -71,10 +71,8 @@ server first. History and backups that the settings do not keep are then permane
 }
 
 func (o *options) readPruning(ctx context.Context) (c *client, state shape.Pruning, err error) {
-	c, err = o.newClient()
-	if err == nil {
-		err = c.do(ctx, http.MethodGet, "/pruning", nil, nil, &state)
-	}
+	c = o.newClient()
+	err = c.do(ctx, http.MethodGet, "/pruning", nil, nil, &state)
 	return c, state, err
 }
 

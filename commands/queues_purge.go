@@ -44,10 +44,7 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 			if yes && !given && !force {
 				return usagef("--yes needs --depth, the number of tasks that you expect, or --force")
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			q, err := s.queue(cmd.Context(), args[0], engine)
 			if err != nil {
 				return err

@@ -42,11 +42,9 @@ the room, or is owner-only.`,
   signalbox roomagents list --room plaza --json`,
 		RunE: runList(opts, listing[shape.RoomAgent]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RoomAgent], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				var query shape.RoomAgentsQuery
+				var err error
 				if query.Room, err = c.findOptional(cmd.Context(), kindRoom, room); err != nil {
 					return nil, err
 				}

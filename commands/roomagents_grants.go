@@ -72,8 +72,8 @@ func (o *options) addGrants(ctx context.Context, agent string, rooms []string, a
 	}
 	body := shape.NewRoomGrants{AgentID: shape.UUID(id), RoomIDs: shape.UUIDs(ids), Archive: archive}
 	if !archive {
-		s, err := o.newScope(ctx)
-		if err != nil {
+		s := o.newScope(ctx)
+		if err := s.Err(); err != nil {
 			return err
 		}
 		body.Project = s.slug
@@ -100,11 +100,9 @@ func newRoomGrantsListCommand(opts *options) *cobra.Command {
   signalbox roomagents grants list --agent build-bot --json`,
 		RunE: runList(opts, listing[shape.RoomGrant]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RoomGrant], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				var query shape.RoomGrantsQuery
+				var err error
 				if query.Agent, err = c.findOptional(cmd.Context(), kindRoomAgent, agent); err != nil {
 					return nil, err
 				}

@@ -46,10 +46,7 @@ read; everything else goes to stderr.`,
 			if bootstrap && person != "" {
 				return usagef("--bootstrap and --person exclude each other: a bootstrap key belongs to no user")
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			body := shape.NewRegistrationKey{Kind: "registration"}
 			if bootstrap {
 				body.Kind = "bootstrap"
@@ -57,6 +54,7 @@ read; everything else goes to stderr.`,
 			if len(args) == 1 {
 				body.Label = args[0]
 			}
+			var err error
 			if body.PersonID, err = c.findOptional(cmd.Context(), kindPerson, person); err != nil {
 				return err
 			}
@@ -113,10 +111,7 @@ func newRegistrationKeysListCommand(opts *options) *cobra.Command {
   signalbox roomagents keys list --revoked --json`,
 		RunE: runList(opts, listing[shape.RegistrationKey]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RegistrationKey], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				query := bind.Values(shape.RegistrationKeysQuery{IncludeRevoked: revoked})
 				return fetchAll[shape.RegistrationKey](cmd.Context(), c, "/registration-keys", query)
 			},

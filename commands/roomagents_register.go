@@ -80,15 +80,13 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 			if kind != "" && cmd.Flags().Changed("model") {
 				return usagef("--type and --model exclude each other: a known type has its model")
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			body := shape.NewRoomAgent{Name: args[0], Description: description, Type: kind, DisplayName: optional.Of(display),
 				Open: open, Overwrite: overwrite}
 			if kind == "" {
 				body.ConnectionModel = model
 			}
+			var err error
 			if body.OwnerID, err = c.findOptional(cmd.Context(), kindPerson, by); err != nil {
 				return err
 			}

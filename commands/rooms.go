@@ -43,11 +43,9 @@ func newRoomsListCommand(opts *options) *cobra.Command {
   signalbox rooms list --archived --json`,
 		RunE: runList(opts, listing[shape.Room]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Room], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				query := shape.RoomsQuery{IncludeArchived: archived}
+				var err error
 				if query.Person, err = c.findOptional(cmd.Context(), kindPerson, person); err != nil {
 					return nil, err
 				}
@@ -240,10 +238,7 @@ Agents receive every message from now on; each agent's own policy decides who ma
 			if err != nil {
 				return err
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			agentIDs, err := c.findAll(cmd.Context(), kindRoomAgent, agents)
 			if err != nil {
 				return err

@@ -72,9 +72,7 @@ func (o *options) messageText(arg string) (string, error) {
 
 // messageToRevise finds a message and prints who keeps it anyway.
 func (o *options) messageToRevise(ctx context.Context, arg string) (c *client, path string, err error) {
-	if c, err = o.newClient(); err != nil {
-		return nil, "", err
-	}
+	c = o.newClient()
 	id, err := c.findItem(ctx, arg)
 	if err != nil {
 		return nil, "", err

@@ -24,10 +24,7 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveri
 			if agent == "" {
 				return usagef("--agent: name the agent to check")
 			}
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			id, err := c.findItem(cmd.Context(), args[0])
 			if err != nil {
 				return err

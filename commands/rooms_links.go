@@ -60,10 +60,7 @@ func newLinksAddCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: opts.roomThen(opts.completeRooms()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			ids, err := c.findAll(cmd.Context(), kindRoom, args)
 			if err != nil {
 				return err
@@ -89,10 +86,7 @@ func newLinksRemoveCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: opts.roomThen(opts.completeRooms()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			ids, err := c.findAll(cmd.Context(), kindRoom, args)
 			if err != nil {
 				return err

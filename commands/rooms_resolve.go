@@ -36,6 +36,9 @@ func apiPath(segments ...string) string {
 
 // find resolves a name, an id or a unique beginning of an id. An exact name wins over beginnings of ids.
 func (c *client) find(ctx context.Context, kind, arg string) (string, error) {
+	if c.err != nil {
+		return "", c.err
+	}
 	if id, ok := fullID(arg); ok && kind != kindConnection {
 		return id, nil
 	}
@@ -71,7 +74,7 @@ func (c *client) find(ctx context.Context, kind, arg string) (string, error) {
 // findOptional resolves the value of a flag, or returns "" if it is empty.
 func (c *client) findOptional(ctx context.Context, kind, arg string) (shape.UUID, error) {
 	if arg == "" {
-		return "", nil
+		return "", c.Err()
 	}
 	id, err := c.find(ctx, kind, arg)
 	return shape.UUID(id), err
@@ -92,10 +95,7 @@ func (c *client) findAll(ctx context.Context, kind string, args []string) ([]str
 
 // clientAnd makes the client and resolves one argument.
 func (o *options) clientAnd(ctx context.Context, kind, arg string) (*client, string, error) {
-	c, err := o.newClient()
-	if err != nil {
-		return nil, "", err
-	}
+	c := o.newClient()
 	id, err := c.find(ctx, kind, arg)
 	return c, id, err
 }
@@ -105,10 +105,7 @@ func (o *options) completeFrom(path string, name func(record[completable]) (word
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 		defer cancel()
-		c, err := o.newClient()
-		if err != nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
+		c := o.newClient()
 		var rows []record[completable]
 		if err := c.get(ctx, path, nil, &rows); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

@@ -135,6 +135,9 @@ var itemPlace = regexp.MustCompile(`^(.+):([0-9]{1,18})$`)
 
 // findItem resolves a message: its id, or ROOM:POSITION as rooms tail shows it.
 func (c *client) findItem(ctx context.Context, arg string) (string, error) {
+	if err := c.Err(); err != nil {
+		return "", err
+	}
 	if id, ok := fullID(arg); ok {
 		return id, nil
 	}

@@ -22,11 +22,9 @@ func newRoomsSearchCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.MessageHit]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, args []string) (*page[shape.MessageHit], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				query := shape.MessageSearchQuery{Q: strings.Join(args, " ")}
+				var err error
 				if query.Room, err = c.findOptional(cmd.Context(), kindRoom, room); err != nil {
 					return nil, err
 				}

@@ -158,10 +158,7 @@ func newRoutesListCommand(opts *options) *cobra.Command {
   signalbox routes list --removed --json`,
 		RunE: runList(opts, listing[shape.Route]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Route], error) {
-				c, err := opts.newClient()
-				if err != nil {
-					return nil, err
-				}
+				c := opts.newClient()
 				query := bind.Values(shape.RoutesQuery{IncludeRemoved: removed})
 				return fetchAll[shape.Route](cmd.Context(), c, "/routes", query)
 			},

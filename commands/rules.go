@@ -34,9 +34,8 @@ breaker, and acts with the permissions of whoever saved it last. For notificatio
 }
 
 func (o *options) automationRules(ctx context.Context) (s *scope, rules []record[shape.AutomationRule], err error) {
-	if s, err = o.newScope(ctx); err == nil {
-		err = s.get(ctx, s.path("rules"), nil, &rules)
-	}
+	s = o.newScope(ctx)
+	err = s.get(ctx, s.path("rules"), nil, &rules)
 	return s, rules, err
 }
 
@@ -124,10 +123,7 @@ func newAutomationRunsCommand(opts *options) *cobra.Command {
 					}
 					query.RuleID = shape.UUID(r.V.ID)
 				}
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				return fetchPages[shape.RuleRun](cmd.Context(), s, s.path("rules", "runs"), bind.Values(query), &f)
 			},
 			header: []string{"FIRED", "RULE", "STATE", "COMMAND", "BECAUSE", "OUTCOME"},

@@ -79,10 +79,7 @@ that the file leaves out gets its default. Doing it again changes nothing. ` + "
 			if err != nil {
 				return err
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var done shape.RulesImported
 			send := func(dry bool) error {
 				body := shape.RawAutomationImport{Rules: rules}

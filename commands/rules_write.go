@@ -102,10 +102,7 @@ The action notify is stored and exported as tell; both are accepted.`,
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what it would have done in the last week")
 	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		s, err := opts.newScope(cmd.Context())
-		if err != nil {
-			return err
-		}
+		s := opts.newScope(cmd.Context())
 		body := flags.given(cmd).AsNew()
 		if body.Name, body.IsEnabled = args[0], bind.Set(new(!off)); dry {
 			return opts.dryRunAutomation(cmd.Context(), s, body)

@@ -57,8 +57,8 @@ func newSchedulesListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.Schedule]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Schedule], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
+				s := opts.newScope(cmd.Context())
+				if err := s.Err(); err != nil {
 					return nil, err
 				}
 				if f.state != "" {
@@ -101,10 +101,7 @@ func enabledText(enabled bool) string {
 
 // resolveSchedule makes the scope and finds the schedule that an argument means.
 func (o *options) resolveSchedule(cmd *cobra.Command, arg string) (*scope, string, error) {
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return nil, "", err
-	}
+	s := o.newScope(cmd.Context())
 	id, err := s.resolve(cmd.Context(), "schedule", arg)
 	return s, id, err
 }
@@ -350,10 +347,7 @@ func newSchedulesResyncCommand(opts *options) *cobra.Command {
 		Example: "  signalbox schedules resync",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var done record[shape.Resync]
 			if err := s.post(cmd.Context(), s.path("schedules")+":resync", nil, &done); err != nil {
 				return err

@@ -25,10 +25,7 @@ func newSchedulesPreviewCommand(opts *options) *cobra.Command {
 			if len(args) == 0 && t.Kind == nil {
 				return usagef("give a schedule, --cron, --every or --at")
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			if len(args) > 0 {
 				id, err := s.resolve(cmd.Context(), "schedule", args[0])
 				if err != nil {

@@ -95,10 +95,7 @@ func newSchedulesCreateCommand(opts *options) *cobra.Command {
 			case disabled:
 				body.IsEnabled = new(false)
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var r record[shape.WrittenSchedule]
 			if err := s.post(cmd.Context(), s.path("schedules"), body, &r); err != nil {
 				return err
@@ -216,10 +213,7 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 	if err != nil {
 		return err
 	}
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
-		return err
-	}
+	s := o.newScope(cmd.Context())
 	var done struct {
 		shape.Import
 		Changes []record[shape.ImportChange] `json:"changes"`

@@ -45,13 +45,13 @@ func newSessionsListCommand(opts *options) *cobra.Command {
   signalbox sessions list --person ben@example.com --json`,
 		RunE: runList(opts, listing[shape.SignIn]{
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.SignIn], error) {
-				c, err := opts.newClient()
+				c := opts.newClient()
 				var id string
 				if cmd.Flags().Changed("person") {
-					c, id, err = opts.clientAnd(cmd.Context(), kindPerson, person)
-				}
-				if err != nil {
-					return nil, err
+					var err error
+					if id, err = c.find(cmd.Context(), kindPerson, person); err != nil {
+						return nil, err
+					}
 				}
 				return fetchAll[shape.SignIn](cmd.Context(), c, "/sessions", bind.Values(shape.SessionsQuery{PersonID: shape.UUID(id)}))
 			},
@@ -69,10 +69,7 @@ func newSessionsListCommand(opts *options) *cobra.Command {
 
 // deleteListed deletes the item of a list that has the email, or whose id begins with arg.
 func (o *options) deleteListed(ctx context.Context, list, kind, arg, did string) error {
-	c, err := o.newClient()
-	if err != nil {
-		return err
-	}
+	c := o.newClient()
 	id, whole := fullID(arg)
 	if !whole {
 		var all []struct{ ID, Email string }

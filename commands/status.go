@@ -25,10 +25,7 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := opts.newClient()
-			if err != nil {
-				return err
-			}
+			c := opts.newClient()
 			var s record[shape.Status]
 			if err := c.get(cmd.Context(), "/status", nil, &s); err != nil {
 				return err
@@ -143,12 +140,9 @@ type readyAnswer struct {
 // socket.
 func (o *options) askReady(cmd *cobra.Command) (readyAnswer, error) {
 	var answer readyAnswer
-	c, err := o.newClient()
-	if err != nil {
-		return answer, err
-	}
+	c := o.newClient()
 	c.token = "" // readiness is public, and a rejected key is no news about it
-	err = c.get(cmd.Context(), "/health/ready", nil, &answer)
+	err := c.get(cmd.Context(), "/health/ready", nil, &answer)
 	var unreachable *unreachableError
 	if !errors.As(err, &unreachable) || strings.HasPrefix(c.target, "http") {
 		return answer, err

@@ -44,6 +44,9 @@ func (t taskRef) String() string {
 
 // findTask reads a task by an id of any form.
 func (s *scope) findTask(ctx context.Context, given taskRef) (t record[shape.Task], err error) {
+	if err := s.Err(); err != nil {
+		return t, err
+	}
 	task := given.split()
 	switch {
 	case given.taskID == "":
@@ -80,10 +83,7 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 			if events < 0 || events > 5000 {
 				return usagef("--events: must be between 0 and 5000, got %d", events)
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			t, err := s.findTask(cmd.Context(), taskRef{engine, args[0]})
 			if err != nil {
 				return err
@@ -152,10 +152,7 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
   signalbox tasks tree celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			task, err := s.findTask(cmd.Context(), taskRef{engine, args[0]})
 			if err != nil {
 				return err

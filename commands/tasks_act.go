@@ -166,8 +166,8 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 	if err := b.settle(cmd, 0); err != nil {
 		return err
 	}
-	s, err := o.newScope(cmd.Context())
-	if err != nil {
+	s := o.newScope(cmd.Context())
+	if err := s.Err(); err != nil {
 		return err
 	}
 	out, err := b.plan(cmd.Context(), o, s, args)

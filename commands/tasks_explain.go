@@ -19,10 +19,7 @@ not due, or a retry is pending. Signalbox cannot see the broker and relies on wh
   signalbox tasks explain celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			t, err := s.findTask(cmd.Context(), taskRef{engine, args[0]})
 			if err != nil {
 				return err

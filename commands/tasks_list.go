@@ -54,9 +54,7 @@ func (f *taskFilters) query(ctx context.Context, o *options) (s *scope, q shape.
 	if err := cmp.Or(badSince, badUntil); err != nil {
 		return nil, q, err
 	}
-	if s, err = o.newScope(ctx); err != nil {
-		return nil, q, err
-	}
+	s = o.newScope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
 	q.State, q.Since, q.Until = f.state, shape.Timestamp(since), shape.Timestamp(until)
 	q.Failure, err = s.resolveFlag(ctx, "failure", f.group)

@@ -33,8 +33,8 @@ warning. The exit code is 0 when the task was queued, however it ends; 1 when th
 				return err
 			}
 			ctx := cmd.Context()
-			s, err := opts.newScope(ctx)
-			if err != nil {
+			s := opts.newScope(ctx)
+			if err := s.Err(); err != nil {
 				return err
 			}
 			if err := s.checkRegistered(ctx, opts, &task); err != nil {
@@ -130,7 +130,8 @@ func (o *options) completeRegisteredTasks(cmd *cobra.Command, _ []string, prefix
 	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
 	defer cancel()
 	var all []shape.RegisteredTask
-	if s, err := o.newScope(ctx); err == nil && s.get(ctx, s.path("registered-tasks"), nil, &all) == nil {
+	s := o.newScope(ctx)
+	if s.get(ctx, s.path("registered-tasks"), nil, &all) == nil {
 		for _, t := range all {
 			if strings.HasPrefix(t.Name, prefix) {
 				names = append(names, oneLine(t.Name))

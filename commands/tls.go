@@ -60,8 +60,8 @@ func errNoAuthority() error {
 
 // findAuthority reads a local server's from its file, so that a new one can be handed out before the restart.
 func (o *options) findAuthority(ctx context.Context) (pem []byte, err error) {
-	c, err := o.newClient()
-	if err != nil {
+	c := o.newClient()
+	if err := c.Err(); err != nil {
 		return nil, err
 	}
 	if strings.HasPrefix(c.target, "http") {
@@ -92,16 +92,14 @@ func (o *options) readAuthority() (*certs.Authority, error) {
 }
 
 func (o *options) showTLS(ctx context.Context) error {
-	c, err := o.newClient()
-	if err != nil {
-		return err
-	}
+	c := o.newClient()
 	var (
 		status      shape.Status
 		address     shape.Address
 		unreachable *unreachableError
 	)
-	if err = c.get(ctx, "/status", nil, &status); errors.As(err, &unreachable) && !strings.HasPrefix(c.target, "http") {
+	err := c.get(ctx, "/status", nil, &status)
+	if errors.As(err, &unreachable) && !strings.HasPrefix(c.target, "http") {
 		if a, readErr := o.readAuthority(); readErr == nil {
 			return o.showStoppedTLS(a)
 		}

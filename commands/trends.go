@@ -33,10 +33,7 @@ func newTrendsCommand(opts *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s, err := opts.newScope(cmd.Context())
-			if err != nil {
-				return err
-			}
+			s := opts.newScope(cmd.Context())
 			var t record[shape.Trend]
 			if err := s.get(cmd.Context(), s.path("trends"), query, &t); err != nil {
 				return err

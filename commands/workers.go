@@ -44,12 +44,12 @@ include them. "last seen" marks a state that does not come from the worker's own
 			err := runList(opts, listing[shape.Worker]{
 				filters: &f,
 				fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Worker], error) {
-					s, err := opts.newScope(cmd.Context())
-					if err == nil && q.Departed != nil {
-						err = s.get(cmd.Context(), s.path("workers"), url.Values{"paged": {"true"}, "limit": {"1"}}, &counted)
-					}
-					if err != nil {
-						return nil, err
+					s := opts.newScope(cmd.Context())
+					if q.Departed != nil {
+						err := s.get(cmd.Context(), s.path("workers"), url.Values{"paged": {"true"}, "limit": {"1"}}, &counted)
+						if err != nil {
+							return nil, err
+						}
 					}
 					return fetchPages[shape.Worker](cmd.Context(), s, s.path("workers"), bind.Values(q), &f)
 				},
@@ -108,10 +108,7 @@ func newQueuesListCommand(opts *options) *cobra.Command {
 		RunE: runList(opts, listing[shape.Queue]{
 			filters: &f,
 			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Queue], error) {
-				s, err := opts.newScope(cmd.Context())
-				if err != nil {
-					return nil, err
-				}
+				s := opts.newScope(cmd.Context())
 				return fetchPages[shape.Queue](cmd.Context(), s, s.path("queues"), bind.Values(shape.FleetQuery{Engine: engine, Paged: true}), &f)
 			},
 			show: opts.showQueues,

@@ -50,9 +50,7 @@ func (o *options) findWorker(ctx context.Context, ref string) (s *scope, id stri
 	if strings.TrimSpace(ref) == "" {
 		return nil, "", usagef("WORKER: must be a name or an id")
 	}
-	if s, err = o.newScope(ctx); err != nil {
-		return nil, "", err
-	}
+	s = o.newScope(ctx)
 	var found []shape.Worker
 	if err = s.get(ctx, s.path("workers"), bind.Values(shape.FleetQuery{Name: ref}), &found); err == nil && len(found) == 0 {
 		err = s.get(ctx, s.path("workers"), bind.Values(shape.FleetQuery{Search: ref}), &found)
