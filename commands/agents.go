@@ -70,7 +70,7 @@ func newAgentsShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox agents show web-1
   signalbox agents show 3f1c --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeAgents),
+		ValidArgsFunction: firstArg(opts.completeAgents()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])
@@ -156,7 +156,7 @@ the new one and restart it. All agents of a project share the secret. This comma
 		Example: `  signalbox agents secret web-1
   signalbox agents secret web-1 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeAgents),
+		ValidArgsFunction: firstArg(opts.completeAgents()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])
@@ -181,7 +181,7 @@ func newAgentsRevokeCommand(opts *options) *cobra.Command {
 		Example: `  signalbox agents revoke web-1 --yes
   signalbox agents revoke 3f1c --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeAgents),
+		ValidArgsFunction: firstArg(opts.completeAgents()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.newScope(cmd.Context())
 			id, err := s.resolve(cmd.Context(), "agent", args[0])

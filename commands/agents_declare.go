@@ -23,7 +23,7 @@ agent that reports the engine is always preferred. Without engines the command s
   signalbox agents declare-engines web-1 --clear
   signalbox agents declare-engines web-1 --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: firstArg(opts.completeAgents),
+		ValidArgsFunction: firstArg(opts.completeAgents()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if drop && len(args) == 2 {
 				return usagef("--clear: takes no engines")

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"testing"
 
@@ -29,10 +30,12 @@ func TestMintIfMissingAtOnce(t *testing.T) {
 		})
 	}
 	group.Wait()
-	id, err := agentInFile(path)
-	if id == "" {
+	content, err := os.ReadFile(path)
+	found := regexp.MustCompile(`Z4J_AGENT_ID=\W?([0-9a-f-]{36})`).FindSubmatch(content)
+	if found == nil {
 		t.Fatalf("the file holds no agent: %v", err)
 	}
+	id := string(found[1])
 	minted := 0
 	for i := range outs {
 		minted += bytes.Count(outs[i].Bytes(), []byte(`"minted":true`))

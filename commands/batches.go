@@ -40,7 +40,7 @@ each item, a few at a time for each daemon. A batch is named by its id or a uniq
 
 // batchCommand is a command about the batch of its first argument. flags are those of its example.
 func (o *options) batchCommand(use, short, flags string, run func(context.Context, *client, record[shape.Batch], []string) error) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: o.then(o.completeBatches),
+	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: completeEach(o.completeBatches()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return usagef("BATCH: is empty")
@@ -56,15 +56,17 @@ func (o *options) batchCommand(use, short, flags string, run func(context.Contex
 	return cmd
 }
 
-func (o *options) completeBatches(cmd *cobra.Command, _ []string, _ string) (ids []string, _ cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
-	defer cancel()
-	c := o.newClient()
-	rows, _, _ := list[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
-	for _, b := range values(rows) {
-		ids = append(ids, b.ID+"\t"+oneLine(b.Title+", "+b.State))
+func (o *options) completeBatches() cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, _ string) (ids []string, _ cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		defer cancel()
+		c := o.newClient()
+		rows, _, _ := list[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
+		for _, b := range values(rows) {
+			ids = append(ids, b.ID+"\t"+oneLine(b.Title+", "+b.State))
+		}
+		return ids, cobra.ShellCompDirectiveNoFileComp
 	}
-	return ids, cobra.ShellCompDirectiveNoFileComp
 }
 
 // changeBatch sends a decision and tells where the batch stands then.
@@ -287,7 +289,7 @@ func newBatchesLimitCommand(opts *options) *cobra.Command {
 but are never held back. With 0 the queue starts nothing that needs this daemon.`,
 		Example:           "  signalbox batches limit attic 1\n  signalbox batches limit nas 4 --json",
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.then(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			jobs, err := strconv.Atoi(args[1])
 			if err != nil {

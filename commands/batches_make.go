@@ -77,7 +77,7 @@ confirm, or with --yes. Resources with conflicts are left out. A resource must m
 a repeated flag.`,
 		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
 		Args:              cobra.RangeArgs(words-strings.Count(kind.use, "["), words),
-		ValidArgsFunction: opts.then(slices.Repeat([]cobra.CompletionFunc{opts.completeDaemons()}, words)...),
+		ValidArgsFunction: completeEach(slices.Repeat([]cobra.CompletionFunc{opts.completeDaemons()}, words)...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("names-file") {
 				names, err := opts.readNames(namesFile)

@@ -2,10 +2,12 @@ package commands
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/server"
 	"signalbox/commands/bench"
 	"signalbox/transport/api/shape"
 )
@@ -67,10 +69,12 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	opts, _, _ := r.options("", false)
-	b := &benchDaemons{DaemonOptions: bench.DaemonOptions{Daemons: 2, Jobs: 2, Duration: 1 << 40, Progress: 1000, Window: 1}}
+	load := &bench.DaemonOptions{Daemons: 2, Jobs: 2, Duration: 1 << 40, Progress: 1000, Window: 1}
+	opts.requestTimeout = bench.DaemonTimeout
 	c := opts.newClient()
 	defer c.http.CloseIdleConnections()
-	l, err := b.newLoad(opts, c)
+	target := bench.Target{API: c.do, URL: r.url, Timeout: c.timeout}
+	l, err := bench.NewDaemonLoad(load, target, filepath.Join(r.dir, server.DaemonTokenFile), "")
 	if err != nil {
 		t.Fatal(err)
 	}

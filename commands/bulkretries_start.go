@@ -188,7 +188,7 @@ when some were not, 7 when it timed out.`,
 	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)
+	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents())
 	return cmd
 }
 

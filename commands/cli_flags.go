@@ -33,7 +33,7 @@ func (f *filters) addState(cmd *cobra.Command, states ...string) {
 
 func (f *filters) addAgent(cmd *cobra.Command, o *options) {
 	cmd.Flags().StringVar(&f.agent, "agent", "", "only this agent: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("agent", o.completeAgents)
+	_ = cmd.RegisterFlagCompletionFunc("agent", o.completeAgents())
 }
 
 func (f *filters) addAction(cmd *cobra.Command) {

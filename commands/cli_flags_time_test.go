@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -71,8 +72,8 @@ func TestDurationFlagsAreOfOneKind(t *testing.T) {
 				return
 			}
 			found++
-			_, ours := f.Value.(*durationFlag)
-			if _, setting := f.Value.(*settingFlag); !ours && !setting {
+			kind := fmt.Sprintf("%T", f.Value)
+			if !strings.HasSuffix(kind, ".durationFlag") && !strings.HasSuffix(kind, ".settingFlag") {
 				t.Errorf("%s --%s: is a %T", cmd.CommandPath(), f.Name, f.Value)
 			}
 		})

@@ -44,7 +44,7 @@ type streamRecord struct {
 	Item    json.RawMessage       `json:"item"`
 	Reason  string                `json:"reason"` // of a gap
 	More    bool                  `json:"more"`   // of a job: another record follows at once
-	raw     []byte
+	raw     []byte                `json:"-"`
 }
 
 // errStop is returned by a stream's handler to end it without an error.

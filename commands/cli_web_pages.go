@@ -134,7 +134,7 @@ func idInArchive(kind string) webFinder {
 
 func webTask(o *options, cmd *cobra.Command, text string) (string, error) {
 	s := o.newScope(cmd.Context())
-	t, err := s.findTask(cmd.Context(), taskRef{cmd.Flag("engine").Value.String(), text})
+	t, err := s.findTask(cmd.Context(), taskRef{engine: cmd.Flag("engine").Value.String(), taskID: text})
 	return apiPath(t.V.Engine, t.V.TaskID)[1:], err
 }
 

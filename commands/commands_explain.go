@@ -6,6 +6,13 @@ import (
 	"signalbox/transport/api/shape"
 )
 
+// newCommandsWithExplain adds to `signalbox commands` what needs both the task queues and the archive.
+func newCommandsWithExplain(opts *options) *cobra.Command {
+	cmd := newCommandsCommand(opts, (*options).pointToArchive)
+	cmd.AddCommand(newCommandsExplainCommand(opts))
+	return cmd
+}
+
 func newCommandsExplainCommand(opts *options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain COMMAND",

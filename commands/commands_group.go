@@ -11,15 +11,19 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func newCommandsCommand(opts *options) *cobra.Command {
+// errorHinter adds to the error about an unknown id what the id stands for in another plane.
+type errorHinter func(o *options, cmd *cobra.Command, id string, err error) error
+
+// newCommandsCommand builds `signalbox commands` without explain, which spans planes.
+func newCommandsCommand(opts *options, addHint errorHinter) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "commands",
 		Short: "Issue, list, watch, explain and cancel commands to agents",
 		Example: `  signalbox commands issue retry-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox commands explain 7d2a`,
 	}
-	cmd.AddCommand(newCommandsIssueCommand(opts), newCommandsListCommand(opts), newCommandsShowCommand(opts),
-		newCommandsWatchCommand(opts), newCommandsExplainCommand(opts), newCommandsCancelCommand(opts))
+	cmd.AddCommand(newCommandsIssueCommand(opts), newCommandsListCommand(opts), newCommandsShowCommand(opts, addHint),
+		newCommandsWatchCommand(opts), newCommandsCancelCommand(opts))
 	return cmd
 }
 
@@ -92,7 +96,7 @@ func targetText(c shape.Command) string {
 	return fmt.Sprintf("%s/%s", c.TargetType, dash(text(c.TargetID)))
 }
 
-func newCommandsShowCommand(opts *options) *cobra.Command {
+func newCommandsShowCommand(opts *options, addHint errorHinter) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show COMMAND",
 		Short: "Show one command with its payload and result",
@@ -102,11 +106,11 @@ func newCommandsShowCommand(opts *options) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, id, err := opts.resolveCommand(cmd, args[0])
 			if err != nil {
-				return opts.pointToArchive(cmd, args[0], err)
+				return addHint(opts, cmd, args[0], err)
 			}
 			var c record[shape.Command]
 			if err := s.get(cmd.Context(), s.path("commands", id), nil, &c); err != nil {
-				return opts.pointToArchive(cmd, args[0], err)
+				return addHint(opts, cmd, args[0], err)
 			}
 			return opts.showCommand(cmd.Context(), s, c)
 		},

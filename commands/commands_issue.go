@@ -57,7 +57,7 @@ func (f *issueFlags) add(cmd *cobra.Command, opts *options, defaultAgent string)
 	fs.BoolVar(&f.wait, "wait", false, "wait for the result")
 	durationVar(fs, &f.timeout, "timeout", time.Minute, "how long --wait waits before exit code 7; the command continues. --deadline adds to the default")
 	durationVar(fs, &f.deadline, "deadline", 0, "time for an agent to receive the command, and again to respond; 1s to 24h (default: agent.command_timeout, 60s)")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)
+	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents())
 }
 
 // settle checks the times, and lets the default wait outlast the deadline and the time that the effect takes to show.

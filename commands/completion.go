@@ -66,21 +66,23 @@ func (o *options) completeProjects(cmd *cobra.Command, _ []string, prefix string
 	return slugs, cobra.ShellCompDirectiveNoFileComp
 }
 
-func (o *options) completeAgents(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
-	defer cancel()
-	s := o.newScope(ctx)
-	var agents []record[shape.Agent]
-	if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var names []string
-	for _, a := range agents {
-		if strings.HasPrefix(a.V.Name, prefix) {
-			names = append(names, oneLine(a.V.Name)+"\t"+a.V.State)
+func (o *options) completeAgents() cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		defer cancel()
+		s := o.newScope(ctx)
+		var agents []record[shape.Agent]
+		if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
+		var names []string
+		for _, a := range agents {
+			if strings.HasPrefix(a.V.Name, prefix) {
+				names = append(names, oneLine(a.V.Name)+"\t"+a.V.State)
+			}
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
 // firstArg completes the first argument only.

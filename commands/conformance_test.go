@@ -61,7 +61,7 @@ func TestConformanceTellsWhatFailed(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &doc); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if code != ExitFailed || doc.Schema != schemaVersion || doc.Failed != 1 || len(doc.Vectors) != 1 || doc.Vectors[0].Rule != "B.3" ||
+	if code != ExitFailed || doc.Schema != 1 || doc.Failed != 1 || len(doc.Vectors) != 1 || doc.Vectors[0].Rule != "B.3" ||
 		doc.Vectors[0].Outcome != "FAIL" || len(doc.Left) != 2 {
 		t.Errorf("exit code %d: %s", code, out)
 	}

@@ -23,7 +23,7 @@ sizes and modification times. No file is changed, but the alert ends, and the ne
 		Example: `  signalbox copies accept music
   signalbox copies accept music --daemon box --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeContent),
+		ValidArgsFunction: completeEach(opts.completeContent()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			c := opts.newClient()

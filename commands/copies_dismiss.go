@@ -24,7 +24,7 @@ without another copy leaves the list, and is listed again if it comes back.`,
 		Example: `  signalbox copies dismiss holiday
   signalbox copies dismiss --all --yes --json`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: opts.then(opts.completeContent),
+		ValidArgsFunction: completeEach(opts.completeContent()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) == 1) {
 				return usagef("name the content or pass --all, but not both")

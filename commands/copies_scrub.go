@@ -31,7 +31,7 @@ periodically from then on. --all refreshes the inventories and scrubs everything
   signalbox copies scrub holiday --daemon attic --json
   signalbox copies scrub --all --daemon attic --in-hours`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: opts.then(opts.completeContent),
+		ValidArgsFunction: completeEach(opts.completeContent()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case all == (len(args) == 1):
@@ -220,7 +220,7 @@ is verified afterwards.` + confirmLong,
 		Example: `  signalbox copies repair holiday
   signalbox copies mend holiday --daemon attic --from nas --yes --watch --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeContent),
+		ValidArgsFunction: completeEach(opts.completeContent()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.plan(cmd.Context(), p, false, func(ctx context.Context, c *client) (*jobRequest, error) {
 				id, err := c.optionalID(ctx, kindDaemon, daemon)

@@ -25,7 +25,7 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox copies show holiday
   signalbox copies show tree:4685f626aff9 --check --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeContent),
+		ValidArgsFunction: completeEach(opts.completeContent()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query, err := view.query()
 			if err != nil {
@@ -107,17 +107,19 @@ func onlyContent(arg string, found []record[shape.Content]) (none record[shape.C
 	return none, ambiguous("content", arg, candidates)
 }
 
-func (o *options) completeContent(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
-	defer cancel()
-	var names []string
-	c := o.newClient()
-	query := bind.Values(shape.CopiesQuery{Text: prefix})
-	rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
-	for _, r := range rows {
-		names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)
+func (o *options) completeContent() cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		defer cancel()
+		var names []string
+		c := o.newClient()
+		query := bind.Values(shape.CopiesQuery{Text: prefix})
+		rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
+		for _, r := range rows {
+			names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
 func (o *options) showCopies(r record[shape.Content]) error {

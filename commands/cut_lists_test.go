@@ -89,7 +89,7 @@ func TestNamesAreResolvedOverAllPages(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(p)
 	}))
 	defer server.Close()
-	opts, _, _ := (&run{dir: t.TempDir()}).options("", false)
+	opts := newOptions(Stdio{}, Assets{})
 	opts.requestTimeout = time.Minute
 	opts.stdio.Env = []string{"SIGNALBOX_SERVER=" + server.URL, "SIGNALBOX_API_KEY=" + uuid.NewString()}
 	c := opts.newClient()

@@ -56,7 +56,7 @@ func newDaemonsShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox daemons show nas
   signalbox daemons show 5d0c --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
 			if err != nil {
@@ -133,7 +133,7 @@ Its past jobs are kept. It can register again.`,
 		Example: `  signalbox daemons forget old-nas --yes
   signalbox daemons forget 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
 			if err != nil {

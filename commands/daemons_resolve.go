@@ -219,32 +219,34 @@ func (o *options) completeJobs(query shape.JobsQuery) cobra.CompletionFunc {
 }
 
 // completeResources completes names of resources of the daemon that the first argument names.
-func (o *options) completeResources(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
-	defer cancel()
-	if len(args) == 0 {
-		return o.completeDaemons()(cmd, args, prefix)
-	}
-	c, daemon, err := o.archiveClient(ctx, kindDaemon, args[0])
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	query := bind.Values(shape.ResourcesQuery{Text: prefix})
-	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var names []string
-	for _, r := range rows {
-		if strings.HasPrefix(r.V.Name, prefix) {
-			names = append(names, oneLine(r.V.Name)+"\t"+sizeText(r.V.LogicalBytes))
+func (o *options) completeResources() cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		defer cancel()
+		if len(args) == 0 {
+			return o.completeDaemons()(cmd, args, prefix)
 		}
+		c, daemon, err := o.archiveClient(ctx, kindDaemon, args[0])
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		query := bind.Values(shape.ResourcesQuery{Text: prefix})
+		rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		var names []string
+		for _, r := range rows {
+			if strings.HasPrefix(r.V.Name, prefix) {
+				names = append(names, oneLine(r.V.Name)+"\t"+sizeText(r.V.LogicalBytes))
+			}
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// then completes each argument by its own completion.
-func (o *options) then(each ...cobra.CompletionFunc) cobra.CompletionFunc {
+// completeEach completes each argument by its own completion.
+func completeEach(each ...cobra.CompletionFunc) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) >= len(each) || each[len(args)] == nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

@@ -20,8 +20,8 @@ func TestTroubleWithTLSHasANextStep(t *testing.T) {
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	defer secure.Close()
 	for address, want := range map[string]string{
-		secure.URL: "hint: " + hintAuthority,
-		strings.Replace(secure.URL, "https:", "http:", 1): "hint: " + hintHTTPS,
+		secure.URL: "hint: give the CA that signed the certificate with --ca-file",
+		strings.Replace(secure.URL, "https:", "http:", 1): "hint: the server may speak https there",
 		strings.Replace(r.url, "http:", "https:", 1):      "hint: the server speaks plain http there",
 	} {
 		opts, _, talk := r.options("", false)

@@ -69,7 +69,7 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
   signalbox inventory resources nas ubuntu --refresh
   signalbox inventory resources nas --absent --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: opts.then(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.checkLimit(); err != nil {
 				return err
@@ -212,7 +212,7 @@ func newInventoryStorageCommand(opts *options) *cobra.Command {
 		Example: `  signalbox inventory storage nas
   signalbox inventory storage nas --refresh --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeDaemons()),
 		RunE: runList(opts, listing[shape.Storage]{
 			fetch: func(cmd *cobra.Command, args []string) (*page[shape.Storage], error) {
 				c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])

@@ -30,7 +30,7 @@ are not plain text, links that point outside, and what cannot be transferred, su
 		Example: `  signalbox inventory tree nas ubuntu-24.04
   signalbox inventory tree nas ubuntu-24.04 --refresh --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources),
+		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
 				return usagef("--limit: must be at least 1, got %d", limit)

@@ -142,7 +142,7 @@ The copy goes to the top of the target's root, unless you give --dir or --keep-d
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
 		SuggestFor:        []string{"copy", "move"},
 		Args:              cobra.ExactArgs(3),
-		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources, opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources(), opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
 				return opts.transferRequest(ctx, c, p, args)
@@ -173,7 +173,7 @@ read and verified, and then committed, so that another copy may be evicted.` + c
 		Example: `  signalbox jobs adopt attic ubuntu-24.04
   signalbox jobs adopt attic ubuntu-24.04 --verify strict --yes --watch --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources),
+		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
 				return opts.adoptRequest(ctx, c, p, args)
@@ -208,7 +208,7 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
   signalbox jobs evict nas ubuntu-24.04 --yes --watch
   signalbox jobs evict nas ubuntu-24.04 --job 0193a2b4c5d6 --retention 720h --yes --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources),
+		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
 				return opts.evictRequest(ctx, c, p, args)

@@ -22,7 +22,7 @@ made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
 		Args:              cobra.ExactArgs(3),
-		ValidArgsFunction: opts.then(opts.completeResources, opts.completeResources, opts.completeDaemons()),
+		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources(), opts.completeDaemons()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
 				return opts.transferRequest(ctx, c, p, args)

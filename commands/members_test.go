@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -28,7 +29,7 @@ func TestMembers(t *testing.T) {
 		runJSON(t, r, ExitOK, &listed, "members", "list")
 		got := ""
 		for _, m := range listed.Items {
-			got += m.Role + " in " + memberOf(m) + ";"
+			got += m.Role + " in " + cmp.Or(text(m.ProjectSlug), "all projects") + ";"
 		}
 		if got != step.want {
 			t.Errorf("after %v: %q, want %q", step.args, got, step.want)

@@ -47,7 +47,7 @@ Its items are a batch with the policy's id, so batches pause, order and items wo
 func (o *options) policyCommand(verb, short, flags string, run func(ctx context.Context, c *client, name string) error) *cobra.Command {
 	return &cobra.Command{Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
 		Example:           fmt.Sprintf("  signalbox policies %[1]s finished%[2]s\n  signalbox policies %[1]s finished%[2]s --json", verb, flags),
-		ValidArgsFunction: o.then(o.completeFrom(policiesPath, func(r record[completable]) (string, string) { return r.V.Name, "" })),
+		ValidArgsFunction: completeEach(o.completeFrom(policiesPath, func(r record[completable]) (string, string) { return r.V.Name, "" })),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
 				return usagef("NAME: is empty")

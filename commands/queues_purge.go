@@ -77,7 +77,7 @@ The exit code is 0 when the queue was purged, 1 when the agent refused or failed
 	fs.BoolVarP(&yes, "yes", "y", false, "do not ask for the name of the queue")
 	fs.BoolVar(&force, "force", false, "purge regardless of the current depth")
 	durationVar(fs, &f.timeout, "timeout", time.Minute, "how long to wait for the result")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents)
+	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents())
 	return cmd
 }
 

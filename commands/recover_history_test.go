@@ -17,8 +17,7 @@ func TestHistoryIsAskedForOnlyOnATerminal(t *testing.T) {
 		{terminal: true, named: "mistyped", exit: ExitNotFound},
 	} {
 		var said strings.Builder
-		o := &options{stdio: Stdio{In: strings.NewReader(" 1a2b3c4d\n"), InIsTerminal: c.terminal, Out: &said, Err: &said}}
-		o.out = &printer{stdio: o.stdio, opts: o}
+		o := newOptions(Stdio{In: strings.NewReader(" 1a2b3c4d\n"), InIsTerminal: c.terminal, Out: &said, Err: &said}, Assets{})
 		got, err := o.chooseHistory(nil, c.named, c.yes)
 		if got != c.want || exitCode(err) != c.exit || !strings.Contains(said.String(), "NEWEST DATA") {
 			t.Errorf("%+v: %q, %v after %q", c, got, err, said.String())

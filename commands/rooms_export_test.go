@@ -1,9 +1,13 @@
 package commands
 
 import (
+	"archive/zip"
 	"bytes"
+	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
+	"signalbox/appliance/appliancetest/testkit"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -19,9 +23,23 @@ func TestRoomsExport(t *testing.T) {
 	var got struct{ Export shape.RoomExport }
 	path := filepath.Join(t.TempDir(), "plaza.zip")
 	runJSON(t, r, ExitOK, &got, "rooms", "export", "plaza", path)
-	whole, err := os.ReadFile(path)
+	_, err := os.Stat(path)
 	if err != nil || got.Export.Messages != 1 {
 		t.Fatalf("%+v, %v", got, err)
+	}
+}
+
+func TestTruncatedExportIsRefused(t *testing.T) {
+	t.Parallel()
+	var packed bytes.Buffer
+	w := zip.NewWriter(&packed)
+	manifest := testkit.Must(w.Create(shape.RoomExportManifest))
+	if err := errors.Join(json.NewEncoder(manifest).Encode(shape.RoomExport{Messages: 1}), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	whole := packed.Bytes()
+	if _, err := readRoomExport(bytes.NewReader(whole), int64(len(whole))); err != nil {
+		t.Fatal(err)
 	}
 	for size := range int64(len(whole)) {
 		if _, err := readRoomExport(bytes.NewReader(whole[:size]), size); err == nil {

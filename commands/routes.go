@@ -183,7 +183,7 @@ func newRoutesShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox routes show nas-to-attic
   signalbox routes show 5d0c --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(opts.completeRoutes()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
 			if err != nil {
@@ -255,7 +255,7 @@ func newRoutesTestCommand(opts *options) *cobra.Command {
 		Example: `  signalbox routes test nas-to-attic
   signalbox routes test nas-to-attic --wait 2m --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(opts.completeRoutes()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
 			if err != nil {
@@ -289,7 +289,7 @@ it; no content is touched.`,
 		Example: `  signalbox routes remove nas-to-attic --yes
   signalbox routes remove 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(opts.completeRoutes()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
 			if err != nil {

@@ -52,7 +52,7 @@ func newRoutesSetCommand(opts *options) *cobra.Command {
 		Example: `  signalbox routes set nas-to-attic --bandwidth 5MB --hours 22:00-06:00
   signalbox routes set nas-to-attic --bandwidth none --hours always --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.then(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(opts.completeRoutes()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := limits.body(cmd)
 			if err != nil {

@@ -88,7 +88,7 @@ func TestSecondServerOnADataDirectoryIsRefused(t *testing.T) {
 	if code != ExitConflict || !strings.Contains(talk, "in use by process ") || !strings.Contains(talk, "--data-dir") {
 		t.Errorf("exit code %d: %s", code, talk)
 	}
-	if _, err := os.Lstat(filepath.Join(data, greetingFile)); err == nil {
+	if _, err := os.Lstat(filepath.Join(data, "greeting.due")); err == nil {
 		t.Error("the refused start left a mark")
 	}
 }

@@ -19,9 +19,18 @@ func TestEveryKindOfSetupHasACommandThatEndsIt(t *testing.T) {
 	for _, kind := range maker.Kinds() {
 		for action := range strings.FieldsSeq(cmp.Or(actions[kind], "disable")) {
 			line := endCommand(shape.Setup{Kind: string(kind), Action: action, ID: uuid.NewString()})
-			if err := parseOnly(strings.Fields(line)[1:]); err != nil || setupGroups[kind] == "" {
+			if err := parseOnly(strings.Fields(line)[1:]); err != nil {
 				t.Errorf("%s: %s: %v", kind, line, err)
 			}
+		}
+	}
+}
+
+func TestEveryKindOfSetupHasACommandGroup(t *testing.T) {
+	t.Parallel()
+	for _, kind := range maker.Kinds() {
+		if setupGroups[kind] == "" {
+			t.Errorf("%s has no command group", kind)
 		}
 	}
 }

@@ -26,7 +26,7 @@ warning. The exit code is 0 when the task was queued, however it ends; 1 when th
 		Example: `  signalbox tasks run reports.nightly
   signalbox tasks run app.add --args '[1, 2]' --kwargs '{"round": true}' --queue math --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeRegisteredTasks),
+		ValidArgsFunction: firstArg(opts.completeRegisteredTasks()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			task.name = args[0]
 			if err := f.settle(cmd, 0); err != nil {
@@ -126,17 +126,19 @@ func (o *options) showQueued(c record[shape.Command], task newTask) error {
 	})
 }
 
-func (o *options) completeRegisteredTasks(cmd *cobra.Command, _ []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
-	defer cancel()
-	var all []shape.RegisteredTask
-	s := o.newScope(ctx)
-	if s.get(ctx, s.path("registered-tasks"), nil, &all) == nil {
-		for _, t := range all {
-			if strings.HasPrefix(t.Name, prefix) {
-				names = append(names, oneLine(t.Name))
+func (o *options) completeRegisteredTasks() cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, prefix string) (names []string, _ cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		defer cancel()
+		var all []shape.RegisteredTask
+		s := o.newScope(ctx)
+		if s.get(ctx, s.path("registered-tasks"), nil, &all) == nil {
+			for _, t := range all {
+				if strings.HasPrefix(t.Name, prefix) {
+					names = append(names, oneLine(t.Name))
+				}
 			}
 		}
+		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }

@@ -39,7 +39,7 @@ var topCommands = map[string]struct {
 	"workers":      {queuesGroup, newWorkersCommand},
 	"queues":       {queuesGroup, newQueuesCommand},
 	"brokers":      {queuesGroup, newBrokersCommand},
-	"commands":     {queuesGroup, newCommandsCommand},
+	"commands":     {queuesGroup, newCommandsWithExplain},
 	"schedules":    {queuesGroup, newSchedulesCommand},
 	"fires":        {queuesGroup, newFiresCommand},
 	"rules":        {queuesGroup, newAutomationCommand},

@@ -10,8 +10,7 @@ import (
 
 func TestQueuesTellAnUnreportedDepthFromNone(t *testing.T) {
 	var out, talk strings.Builder
-	o := &options{}
-	o.out = &printer{stdio: Stdio{Out: &out, Err: &talk}, opts: o}
+	o := newOptions(Stdio{Out: &out, Err: &talk}, Assets{})
 	err := o.showQueues([]shape.Queue{{Name: "mail", Engine: "celery"},
 		{Name: "jobs", Engine: "rq", PendingCount: new(int64)}})
 	if err != nil || !regexp.MustCompile(`mail +celery +not reported .*\njobs +rq +0 `).MatchString(out.String()) ||
