@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 //go:embed schema.sql
@@ -26,6 +27,6 @@ var version string
 func init() { commands.FallBackToPublicRoots() }
 
 func main() {
-	assets := commands.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: cmp.Or(version, strings.TrimSpace(sourceVersion))}
-	os.Exit(commands.Execute(context.Background(), os.Args[1:], commands.SystemStdio(), assets))
+	assets := cli.Assets{Schema: schema, ExampleConfig: exampleConfig, Version: cmp.Or(version, strings.TrimSpace(sourceVersion))}
+	os.Exit(commands.Execute(context.Background(), os.Args[1:], cli.SystemStdio(), assets))
 }

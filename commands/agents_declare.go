@@ -6,10 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newAgentsDeclareCommand(opts *options) *cobra.Command {
+func newAgentsDeclareCommand(opts *cli.Options) *cobra.Command {
 	var drop bool
 	cmd := &cobra.Command{
 		Use:   "declare-engines AGENT [ENGINE[,ENGINE]...]",
@@ -23,47 +24,47 @@ agent that reports the engine is always preferred. Without engines the command s
   signalbox agents declare-engines web-1 --clear
   signalbox agents declare-engines web-1 --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: firstArg(opts.completeAgents()),
+		ValidArgsFunction: cli.FirstArg(completeAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if drop && len(args) == 2 {
-				return usagef("--clear: takes no engines")
+				return cli.Usagef("--clear: takes no engines")
 			}
-			s := opts.newScope(cmd.Context())
-			id, err := s.resolve(cmd.Context(), "agent", args[0])
+			s := opts.Scope(cmd.Context())
+			id, err := s.Resolve(cmd.Context(), "agent", args[0])
 			if err != nil {
 				return err
 			}
-			path := s.path("agents", id, "declared-engines")
+			path := s.Path("agents", id, "declared-engines")
 			if drop {
-				if err := s.do(cmd.Context(), http.MethodDelete, path, nil, nil, nil); err != nil {
+				if err := s.Do(cmd.Context(), http.MethodDelete, path, nil, nil, nil); err != nil {
 					return err
 				}
 			} else if len(args) == 2 {
 				engines := strings.FieldsFunc(args[1], func(r rune) bool { return r == ',' })
-				if err := s.do(cmd.Context(), http.MethodPut, path, nil, shape.EngineDeclaration{Engines: engines}, nil); err != nil {
+				if err := s.Do(cmd.Context(), http.MethodPut, path, nil, shape.EngineDeclaration{Engines: engines}, nil); err != nil {
 					return err
 				}
 			}
-			var d record[shape.DeclaredEngines]
-			if err := s.get(cmd.Context(), path, nil, &d); err != nil {
+			var d cli.Record[shape.DeclaredEngines]
+			if err := s.Get(cmd.Context(), path, nil, &d); err != nil {
 				return err
 			}
-			return opts.print(newDoc("declared_engines", d), func() error { return opts.showDeclared(d.V) })
+			return opts.Print(cli.Doc("declared_engines", d), func() error { return showDeclared(opts, d.V) })
 		},
 	}
 	cmd.Flags().BoolVar(&drop, "clear", false, "take back what is declared")
 	return cmd
 }
 
-func (o *options) showDeclared(d shape.DeclaredEngines) error {
+func showDeclared(o *cli.Options, d shape.DeclaredEngines) error {
 	if len(d.Engines) == 0 {
-		o.out.text("nothing is declared")
+		o.Out.Text("nothing is declared")
 		return nil
 	}
 	used := "yes, while no online agent reports the engine"
 	if !d.InUse {
 		used = "no: the agent reports its own engines, or is revoked"
 	}
-	return o.out.facts([2]string{"declared engines", strings.Join(d.Engines, ", ")}, [2]string{"by", text(d.DeclaredBy)},
-		[2]string{"at", o.out.when(d.DeclaredAt)}, [2]string{"in use", used})
+	return o.Out.Facts([2]string{"declared engines", strings.Join(d.Engines, ", ")}, [2]string{"by", cli.Text(d.DeclaredBy)},
+		[2]string{"at", o.Out.When(d.DeclaredAt)}, [2]string{"in use", used})
 }

@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
 // mintIfMissing mints unless that was done before. It mends nothing: a new agent in place of a revoked one would undo the
 // revocation, and a file of unknown origin may be the only copy of a token.
-func (o *options) mintIfMissing(ctx context.Context, s *scope, name string, to mintTo) error {
+func mintIfMissing(ctx context.Context, o *cli.Options, s *cli.Scope, name string, to mintTo) error {
 	var held string
 	if to.path != "" {
 		defer lockDirectory(filepath.Dir(to.path))()
@@ -26,32 +27,32 @@ func (o *options) mintIfMissing(ctx context.Context, s *scope, name string, to m
 			return err
 		}
 	}
-	var agents []record[shape.Agent]
-	if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
+	var agents []cli.Record[shape.Agent]
+	if err := s.Get(ctx, s.Path("agents"), nil, &agents); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(agents, func(a record[shape.Agent]) bool { return a.V.Name == name })
+	i := slices.IndexFunc(agents, func(a cli.Record[shape.Agent]) bool { return a.V.Name == name })
 	switch {
 	case i < 0 && held == "":
 		if info, err := os.Lstat(to.path); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
 			if err := os.Remove(to.path); err != nil { // left by a mint that was killed before it asked the server
-				return usagef("--out: %w", err)
+				return cli.Usagef("--out: %w", err)
 			}
 		}
-		return o.mint(ctx, s, name, to)
+		return mint(ctx, o, s, name, to)
 	case i < 0:
-		return exitf(ExitConflict, "%s is for agent %s, but project %s has no agent %s: it was revoked, or this is another database; "+
-			"remove the file to create a new one", to.path, held, s.slug, oneLine(name))
+		return cli.Exitf(cli.ExitConflict, "%s is for agent %s, but project %s has no agent %s: it was revoked, or this is another database; "+
+			"remove the file to create a new one", to.path, held, s.Slug, cli.OneLine(name))
 	case to.path != "" && held != agents[i].V.ID:
-		return exitf(ExitConflict, "agent %s exists, but %s does not hold its token, which cannot be shown again; to create a new one, "+
-			"run `signalbox agents revoke %s --project %s` and remove the file if it is there", oneLine(name), to.path, agents[i].V.ID, s.slug)
+		return cli.Exitf(cli.ExitConflict, "agent %s exists, but %s does not hold its token, which cannot be shown again; to create a new one, "+
+			"run `signalbox agents revoke %s --project %s` and remove the file if it is there", cli.OneLine(name), to.path, agents[i].V.ID, s.Slug)
 	}
-	o.out.say("agent %s already exists; nothing was changed", oneLine(name))
-	doc := newDoc("agent", agents[i])
+	o.Out.Say("agent %s already exists; nothing was changed", cli.OneLine(name))
+	doc := cli.Doc("agent", agents[i])
 	if to.path == "" {
-		return o.print(doc.with("minted", false), nil)
+		return o.Print(doc.With("minted", false), nil)
 	}
-	return o.print(doc.with("path", to.path).with("minted", false), o.out.line("%s", to.path))
+	return o.Print(doc.With("path", to.path).With("minted", false), o.Out.Line("%s", to.path))
 }
 
 var agentIDLine = regexp.MustCompile(`(?m)^(?:export )?Z4J_AGENT_ID=["']?([0-9a-f-]{36})\b`)
@@ -62,17 +63,17 @@ func agentInFile(path string) (string, error) {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	} else if err == nil && !info.Mode().IsRegular() {
-		return "", usagef("--out: %s is not a file", path)
+		return "", cli.Usagef("--out: %s is not a file", path)
 	}
 	text, err := input.ReadFile(path, largest)
 	if err != nil {
-		return "", usagef("--out: %w", err)
+		return "", cli.Usagef("--out: %w", err)
 	}
 	if m := agentIDLine.FindStringSubmatch(text); m != nil {
 		return m[1], nil
 	}
 	if text != "" {
-		return "", exitf(ExitConflict, "%s exists and has no Z4J_AGENT_ID; it was not changed, and no agent was created", path)
+		return "", cli.Exitf(cli.ExitConflict, "%s exists and has no Z4J_AGENT_ID; it was not changed, and no agent was created", path)
 	}
 	return "", nil
 }

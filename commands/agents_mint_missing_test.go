@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 // Replicas that start together all succeed, and share one agent in one file that their group may read.
@@ -23,8 +24,8 @@ func TestMintIfMissingAtOnce(t *testing.T) {
 	)
 	for i := range outs {
 		group.Go(func() {
-			opts := newOptions(Stdio{Out: &outs[i], Err: io.Discard, Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, Assets{})
-			if code := opts.execute(t.Context(), []string{"agents", "mint", "web", "--if-missing", "--out", path, "--group-readable", "--json"}); code != ExitOK {
+			opts := cli.NewOptions(cli.Stdio{Out: &outs[i], Err: io.Discard, Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, cli.Assets{})
+			if code := execute(t.Context(), opts, []string{"agents", "mint", "web", "--if-missing", "--out", path, "--group-readable", "--json"}); code != cli.ExitOK {
 				t.Errorf("exit code %d: %s", code, &outs[i])
 			}
 		})

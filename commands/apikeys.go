@@ -10,26 +10,27 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newAPIKeysCommand(opts *options) *cobra.Command {
+func newAPIKeysCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "apikeys",
 		Short:   "Create, list, narrow and revoke API keys",
 		Example: "  signalbox apikeys list",
 	}
 	cmd.AddCommand(newAPIKeysCreateCommand(opts), newAPIKeysListCommand(opts), newAPIKeysNarrowCommand(opts), newAPIKeysRevokeCommand(opts),
-		newSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", func(cmd *cobra.Command, arg string) (*client, string, error) {
-			c := opts.newClient()
+		cli.NewSetupsCommand(opts, "KEY", "a key", "signalbox apikeys setups deploy", func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
+			c := opts.Client()
 			id, err := resolveAPIKey(cmd, c, arg)
-			return c, apiPath("api-keys", id), err
+			return c, cli.APIPath("api-keys", id), err
 		}))
 	return cmd
 }
 
-func newAPIKeysCreateCommand(opts *options) *cobra.Command {
+func newAPIKeysCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		role, rooms string
 		scopes      []string
@@ -61,23 +62,23 @@ Without --bind, --scope or --rooms, a key of any role can read private rooms and
 			if cmd.Flags().Changed("expires-in-days") {
 				body.ExpiresInDays = &expiresDays
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			if bound {
-				s := opts.newScope(cmd.Context())
-				var p record[shape.Project]
-				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
+				s := opts.Scope(cmd.Context())
+				var p cli.Record[shape.Project]
+				if err := s.Get(cmd.Context(), s.Path(), nil, &p); err != nil {
 					return err
 				}
 				body.ProjectID = shape.UUID(p.V.ID)
 			}
-			var k record[shape.MintedAPIKey]
-			if err := c.post(cmd.Context(), "/api-keys", body, &k); err != nil {
+			var k cli.Record[shape.MintedAPIKey]
+			if err := c.Post(cmd.Context(), "/api-keys", body, &k); err != nil {
 				return err
 			}
-			opts.warnOfWideKey(cmd, k.V, scopes, bound)
-			return opts.print(newDoc("api_key", k), func() error {
-				opts.out.text("%s", k.V.Token)
-				opts.out.say("API key %s (%s, role %s) created; it is not shown again", k.V.Name, shortID(k.V.ID), k.V.Role)
+			warnOfWideKey(opts, cmd, k.V, scopes, bound)
+			return opts.Print(cli.Doc("api_key", k), func() error {
+				opts.Out.Text("%s", k.V.Token)
+				opts.Out.Say("API key %s (%s, role %s) created; it is not shown again", k.V.Name, cli.ShortID(k.V.ID), k.V.Role)
 				return nil
 			})
 		},
@@ -91,7 +92,7 @@ Without --bind, --scope or --rooms, a key of any role can read private rooms and
 	return cmd
 }
 
-func newAPIKeysListCommand(opts *options) *cobra.Command {
+func newAPIKeysListCommand(opts *cli.Options) *cobra.Command {
 	var q shape.APIKeysQuery
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -99,19 +100,19 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 		Example: `  signalbox apikeys list
   signalbox apikeys list --private-rooms
   signalbox apikeys list --revoked --json`,
-		RunE: runList(opts, listing[shape.APIKey]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.APIKey], error) {
-				c := opts.newClient()
-				keys, err := fetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", bind.Values(q))
-				if err == nil && !q.PrivateRooms && !opts.json {
-					opts.notePrivateReaders(keys.Items)
+		RunE: cli.RunList(opts, cli.Listing[shape.APIKey]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.APIKey], error) {
+				c := opts.Client()
+				keys, err := cli.FetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", bind.Values(q))
+				if err == nil && !q.PrivateRooms && !opts.JSON {
+					notePrivateReaders(opts, keys.Items)
 				}
 				return keys, err
 			},
-			header: []string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"},
-			row: func(k shape.APIKey) []string {
-				return []string{k.Name, k.Prefix, k.Role, dash(text(k.ProjectID)), opts.out.when(&k.CreatedAt),
-					opts.out.when(k.ExpiresAt), opts.out.when(k.LastUsedAt), k.ID}
+			Header: []string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"},
+			Row: func(k shape.APIKey) []string {
+				return []string{k.Name, k.Prefix, k.Role, cli.Dash(cli.Text(k.ProjectID)), opts.Out.When(&k.CreatedAt),
+					opts.Out.When(k.ExpiresAt), opts.Out.When(k.LastUsedAt), k.ID}
 			},
 		}),
 	}
@@ -122,10 +123,10 @@ func newAPIKeysListCommand(opts *options) *cobra.Command {
 
 func keysQuery(revoked bool) url.Values { return bind.Values(shape.APIKeysQuery{Revoked: revoked}) }
 
-func newAPIKeysRevokeCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newAPIKeysRevokeCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	var handOver bool
-	var offer disableOffer
+	var offer cli.DisableOffer
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
 		Short: "Revoke an API key and the keys that it created",
@@ -134,48 +135,48 @@ func newAPIKeysRevokeCommand(opts *options) *cobra.Command {
 The API keys and registration keys that it created are revoked too, recursively, except the key that you are using.
 With --hand-over they stay valid, as if you had created them.
 
-` + setupsHelp,
+` + cli.SetupsHelp,
 		Example: `  signalbox apikeys revoke 91c4 --yes
   signalbox apikeys revoke 91c4 --also-disable all --yes
   signalbox apikeys revoke 91c4 --hand-over --yes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c := opts.newClient()
+			c := opts.Client()
 			id, err := resolveAPIKey(cmd, c, args[0])
 			if err != nil {
 				return err
 			}
 			also := ""
 			if !handOver {
-				var keys []record[shape.APIKey]
-				if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
+				var keys []cli.Record[shape.APIKey]
+				if err := c.Get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
 					return err
 				}
 				if names := keysMadeBy(keys, id); len(names) > 0 {
-					also = fmt.Sprintf(" and the keys that it created (%s), except your own", oneLine(strings.Join(names, ", ")))
+					also = fmt.Sprintf(" and the keys that it created (%s), except your own", cli.OneLine(strings.Join(names, ", ")))
 				}
 			}
-			if err := confirm.ask(opts, revokeQuestion(cmd.Context(), c, id, also)); err != nil {
+			if err := confirm.Ask(opts, revokeQuestion(cmd.Context(), c, id, also)); err != nil {
 				return err
 			}
-			offer.noAsk = confirm.yes
-			return opts.revokeAPIKey(cmd.Context(), c, id, handOver, also, offer)
+			offer.NoAsk = confirm.Yes
+			return revokeAPIKey(cmd.Context(), opts, c, id, handOver, also, offer)
 		},
 	}
-	confirm.add(cmd)
-	offer.add(cmd)
+	confirm.Add(cmd)
+	offer.Add(cmd)
 	cmd.Flags().BoolVar(&handOver, "hand-over", false, "keep the keys that it created, as if you had created them")
 	return cmd
 }
 
 // revokeQuestion names the key if it can be listed; if it cannot, the revocation says why.
-func revokeQuestion(ctx context.Context, c *client, id, also string) string {
+func revokeQuestion(ctx context.Context, c *cli.Client, id, also string) string {
 	name, revoked := id, false
 	for _, ofRevoked := range []bool{false, true} {
 		var keys []shape.APIKey
-		_ = c.get(ctx, "/api-keys", keysQuery(ofRevoked), &keys)
+		_ = c.Get(ctx, "/api-keys", keysQuery(ofRevoked), &keys)
 		if i := slices.IndexFunc(keys, func(k shape.APIKey) bool { return k.ID == id }); i >= 0 {
-			name, revoked = principalText(id, &keys[i].Name), keys[i].RevokedAt != nil
+			name, revoked = cli.PrincipalText(id, &keys[i].Name), keys[i].RevokedAt != nil
 			break
 		}
 	}
@@ -186,36 +187,36 @@ func revokeQuestion(ctx context.Context, c *client, id, also string) string {
 }
 
 // revokeAPIKey revokes a key and makes the offer. also names the keys that go with it.
-func (o *options) revokeAPIKey(ctx context.Context, c *client, id string, handOver bool, also string, offer disableOffer) error {
+func revokeAPIKey(ctx context.Context, o *cli.Options, c *cli.Client, id string, handOver bool, also string, offer cli.DisableOffer) error {
 	var (
 		me   shape.Who
-		left offerResult
+		left cli.OfferResult
 	)
-	path := apiPath("api-keys", id)
-	own := c.get(ctx, "/whoami", nil, &me) == nil && me.Principal == id
+	path := cli.APIPath("api-keys", id)
+	own := c.Get(ctx, "/whoami", nil, &me) == nil && me.Principal == id
 	if own { // afterwards it can do nothing, so the offer comes first, without what the revocation will end or hand over
-		offer.concern = func(s shape.Setup) bool {
-			return outlivesRevocation(s) && (!handOver || s.By.ID == id)
+		offer.Concern = func(s shape.Setup) bool {
+			return cli.OutlivesRevocation(s) && (!handOver || s.By.ID == id)
 		}
-		left = offer.run(ctx, o, c, path)
+		left = offer.Run(ctx, o, c, path)
 	}
-	if err := c.do(ctx, http.MethodDelete, path, bind.Values(shape.RevokeKeyQuery{HandOver: handOver}), nil, nil); err != nil {
+	if err := c.Do(ctx, http.MethodDelete, path, bind.Values(shape.RevokeKeyQuery{HandOver: handOver}), nil, nil); err != nil {
 		return err
 	}
-	if !o.json {
+	if !o.JSON {
 		if also != "" {
-			o.out.say("Revoked the key%s.", also)
+			o.Out.Say("Revoked the key%s.", also)
 		}
-		o.out.text("API key %s revoked", id)
+		o.Out.Text("API key %s revoked", id)
 	}
 	if !own {
-		left = offer.run(ctx, o, c, path)
+		left = offer.Run(ctx, o, c, path)
 	}
-	return left.finish(o, newDoc("api_key_id", id).with("revoked", true))
+	return left.Finish(o, cli.Doc("api_key_id", id).With("revoked", true))
 }
 
 // keysMadeBy names the keys of the list that descend from a key.
-func keysMadeBy(keys []record[shape.APIKey], id string) (names []string) {
+func keysMadeBy(keys []cli.Record[shape.APIKey], id string) (names []string) {
 	for _, k := range keys {
 		if k.V.CreatedBy == id {
 			names = slices.Concat(names, []string{k.V.Name}, keysMadeBy(keys, k.V.ID))
@@ -226,19 +227,19 @@ func keysMadeBy(keys []record[shape.APIKey], id string) (names []string) {
 
 // resolveAPIKey matches against the list: keys belong to no project, and the resolve route is a project's. Revoked keys count
 // only if no other matches, since a key's successor often has its name.
-func resolveAPIKey(cmd *cobra.Command, c *client, arg string) (string, error) {
-	if id, ok := fullID(arg); ok {
+func resolveAPIKey(cmd *cobra.Command, c *cli.Client, arg string) (string, error) {
+	if id, ok := cli.FullID(arg); ok {
 		return id, c.Err()
 	}
 	prefix := strings.ToLower(strings.ReplaceAll(arg, "-", ""))
 	for _, revoked := range []bool{false, true} {
-		var keys []record[shape.APIKey]
-		if err := c.get(cmd.Context(), "/api-keys", keysQuery(revoked), &keys); err != nil {
+		var keys []cli.Record[shape.APIKey]
+		if err := c.Get(cmd.Context(), "/api-keys", keysQuery(revoked), &keys); err != nil {
 			return "", err
 		}
 		var ids, candidates []string
 		for _, k := range keys {
-			if k.V.Name == arg || k.V.Prefix == arg || hexPrefix.MatchString(prefix) && strings.HasPrefix(strings.ReplaceAll(k.V.ID, "-", ""), prefix) {
+			if k.V.Name == arg || k.V.Prefix == arg || cli.HexPrefix.MatchString(prefix) && strings.HasPrefix(strings.ReplaceAll(k.V.ID, "-", ""), prefix) {
 				ids = append(ids, k.V.ID)
 				candidates = append(candidates, k.V.ID+" "+k.V.Name)
 			}
@@ -247,8 +248,8 @@ func resolveAPIKey(cmd *cobra.Command, c *client, arg string) (string, error) {
 			return ids[0], nil
 		}
 		if len(ids) > 1 {
-			return "", ambiguous("API key", arg, candidates)
+			return "", cli.Ambiguous("API key", arg, candidates)
 		}
 	}
-	return "", notFound("no API key %q", arg)
+	return "", cli.NotFound("no API key %q", arg)
 }

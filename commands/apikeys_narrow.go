@@ -9,12 +9,13 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newAPIKeysNarrowCommand(opts *options) *cobra.Command {
+func newAPIKeysNarrowCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm confirmation
+		confirm cli.Confirmation
 		rooms   string
 		scopes  []string
 	)
@@ -31,9 +32,9 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(scopes) == 0 && (rooms == "" || cmd.Flags().Changed("scope")) {
-				return usagef("say what the key keeps: give --rooms, or --scope with at least one scope")
+				return cli.Usagef("say what the key keeps: give --rooms, or --scope with at least one scope")
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			key, err := unrevokedAPIKey(cmd, c, args[0])
 			if err != nil {
 				return err
@@ -47,41 +48,41 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 				}
 			}
 			if slices.Contains(key.Scopes, "rooms:write") && !slices.Contains(scopes, "rooms:write") {
-				opts.out.say("warning: the key will no longer be able to post in rooms, even public ones; --rooms all keeps that")
+				opts.Out.Say("warning: the key will no longer be able to post in rooms, even public ones; --rooms all keeps that")
 			}
-			question := fmt.Sprintf("Limit API key %s to %s? Scopes cannot be added again.", oneLine(key.Name), strings.Join(scopes, ", "))
-			if err := confirm.ask(opts, question); err != nil {
+			question := fmt.Sprintf("Limit API key %s to %s? Scopes cannot be added again.", cli.OneLine(key.Name), strings.Join(scopes, ", "))
+			if err := confirm.Ask(opts, question); err != nil {
 				return err
 			}
-			var k record[shape.APIKey]
-			if err := c.post(cmd.Context(), apiPath("api-keys", key.ID, "narrow"), shape.NarrowAPIKey{Scopes: scopes}, &k); err != nil {
+			var k cli.Record[shape.APIKey]
+			if err := c.Post(cmd.Context(), cli.APIPath("api-keys", key.ID, "narrow"), shape.NarrowAPIKey{Scopes: scopes}, &k); err != nil {
 				return err
 			}
 			if k.V.ReadsPrivateRooms {
-				opts.out.say("warning: the key can still read private rooms and direct chats")
+				opts.Out.Say("warning: the key can still read private rooms and direct chats")
 			}
-			doc := newDoc("api_key", k)
-			return opts.print(doc, opts.out.line("API key %s now has the scopes %s", oneLine(k.V.Name), strings.Join(k.V.Scopes, ", ")))
+			doc := cli.Doc("api_key", k)
+			return opts.Print(doc, opts.Out.Line("API key %s now has the scopes %s", cli.OneLine(k.V.Name), strings.Join(k.V.Scopes, ", ")))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	addRoomsFlag(cmd, &rooms)
 	cmd.Flags().StringSliceVar(&scopes, "scope", nil, "scope to keep; repeatable (default: all that the key has)")
 	return cmd
 }
 
-func unrevokedAPIKey(cmd *cobra.Command, c *client, arg string) (shape.APIKey, error) {
+func unrevokedAPIKey(cmd *cobra.Command, c *cli.Client, arg string) (shape.APIKey, error) {
 	id, err := resolveAPIKey(cmd, c, arg)
 	if err != nil {
 		return shape.APIKey{}, err
 	}
 	var keys []shape.APIKey
-	if err := c.get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
+	if err := c.Get(cmd.Context(), "/api-keys", nil, &keys); err != nil {
 		return shape.APIKey{}, err
 	}
 	i := slices.IndexFunc(keys, func(k shape.APIKey) bool { return k.ID == id })
 	if i < 0 {
-		return shape.APIKey{}, notFound("API key %q is revoked or does not exist", arg)
+		return shape.APIKey{}, cli.NotFound("API key %q is revoked or does not exist", arg)
 	}
 	return keys[i], nil
 }
@@ -95,7 +96,7 @@ func addRoomsFlag(cmd *cobra.Command, rooms *string) {
 func limitRooms(scopes []string, rooms string) ([]string, error) {
 	scopes, err := access.LimitRooms(scopes, rooms)
 	if err != nil {
-		return nil, usagef("--%s", fault.Message(err))
+		return nil, cli.Usagef("--%s", fault.Message(err))
 	}
 	return scopes, nil
 }
@@ -103,13 +104,13 @@ func limitRooms(scopes []string, rooms string) ([]string, error) {
 // limitNewKey applies --rooms in the client, because an older server would ignore a new field and create a key for all rooms.
 func limitNewKey(key *shape.NewAPIKey, rooms string, bound bool) (err error) {
 	if bound && rooms != access.RoomsNone {
-		return usagef("--rooms: must be none with --bind, because rooms belong to no project")
+		return cli.Usagef("--rooms: must be none with --bind, because rooms belong to no project")
 	}
 	if len(key.Scopes) == 0 {
 		key.Scopes = access.DefaultScopes(access.Role(*key.Role))
 	}
 	if len(key.Scopes) == 0 {
-		return usagef("--role: must be viewer, operator, admin or auditor")
+		return cli.Usagef("--role: must be viewer, operator, admin or auditor")
 	}
 	key.Scopes, err = limitRooms(key.Scopes, rooms)
 	return err

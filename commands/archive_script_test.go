@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/commands/cli"
 )
 
 // TestArchiveScripts runs testdata/archive against a real server with two real daemons, nas and attic, which are started by
@@ -58,13 +59,13 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 		of(ts).machines[args[0]].Put(appliancetest.ContentRoot, args[1], []byte(args[2]))
 	}
 	commands["eventually"] = func(ts *testscript.TestScript, _ bool, args []string) {
-		of(ts).Eventually("signalbox "+args[0], func() bool { return scriptRun(ts, args) == ExitOK })
+		of(ts).Eventually("signalbox "+args[0], func() bool { return scriptRun(ts, args) == cli.ExitOK })
 	}
 	commands["until"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		want := regexp.MustCompile(args[0])
 		of(ts).Eventually(args[0], func() bool {
 			var out bytes.Buffer
-			return scriptRunTo(ts, args[1:], &out, &out) == ExitOK && want.Match(out.Bytes())
+			return scriptRunTo(ts, args[1:], &out, &out) == cli.ExitOK && want.Match(out.Bytes())
 		})
 	}
 	testscript.Run(t, testscript.Params{

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/config"
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -31,28 +31,24 @@ const upkeepPatience = 24 * time.Hour
 // does, in the file itself under its lock.
 type localUpkeep struct {
 	cfg    *config.Config
-	client *client
+	client *cli.Client
 }
 
-func (o *options) namesRemoteServer() bool {
-	return o.server != "" || o.dataDir == "" && o.stdio.env("SIGNALBOX_SERVER") != ""
-}
-
-func (o *options) newUpkeep(cmd *cobra.Command) (*localUpkeep, error) {
-	if o.namesRemoteServer() {
-		return nil, usagef("%s works on the server's machine only: leave out --server and SIGNALBOX_SERVER, name the "+
+func newUpkeep(o *cli.Options, cmd *cobra.Command) (*localUpkeep, error) {
+	if o.NamesRemoteServer() {
+		return nil, cli.Usagef("%s works on the server's machine only: leave out --server and SIGNALBOX_SERVER, name the "+
 			"data directory with --data-dir", cmd.CommandPath())
 	}
-	cfg, err := o.localConfig()
+	cfg, err := o.LocalConfig()
 	if err != nil {
 		return nil, err
 	}
-	c, err := o.newSocketClient()
+	c, err := o.SocketClient()
 	if err != nil {
 		return nil, err
 	}
 	if !cmd.Flags().Changed("request-timeout") {
-		c.timeout = upkeepPatience
+		c.Timeout = upkeepPatience
 	}
 	return &localUpkeep{cfg: cfg, client: c}, nil
 }
@@ -64,7 +60,7 @@ func (u *localUpkeep) database() (string, error) {
 
 // do asks the appliance; when nothing listens it calls stopped with the database.
 func (u *localUpkeep) do(ctx context.Context, path string, query url.Values, body, answer any, stopped func(*store.File) error) error {
-	err := u.client.do(ctx, "POST", path, query, body, answer)
+	err := u.client.Do(ctx, "POST", path, query, body, answer)
 	if !nothingListens(err) {
 		return err
 	}
@@ -74,7 +70,7 @@ func (u *localUpkeep) do(ctx context.Context, path string, query url.Values, bod
 	}
 	f, err := store.OpenFile(ctx, file)
 	if err != nil {
-		return inUse(err, "it is starting or stopping, or its socket is elsewhere: name it with --config or SIGNALBOX_SERVER_ADMIN_SOCKET")
+		return cli.InUse(err, "it is starting or stopping, or its socket is elsewhere: name it with --config or SIGNALBOX_SERVER_ADMIN_SOCKET")
 	}
 	defer f.Close()
 	return stopped(f)
@@ -82,21 +78,11 @@ func (u *localUpkeep) do(ctx context.Context, path string, query url.Values, bod
 
 // nothingListens tells a socket that is not there, or that a killed appliance left, from one that may not be opened.
 func nothingListens(err error) bool {
-	var unreachable *unreachableError
+	var unreachable *cli.UnreachableError
 	return errors.As(err, &unreachable) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED))
 }
 
-// inUse makes a conflict with a next step of the error that somebody else holds the database.
-func inUse(err error, hint string) error {
-	if !store.InUse(err) {
-		return err
-	}
-	e := exitf(ExitConflict, "%s", fault.Message(err))
-	e.hint = hint
-	return e
-}
-
-func newBackupCommand(opts *options) *cobra.Command {
+func newBackupCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the database of a running or stopped server",
@@ -115,33 +101,33 @@ The server also makes scheduled backups, which include those files: see "signalb
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if word := args[0]; isNearVerify(cmd, word) {
-				return usagef("%q is not a command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
+				return cli.Usagef("%q is not a command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
 			}
 			path, err := filepath.Abs(args[0])
 			if err != nil {
 				return err
 			}
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
-			if err := opts.confirmCommandAsFile(args[0]); err != nil {
+			if err := confirmCommandAsFile(opts, args[0]); err != nil {
 				return err
 			}
 			var r shape.Backup
 			err = u.do(cmd.Context(), "/backup", nil, shape.NewBackup{Path: path}, &r, func(f *store.File) error {
-				r, err = opts.backupStopped(cmd.Context(), f, path)
+				r, err = backupStopped(cmd.Context(), opts, f, path)
 				return err
 			})
 			if err != nil {
 				return err
 			}
-			if err := opts.checkCopyIsHere(path); err != nil {
+			if err := checkCopyIsHere(opts, path); err != nil {
 				return err
 			}
-			err = opts.print(newDoc("backup", r), opts.out.line("%s (%s)", r.Path, bytesText(r.SizeBytes)))
-			opts.sayKeepSecret(u.cfg)
-			opts.sayCopyFiles(u.cfg)
+			err = opts.Print(cli.Doc("backup", r), opts.Out.Line("%s (%s)", r.Path, cli.BytesText(r.SizeBytes)))
+			sayKeepSecret(opts, u.cfg)
+			sayCopyFiles(opts, u.cfg)
 			return err
 		},
 	}
@@ -151,7 +137,7 @@ The server also makes scheduled backups, which include those files: see "signalb
 }
 
 // confirmCommandAsFile asks on a terminal before a word that sounds like a command becomes a file. A script gets its file, and the hint.
-func (o *options) confirmCommandAsFile(word string) error {
+func confirmCommandAsFile(o *cli.Options, word string) error {
 	var meant string
 	switch strings.ToLower(word) {
 	case "list", "ls", "show", "status":
@@ -163,22 +149,22 @@ func (o *options) confirmCommandAsFile(word string) error {
 	default:
 		return nil
 	}
-	o.out.say("%q is a file name here; did you mean %s?", word, meant)
-	return new(confirmation).askIfAttended(o, false, "Copy the database to the file ./"+word+"?")
+	o.Out.Say("%q is a file name here; did you mean %s?", word, meant)
+	return new(cli.Confirmation).AskIfAttended(o, false, "Copy the database to the file ./"+word+"?")
 }
 
 // checkCopyIsHere looks for the copy that a server has reported, whose file systems need not be the caller's. systemd gives it
 // a /tmp and a /var/tmp of its own and empties them when it stops. Anywhere else the copy may well be on a container's volume.
-func (o *options) checkCopyIsHere(path string) error {
+func checkCopyIsHere(o *cli.Options, path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/") {
-		e := exitf(ExitFailed, "there is no backup at %s: the server wrote it to a temporary directory of its own, which is deleted when it stops", path)
-		e.hint = "name a file in the data directory, or in a directory that ReadWritePaths= of the server's unit allows"
+		e := cli.Exitf(cli.ExitFailed, "there is no backup at %s: the server wrote it to a temporary directory of its own, which is deleted when it stops", path)
+		e.Hint = "name a file in the data directory, or in a directory that ReadWritePaths= of the server's unit allows"
 		return e
 	}
-	o.out.say("the copy is at %s as the server sees it; this command sees no such file", path)
+	o.Out.Say("the copy is at %s as the server sees it; this command sees no such file", path)
 	return nil
 }
 
@@ -190,31 +176,31 @@ func isNearVerify(backup *cobra.Command, word string) bool {
 }
 
 // restoreAttachments brings back the attachments that lie beside a backup whose database has been restored.
-func (o *options) restoreAttachments(ctx context.Context, u *localUpkeep, file string) error {
+func restoreAttachments(ctx context.Context, o *cli.Options, u *localUpkeep, file string) error {
 	n, err := backup.RestoreAttachments(ctx, file, filepath.Join(u.cfg.DataDir, server.MediaDir))
 	if err != nil {
 		return fmt.Errorf("the database is restored, but not all of its attachments; fix the cause and restore again: %w", err)
 	}
 	if n > 0 {
-		o.out.say("attachments restored: %d", n)
+		o.Out.Say("attachments restored: %d", n)
 	}
 	return nil
 }
 
 // backupLine is how the schedule of backups stands; "" without one.
-func (o *options) backupLine(b *shape.BackupStatus) string {
+func backupLine(o *cli.Options, b *shape.BackupStatus) string {
 	switch {
 	case b == nil:
 		return ""
 	case b.LastAt == nil:
-		return "no scheduled one yet, first " + o.out.relative(b.NextAt)
+		return "no scheduled one yet, first " + o.Out.Relative(b.NextAt)
 	}
-	return fmt.Sprintf("last %s, next %s, restore tested %s", o.out.relative(b.LastAt), o.out.relative(b.NextAt), o.out.relative(b.DrilledAt))
+	return fmt.Sprintf("last %s, next %s, restore tested %s", o.Out.Relative(b.LastAt), o.Out.Relative(b.NextAt), o.Out.Relative(b.DrilledAt))
 }
 
-func (o *options) backupStopped(ctx context.Context, f *store.File, path string) (shape.Backup, error) {
-	o.out.say("no server is running; copying the database itself")
-	start := o.now()
+func backupStopped(ctx context.Context, o *cli.Options, f *store.File, path string) (shape.Backup, error) {
+	o.Out.Say("no server is running; copying the database itself")
+	start := o.Now()
 	if err := f.Backup(ctx, path); err != nil {
 		return shape.Backup{}, err
 	}
@@ -222,19 +208,19 @@ func (o *options) backupStopped(ctx context.Context, f *store.File, path string)
 	if err != nil {
 		return shape.Backup{}, err
 	}
-	return shape.Backup{Path: path, SizeBytes: info.Size(), Seconds: o.now().Sub(start).Seconds()}, nil
+	return shape.Backup{Path: path, SizeBytes: info.Size(), Seconds: o.Now().Sub(start).Seconds()}, nil
 }
 
 // sayKeepSecret reminds of what no copy of the database holds.
-func (o *options) sayKeepSecret(cfg *config.Config) {
-	o.out.say("the master secret is not in it: keep %s too, but apart from the copy; without it the credentials in "+
+func sayKeepSecret(o *cli.Options, cfg *config.Config) {
+	o.Out.Say("the master secret is not in it: keep %s too, but apart from the copy; without it the credentials in "+
 		"the copy are invalid", secretPlace(cfg))
 }
 
 // sayCopyFiles reminds of the files of messages, when there are any.
-func (o *options) sayCopyFiles(cfg *config.Config) {
+func sayCopyFiles(o *cli.Options, cfg *config.Config) {
 	if dir := filepath.Join(cfg.DataDir, server.MediaDir); holdsMedia(dir) {
-		o.out.say("message attachments are not in it: copy %s too, now that the database is copied", absolute(dir))
+		o.Out.Say("message attachments are not in it: copy %s too, now that the database is copied", cli.Absolute(dir))
 	}
 }
 
@@ -262,13 +248,5 @@ func secretPlace(cfg *config.Config) string {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || !cfg.Secret.Secret.IsZero() {
 		return "the configured secret"
 	}
-	return absolute(path) + " (mode 0600)"
-}
-
-// absolute makes a path fit for a message that is read elsewhere.
-func absolute(path string) string {
-	if abs, err := filepath.Abs(path); err == nil {
-		return abs
-	}
-	return path
+	return cli.Absolute(path) + " (mode 0600)"
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 	"signalbox/store/storetest"
 )
 
@@ -35,15 +36,15 @@ func serveAgain(t *testing.T, data string, flags ...string) {
 	var talk bytes.Buffer
 	done := make(chan int, 1)
 	go func() {
-		opts := newOptions(Stdio{In: strings.NewReader(""), Out: io.Discard, Err: &talk,
-			Env: []string{"SIGNALBOX_DATA_DIR=" + data, "NOTIFY_SOCKET=" + address}}, Assets{Schema: string(schema), Version: "1.2.3"})
-		done <- opts.execute(ctx, append([]string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"}, flags...))
+		opts := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), Out: io.Discard, Err: &talk,
+			Env: []string{"SIGNALBOX_DATA_DIR=" + data, "NOTIFY_SOCKET=" + address}}, cli.Assets{Schema: string(schema), Version: "1.2.3"})
+		done <- execute(ctx, opts, append([]string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"}, flags...))
 	}()
 	t.Cleanup(func() {
 		cancel()
 		code := <-done
 		_ = notify.Close()
-		if code != ExitOK {
+		if code != cli.ExitOK {
 			t.Errorf("serve ended with exit code %d: %s", code, &talk)
 		}
 	})
@@ -69,7 +70,7 @@ func TestRestoredBackupIsServed(t *testing.T) {
 	names := func(t *testing.T) string {
 		t.Helper()
 		var agents struct{ Items []struct{ Name string } }
-		runJSON(t, r, ExitOK, &agents, "agents", "list")
+		runJSON(t, r, cli.ExitOK, &agents, "agents", "list")
 		var out []string
 		for _, a := range agents.Items {
 			out = append(out, a.Name)
@@ -80,13 +81,13 @@ func TestRestoredBackupIsServed(t *testing.T) {
 	t.Run("back up", func(t *testing.T) {
 		serveForTest(t, r.dir)
 		var minted, copied struct{}
-		runJSON(t, r, ExitOK, &minted, "agents", "mint", "kept")
-		runJSON(t, r, ExitOK, &copied, "backup", file)
-		runJSON(t, r, ExitOK, &minted, "agents", "mint", "lost")
-		runJSON(t, r, ExitOK, &before, "status")
+		runJSON(t, r, cli.ExitOK, &minted, "agents", "mint", "kept")
+		runJSON(t, r, cli.ExitOK, &copied, "backup", file)
+		runJSON(t, r, cli.ExitOK, &minted, "agents", "mint", "lost")
+		runJSON(t, r, cli.ExitOK, &before, "status")
 	})
 	var restored struct{ Restore struct{ Path, Kept string } }
-	runJSON(t, r, ExitOK, &restored, "restore", file, "--yes")
+	runJSON(t, r, cli.ExitOK, &restored, "restore", file, "--yes")
 	if restored.Restore.Path != filepath.Join(r.dir, "signalbox.db") || restored.Restore.Kept == "" {
 		t.Errorf("restored %+v", restored)
 	}
@@ -95,18 +96,18 @@ func TestRestoredBackupIsServed(t *testing.T) {
 		if got := names(t); got != "kept" {
 			t.Errorf("agents after the restore: %s", got)
 		}
-		runJSON(t, r, ExitOK, &after, "status")
+		runJSON(t, r, cli.ExitOK, &after, "status")
 		if after.Status.Epoch == "" || after.Status.Epoch == before.Status.Epoch {
 			t.Errorf("epoch %q after %q", after.Status.Epoch, before.Status.Epoch)
 		}
 		var verified struct{ Verify struct{ OK bool } }
-		runJSON(t, r, ExitOK, &verified, "audit", "verify")
+		runJSON(t, r, cli.ExitOK, &verified, "audit", "verify")
 		if !verified.Verify.OK {
 			t.Error("the audit chain is broken")
 		}
 	})
 	var again struct{}
-	runJSON(t, r, ExitOK, &again, "restore", restored.Restore.Kept, "--yes")
+	runJSON(t, r, cli.ExitOK, &again, "restore", restored.Restore.Kept, "--yes")
 	t.Run("serve what was kept", func(t *testing.T) {
 		serveAgain(t, r.dir)
 		if got := names(t); got != "kept lost" && got != "lost kept" {
@@ -123,7 +124,7 @@ func TestDamageIsFound(t *testing.T) {
 	t.Run("back up", func(t *testing.T) {
 		serveForTest(t, r.dir)
 		var copied struct{}
-		runJSON(t, r, ExitOK, &copied, "backup", file)
+		runJSON(t, r, cli.ExitOK, &copied, "backup", file)
 	})
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -139,7 +140,7 @@ func TestDamageIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	var refused struct{ Error struct{ Message string } }
-	runJSON(t, r, ExitFailed, &refused, "restore", file, "--yes")
+	runJSON(t, r, cli.ExitFailed, &refused, "restore", file, "--yes")
 	if !strings.Contains(refused.Error.Message, "damaged") {
 		t.Errorf("refused with %q", refused.Error.Message)
 	}
@@ -155,7 +156,7 @@ func TestDamageIsFound(t *testing.T) {
 			Problems []string
 		}
 	}
-	runJSON(t, r, ExitFailed, &found, "db", "check")
+	runJSON(t, r, cli.ExitFailed, &found, "db", "check")
 	if found.Check.OK || len(found.Check.Problems) == 0 {
 		t.Errorf("found %+v", found)
 	}
@@ -163,10 +164,10 @@ func TestDamageIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	serveAgain(t, r.dir)
-	runJSON(t, r, ExitDegraded, &struct{}{}, "status")
-	runJSON(t, r, ExitOK, &struct{}{}, "healthcheck")
-	runJSON(t, r, ExitOK, &found, "db", "check")
-	runJSON(t, r, ExitOK, &struct{}{}, "status")
+	runJSON(t, r, cli.ExitDegraded, &struct{}{}, "status")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "healthcheck")
+	runJSON(t, r, cli.ExitOK, &found, "db", "check")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "status")
 }
 
 func TestRestoreBringsAttachmentsBack(t *testing.T) {
@@ -179,7 +180,7 @@ func TestRestoreBringsAttachmentsBack(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), os.WriteFile(kept, []byte("hello"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	runJSON(t, r, ExitOK, &struct{}{}, "restore", file, "--yes")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "restore", file, "--yes")
 	if content, err := os.ReadFile(filepath.Join(r.dir, "media", name)); string(content) != "hello" {
 		t.Errorf("%q, %v", content, err)
 	}
@@ -208,14 +209,14 @@ func TestServerThatSeesOtherFilesIsNotTakenAtItsWord(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"/tmp" + absent}, ExitFailed, "deleted when it stops"},
-		{[]string{"/var/tmp" + absent}, ExitFailed, "deleted when it stops"},
-		{[]string{absent}, ExitOK, "this command sees no such file"},
-		{[]string{"verify", "backup_test.go"}, ExitNotFound, "the server does not see this file"},
-		{[]string{"verify"}, ExitNotFound, "backups create"},
+		{[]string{"/tmp" + absent}, cli.ExitFailed, "deleted when it stops"},
+		{[]string{"/var/tmp" + absent}, cli.ExitFailed, "deleted when it stops"},
+		{[]string{absent}, cli.ExitOK, "this command sees no such file"},
+		{[]string{"verify", "backup_test.go"}, cli.ExitNotFound, "the server does not see this file"},
+		{[]string{"verify"}, cli.ExitNotFound, "backups create"},
 	} {
 		opts, _, talk := r.options("", false)
-		if code := opts.execute(t.Context(), append([]string{"backup"}, c.args...)); code != c.code || !strings.Contains(talk.String(), c.says) {
+		if code := execute(t.Context(), opts, append([]string{"backup"}, c.args...)); code != c.code || !strings.Contains(talk.String(), c.says) {
 			t.Errorf("%v: exit code %d, want %d: %s", c.args, code, c.code, talk)
 		}
 	}
@@ -229,12 +230,12 @@ func TestBackupAsksBeforeItTakesACommandForAFile(t *testing.T) {
 		asks         bool
 		code         int
 	}{
-		{"list", "\n", true, ExitFailed}, {"now", "n\n", true, ExitFailed}, {"Help", "n\n", true, ExitFailed},
-		{"list", "y\n", true, ExitNotFound}, {"list", "", false, ExitNotFound},
-		{"./list", "n\n", false, ExitNotFound}, {"weekly", "n\n", false, ExitNotFound},
+		{"list", "\n", true, cli.ExitFailed}, {"now", "n\n", true, cli.ExitFailed}, {"Help", "n\n", true, cli.ExitFailed},
+		{"list", "y\n", true, cli.ExitNotFound}, {"list", "", false, cli.ExitNotFound},
+		{"./list", "n\n", false, cli.ExitNotFound}, {"weekly", "n\n", false, cli.ExitNotFound},
 	} {
 		opts, _, talk := r.options(c.answer, c.answer != "")
-		if code := opts.execute(t.Context(), []string{"backup", c.word}); code != c.code || strings.Contains(talk.String(), "[y/N]") != c.asks {
+		if code := execute(t.Context(), opts, []string{"backup", c.word}); code != c.code || strings.Contains(talk.String(), "[y/N]") != c.asks {
 			t.Errorf("%+v: exit code %d: %s", c, code, talk)
 		}
 	}

@@ -12,11 +12,12 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
 
-func newBackupVerifyCommand(opts *options, parent string) *cobra.Command {
+func newBackupVerifyCommand(opts *cli.Options, parent string) *cobra.Command {
 	var fromBucket bool
 	cmd := &cobra.Command{
 		Use:   "verify [FILE]",
@@ -32,9 +33,9 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if fromBucket && len(args) > 0 {
-				return &usageError{err: errors.New("--offsite tests the newest backup in the bucket, and takes no FILE")}
+				return &cli.UsageError{Err: errors.New("--offsite tests the newest backup in the bucket, and takes no FILE")}
 			}
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
@@ -47,14 +48,14 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 			var r shape.Drill
 			body := shape.VerifyBackup{Path: optional.Of(path)}
 			if fromBucket {
-				err = u.client.post(cmd.Context(), "/backups/offsite/verify", nil, &r)
-			} else if err = u.client.do(cmd.Context(), "POST", "/backups/verify", nil, body, &r); nothingListens(err) {
-				r, err = opts.drillStopped(cmd.Context(), path)
+				err = u.client.Post(cmd.Context(), "/backups/offsite/verify", nil, &r)
+			} else if err = u.client.Do(cmd.Context(), "POST", "/backups/verify", nil, body, &r); nothingListens(err) {
+				r, err = drillStopped(cmd.Context(), opts, path)
 			}
 			if err != nil {
 				return hintNoBackup(err, path, fromBucket)
 			}
-			return opts.showDrill(r)
+			return showDrill(opts, r)
 		},
 	}
 	cmd.Flags().BoolVar(&fromBucket, "offsite", false, "have the running server fetch and test the newest off-site backup")
@@ -63,46 +64,46 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
 
 // hintNoBackup adds the next step to a running server's answer that it finds no backup at path; "" stands for backup.dir.
 func hintNoBackup(err error, path string, fromBucket bool) error {
-	var api *apiError
+	var api *cli.APIError
 	if !errors.As(err, &api) || !fault.Is(err, fault.NotFound) {
 		return err
 	}
 	if fromBucket {
-		api.hint = "`signalbox backups list` shows whether uploads wait or fail; if none does, run `signalbox backups create`"
+		api.Hint = "`signalbox backups list` shows whether uploads wait or fail; if none does, run `signalbox backups create`"
 	} else if path == "" {
-		api.hint = "`signalbox status` says when the schedule makes the first; `signalbox backups create` makes one at once"
+		api.Hint = "`signalbox status` says when the schedule makes the first; `signalbox backups create` makes one at once"
 	} else if info, err := os.Stat(path); err == nil && !info.IsDir() {
-		api.hint = "the server does not see this file: under systemd it has its own /tmp and no /home, so move the file elsewhere"
+		api.Hint = "the server does not see this file: under systemd it has its own /tmp and no /home, so move the file elsewhere"
 	}
 	return err
 }
 
-func (o *options) drillStopped(ctx context.Context, path string) (shape.Drill, error) {
-	cfg, _, _, err := o.loadConfig(nil) // all of it: the master secret may come from a variable
+func drillStopped(ctx context.Context, o *cli.Options, path string) (shape.Drill, error) {
+	cfg, _, _, err := o.LoadConfig(nil) // all of it: the master secret may come from a variable
 	if err != nil {
-		return shape.Drill{}, &usageError{err: err}
+		return shape.Drill{}, &cli.UsageError{Err: err}
 	}
-	o.out.say("no server is running; this command runs the restore test itself")
-	start := o.now()
-	found, err := server.Drill(ctx, server.Options{Config: cfg, Schema: o.assets.Schema}, path)
-	return api.DrillOf(found, o.now().Sub(start).Seconds()), err
+	o.Out.Say("no server is running; this command runs the restore test itself")
+	start := o.Now()
+	found, err := server.Drill(ctx, server.Options{Config: cfg, Schema: o.Assets.Schema}, path)
+	return api.DrillOf(found, o.Now().Sub(start).Seconds()), err
 }
 
-func (o *options) showDrill(r shape.Drill) error {
-	err := o.print(newDoc("verify", r), func() error {
+func showDrill(o *cli.Options, r shape.Drill) error {
+	err := o.Print(cli.Doc("verify", r), func() error {
 		if !r.OK {
 			return nil
 		}
-		o.out.text("%s restores and starts (%s, schema %d, %.1f s)", printable(r.Path), bytesText(r.SizeBytes), r.SchemaVersion, r.Seconds)
-		return o.out.facts([2]string{"task agents", fmt.Sprint(r.Agents)}, [2]string{"room agents", fmt.Sprint(r.RoomAgents)},
+		o.Out.Text("%s restores and starts (%s, schema %d, %.1f s)", cli.Printable(r.Path), cli.BytesText(r.SizeBytes), r.SchemaVersion, r.Seconds)
+		return o.Out.Facts([2]string{"task agents", fmt.Sprint(r.Agents)}, [2]string{"room agents", fmt.Sprint(r.RoomAgents)},
 			[2]string{"rooms", fmt.Sprint(r.Rooms)}, [2]string{"audit rows", fmt.Sprint(r.AuditRows)},
 			[2]string{"attachments", fmt.Sprint(r.Attachments)})
 	})
 	if !r.OK {
-		return exitf(ExitFailed, "%s failed the restore test: %s", r.Path, text(r.Problem))
+		return cli.Exitf(cli.ExitFailed, "%s failed the restore test: %s", r.Path, cli.Text(r.Problem))
 	}
 	if r.MissingAttachments > 0 {
-		o.out.say("attachments missing from the backup: %d", r.MissingAttachments)
+		o.Out.Say("attachments missing from the backup: %d", r.MissingAttachments)
 	}
 	return err
 }

@@ -8,11 +8,12 @@ import (
 
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"
+	"signalbox/commands/cli"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
 
-func newBackupsCommand(opts *options) *cobra.Command {
+func newBackupsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backups",
 		Short: "List, create and verify the backups in backup.dir",
@@ -27,7 +28,7 @@ System page. "signalbox backup FILE" copies the database alone, to a file of you
 	return cmd
 }
 
-func newBackupsListCommand(opts *options) *cobra.Command {
+func newBackupsListCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the backups, newest first",
@@ -38,31 +39,31 @@ the server last saw them.`,
   signalbox backups list --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := opts.fetchBackups(cmd.Context())
+			all, err := fetchBackups(cmd.Context(), opts)
 			if err != nil {
 				return err
 			}
-			doc := newDoc("items", nonNil(all.Items)).with("next_cursor", nil).with("directory", all.Directory)
+			doc := cli.Doc("items", cli.NonNil(all.Items)).With("next_cursor", nil).With("directory", all.Directory)
 			if all.Offsite != nil {
-				doc = doc.with("offsite", all.Offsite)
+				doc = doc.With("offsite", all.Offsite)
 			}
-			return opts.print(doc, func() error {
-				return errors.Join(opts.showBackups(all), opts.showOffsiteBackups(all.Offsite))
+			return opts.Print(doc, func() error {
+				return errors.Join(showBackups(opts, all), showOffsiteBackups(opts, all.Offsite))
 			})
 		},
 	}
 }
 
-func (o *options) showBackups(all shape.Backups) error {
+func showBackups(o *cli.Options, all shape.Backups) error {
 	if len(all.Items) == 0 {
-		o.out.say("no backups in %s; `signalbox backups create` makes one", all.Directory)
+		o.Out.Say("no backups in %s; `signalbox backups create` makes one", all.Directory)
 		return nil
 	}
 	var rows [][]string
 	for _, b := range all.Items {
-		rows = append(rows, []string{o.out.when(&b.CreatedAt), bytesText(b.SizeBytes), backupKind(b.Scheduled), b.Path})
+		rows = append(rows, []string{o.Out.When(&b.CreatedAt), cli.BytesText(b.SizeBytes), backupKind(b.Scheduled), b.Path})
 	}
-	return o.out.table([]string{"CREATED", "SIZE", "KIND", "FILE"}, rows)
+	return o.Out.Table([]string{"CREATED", "SIZE", "KIND", "FILE"}, rows)
 }
 
 func backupKind(scheduled bool) string {
@@ -73,26 +74,26 @@ func backupKind(scheduled bool) string {
 }
 
 // fetchBackups also works while this machine's server is down, which is when a backup is chosen for a restore.
-func (o *options) fetchBackups(ctx context.Context) (all shape.Backups, err error) {
-	c := o.newClient()
-	if err = c.get(ctx, "/backups", nil, &all); o.namesRemoteServer() || !nothingListens(err) {
+func fetchBackups(ctx context.Context, o *cli.Options) (all shape.Backups, err error) {
+	c := o.Client()
+	if err = c.Get(ctx, "/backups", nil, &all); o.NamesRemoteServer() || !nothingListens(err) {
 		return all, err
 	}
-	cfg, _, _, err := o.loadConfig(nil) // all of it: backup.dir may come from a variable
+	cfg, _, _, err := o.LoadConfig(nil) // all of it: backup.dir may come from a variable
 	if err != nil {
-		return all, &usageError{err: err}
+		return all, &cli.UsageError{Err: err}
 	}
-	if o.service() == nil {
-		o.out.say("no server is running; if its configuration sets backup.dir, name that file with --config")
+	if o.Service() == nil {
+		o.Out.Say("no server is running; if its configuration sets backup.dir, name that file with --config")
 	}
 	sent, err := offsite.SavedStatus(cfg.DataDir)
 	if err != nil {
-		o.out.say("off-site backups are not listed: %v", err)
+		o.Out.Say("off-site backups are not listed: %v", err)
 	}
-	return api.BackupsIn(backup.Directory{Dir: absolute(cfg.BackupDir())}, sent)
+	return api.BackupsIn(backup.Directory{Dir: cli.Absolute(cfg.BackupDir())}, sent)
 }
 
-func newBackupsCreateCommand(opts *options) *cobra.Command {
+func newBackupsCreateCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "create",
 		Short: "Create a checked backup, with attachments",
@@ -102,31 +103,31 @@ The backup stays until you delete it. The master secret is not in it. With off-s
   signalbox backups create --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c := opts.newClient()
+			c := opts.Client()
 			if !cmd.Flags().Changed("request-timeout") {
-				c.timeout = upkeepPatience
+				c.Timeout = upkeepPatience
 			}
 			var b shape.Backup
-			err := c.do(cmd.Context(), "POST", "/backups", nil, nil, &b)
-			if down := (*unreachableError)(nil); errors.As(err, &down) && nothingListens(err) && !opts.namesRemoteServer() {
-				down.hint = "start the server or name its --data-dir; `signalbox backup FILE` copies the database of a stopped one"
+			err := c.Do(cmd.Context(), "POST", "/backups", nil, nil, &b)
+			if down := (*cli.UnreachableError)(nil); errors.As(err, &down) && nothingListens(err) && !opts.NamesRemoteServer() {
+				down.Hint = "start the server or name its --data-dir; `signalbox backup FILE` copies the database of a stopped one"
 			}
 			if err != nil {
 				return err
 			}
 			if !b.Offsite {
 				var all shape.Backups
-				err := c.get(cmd.Context(), "/backups", nil, &all) // the backup exists even if this fails
+				err := c.Get(cmd.Context(), "/backups", nil, &all) // the backup exists even if this fails
 				if err == nil && all.Offsite != nil && all.Offsite.Status.Stopped {
-					opts.out.say("warning: another server has taken over, so this backup will not be sent off-site; see `signalbox status`")
+					opts.Out.Say("warning: another server has taken over, so this backup will not be sent off-site; see `signalbox status`")
 				}
 			}
-			return opts.print(newDoc("backup", b), func() error {
-				opts.out.text("%s (%s)", printable(b.Path), bytesText(b.SizeBytes))
+			return opts.Print(cli.Doc("backup", b), func() error {
+				opts.Out.Text("%s (%s)", cli.Printable(b.Path), cli.BytesText(b.SizeBytes))
 				if b.Offsite {
-					opts.out.say("it is not off-site yet; `signalbox backups list` shows when it has arrived, or why the upload fails")
+					opts.Out.Say("it is not off-site yet; `signalbox backups list` shows when it has arrived, or why the upload fails")
 				}
-				opts.out.say("the master secret is not in it: `signalbox recovery-kit save FILE` keeps that")
+				opts.Out.Say("the master secret is not in it: `signalbox recovery-kit save FILE` keeps that")
 				return nil
 			})
 		},

@@ -5,12 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/ops/backup/offsite"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newBackupsTakeOverCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newBackupsTakeOverCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "take-over",
 		Short: "Make this server the owner of the off-site backups again",
@@ -23,42 +23,30 @@ No data moves between the two. Work that came due meanwhile runs as after downti
   signalbox backups take-over --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, "Take over from the other server? Work that it has done may run again here."); err != nil {
+			if err := confirm.Ask(opts, "Take over from the other server? Work that it has done may run again here."); err != nil {
 				return err
 			}
 			var taken shape.TakeOver
-			if err := u.client.post(cmd.Context(), "/backups/offsite/take-over", nil, &taken); err != nil {
+			if err := u.client.Post(cmd.Context(), "/backups/offsite/take-over", nil, &taken); err != nil {
 				return err
 			}
-			return opts.print(newDoc("take_over", taken), func() error {
-				opts.out.text("this server has taken over from %s", oneLine(taken.FromHost))
-				opts.out.say("run `signalbox backups create` now: this server's last off-site backup may be old")
+			return opts.Print(cli.Doc("take_over", taken), func() error {
+				opts.Out.Text("this server has taken over from %s", cli.OneLine(taken.FromHost))
+				opts.Out.Say("run `signalbox backups create` now: this server's last off-site backup may be old")
 				return nil
 			})
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-// sayIfReplaced explains, on the server's machine, why what is listed as enabled does not run.
-func (o *options) sayIfReplaced() {
-	if o.namesRemoteServer() {
-		return
-	}
-	if cfg, err := o.localConfig(); err == nil {
-		if s, _ := offsite.SavedStatus(cfg.DataDir); s.Stopped {
-			o.out.say("warning: another server has taken over, so this one runs no schedules or policies; see `signalbox status`")
-		}
-	}
-}
-
 // offsiteLine is "" if off-site backups are off.
-func (o *options) offsiteLine(s *shape.OffsiteStatus) string {
+func offsiteLine(o *cli.Options, s *shape.OffsiteStatus) string {
 	if s == nil {
 		return ""
 	}
@@ -67,10 +55,10 @@ func (o *options) offsiteLine(s *shape.OffsiteStatus) string {
 	}
 	line := "none yet"
 	if s.LastAt != nil {
-		line = "last " + o.out.relative(s.LastAt)
+		line = "last " + o.Out.Relative(s.LastAt)
 	}
 	if s.TestedAt != nil {
-		line += ", restore tested " + o.out.relative(s.TestedAt)
+		line += ", restore tested " + o.Out.Relative(s.TestedAt)
 	}
 	if s.Pending > 0 {
 		line += fmt.Sprintf(", %d to send", s.Pending)
@@ -81,13 +69,13 @@ func (o *options) offsiteLine(s *shape.OffsiteStatus) string {
 	return line
 }
 
-func (o *options) showOffsiteBackups(all *shape.OffsiteBackups) error {
+func showOffsiteBackups(o *cli.Options, all *shape.OffsiteBackups) error {
 	if all == nil {
 		return nil
 	}
-	o.out.text("\noff-site, in %s: %s", oneLine(all.Location), o.offsiteLine(&all.Status))
+	o.Out.Text("\noff-site, in %s: %s", cli.OneLine(all.Location), offsiteLine(o, &all.Status))
 	if p := all.Status.Problem; p != nil {
-		o.out.text("%s", oneLine(*p))
+		o.Out.Text("%s", cli.OneLine(*p))
 	}
 	if len(all.Items) == 0 {
 		return nil
@@ -100,7 +88,7 @@ func (o *options) showOffsiteBackups(all *shape.OffsiteBackups) error {
 		} else if b.Foreign {
 			kind += ", another server's"
 		}
-		rows = append(rows, []string{o.out.when(b.CreatedAt), bytesText(b.SizeBytes), kind, b.ID})
+		rows = append(rows, []string{o.Out.When(b.CreatedAt), cli.BytesText(b.SizeBytes), kind, b.ID})
 	}
-	return o.out.table([]string{"CREATED", "SIZE", "KIND", "ID"}, rows)
+	return o.Out.Table([]string{"CREATED", "SIZE", "KIND", "ID"}, rows)
 }

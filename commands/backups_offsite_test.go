@@ -22,7 +22,7 @@ func TestOffsiteBackupCommands(t *testing.T) {
 	r := &run{dir: s.Config.DataDir}
 	output := func(line string) string {
 		opts, out, talk := r.options("", false)
-		opts.execute(t.Context(), append(strings.Fields(line), "--request-timeout", "2m"))
+		execute(t.Context(), opts, append(strings.Fields(line), "--request-timeout", "2m"))
 		return strings.Join(strings.Fields(out.String()+talk.String()), " ")
 	}
 	says := func(want string, lines ...string) {

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/ops/recovery/litestream"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -21,7 +22,7 @@ func addLitestreamFlag(cmd *cobra.Command, program *string) {
 	cmd.Flags().StringVar(program, "litestream", "litestream", "name or path of the Litestream program")
 }
 
-func newBackupsReplicateCommand(opts *options) *cobra.Command {
+func newBackupsReplicateCommand(opts *cli.Options) *cobra.Command {
 	var program string
 	cmd := &cobra.Command{
 		Use:   "replicate",
@@ -33,48 +34,48 @@ A restored, recovered or copied database gets a new replica, whose path ends in 
 cannot damage it. The command ends when another server has taken over.`,
 		Example: "  signalbox backups replicate --config /etc/signalbox/signalbox.toml --data-dir /var/lib/signalbox",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
-			if u.cfg, _, _, err = opts.loadConfig(nil); err != nil {
-				return &usageError{err: err}
+			if u.cfg, _, _, err = opts.LoadConfig(nil); err != nil {
+				return &cli.UsageError{Err: err}
 			}
 			if u.cfg.Backup.LitestreamReplica == "" {
-				return usagef("backup.litestream_replica is not set; name the server's configuration with --config")
+				return cli.Usagef("backup.litestream_replica is not set; name the server's configuration with --config")
 			}
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 			defer stop()
-			return opts.replicate(ctx, u, program)
+			return replicate(ctx, opts, u, program)
 		},
 	}
 	addLitestreamFlag(cmd, &program)
 	return cmd
 }
 
-func (o *options) replicate(ctx context.Context, u *localUpkeep, program string) error {
+func replicate(ctx context.Context, o *cli.Options, u *localUpkeep, program string) error {
 	var first shape.Status
-	if err := u.client.get(ctx, "/status", nil, &first); err != nil {
+	if err := u.client.Get(ctx, "/status", nil, &first); err != nil {
 		return err
 	}
 	if err := mayReplicate(first, first.Epoch); err != nil {
 		return err
 	}
 	report := func(problem error) {
-		r := litestream.Report{At: o.now(), Epoch: first.Epoch, Replica: u.cfg.Backup.LitestreamReplica}
+		r := litestream.Report{At: o.Now(), Epoch: first.Epoch, Replica: u.cfg.Backup.LitestreamReplica}
 		if err := r.Write(u.cfg.DataDir, problem); err != nil {
-			o.out.say("warning: the server gets no report on the replica: %v", err)
+			o.Out.Say("warning: the server gets no report on the replica: %v", err)
 		}
 	}
-	err := o.runLitestream(ctx, u, program, first.Epoch, report)
+	err := runLitestream(ctx, o, u, program, first.Epoch, report)
 	if err != nil && ctx.Err() == nil {
 		report(err)
 	}
 	return err
 }
 
-func (o *options) runLitestream(ctx context.Context, u *localUpkeep, program, epoch string, report func(problem error)) error {
-	replica, err := litestream.Open(u.cfg, program, o.stdio.Env)
+func runLitestream(ctx context.Context, o *cli.Options, u *localUpkeep, program, epoch string, report func(problem error)) error {
+	replica, err := litestream.Open(u.cfg, program, o.Stdio.Env)
 	if err != nil {
 		return err
 	}
@@ -82,14 +83,14 @@ func (o *options) runLitestream(ctx context.Context, u *localUpkeep, program, ep
 	if err != nil {
 		return err
 	}
-	r := &replication{options: o, server: u, replica: replica, database: database, epoch: epoch, report: report}
+	r := &replication{Options: o, server: u, replica: replica, database: database, epoch: epoch, report: report}
 	generation, err := replica.Choose(ctx, database, epoch)
 	for err == nil {
 		err = r.run(ctx, generation)
 		if !errors.Is(err, litestream.ErrShared) {
 			break
 		}
-		o.out.say("warning: leaving %s: %v", replica.Name(generation), err)
+		o.Out.Say("warning: leaving %s: %v", replica.Name(generation), err)
 		generation, err = replica.Begin(ctx, database, epoch, generation+1)
 	}
 	return err
@@ -97,7 +98,7 @@ func (o *options) runLitestream(ctx context.Context, u *localUpkeep, program, ep
 
 // replication runs Litestream for one generation after another.
 type replication struct {
-	*options
+	*cli.Options
 	server          *localUpkeep
 	replica         *litestream.Replica
 	database, epoch string
@@ -109,7 +110,7 @@ func (r *replication) run(ctx context.Context, generation int) error {
 	if err := r.askServer(ctx, generation); err != nil {
 		return err
 	}
-	r.out.say("replicating to %s", r.replica.Name(generation))
+	r.Out.Say("replicating to %s", r.replica.Name(generation))
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -124,7 +125,7 @@ func (r *replication) run(ctx context.Context, generation int) error {
 		})
 	})
 	ended := make(chan error, 1)
-	go func() { ended <- r.replica.Replicate(ctx, r.database, generation, r.stdio.Err) }()
+	go func() { ended <- r.replica.Replicate(ctx, r.database, generation, r.Stdio.Err) }()
 	for {
 		select {
 		case err := <-ended:
@@ -154,14 +155,14 @@ func (r *replication) askServer(ctx context.Context, generation int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var s shape.Status
-	if r.server.client.get(ctx, "/status", nil, &s) != nil {
+	if r.server.client.Get(ctx, "/status", nil, &s) != nil {
 		return nil
 	}
 	if err := mayReplicate(s, r.epoch); err != nil {
 		return err
 	}
 	var use shape.ReplicaUse
-	err := r.server.client.post(ctx, "/backups/replica", shape.UseReplica{Generation: generation}, &use)
+	err := r.server.client.Post(ctx, "/backups/replica", shape.UseReplica{Generation: generation}, &use)
 	if err == nil && !use.Granted {
 		return litestream.ErrShared
 	}
@@ -171,7 +172,7 @@ func (r *replication) askServer(ctx context.Context, generation int) error {
 func mayReplicate(s shape.Status, epoch string) error {
 	switch {
 	case s.Offsite != nil && s.Offsite.Stopped:
-		return exitf(ExitConflict, "another server has taken over, so this one is not replicated; see `signalbox status`")
+		return cli.Exitf(cli.ExitConflict, "another server has taken over, so this one is not replicated; see `signalbox status`")
 	case s.Epoch != epoch:
 		return errors.New("the database was restored; run this command again to begin its replica")
 	}

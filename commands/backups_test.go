@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/config"
+	"signalbox/commands/cli"
 )
 
 func TestBackupsOnAShareThatRefusesChmod(t *testing.T) {
@@ -17,10 +18,10 @@ func TestBackupsOnAShareThatRefusesChmod(t *testing.T) {
 	beneathtest.MountFUSE(t, share, beneathtest.NoChmod)
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Backup.Dir = share }))
 	r := &run{dir: s.Config.DataDir}
-	runJSON(t, r, ExitOK, &struct{}{}, "backups", "create")
-	runJSON(t, r, ExitOK, &struct{}{}, "backups", "verify")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "backups", "create")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "backups", "verify")
 	opts, out, _ := r.options("", false)
-	opts.execute(t.Context(), []string{"doctor", "--request-timeout", "2m"}) // its exit code depends on this machine
+	execute(t.Context(), opts, []string{"doctor", "--request-timeout", "2m"}) // its exit code depends on this machine
 	if !strings.Contains(out.String(), "Backups can be written to "+share) {
 		t.Errorf("doctor says:\n%s", out)
 	}

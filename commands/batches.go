@@ -12,11 +12,12 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newBatchesCommand(opts *options) *cobra.Command {
+func newBatchesCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "batches",
 		Short: "Copy, move, refresh, adopt or evict many resources at once, and manage their queue",
@@ -39,15 +40,16 @@ each item, a few at a time for each daemon. A batch is named by its id or a uniq
 }
 
 // batchCommand is a command about the batch of its first argument. flags are those of its example.
-func (o *options) batchCommand(use, short, flags string, run func(context.Context, *client, record[shape.Batch], []string) error) *cobra.Command {
-	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: completeEach(o.completeBatches()),
+func batchCommand(o *cli.Options, use, short, flags string,
+	run func(context.Context, *cli.Client, cli.Record[shape.Batch], []string) error) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: completeEach(completeBatches(o)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
-				return usagef("BATCH: is empty")
+				return cli.Usagef("BATCH: is empty")
 			}
-			c := o.newClient()
-			var b record[shape.Batch]
-			if err := c.get(cmd.Context(), apiPath("batches", args[0]), nil, &b); err != nil {
+			c := o.Client()
+			var b cli.Record[shape.Batch]
+			if err := c.Get(cmd.Context(), cli.APIPath("batches", args[0]), nil, &b); err != nil {
 				return err
 			}
 			return run(cmd.Context(), c, b, args[1:])
@@ -56,77 +58,78 @@ func (o *options) batchCommand(use, short, flags string, run func(context.Contex
 	return cmd
 }
 
-func (o *options) completeBatches() cobra.CompletionFunc {
+func completeBatches(o *cli.Options) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) (ids []string, _ cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
 		defer cancel()
-		c := o.newClient()
-		rows, _, _ := list[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
-		for _, b := range values(rows) {
-			ids = append(ids, b.ID+"\t"+oneLine(b.Title+", "+b.State))
+		c := o.Client()
+		rows, _, _ := cli.List[shape.Batch](ctx, c, "/batches", url.Values{}, 50) // nothing is offered then
+		for _, b := range cli.Values(rows) {
+			ids = append(ids, b.ID+"\t"+cli.OneLine(b.Title+", "+b.State))
 		}
 		return ids, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // changeBatch sends a decision and tells where the batch stands then.
-func (o *options) changeBatch(ctx context.Context, c *client, b record[shape.Batch], verb string, body any) error {
-	if err := c.post(ctx, apiPath("batches", b.V.ID, verb), body, &b); err != nil {
+func changeBatch(ctx context.Context, o *cli.Options, c *cli.Client, b cli.Record[shape.Batch], verb string, body any) error {
+	if err := c.Post(ctx, cli.APIPath("batches", b.V.ID, verb), body, &b); err != nil {
 		return err
 	}
-	return o.print(newDoc("batch", b), func() error {
+	return o.Print(cli.Doc("batch", b), func() error {
 		place := ""
 		if b.V.Place != nil {
 			place = fmt.Sprintf(", at position %d", *b.V.Place)
 		}
-		o.out.text("batch %s is %s%s: %s", shortID(b.V.ID), batchState(&b.V), place, batchCounts(&b.V))
+		o.Out.Text("batch %s is %s%s: %s", cli.ShortID(b.V.ID), batchState(&b.V), place, batchCounts(&b.V))
 		return nil
 	})
 }
 
-func newBatchesListCommand(opts *options) *cobra.Command {
-	var f filters
+func newBatchesListCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List batches, newest first",
 		Example: "  signalbox batches list\n  signalbox batches list --limit 5 --json",
-		RunE: runList(opts, listing[shape.Batch]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Batch], error) {
-				c := opts.newClient()
-				return fetchPages[shape.Batch](cmd.Context(), c, "/batches", url.Values{}, &f)
+		RunE: cli.RunList(opts, cli.Listing[shape.Batch]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Batch], error) {
+				c := opts.Client()
+				return cli.FetchPages[shape.Batch](cmd.Context(), c, "/batches", url.Values{}, &f)
 			},
-			header: []string{"ID", "TITLE", "STATE", "ITEMS", "CREATED"},
-			row: func(b shape.Batch) []string {
-				return []string{b.ID, truncate.FitRunes(b.Title, 60), batchState(&b), batchCounts(&b), opts.out.when(&b.CreatedAt)}
+			Header: []string{"ID", "TITLE", "STATE", "ITEMS", "CREATED"},
+			Row: func(b shape.Batch) []string {
+				return []string{b.ID, truncate.FitRunes(b.Title, 60), batchState(&b), batchCounts(&b), opts.Out.When(&b.CreatedAt)}
 			},
 		}),
 	}
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue from this cursor of an earlier list")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
 }
 
-func newBatchesShowCommand(opts *options) *cobra.Command {
-	return opts.batchCommand("show BATCH", "Show the status or the preview of a batch", "", func(_ context.Context, _ *client, b record[shape.Batch], _ []string) error {
-		return opts.print(newDoc("batch", b), func() error { return opts.showBatch(&b.V) })
-	})
+func newBatchesShowCommand(opts *cli.Options) *cobra.Command {
+	return batchCommand(opts, "show BATCH", "Show the status or the preview of a batch", "",
+		func(_ context.Context, _ *cli.Client, b cli.Record[shape.Batch], _ []string) error {
+			return opts.Print(cli.Doc("batch", b), func() error { return showBatch(opts, &b.V) })
+		})
 }
 
-func newBatchesItemsCommand(opts *options) *cobra.Command {
-	var f filters
-	cmd := opts.batchCommand("items BATCH", "List the items of a batch in order, with the status of each", " --state queued",
-		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-			return runList(opts, listing[shape.BatchItem]{
-				filters: &f,
-				fetch: func(*cobra.Command, []string) (*page[shape.BatchItem], error) {
-					query := bind.Values(shape.BatchItemsQuery{State: f.state})
-					return fetchPages[shape.BatchItem](ctx, c, apiPath("batches", b.V.ID, "items"), query, &f)
+func newBatchesItemsCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
+	cmd := batchCommand(opts, "items BATCH", "List the items of a batch in order, with the status of each", " --state queued",
+		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], _ []string) error {
+			return cli.RunList(opts, cli.Listing[shape.BatchItem]{
+				Filters: &f,
+				Fetch: func(*cobra.Command, []string) (*cli.Page[shape.BatchItem], error) {
+					query := bind.Values(shape.BatchItemsQuery{State: f.State})
+					return cli.FetchPages[shape.BatchItem](ctx, c, cli.APIPath("batches", b.V.ID, "items"), query, &f)
 				},
-				header: []string{"ITEM", "NAME", "OPERATION", "SIZE", "STATE", "JOB", "WHY"},
-				row: func(it shape.BatchItem) []string {
-					return []string{itoa(it.Number), truncate.FitRunes(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State,
-						dash(text(it.JobID)), dash(text(it.Why))}
+				Header: []string{"ITEM", "NAME", "OPERATION", "SIZE", "STATE", "JOB", "WHY"},
+				Row: func(it shape.BatchItem) []string {
+					return []string{cli.Itoa(it.Number), truncate.FitRunes(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State,
+						cli.Dash(cli.Text(it.JobID)), cli.Dash(cli.Text(it.Why))}
 				},
 			})(nil, nil)
 		})
@@ -134,83 +137,84 @@ func newBatchesItemsCommand(opts *options) *cobra.Command {
 	for _, s := range batch.ItemStates {
 		states = append(states, string(s))
 	}
-	f.addState(cmd, states...)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue from this cursor of an earlier list")
+	f.AddState(cmd, states...)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
 }
 
-func newBatchesStartCommand(opts *options) *cobra.Command {
+func newBatchesStartCommand(opts *cli.Options) *cobra.Command {
 	var run batchRun
-	cmd := opts.batchCommand("start BATCH", "Queue a batch that was previewed", " --yes", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-		if b.V.State != "previewed" { // the server says why not
-			return opts.changeBatch(ctx, c, b, "start", shape.NoFields{})
-		}
-		return opts.startBatch(ctx, c, &run, nil, b)
-	})
-	run.confirm.add(cmd)
+	cmd := batchCommand(opts, "start BATCH", "Queue a batch that was previewed", " --yes",
+		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], _ []string) error {
+			if b.V.State != "previewed" { // the server says why not
+				return changeBatch(ctx, opts, c, b, "start", shape.NoFields{})
+			}
+			return startBatch(ctx, opts, c, &run, nil, b)
+		})
+	run.confirm.Add(cmd)
 	cmd.Flags().BoolVar(&run.watch, "watch", false, "wait until the batch finishes; the exit code shows whether every item succeeded")
 	return cmd
 }
 
-func newBatchesWatchCommand(opts *options) *cobra.Command {
-	return opts.batchCommand("watch BATCH", "Wait until a batch finishes; the exit code shows whether every item succeeded", "",
-		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-			return opts.watchBatch(ctx, c, b)
+func newBatchesWatchCommand(opts *cli.Options) *cobra.Command {
+	return batchCommand(opts, "watch BATCH", "Wait until a batch finishes; the exit code shows whether every item succeeded", "",
+		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], _ []string) error {
+			return watchBatch(ctx, opts, c, b)
 		})
 }
 
-func newBatchesRetryCommand(opts *options) *cobra.Command {
+func newBatchesRetryCommand(opts *cli.Options) *cobra.Command {
 	var run batchRun
-	cmd := opts.batchCommand("retry BATCH", "Preview, as a new batch, the items that were refused, failed or cancelled", " --yes",
-		func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-			return opts.runBatch(ctx, c, &run, nil, apiPath("batches", b.V.ID, "retry"), shape.NoFields{})
+	cmd := batchCommand(opts, "retry BATCH", "Preview, as a new batch, the items that were refused, failed or cancelled", " --yes",
+		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], _ []string) error {
+			return runBatch(ctx, opts, c, &run, nil, cli.APIPath("batches", b.V.ID, "retry"), shape.NoFields{})
 		})
 	run.add(cmd)
 	return cmd
 }
 
 // onQueue sends a request that is answered with the queue, and shows that.
-func (o *options) onQueue(ctx context.Context, c *client, method, path string, body any) error {
-	var q record[shape.ArchiveQueue]
-	if err := c.do(ctx, method, path, nil, body, &q); err != nil {
+func onQueue(ctx context.Context, o *cli.Options, c *cli.Client, method, path string, body any) error {
+	var q cli.Record[shape.ArchiveQueue]
+	if err := c.Do(ctx, method, path, nil, body, &q); err != nil {
 		return err
 	}
-	return o.showQueue(q)
+	return showQueue(o, q)
 }
 
-func newBatchesQueueCommand(opts *options) *cobra.Command {
+func newBatchesQueueCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "queue",
 		Short:   "Show the limits of the daemons, and the started batches in their order",
 		Example: "  signalbox batches queue\n  signalbox batches queue --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c := opts.newClient()
-			return opts.onQueue(cmd.Context(), c, http.MethodGet, "/archive/queue", nil)
+			c := opts.Client()
+			return onQueue(cmd.Context(), opts, c, http.MethodGet, "/archive/queue", nil)
 		},
 	}
 }
 
-func newBatchesPauseCommand(opts *options, paused bool) *cobra.Command {
+func newBatchesPauseCommand(opts *cli.Options, paused bool) *cobra.Command {
 	verb, short, all := "resume", "Resume a batch or the whole queue; a batch's postponed items are retried immediately", false
 	if paused {
 		verb, short = "pause", "Pause a batch or the whole queue: running jobs continue, but none start and no trash is purged"
 	}
-	cmd := opts.batchCommand(verb+" [BATCH]", short, "", func(ctx context.Context, c *client, b record[shape.Batch], _ []string) error {
-		return opts.changeBatch(ctx, c, b, verb, shape.NoFields{})
+	cmd := batchCommand(opts, verb+" [BATCH]", short, "", func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], _ []string) error {
+		return changeBatch(ctx, opts, c, b, verb, shape.NoFields{})
 	})
 	ofBatch := cmd.RunE
 	cmd.Args, cmd.Example = cobra.MaximumNArgs(1), cmd.Example+"\n  signalbox batches "+verb+" --all"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if all == (len(args) == 1) {
-			return usagef("name a batch, or pass --all")
+			return cli.Usagef("name a batch, or pass --all")
 		}
 		if !all {
 			return ofBatch(cmd, args)
 		}
-		c := opts.newClient()
-		return opts.onQueue(cmd.Context(), c, http.MethodPatch, "/archive/queue", shape.ArchiveQueueChange{Paused: paused})
+		c := opts.Client()
+		return onQueue(cmd.Context(), opts, c, http.MethodPatch, "/archive/queue", shape.ArchiveQueueChange{Paused: paused})
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "the whole queue, policies included; individually paused batches stay paused")
 	return cmd
@@ -220,20 +224,20 @@ func parseItemNumbers(args []string) (numbers shape.BatchItemNumbers, _ error) {
 	for _, arg := range args {
 		n, err := strconv.ParseInt(arg, 10, 64)
 		if err != nil || n < 1 {
-			return numbers, usagef("ITEM: must be the number that `signalbox batches items BATCH` shows, got %q", arg)
+			return numbers, cli.Usagef("ITEM: must be the number that `signalbox batches items BATCH` shows, got %q", arg)
 		}
 		numbers.Items = append(numbers.Items, shape.ItemNumber(n))
 	}
 	return numbers, nil
 }
 
-func newBatchesOrderCommand(opts *options) *cobra.Command {
+func newBatchesOrderCommand(opts *cli.Options) *cobra.Command {
 	var (
 		first, last bool
 		before      string
 	)
-	cmd := opts.batchCommand("order BATCH [ITEM...]", "Move a batch within the queue, or items within their batch", " --first",
-		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
+	cmd := batchCommand(opts, "order BATCH [ITEM...]", "Move a batch within the queue, or items within their batch", " --first",
+		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], items []string) error {
 			numbers, err := parseItemNumbers(items)
 			if err != nil {
 				return err
@@ -244,7 +248,7 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 			} else if last {
 				body.Place = new(shape.QueuePosition("last"))
 			}
-			return opts.changeBatch(ctx, c, b, "move", body)
+			return changeBatch(ctx, opts, c, b, "move", body)
 		})
 	cmd.Args, cmd.Example = cobra.MinimumNArgs(1), cmd.Example+"\n  signalbox batches order 5f1c09aa 17 12 --first"
 	cmd.Flags().BoolVar(&first, "first", false, "before all others")
@@ -255,10 +259,10 @@ func newBatchesOrderCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newBatchesCancelCommand(opts *options) *cobra.Command {
-	var confirm confirmation
-	cmd := opts.batchCommand("cancel BATCH [ITEM...]", "Cancel a batch or some of its items; running copies finish, and a cancelled batch evicts nothing more", " --yes",
-		func(ctx context.Context, c *client, b record[shape.Batch], items []string) error {
+func newBatchesCancelCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	cmd := batchCommand(opts, "cancel BATCH [ITEM...]", "Cancel a batch or some of its items; running copies finish, and a cancelled batch evicts nothing more", " --yes",
+		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], items []string) error {
 			body, err := parseItemNumbers(items)
 			if err != nil {
 				return err
@@ -271,17 +275,17 @@ func newBatchesCancelCommand(opts *options) *cobra.Command {
 					evicts = " Running items keep their sources; what is in the trash already is purged unless you restore it."
 				}
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s of %s?%s", human.Count(uint64(n), "item"), b.V.Title, evicts)); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Cancel %s of %s?%s", human.Count(uint64(n), "item"), b.V.Title, evicts)); err != nil {
 				return err
 			}
-			return opts.changeBatch(ctx, c, b, "cancel", body)
+			return changeBatch(ctx, opts, c, b, "cancel", body)
 		})
 	cmd.Args = cobra.MinimumNArgs(1)
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func newBatchesLimitCommand(opts *options) *cobra.Command {
+func newBatchesLimitCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "limit DAEMON JOBS",
 		Short: "Set how many jobs a daemon may run before the queue waits",
@@ -289,17 +293,17 @@ func newBatchesLimitCommand(opts *options) *cobra.Command {
 but are never held back. With 0 the queue starts nothing that needs this daemon.`,
 		Example:           "  signalbox batches limit attic 1\n  signalbox batches limit nas 4 --json",
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: completeEach(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			jobs, err := strconv.Atoi(args[1])
 			if err != nil {
-				return usagef("JOBS: must be a number from 0 to %d, got %q", batch.MaxLimit, args[1])
+				return cli.Usagef("JOBS: must be a number from 0 to %d, got %q", batch.MaxLimit, args[1])
 			}
-			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
+			c, daemon, err := Find(cmd.Context(), opts, kindDaemon, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.onQueue(cmd.Context(), c, http.MethodPut, apiPath("daemons", daemon.ID, "limit"), shape.DaemonLimit{Jobs: jobs})
+			return onQueue(cmd.Context(), opts, c, http.MethodPut, cli.APIPath("daemons", daemon.ID, "limit"), shape.DaemonLimit{Jobs: jobs})
 		},
 	}
 }

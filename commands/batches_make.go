@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -28,9 +29,9 @@ func addSelection(cmd *cobra.Command, s *shape.ResourceFilter) {
 func checkSelection(s shape.BatchSelection, ways string) error {
 	switch some := s.HasTerms() || s.Names.Set; {
 	case !some && !s.All:
-		return usagef("select resources with %s or --all", ways)
+		return cli.Usagef("select resources with %s or --all", ways)
 	case some && s.All:
-		return usagef("--all excludes %s", ways)
+		return cli.Usagef("--all excludes %s", ways)
 	}
 	return nil
 }
@@ -38,11 +39,11 @@ func checkSelection(s shape.BatchSelection, ways string) error {
 // batchRun says what follows a batch's preview.
 type batchRun struct {
 	dryRun, watch bool
-	confirm       confirmation
+	confirm       cli.Confirmation
 }
 
 func (r *batchRun) add(cmd *cobra.Command) {
-	r.confirm.add(cmd)
+	r.confirm.Add(cmd)
 	cmd.Flags().BoolVar(&r.dryRun, "dry-run", false, "stop after the preview; queue it later with batches start")
 	cmd.Flags().BoolVar(&r.watch, "watch", false, "wait until the batch finishes; the exit code shows whether every item succeeded")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "watch")
@@ -59,7 +60,7 @@ var batchKinds = []batchKind{
 	{"evict SOURCE [TARGET]", "Evict many resources that have a verified copy, on TARGET if given", "seedbox --category films"},
 }
 
-func newBatchesMakeCommand(opts *options, kind batchKind) *cobra.Command {
+func newBatchesMakeCommand(opts *cli.Options, kind batchKind) *cobra.Command {
 	var (
 		p                jobPlan
 		run              batchRun
@@ -77,10 +78,10 @@ confirm, or with --yes. Resources with conflicts are left out. A resource must m
 a repeated flag.`,
 		Example:           fmt.Sprintf("  signalbox batches %[1]s %[2]s --dry-run\n  signalbox batches %[1]s %[2]s --yes --watch --json", operation, kind.example),
 		Args:              cobra.RangeArgs(words-strings.Count(kind.use, "["), words),
-		ValidArgsFunction: completeEach(slices.Repeat([]cobra.CompletionFunc{opts.completeDaemons()}, words)...),
+		ValidArgsFunction: completeEach(slices.Repeat([]cobra.CompletionFunc{completeDaemons(opts)}, words)...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("names-file") {
-				names, err := opts.readNames(namesFile)
+				names, err := readNames(opts, namesFile)
 				if err != nil {
 					return err
 				}
@@ -92,7 +93,7 @@ a repeated flag.`,
 			if err := p.checkEviction(true); err != nil {
 				return err
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			if err := c.Err(); err != nil {
 				return err
 			}
@@ -101,7 +102,7 @@ a repeated flag.`,
 				return err
 			}
 			body.Operation, body.Select, body.Hours = shape.BatchOperation(operation), selection, hours
-			return opts.runBatch(cmd.Context(), c, &run, &p, "/batches", body)
+			return runBatch(cmd.Context(), opts, c, &run, &p, "/batches", body)
 		},
 	}
 	f := cmd.Flags()
@@ -126,7 +127,7 @@ a repeated flag.`,
 	return cmd
 }
 
-func (p *jobPlan) addBatchCarrying(cmd *cobra.Command, opts *options) {
+func (p *jobPlan) addBatchCarrying(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
 	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the oldest that is ready when a job starts)")
 	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
@@ -135,20 +136,20 @@ func (p *jobPlan) addBatchCarrying(cmd *cobra.Command, opts *options) {
 	f.StringArrayVar(&p.labels, "set-label", nil, "label in the target's torrent client (default: as at the source); repeatable")
 	f.BoolVar(&p.copies, "copy", false, "copy the data even if source and target share a file system and could use links")
 	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
-	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
+	_ = cmd.RegisterFlagCompletionFunc("route", completeRoutes(opts))
 }
 
 // batchBody has the daemons, and the options for all jobs.
-func (p *jobPlan) batchBody(ctx context.Context, c *client, daemons []string) (body shape.NewBatch, err error) {
+func (p *jobPlan) batchBody(ctx context.Context, c *cli.Client, daemons []string) (body shape.NewBatch, err error) {
 	var ids [2]shape.UUID
 	for i, arg := range daemons {
-		d, err := c.named(ctx, kindDaemon, arg)
+		d, err := findNamed(ctx, c, kindDaemon, arg)
 		if err != nil {
 			return body, err
 		}
 		ids[i] = shape.UUID(d.ID)
 	}
-	route, err := c.optionalID(ctx, kindRoute, p.route)
+	route, err := optionalID(ctx, c, kindRoute, p.route)
 	if err != nil {
 		return body, err
 	}
@@ -168,8 +169,8 @@ func (p *jobPlan) batchBody(ctx context.Context, c *client, daemons []string) (b
 }
 
 // readNames leaves the lines as they are: only the server can tell whether spaces or quotes are part of a name.
-func (o *options) readNames(path string) ([]string, error) {
-	text, err := o.readText("--names-file", path, 3<<20)
+func readNames(o *cli.Options, path string) ([]string, error) {
+	text, err := o.ReadText("--names-file", path, 3<<20)
 	if err != nil {
 		return nil, err
 	}
@@ -177,55 +178,55 @@ func (o *options) readNames(path string) ([]string, error) {
 	lines := strings.FieldsFunc(strings.ReplaceAll(text, "\n\ufeff", "\n"), func(r rune) bool { return r == '\n' || r == '\r' })
 	switch lines = slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" }); {
 	case len(lines) == 0:
-		return nil, usagef("--names-file: lists nothing")
+		return nil, cli.Usagef("--names-file: lists nothing")
 	case len(lines) > batch.MaxItems:
-		return nil, usagef("--names-file: has %d lines, and a batch takes at most %d", len(lines), batch.MaxItems)
+		return nil, cli.Usagef("--names-file: has %d lines, and a batch takes at most %d", len(lines), batch.MaxItems)
 	}
 	return lines, nil
 }
 
 // runBatch has a preview made by a POST to the path, shows it, and starts the batch unless only the preview is wanted. p may be nil.
-func (o *options) runBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, path string, body any) error {
-	var b record[shape.Batch]
-	if err := c.post(ctx, path, body, &b); err != nil {
+func runBatch(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, p *jobPlan, path string, body any) error {
+	var b cli.Record[shape.Batch]
+	if err := c.Post(ctx, path, body, &b); err != nil {
 		return err
 	}
-	if err := o.awaitBatch(ctx, c, &b, "previewing"); err != nil {
+	if err := awaitBatch(ctx, o, c, &b, "previewing"); err != nil {
 		return err
 	}
-	if !o.json && b.V.State == "previewed" {
-		if err := o.showBatch(&b.V); err != nil {
+	if !o.JSON && b.V.State == "previewed" {
+		if err := showBatch(o, &b.V); err != nil {
 			return err
 		}
 	}
 	var stop error
 	switch queued, refused := b.V.Counts["queued"].Items, b.V.Counts["refused"].Items; {
 	case b.V.State != "previewed":
-		stop = exitf(ExitFailed, "the preview failed: %s", dash(text(b.V.Error)))
+		stop = cli.Exitf(cli.ExitFailed, "the preview failed: %s", cli.Dash(cli.Text(b.V.Error)))
 	case b.V.Items == 0:
-		exit := exitf(ExitFailed, "no resource matches")
-		exit.hint = "a path begins with the id of a root, as `signalbox inventory resources DAEMON` shows it; " + hintReading
+		exit := cli.Exitf(cli.ExitFailed, "no resource matches")
+		exit.Hint = "a path begins with the id of a root, as `signalbox inventory resources DAEMON` shows it; " + hintReading
 		if p != nil && (p.given("label") || p.given("category")) {
-			exit.hint = "a label or category must be spelled as in the source's torrent client, as `signalbox inventory resources DAEMON` " +
+			exit.Hint = "a label or category must be spelled as in the source's torrent client, as `signalbox inventory resources DAEMON` " +
 				"shows it, and different flags must all match"
 		}
 		stop = exit
 	case queued == 0 && refused > 0:
-		stop = exitf(ExitFailed, "no item of the batch can run")
+		stop = cli.Exitf(cli.ExitFailed, "no item of the batch can run")
 	case queued == 0:
-		o.out.say("there is nothing to do")
+		o.Out.Say("there is nothing to do")
 	case run.dryRun:
-		o.out.say("`signalbox batches start %s` queues it", shortID(b.V.ID))
+		o.Out.Say("`signalbox batches start %s` queues it", cli.ShortID(b.V.ID))
 	default:
-		return o.startBatch(ctx, c, run, p, b)
+		return startBatch(ctx, o, c, run, p, b)
 	}
-	if err := o.print(newDoc("batch", b), nil); err != nil {
+	if err := o.Print(cli.Doc("batch", b), nil); err != nil {
 		return err
 	}
 	return stop
 }
 
-func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *jobPlan, b record[shape.Batch]) error {
+func startBatch(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, p *jobPlan, b cli.Record[shape.Batch]) error {
 	queued := b.V.Counts["queued"]
 	question := fmt.Sprintf("Queue %s, %s: %s?", human.Count(uint64(queued.Items), "resource"), sizeText(queued.Bytes), b.V.Title)
 	if b.V.Operation == "move" || b.V.Operation == "evict" {
@@ -235,20 +236,20 @@ func (o *options) startBatch(ctx context.Context, c *client, run *batchRun, p *j
 		}
 		question += " Each source is evicted once its copy is verified, and deleted " + when + "."
 	}
-	if err := run.confirm.ask(o, question); err != nil {
+	if err := run.confirm.Ask(o, question); err != nil {
 		return err
 	}
-	if err := c.post(ctx, apiPath("batches", b.V.ID, "start"), shape.NoFields{}, &b); err != nil {
+	if err := c.Post(ctx, cli.APIPath("batches", b.V.ID, "start"), shape.NoFields{}, &b); err != nil {
 		return err
 	}
-	if !o.json {
-		o.out.text("batch %s is queued", b.V.ID)
+	if !o.JSON {
+		o.Out.Text("batch %s is queued", b.V.ID)
 	}
 	if run.watch {
-		return o.watchBatch(ctx, c, b)
+		return watchBatch(ctx, o, c, b)
 	}
-	return o.print(newDoc("batch", b), func() error {
-		o.out.say("follow it with `signalbox batches watch %s`", shortID(b.V.ID))
+	return o.Print(cli.Doc("batch", b), func() error {
+		o.Out.Say("follow it with `signalbox batches watch %s`", cli.ShortID(b.V.ID))
 		return nil
 	})
 }

@@ -15,9 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/bench"
+	"signalbox/commands/cli"
 )
 
-func newBenchCommand(opts *options) *cobra.Command {
+func newBenchCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Benchmark a server",
@@ -55,7 +56,7 @@ type benchAgents struct {
 	envFiles []string
 }
 
-func newBenchAgentsCommand(opts *options) *cobra.Command {
+func newBenchAgentsCommand(opts *cli.Options) *cobra.Command {
 	var b benchAgents
 	cmd := &cobra.Command{
 		Use:   "agents",
@@ -78,7 +79,7 @@ The CA in --ca-file also applies to the agents' connections, even when the API i
 	f := cmd.Flags()
 	f.IntVar(&b.agents, "agents", 10, "agents to create and connect")
 	f.StringVar(&b.Transport, "transport", "ws", "ws or longpoll")
-	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to ingest; 0 skips it")
+	cli.DurationVar(f, &b.Duration, "duration", 10*time.Second, "how long to ingest; 0 skips it")
 	f.IntVar(&b.Batch, "batch", 1, "events in one event_batch; the published agent sends 1")
 	f.IntVar(&b.Window, "window", 256, "ws: batches sent and not acknowledged, per agent; longpoll: batches in one upload (at most 500)")
 	f.IntVar(&b.Commands, "commands", 200, "commands to issue after the ingest; 0 skips it")
@@ -90,20 +91,20 @@ The CA in --ca-file also applies to the agents' connections, even when the API i
 func (b *benchAgents) check() error {
 	switch {
 	case b.agents < 1 || b.agents > 10000:
-		return usagef("--agents: must be 1 to 10000, got %d", b.agents)
+		return cli.Usagef("--agents: must be 1 to 10000, got %d", b.agents)
 	case b.Transport != "ws" && b.Transport != "longpoll":
-		return usagef("--transport: must be ws or longpoll, got %q", b.Transport)
+		return cli.Usagef("--transport: must be ws or longpoll, got %q", b.Transport)
 	case b.Batch < 1 || b.Batch > 5000:
-		return usagef("--batch: must be 1 to 5000, got %d", b.Batch)
+		return cli.Usagef("--batch: must be 1 to 5000, got %d", b.Batch)
 	case b.Window < 1 || (b.Transport == "longpoll" && b.Window > 500):
-		return usagef("--window: must be at least 1, and at most 500 over long-poll, got %d", b.Window)
+		return cli.Usagef("--window: must be at least 1, and at most 500 over long-poll, got %d", b.Window)
 	case b.Duration < 0 || b.Commands < 0:
-		return usagef("--duration and --commands: must not be negative")
+		return cli.Usagef("--duration and --commands: must not be negative")
 	}
 	return nil
 }
 
-func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
+func (b *benchAgents) run(ctx context.Context, opts *cli.Options) (err error) {
 	if err := b.check(); err != nil {
 		return err
 	}
@@ -116,17 +117,17 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 			err = e
 		}
 	}()
-	opts.out.say("%d agents over %s at %s", len(pool.Configs), b.Transport, pool.Configs[0].URL)
-	doc := newDoc("agents", len(pool.Configs)).with("transport", b.Transport)
+	opts.Out.Say("%d agents over %s at %s", len(pool.Configs), b.Transport, pool.Configs[0].URL)
+	doc := cli.Doc("agents", len(pool.Configs)).With("transport", b.Transport)
 	if b.Duration > 0 {
 		res, err := b.Ingest(ctx, pool.Configs)
 		if err != nil {
 			return err
 		}
-		doc = doc.with("ingest", res)
-		if !opts.json {
-			opts.out.text("events acknowledged  %d in %.1f s: %.0f/s (%d of them new)", res.Acked, res.Seconds, res.PerSecond, res.Accepted)
-			opts.out.text("send to ack          %s", res.Latency)
+		doc = doc.With("ingest", res)
+		if !opts.JSON {
+			opts.Out.Text("events acknowledged  %d in %.1f s: %.0f/s (%d of them new)", res.Acked, res.Seconds, res.PerSecond, res.Accepted)
+			opts.Out.Text("send to ack          %s", res.Latency)
 		}
 	}
 	if b.Commands > 0 {
@@ -134,19 +135,19 @@ func (b *benchAgents) run(ctx context.Context, opts *options) (err error) {
 		if err != nil {
 			return err
 		}
-		doc = doc.with("commands", res)
-		if !opts.json {
-			opts.out.text("commands             %d issued one after the other", res.Issued)
-			opts.out.text("issue to receipt     %s", res.Receipt)
-			opts.out.text("issue to result      %s", res.Result)
+		doc = doc.With("commands", res)
+		if !opts.JSON {
+			opts.Out.Text("commands             %d issued one after the other", res.Issued)
+			opts.Out.Text("issue to receipt     %s", res.Receipt)
+			opts.Out.Text("issue to result      %s", res.Result)
 		}
 	}
-	return opts.print(doc, nil)
+	return opts.Print(doc, nil)
 }
 
 // openPool mints the agents, or reads those that were given.
-func (b *benchAgents) openPool(ctx context.Context, opts *options) (*bench.AgentPool, error) {
-	tlsConfig, err := opts.benchTLS()
+func (b *benchAgents) openPool(ctx context.Context, opts *cli.Options) (*bench.AgentPool, error) {
+	tlsConfig, err := benchTLS(opts)
 	if err != nil {
 		return nil, err
 	}
@@ -159,16 +160,16 @@ func (b *benchAgents) openPool(ctx context.Context, opts *options) (*bench.Agent
 	if len(b.envFiles) > 0 && b.Commands == 0 {
 		return pool, nil
 	}
-	s := opts.newScope(ctx)
+	s := opts.Scope(ctx)
 	if err := s.Err(); err != nil {
 		return nil, err
 	}
-	pool.Target.API, pool.Project = s.do, s.slug
+	pool.Target.API, pool.Project = s.Do, s.Slug
 	if len(b.envFiles) > 0 {
 		return pool, nil
 	}
-	if pool.Target.URL = cmp.Or(b.url, opts.findBrainURL(s.client)); pool.Target.URL == "" {
-		return nil, usagef("--agent-url: required because the server URL is unknown")
+	if pool.Target.URL = cmp.Or(b.url, opts.FindBrainURL(s.Client)); pool.Target.URL == "" {
+		return nil, cli.Usagef("--agent-url: required because the server URL is unknown")
 	}
 	if err := pool.Create(ctx, b.agents); err != nil {
 		return nil, errors.Join(err, pool.Close())
@@ -180,7 +181,7 @@ func (b *benchAgents) openPool(ctx context.Context, opts *options) (*bench.Agent
 func (b *benchAgents) readEnv(pool *bench.AgentPool, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return usagef("--agent-env: %w", err)
+		return cli.Usagef("--agent-env: %w", err)
 	}
 	defer f.Close()
 	env := map[string]string{}
@@ -192,25 +193,25 @@ func (b *benchAgents) readEnv(pool *bench.AgentPool, path string) error {
 	}
 	for _, name := range []string{"Z4J_BRAIN_URL", "Z4J_TOKEN", "Z4J_HMAC_SECRET", "Z4J_AGENT_ID"} {
 		if env[name] == "" {
-			return usagef("--agent-env: %s: %s is missing", path, name)
+			return cli.Usagef("--agent-env: %s: %s is missing", path, name)
 		}
 	}
 	err = pool.Add(env["Z4J_AGENT_ID"], cmp.Or(b.url, env["Z4J_BRAIN_URL"]), env["Z4J_TOKEN"], env["Z4J_HMAC_SECRET"])
 	if err != nil {
-		return usagef("--agent-env: %s: %w", path, err)
+		return cli.Usagef("--agent-env: %s: %w", path, err)
 	}
 	return nil
 }
 
-func (o *options) benchTLS() (*tls.Config, error) {
-	file := o.caFile
+func benchTLS(o *cli.Options) (*tls.Config, error) {
+	file := o.CAFile
 	if file == "" {
-		file = o.stdio.env("SIGNALBOX_CA_FILE")
+		file = o.Stdio.Getenv("SIGNALBOX_CA_FILE")
 	}
 	if file == "" {
 		return nil, nil
 	}
-	pool, err := readAuthorities(file)
+	pool, err := cli.ReadAuthorities(file)
 	if err != nil {
 		return nil, err
 	}
@@ -218,15 +219,15 @@ func (o *options) benchTLS() (*tls.Config, error) {
 }
 
 // benchTarget describes the server of c. The flag's value, if given, replaces its address for the simulated peers.
-func (o *options) benchTarget(c *client, flag, value string) (bench.Target, error) {
-	address := cmp.Or(value, o.findBrainURL(c))
+func benchTarget(o *cli.Options, c *cli.Client, flag, value string) (bench.Target, error) {
+	address := cmp.Or(value, o.FindBrainURL(c))
 	if address == "" {
-		return bench.Target{}, usagef("%s: required because the server URL is unknown", flag)
+		return bench.Target{}, cli.Usagef("%s: required because the server URL is unknown", flag)
 	}
-	base, err := parseServer(address)
+	base, err := cli.ParseServer(address)
 	if err != nil {
-		return bench.Target{}, usagef("%s: %w", flag, err)
+		return bench.Target{}, cli.Usagef("%s: %w", flag, err)
 	}
-	tlsConfig, err := o.benchTLS()
-	return bench.Target{API: c.do, URL: base.String(), TLS: tlsConfig, Timeout: c.timeout}, err
+	tlsConfig, err := benchTLS(o)
+	return bench.Target{API: c.Do, URL: base.String(), TLS: tlsConfig, Timeout: c.Timeout}, err
 }

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/server"
 	"signalbox/commands/bench"
+	"signalbox/commands/cli"
 )
 
 // benchDaemons are the settings of `bench daemons`.
@@ -27,7 +28,7 @@ type benchDaemons struct {
 // maxBenchJobs keeps the requests that previews make of one daemon within what a server lets wait for it.
 const maxBenchJobs = 16
 
-func newBenchDaemonsCommand(opts *options) *cobra.Command {
+func newBenchDaemonsCommand(opts *cli.Options) *cobra.Command {
 	var b benchDaemons
 	cmd := &cobra.Command{
 		Use:   "daemons",
@@ -59,7 +60,7 @@ configured server is used: the run's routes are removed at the end, but its daem
 	f := cmd.Flags()
 	f.IntVar(&b.Daemons, "daemons", 10, "daemons to simulate, an even number")
 	f.IntVar(&b.Jobs, "jobs", 20, "jobs that run at a time; 0 skips them")
-	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to start jobs; those that run are finished")
+	cli.DurationVar(f, &b.Duration, "duration", 10*time.Second, "how long to start jobs; those that run are finished")
 	f.IntVar(&b.Entries, "entries", 1000, "resources that each daemon lists; 0 skips them")
 	f.IntVar(&b.Files, "files", 5000, "files in the tree that each daemon reports; 0 skips it")
 	f.IntVar(&b.Progress, "progress", 20, "PROGRESS events of each step")
@@ -71,38 +72,38 @@ configured server is used: the run's routes are removed at the end, but its daem
 	return cmd
 }
 
-func (b *benchDaemons) check(opts *options) error {
+func (b *benchDaemons) check(opts *cli.Options) error {
 	switch {
 	case b.Daemons < 2 || b.Daemons > 1000 || b.Daemons%2 != 0:
-		return usagef("--daemons: must be an even number from 2 to 1000, got %d", b.Daemons)
+		return cli.Usagef("--daemons: must be an even number from 2 to 1000, got %d", b.Daemons)
 	case b.Jobs < 0 || b.Jobs > b.Daemons/2*maxBenchJobs:
-		return usagef("--jobs: must be 0 to %d for each pair of daemons, got %d", maxBenchJobs, b.Jobs)
+		return cli.Usagef("--jobs: must be 0 to %d for each pair of daemons, got %d", maxBenchJobs, b.Jobs)
 	case b.Duration < 0:
-		return usagef("--duration: must not be negative")
+		return cli.Usagef("--duration: must not be negative")
 	case b.Entries < 0 || b.Entries > 100_000:
-		return usagef("--entries: must be 0 to 100000, got %d", b.Entries)
+		return cli.Usagef("--entries: must be 0 to 100000, got %d", b.Entries)
 	case b.Files < 0 || b.Files > inventory.MaxTreeFiles:
-		return usagef("--files: must be 0 to %d, got %d", inventory.MaxTreeFiles, b.Files)
+		return cli.Usagef("--files: must be 0 to %d, got %d", inventory.MaxTreeFiles, b.Files)
 	case b.Progress < 0 || b.Progress > 10_000:
-		return usagef("--progress: must be 0 to 10000, got %d", b.Progress)
+		return cli.Usagef("--progress: must be 0 to 10000, got %d", b.Progress)
 	case b.Window < 1 || b.Window > 64:
-		return usagef("--window: must be 1 to 64, got %d", b.Window)
-	case b.own && (opts.server != "" || opts.dataDir != "" || opts.configFile != "" || b.tokenFile != "" || b.url != ""):
-		return usagef("--own-server: cannot be combined with flags that name a server or its token")
+		return cli.Usagef("--window: must be 1 to 64, got %d", b.Window)
+	case b.own && (opts.Server != "" || opts.DataDir != "" || opts.ConfigFile != "" || b.tokenFile != "" || b.url != ""):
+		return cli.Usagef("--own-server: cannot be combined with flags that name a server or its token")
 	case !b.own && b.ownDir != "":
-		return usagef("--dir: needs --own-server")
+		return cli.Usagef("--dir: needs --own-server")
 	}
 	return nil
 }
 
-func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
+func (b *benchDaemons) run(ctx context.Context, opts *cli.Options) (err error) {
 	if err := b.check(opts); err != nil {
 		return err
 	}
 	at, dir := opts, ""
 	if b.own {
 		if dir, err = os.MkdirTemp(b.ownDir, "sb"); err != nil { // short, because it holds a socket
-			return usagef("--dir: %w", err)
+			return cli.Usagef("--dir: %w", err)
 		}
 		s, err := bench.StartServer(ctx, dir)
 		if err != nil {
@@ -110,20 +111,20 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 		}
 		defer func() { err = errors.Join(err, s.Stop()) }()
 		own := *opts
-		own.dataDir, own.stdio.Env = dir, nil
+		own.DataDir, own.Stdio.Env = dir, nil
 		at = &own
 	}
-	c := at.newClient()
+	c := at.Client()
 	if err := c.Err(); err != nil {
 		return err
 	}
-	defer c.http.CloseIdleConnections()
+	defer c.HTTP.CloseIdleConnections()
 	l, err := b.newLoad(at, c)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
-	opts.out.say("%d simulated daemons at %s", b.Daemons, l.Target.URL)
+	opts.Out.Say("%d simulated daemons at %s", b.Daemons, l.Target.URL)
 	r := &bench.DaemonsReport{}
 	if r.Registrations, err = l.Connect(ctx); err != nil {
 		return err
@@ -153,25 +154,25 @@ func (b *benchDaemons) run(ctx context.Context, opts *options) (err error) {
 		}
 	}
 	r.Trouble = l.Recorder.Trouble.Load()
-	if err := opts.showDaemonsReport(b, r); err != nil {
+	if err := showDaemonsReport(opts, b, r); err != nil {
 		return err
 	}
 	if r.Trouble > 0 {
-		return exitf(ExitFailed, "the daemons received %d unexpected commands", r.Trouble)
+		return cli.Exitf(cli.ExitFailed, "the daemons received %d unexpected commands", r.Trouble)
 	}
 	return nil
 }
 
-func (o *options) showDaemonsReport(b *benchDaemons, r *bench.DaemonsReport) error {
-	doc := newDoc("daemons", b.Daemons).with("parallel_jobs", b.Jobs).with("progress", b.Progress).with("window", b.Window).
-		with("registrations", r.Registrations).with("resources", r.Resources).with("tree_files", r.TreeFiles).with("jobs", r.Jobs).
-		with("commands", r.Commands).with("events", r.Events).with("ceilings", r.Ceilings).with("trouble", r.Trouble)
-	return o.print(doc, func() error {
+func showDaemonsReport(o *cli.Options, b *benchDaemons, r *bench.DaemonsReport) error {
+	doc := cli.Doc("daemons", b.Daemons).With("parallel_jobs", b.Jobs).With("progress", b.Progress).With("window", b.Window).
+		With("registrations", r.Registrations).With("resources", r.Resources).With("tree_files", r.TreeFiles).With("jobs", r.Jobs).
+		With("commands", r.Commands).With("events", r.Events).With("ceilings", r.Ceilings).With("trouble", r.Trouble)
+	return o.Print(doc, func() error {
 		line := func(name string, q *bench.Rate) {
-			o.out.text("%-17s%d in %.2f s: %.0f/s", name, q.Count, q.Seconds, q.PerSecond)
+			o.Out.Text("%-17s%d in %.2f s: %.0f/s", name, q.Count, q.Seconds, q.PerSecond)
 		}
 		line("registrations", &r.Registrations.Rate)
-		o.out.text("  each           %s", r.Registrations.Each)
+		o.Out.Text("  each           %s", r.Registrations.Each)
 		if r.Resources != nil {
 			line("resources", r.Resources)
 		}
@@ -180,47 +181,48 @@ func (o *options) showDaemonsReport(b *benchDaemons, r *bench.DaemonsReport) err
 		}
 		if r.Jobs != nil {
 			line("jobs", &r.Jobs.Rate)
-			o.out.text("  preview        %s", r.Jobs.Preview)
-			o.out.text("  start to end   %s", r.Jobs.Run)
+			o.Out.Text("  preview        %s", r.Jobs.Preview)
+			o.Out.Text("  start to end   %s", r.Jobs.Run)
 			line("commands", &r.Commands.Rate)
-			o.out.text("  to stored ack  %s", r.Commands.Stored)
-			o.out.text("  step to step   %s", r.Commands.Step)
+			o.Out.Text("  to stored ack  %s", r.Commands.Stored)
+			o.Out.Text("  step to step   %s", r.Commands.Step)
 			line("events", &r.Events.Rate)
-			o.out.text("  send to ack    %s", r.Events.ToAck)
+			o.Out.Text("  send to ack    %s", r.Events.ToAck)
 		}
 		if c := r.Ceilings; c != nil {
-			o.out.text("one sync         %s", c.Sync)
+			o.Out.Text("one sync         %s", c.Sync)
 			if r.TreeFiles != nil {
-				o.out.text("raw entries      %.0f/s, %d chunks for each sync: files of trees are %.3f of it", c.Entries, b.Daemons, r.TreeFiles.PerSecond/c.Entries)
+				o.Out.Text("raw entries      %.0f/s, %d chunks for each sync: files of trees are %.3f of it", c.Entries, b.Daemons,
+					r.TreeFiles.PerSecond/c.Entries)
 			}
 			if r.Events != nil {
-				o.out.text("raw events       %.0f/s, %d for each sync: events are %.3f of it", c.Events, b.EventsTogether(), r.Events.PerSecond/c.Events)
+				o.Out.Text("raw events       %.0f/s, %d for each sync: events are %.3f of it", c.Events, b.EventsTogether(), r.Events.PerSecond/c.Events)
 			}
 		}
-		o.out.text("trouble          %d", r.Trouble)
+		o.Out.Text("trouble          %d", r.Trouble)
 		return nil
 	})
 }
-func (b *benchDaemons) newLoad(opts *options, c *client) (*bench.DaemonLoad, error) {
-	c.timeout = max(c.timeout, bench.DaemonTimeout)
-	target, err := opts.benchTarget(c, "--daemon-url", b.url)
+func (b *benchDaemons) newLoad(opts *cli.Options, c *cli.Client) (*bench.DaemonLoad, error) {
+	c.Timeout = max(c.Timeout, bench.DaemonTimeout)
+	target, err := benchTarget(opts, c, "--daemon-url", b.url)
 	if err != nil {
 		return nil, err
 	}
 	token := b.tokenFile
 	if token == "" {
-		if strings.HasPrefix(c.target, "http") {
-			return nil, usagef("--token-file: required for a remote server")
+		if strings.HasPrefix(c.Target, "http") {
+			return nil, cli.Usagef("--token-file: required for a remote server")
 		}
-		cfg, err := opts.localConfig()
+		cfg, err := opts.LocalConfig()
 		if err != nil {
 			return nil, err
 		}
 		token = filepath.Join(cfg.DataDir, server.DaemonTokenFile)
 	}
-	l, err := bench.NewDaemonLoad(&b.DaemonOptions, target, token, cmp.Or(opts.caFile, opts.stdio.env("SIGNALBOX_CA_FILE")))
+	l, err := bench.NewDaemonLoad(&b.DaemonOptions, target, token, cmp.Or(opts.CAFile, opts.Stdio.Getenv("SIGNALBOX_CA_FILE")))
 	if err != nil {
-		return nil, usagef("%w", err)
+		return nil, cli.Usagef("%w", err)
 	}
 	return l, nil
 }

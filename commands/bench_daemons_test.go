@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/server"
 	"signalbox/commands/bench"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -26,7 +27,7 @@ func TestBenchDaemonsMeasures(t *testing.T) {
 		Ceilings      *bench.Ceilings
 		Trouble       int64
 	}
-	runJSON(t, r, ExitOK, &doc, "bench", "daemons", "--daemons", "4", "--jobs", "3", "--duration", "500ms", "--entries", "700",
+	runJSON(t, r, cli.ExitOK, &doc, "bench", "daemons", "--daemons", "4", "--jobs", "3", "--duration", "500ms", "--entries", "700",
 		"--files", "1200", "--progress", "3", "--window", "2")
 	if doc.Registrations.Count != 4 || doc.Resources.Count != 4*700 || doc.TreeFiles.Count != 4*1200 || doc.Trouble != 0 {
 		t.Errorf("%+v", doc)
@@ -39,7 +40,7 @@ func TestBenchDaemonsMeasures(t *testing.T) {
 	var jobs struct {
 		Items []shape.Job `json:"items"`
 	}
-	runJSON(t, r, ExitOK, &jobs, "jobs", "list")
+	runJSON(t, r, cli.ExitOK, &jobs, "jobs", "list")
 	if len(jobs.Items) < 3 {
 		t.Errorf("only %d jobs", len(jobs.Items))
 	}
@@ -57,7 +58,7 @@ func noRoutes(t *testing.T, r *run) {
 	var routes struct {
 		Items []shape.Route `json:"items"`
 	}
-	runJSON(t, r, ExitOK, &routes, "routes", "list")
+	runJSON(t, r, cli.ExitOK, &routes, "routes", "list")
 	if len(routes.Items) != 0 {
 		t.Errorf("routes left: %+v", routes.Items)
 	}
@@ -70,10 +71,10 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 	r.url = serveForTest(t, r.dir)
 	opts, _, _ := r.options("", false)
 	load := &bench.DaemonOptions{Daemons: 2, Jobs: 2, Duration: 1 << 40, Progress: 1000, Window: 1}
-	opts.requestTimeout = bench.DaemonTimeout
-	c := opts.newClient()
-	defer c.http.CloseIdleConnections()
-	target := bench.Target{API: c.do, URL: r.url, Timeout: c.timeout}
+	opts.RequestTimeout = bench.DaemonTimeout
+	c := opts.Client()
+	defer c.HTTP.CloseIdleConnections()
+	target := bench.Target{API: c.Do, URL: r.url, Timeout: c.Timeout}
 	l, err := bench.NewDaemonLoad(load, target, filepath.Join(r.dir, server.DaemonTokenFile), "")
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +109,7 @@ func TestBenchDaemonsCleansUpAfterAnInterrupt(t *testing.T) {
 	var jobs struct {
 		Items []shape.Job `json:"items"`
 	}
-	runJSON(t, r, ExitOK, &jobs, "jobs", "list", "--open")
+	runJSON(t, r, cli.ExitOK, &jobs, "jobs", "list", "--open")
 	if len(jobs.Items) != 0 {
 		t.Errorf("open jobs left: %+v", jobs.Items)
 	}
@@ -133,7 +134,7 @@ func TestBenchDaemonsRefusesWhatItCannotDo(t *testing.T) {
 		"--daemon-url http://archive.example":  "ws://",
 	} {
 		opts, _, talk := r.options("", false)
-		if got := opts.execute(t.Context(), append([]string{"bench", "daemons"}, strings.Fields(flags)...)); got != ExitUsage ||
+		if got := execute(t.Context(), opts, append([]string{"bench", "daemons"}, strings.Fields(flags)...)); got != cli.ExitUsage ||
 			!strings.Contains(talk.String(), want) {
 			t.Errorf("%s: exit code %d: %s", flags, got, talk)
 		}

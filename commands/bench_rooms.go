@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/bench"
+	"signalbox/commands/cli"
 )
 
 // benchRooms are the settings of `bench rooms`.
@@ -21,7 +22,7 @@ type benchRooms struct {
 // maxBenchBehind keeps storms within what a server retains for an agent by default.
 const maxBenchBehind = 1900
 
-func newBenchRoomsCommand(opts *options) *cobra.Command {
+func newBenchRoomsCommand(opts *cli.Options) *cobra.Command {
 	var b benchRooms
 	cmd := &cobra.Command{
 		Use:   "rooms",
@@ -49,7 +50,7 @@ command fail. The load comes from this process: on the server's own machine it t
 	f.IntVar(&b.Rooms, "rooms", 1, "rooms to make")
 	f.IntVar(&b.Receivers, "receivers", 100, "agents that are connected, in all rooms together")
 	f.BoolVar(&b.SSE, "sse", false, "receive Server-Sent Events instead of over WebSocket")
-	durationVar(f, &b.Duration, "duration", 10*time.Second, "how long to post; 0 skips it")
+	cli.DurationVar(f, &b.Duration, "duration", 10*time.Second, "how long to post; 0 skips it")
 	f.Float64Var(&b.Rate, "rate", 0, "posts a second, of all senders together; 0: as fast as they are acknowledged")
 	f.IntVar(&b.Size, "size", 100, "approximate message size in bytes")
 	f.IntVar(&b.storms, "resume-storms", 0, "how often all receivers disconnect and resume")
@@ -61,25 +62,25 @@ command fail. The load comes from this process: on the server's own machine it t
 func (b *benchRooms) check() error {
 	switch {
 	case b.Rooms < 1 || b.Rooms > 1000:
-		return usagef("--rooms: must be 1 to 1000, got %d", b.Rooms)
+		return cli.Usagef("--rooms: must be 1 to 1000, got %d", b.Rooms)
 	case b.Senders < b.Rooms || b.Senders > 1000:
-		return usagef("--senders: must be one for each room and at most 1000, got %d", b.Senders)
+		return cli.Usagef("--senders: must be one for each room and at most 1000, got %d", b.Senders)
 	case b.Receivers < 0 || b.Receivers > 10000:
-		return usagef("--receivers: must be 0 to 10000, got %d", b.Receivers)
+		return cli.Usagef("--receivers: must be 0 to 10000, got %d", b.Receivers)
 	case share(b.Receivers, b.Rooms)+share(b.Senders, b.Rooms) > bench.MaxFounders+bench.MaxInvited:
-		return usagef("--rooms: a room gets at most %d agents, and these would have more; name more rooms", bench.MaxFounders+bench.MaxInvited)
+		return cli.Usagef("--rooms: a room gets at most %d agents, and these would have more; name more rooms", bench.MaxFounders+bench.MaxInvited)
 	case b.Duration < 0:
-		return usagef("--duration: must not be negative")
+		return cli.Usagef("--duration: must not be negative")
 	case b.Rate < 0:
-		return usagef("--rate: must not be negative")
+		return cli.Usagef("--rate: must not be negative")
 	case b.Size < 1 || b.Size > 16<<10:
-		return usagef("--size: must be 1 to 16384, got %d", b.Size)
+		return cli.Usagef("--size: must be 1 to 16384, got %d", b.Size)
 	case b.storms < 0 || b.storms > 100:
-		return usagef("--resume-storms: must be 0 to 100, got %d", b.storms)
+		return cli.Usagef("--resume-storms: must be 0 to 100, got %d", b.storms)
 	case b.storms > 0 && b.Receivers == 0:
-		return usagef("--resume-storms: needs --receivers")
+		return cli.Usagef("--resume-storms: needs --receivers")
 	case b.Behind < 0 || b.Behind > maxBenchBehind:
-		return usagef("--behind: must be 0 to %d, got %d", maxBenchBehind, b.Behind)
+		return cli.Usagef("--behind: must be 0 to %d, got %d", maxBenchBehind, b.Behind)
 	}
 	return nil
 }
@@ -94,16 +95,16 @@ func (b *benchRooms) transport() string {
 	return "ws"
 }
 
-func (b *benchRooms) run(ctx context.Context, opts *options) (err error) {
+func (b *benchRooms) run(ctx context.Context, opts *cli.Options) (err error) {
 	if err := b.check(); err != nil {
 		return err
 	}
-	opts.out.say("registering %d agents", b.Senders+b.Receivers)
-	c := opts.newClient()
+	opts.Out.Say("registering %d agents", b.Senders+b.Receivers)
+	c := opts.Client()
 	if err := c.Err(); err != nil {
 		return err
 	}
-	target, err := opts.benchTarget(c, "--agent-url", b.url)
+	target, err := benchTarget(opts, c, "--agent-url", b.url)
 	if err != nil {
 		return err
 	}
@@ -112,12 +113,12 @@ func (b *benchRooms) run(ctx context.Context, opts *options) (err error) {
 		return err
 	}
 	defer func() {
-		opts.out.say("deleting the rooms and agents of this run")
+		opts.Out.Say("deleting the rooms and agents of this run")
 		err = errors.Join(err, pool.Close())
 	}()
 	l := bench.NewRoomLoad(&b.RoomOptions, pool)
 	defer l.Stop()
-	opts.out.say("%d receivers over %s in %d rooms, %d senders, at %s", b.Receivers, b.transport(), b.Rooms, b.Senders, target.URL)
+	opts.Out.Say("%d receivers over %s in %d rooms, %d senders, at %s", b.Receivers, b.transport(), b.Rooms, b.Senders, target.URL)
 	if err := l.Connect(ctx); err != nil {
 		return err
 	}
@@ -138,11 +139,11 @@ func (b *benchRooms) run(ctx context.Context, opts *options) (err error) {
 		report.storms = append(report.storms, s)
 	}
 	report.trouble = l.Trouble()
-	if err := opts.showRoomsReport(b, &report); err != nil {
+	if err := showRoomsReport(opts, b, &report); err != nil {
 		return err
 	}
 	if err := report.trouble.Err(); err != nil {
-		return exitf(ExitFailed, "%v", err)
+		return cli.Exitf(cli.ExitFailed, "%v", err)
 	}
 	return nil
 }
@@ -154,29 +155,29 @@ type roomsReport struct {
 	trouble bench.RoomTrouble
 }
 
-func (o *options) showRoomsReport(b *benchRooms, r *roomsReport) error {
-	doc := newDoc("senders", b.Senders).with("rooms", b.Rooms).with("receivers", b.Receivers).with("transport", b.transport())
+func showRoomsReport(o *cli.Options, b *benchRooms, r *roomsReport) error {
+	doc := cli.Doc("senders", b.Senders).With("rooms", b.Rooms).With("receivers", b.Receivers).With("transport", b.transport())
 	if r.load != nil {
-		doc = doc.with("posts", r.load.Posts).with("deliveries", r.load.Deliveries)
+		doc = doc.With("posts", r.load.Posts).With("deliveries", r.load.Deliveries)
 	}
-	doc = doc.with("resume_storms", nonNil(r.storms)).with("gaps", r.trouble.Gaps).
-		with("missing", r.trouble.Missing).with("out_of_order", r.trouble.OutOfOrder).
-		with("broken_streams", r.trouble.Broken)
-	return o.print(doc, func() error {
+	doc = doc.With("resume_storms", cli.NonNil(r.storms)).With("gaps", r.trouble.Gaps).
+		With("missing", r.trouble.Missing).With("out_of_order", r.trouble.OutOfOrder).
+		With("broken_streams", r.trouble.Broken)
+	return o.Print(doc, func() error {
 		if r.load != nil {
 			p, d := &r.load.Posts, &r.load.Deliveries
-			o.out.text("posts stored     %d in %.1f s: %.0f/s", p.Stored, p.Seconds, p.PerSecond)
-			o.out.text("post to ack      %s", p.ToAck)
-			o.out.text("deliveries       %d in %.1f s: %.0f/s", d.Received, d.Seconds, d.PerSecond)
+			o.Out.Text("posts stored     %d in %.1f s: %.0f/s", p.Stored, p.Seconds, p.PerSecond)
+			o.Out.Text("post to ack      %s", p.ToAck)
+			o.Out.Text("deliveries       %d in %.1f s: %.0f/s", d.Received, d.Seconds, d.PerSecond)
 			if d.Received > 0 {
-				o.out.text("post to receipt  %s", d.ToReceipt)
+				o.Out.Text("post to receipt  %s", d.ToReceipt)
 			}
 		}
 		for i, s := range r.storms {
-			o.out.text("resume storm %-3d %d receivers, %d deliveries: all caught up in %.2f s", i+1, s.Receivers, s.Received, s.Seconds)
-			o.out.text("  each           %s", s.Each)
+			o.Out.Text("resume storm %-3d %d receivers, %d deliveries: all caught up in %.2f s", i+1, s.Receivers, s.Received, s.Seconds)
+			o.Out.Text("  each           %s", s.Each)
 		}
-		o.out.text("gaps             %d; %d missing, %d out of order, %d streams broken and resumed", r.trouble.Gaps, r.trouble.Missing,
+		o.Out.Text("gaps             %d; %d missing, %d out of order, %d streams broken and resumed", r.trouble.Gaps, r.trouble.Missing,
 			r.trouble.OutOfOrder, r.trouble.Broken)
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/commands/bench"
+	"signalbox/commands/cli"
 )
 
 // nothingLeft checks that a run took away its agents and rooms.
@@ -19,7 +20,7 @@ func nothingLeft(t *testing.T, r *run) {
 		var left struct {
 			Items []json.RawMessage `json:"items"`
 		}
-		runJSON(t, r, ExitOK, &left, kind, "list")
+		runJSON(t, r, cli.ExitOK, &left, kind, "list")
 		if len(left.Items) != 0 {
 			t.Errorf("%s left: %s", kind, left.Items)
 		}
@@ -51,7 +52,7 @@ func TestBenchRoomsMeasuresAndCleansUp(t *testing.T) {
 		if transport == "sse" {
 			args = append(args, "--sse")
 		}
-		runJSON(t, r, ExitOK, &doc, args...)
+		runJSON(t, r, cli.ExitOK, &doc, args...)
 		// Of 6 receivers 3 are in each room, so each post makes 3 deliveries.
 		if doc.Transport != transport || doc.Posts.Stored == 0 || doc.Deliveries.Received != 3*doc.Posts.Stored || doc.Receivers != 6 {
 			t.Errorf("%s: %+v", transport, doc)
@@ -76,8 +77,8 @@ func TestBenchRoomsForPeople(t *testing.T) {
 	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
 	opts, out, talk := r.options("", false)
-	if got := opts.execute(t.Context(), []string{"bench", "rooms", "--receivers", "2", "--senders", "1", "--duration", "100ms",
-		"--resume-storms", "1", "--behind", "1"}); got != ExitOK {
+	if got := execute(t.Context(), opts, []string{"bench", "rooms", "--receivers", "2", "--senders", "1", "--duration", "100ms",
+		"--resume-storms", "1", "--behind", "1"}); got != cli.ExitOK {
 		t.Fatalf("exit code %d: %s%s", got, out, talk)
 	}
 	for _, want := range []string{"posts stored ", "post to ack ", "deliveries ", "post to receipt ", "resume storm 1   2 receivers, 2 deliveries",
@@ -112,11 +113,11 @@ func TestBenchRoomsCleansUpAfterAnInterrupt(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		opts, _, _ := r.options("", false)
 		talk := &interruptAt{word: word, cancel: cancel}
-		opts.stdio.Err, opts.out.stdio.Err = talk, talk
+		opts.Stdio.Err, opts.Out.Stdio.Err = talk, talk
 		begun := time.Now()
-		got := opts.execute(ctx, []string{"bench", "rooms", "--receivers", "20", "--senders", "2", "--duration", "1h"})
+		got := execute(ctx, opts, []string{"bench", "rooms", "--receivers", "20", "--senders", "2", "--duration", "1h"})
 		cancel()
-		if got == ExitOK || time.Since(begun) > 2*time.Minute {
+		if got == cli.ExitOK || time.Since(begun) > 2*time.Minute {
 			t.Errorf("%s: exit code %d after %s: %s", word, got, time.Since(begun), &talk.Buffer)
 		}
 		nothingLeft(t, r)
@@ -140,7 +141,7 @@ func TestBenchRoomsRefusesWhatItCannotDo(t *testing.T) {
 		"--receivers 1 --agent-url ftp://a.local": "--agent-url",
 	} {
 		opts, _, talk := r.options("", false)
-		if got := opts.execute(t.Context(), append([]string{"bench", "rooms"}, strings.Fields(flags)...)); got != ExitUsage ||
+		if got := execute(t.Context(), opts, append([]string{"bench", "rooms"}, strings.Fields(flags)...)); got != cli.ExitUsage ||
 			!strings.Contains(talk.String(), want) {
 			t.Errorf("%s: exit code %d: %s", flags, got, talk)
 		}

@@ -9,10 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newBrokersCommand(opts *options) *cobra.Command {
+func newBrokersCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "brokers",
 		Short:   "Read queue depths from Redis or RabbitMQ",
@@ -22,7 +23,7 @@ func newBrokersCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newBrokersSetCommand(opts *options) *cobra.Command {
+func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 	var (
 		body                               shape.SetBroker
 		urlFile, caFile, prefix, separator string
@@ -39,37 +40,37 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
   signalbox brokers set --engine rq --url-file redis.url`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 { // not quoted: it is probably the URL
-				return usagef("takes no argument: give the URL with --url-file or --url")
+				return cli.Usagef("takes no argument: give the URL with --url-file or --url")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			body.KeyPrefix, body.Separator = ifChanged(cmd, "key-prefix", prefix), ifChanged(cmd, "separator", separator)
-			s := opts.newScope(cmd.Context())
+			body.KeyPrefix, body.Separator = cli.IfChanged(cmd, "key-prefix", prefix), cli.IfChanged(cmd, "separator", separator)
+			s := opts.Scope(cmd.Context())
 			if err := s.Err(); err != nil {
 				return err
 			}
 			switch {
 			case urlFile != "":
-				if body.URL, err = opts.readText("--url-file", urlFile, maxSecretFile); err == nil && strings.TrimSpace(body.URL) == "" {
-					err = usagef("--url-file: is empty")
+				if body.URL, err = opts.ReadText("--url-file", urlFile, cli.MaxSecretFile); err == nil && strings.TrimSpace(body.URL) == "" {
+					err = cli.Usagef("--url-file: is empty")
 				}
 			case body.URL == "":
-				body.URL, err = opts.askBrokerURL(cmd, s, body.Engine)
+				body.URL, err = askBrokerURL(opts, cmd, s, body.Engine)
 			}
 			if err == nil && caFile != "" {
-				body.CA, err = opts.readText("--ca-file", caFile, maxSecretFile)
+				body.CA, err = opts.ReadText("--ca-file", caFile, cli.MaxSecretFile)
 			}
 			if err != nil {
 				return err
 			}
-			var b record[shape.Broker]
-			if err := s.post(cmd.Context(), s.path("brokers"), body, &b); err != nil {
+			var b cli.Record[shape.Broker]
+			if err := s.Post(cmd.Context(), s.Path("brokers"), body, &b); err != nil {
 				return err
 			}
-			err = opts.print(newDoc("broker", b), func() error { return opts.showBroker(&b.V) })
+			err = opts.Print(cli.Doc("broker", b), func() error { return showBroker(opts, &b.V) })
 			if err == nil && b.V.Error != nil {
-				return exitf(ExitFailed, "saved, but %s", oneLine(*b.V.Error))
+				return cli.Exitf(cli.ExitFailed, "saved, but %s", cli.OneLine(*b.V.Error))
 			}
 			return err
 		},
@@ -88,31 +89,31 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
 }
 
 // askBrokerURL asks on a terminal. It returns "" to keep the URL of a broker that is set up already.
-func (o *options) askBrokerURL(cmd *cobra.Command, s *scope, engine string) (string, error) {
+func askBrokerURL(o *cli.Options, cmd *cobra.Command, s *cli.Scope, engine string) (string, error) {
 	var all shape.Brokers
-	if err := s.get(cmd.Context(), s.path("brokers"), nil, &all); err != nil {
+	if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
 		return "", err
 	}
 	switch {
 	case slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == engine }):
 		return "", nil
-	case !o.stdio.InIsTerminal || o.stdio.In == nil:
-		return "", usagef("--url-file: is required for a new broker; - is stdin")
+	case !o.Stdio.InIsTerminal || o.Stdio.In == nil:
+		return "", cli.Usagef("--url-file: is required for a new broker; - is stdin")
 	}
-	return (&dialog{o: o, lines: input.NewLines(o.stdio.In, maxPasswordInput)}).askHidden("Broker URL (not shown)")
+	return (&cli.Dialog{Opts: o, Lines: input.NewLines(o.Stdio.In, cli.MaxPasswordInput)}).AskHidden("Broker URL (not shown)")
 }
 
-func (o *options) showBroker(b *shape.Broker) error {
+func showBroker(o *cli.Options, b *shape.Broker) error {
 	state := b.State
 	if b.Error != nil {
-		state += " since " + o.out.stamp(b.FailingSince) + ": " + *b.Error
+		state += " since " + o.Out.Stamp(b.FailingSince) + ": " + *b.Error
 	}
-	facts := [][2]string{{"engine", b.Engine}, {"broker", b.Target}, {"state", state}, {"checked", o.out.when(&b.CheckedAt)},
-		{"key prefix", b.KeyPrefix}, {"separator", b.Separator}, {"queues", strings.Join(b.Queues, ", ")}, {"warning", text(b.Warning)}}
-	return o.out.facts(slices.DeleteFunc(facts, func(f [2]string) bool { return f[1] == "" })...)
+	facts := [][2]string{{"engine", b.Engine}, {"broker", b.Target}, {"state", state}, {"checked", o.Out.When(&b.CheckedAt)},
+		{"key prefix", b.KeyPrefix}, {"separator", b.Separator}, {"queues", strings.Join(b.Queues, ", ")}, {"warning", cli.Text(b.Warning)}}
+	return o.Out.Facts(slices.DeleteFunc(facts, func(f [2]string) bool { return f[1] == "" })...)
 }
 
-func newBrokersShowCommand(opts *options) *cobra.Command {
+func newBrokersShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "show",
 		Aliases: []string{"list"},
@@ -120,25 +121,25 @@ func newBrokersShowCommand(opts *options) *cobra.Command {
 		Example: "  signalbox brokers show\n  signalbox brokers show --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s := opts.newScope(cmd.Context())
+			s := opts.Scope(cmd.Context())
 			var all shape.Brokers
-			if err := s.get(cmd.Context(), s.path("brokers"), nil, &all); err != nil {
+			if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
 				return err
 			}
-			return opts.print(newDoc("items", all.Items).with("reports", all.Reports), func() error {
+			return opts.Print(cli.Doc("items", all.Items).With("reports", all.Reports), func() error {
 				for i := range all.Items {
 					if i > 0 {
-						opts.out.text("")
+						opts.Out.Text("")
 					}
-					if err := opts.showBroker(&all.Items[i]); err != nil {
+					if err := showBroker(opts, &all.Items[i]); err != nil {
 						return err
 					}
 				}
 				for _, r := range all.Reports {
-					opts.out.text("%s since %s: %s", oneLine(r.Title), opts.out.stamp(&r.FailingSince), oneLine(r.Detail))
+					opts.Out.Text("%s since %s: %s", cli.OneLine(r.Title), opts.Out.Stamp(&r.FailingSince), cli.OneLine(r.Detail))
 				}
 				if len(all.Items) == 0 {
-					opts.out.say("No broker is set up. To see queue depths, run `signalbox brokers set`.")
+					opts.Out.Say("No broker is set up. To see queue depths, run `signalbox brokers set`.")
 				}
 				return nil
 			})
@@ -146,38 +147,38 @@ func newBrokersShowCommand(opts *options) *cobra.Command {
 	}
 }
 
-func newBrokersRemoveCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newBrokersRemoveCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:     "remove [ENGINE|ID]",
 		Short:   "Stop reading a broker, and delete its URL",
 		Example: "  signalbox brokers remove\n  signalbox brokers remove rq --yes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.newScope(cmd.Context())
-			var all struct{ Items []record[shape.Broker] }
-			if err := s.get(cmd.Context(), s.path("brokers"), nil, &all); err != nil {
+			s := opts.Scope(cmd.Context())
+			var all struct{ Items []cli.Record[shape.Broker] }
+			if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
 				return err
 			}
 			usual := "celery"
 			if len(args) == 0 && len(all.Items) > 1 {
-				return usagef("the project has several brokers: name the engine")
+				return cli.Usagef("the project has several brokers: name the engine")
 			} else if len(all.Items) == 1 {
 				usual = all.Items[0].V.Engine
 			}
-			b, err := pick("broker", cmp.Or(strings.Join(args, ""), usual), all.Items, func(b shape.Broker) (string, string) { return b.ID, b.Engine })
+			b, err := cli.Pick("broker", cmp.Or(strings.Join(args, ""), usual), all.Items, func(b shape.Broker) (string, string) { return b.ID, b.Engine })
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, "Stop reading "+oneLine(b.V.Target)+"? Nothing in the broker changes."); err != nil {
+			if err := confirm.Ask(opts, "Stop reading "+cli.OneLine(b.V.Target)+"? Nothing in the broker changes."); err != nil {
 				return err
 			}
-			if err := s.do(cmd.Context(), http.MethodDelete, s.path("brokers", b.V.ID), nil, nil, nil); err != nil {
+			if err := s.Do(cmd.Context(), http.MethodDelete, s.Path("brokers", b.V.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("broker_id", b.V.ID).with("deleted", true), opts.out.line("broker %s removed", oneLine(b.V.Target)))
+			return opts.Print(cli.Doc("broker_id", b.V.ID).With("deleted", true), opts.Out.Line("broker %s removed", cli.OneLine(b.V.Target)))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -36,7 +37,7 @@ func bulkProgress(b *shape.BulkRetry) string {
 	return s
 }
 
-func newBulkRetriesCommand(opts *options) *cobra.Command {
+func newBulkRetriesCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bulk-retries",
 		Short: "Retry tasks in bulk and track the progress",
@@ -49,8 +50,8 @@ func newBulkRetriesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newBulkRetriesListCommand(opts *options) *cobra.Command {
-	var f filters
+func newBulkRetriesListCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
 	var open bool
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -58,43 +59,44 @@ func newBulkRetriesListCommand(opts *options) *cobra.Command {
 		Example: `  signalbox bulk-retries list --open
   signalbox bulk-retries list --limit 10 --json`,
 		Args: cobra.NoArgs,
-		RunE: runList(opts, listing[shape.BulkRetry]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.BulkRetry], error) {
-				s := opts.newScope(cmd.Context())
+		RunE: cli.RunList(opts, cli.Listing[shape.BulkRetry]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.BulkRetry], error) {
+				s := opts.Scope(cmd.Context())
 				query := bind.Values(shape.BulkRetriesQuery{Open: open})
-				return fetchPages[shape.BulkRetry](cmd.Context(), s, s.path("bulk-retry-requests"), query, &f)
+				return cli.FetchPages[shape.BulkRetry](cmd.Context(), s, s.Path("bulk-retry-requests"), query, &f)
 			},
-			header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
-			row: func(r shape.BulkRetry) []string {
-				return []string{r.ID, r.Engine, r.Status, opts.out.when(&r.CreatedAt), truncate.FitRunes(bulkProgress(&r), 100)}
+			Header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
+			Row: func(r shape.BulkRetry) []string {
+				return []string{r.ID, r.Engine, r.Status, opts.Out.When(&r.CreatedAt), truncate.FitRunes(bulkProgress(&r), 100)}
 			},
 		}),
 	}
 	cmd.Flags().BoolVar(&open, "open", false, "only unfinished ones")
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
 	return cmd
 }
 
 // resolveBulkRetry settles the project and the id of a bulk retry, which is that of its command.
-func (o *options) resolveBulkRetry(cmd *cobra.Command, arg string) (*scope, string, error) {
-	s := o.newScope(cmd.Context())
-	id, err := s.resolveAs(cmd.Context(), "command", "bulk retry", arg)
+func resolveBulkRetry(o *cli.Options, cmd *cobra.Command, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(cmd.Context())
+	id, err := s.ResolveAs(cmd.Context(), "command", "bulk retry", arg)
 	return s, id, err
 }
 
-func (o *options) showBulkRetry(b record[shape.BulkRetry]) error {
-	return o.print(newDoc("bulk_retry", b), func() error {
+func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
+	return o.Print(cli.Doc("bulk_retry", b), func() error {
 		v := b.V
-		return o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", text(v.AgentID)},
-			[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", principalText(text(v.IssuedBy), v.IssuedByName)}, [2]string{"started", o.out.when(&v.CreatedAt)},
-			[2]string{"ended", o.out.when(v.EndedAt)}, [2]string{"error", text(v.Error)}, [2]string{"caveat", v.Caveat})
+		return o.Out.Facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", cli.Text(v.AgentID)},
+			[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
+			[2]string{"started", o.Out.When(&v.CreatedAt)},
+			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", v.Caveat})
 	})
 }
 
-func newBulkRetriesShowCommand(opts *options) *cobra.Command {
-	var f filters
+func newBulkRetriesShowCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
 	var tasks bool
 	cmd := &cobra.Command{
 		Use:   "show BULK_RETRY",
@@ -105,44 +107,44 @@ and is safe to retry. A task that timed out was sent and may have run: check bef
   signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.checkLimit(); err != nil {
+			if err := f.CheckLimit(); err != nil {
 				return err
 			}
-			s, id, err := opts.resolveBulkRetry(cmd, args[0])
+			s, id, err := resolveBulkRetry(opts, cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if !tasks && f.state == "" {
-				var b record[shape.BulkRetry]
-				if err := s.get(cmd.Context(), s.path("bulk-retry-requests", id), nil, &b); err != nil {
+			if !tasks && f.State == "" {
+				var b cli.Record[shape.BulkRetry]
+				if err := s.Get(cmd.Context(), s.Path("bulk-retry-requests", id), nil, &b); err != nil {
 					return err
 				}
-				return opts.showBulkRetry(b)
+				return showBulkRetry(opts, b)
 			}
-			query := bind.Values(shape.BulkTasksQuery{Status: f.state})
-			p, err := fetchPages[shape.BulkTask](cmd.Context(), s, s.path("bulk-retry-requests", id, "tasks"), query, &f)
+			query := bind.Values(shape.BulkTasksQuery{Status: f.State})
+			p, err := cli.FetchPages[shape.BulkTask](cmd.Context(), s, s.Path("bulk-retry-requests", id, "tasks"), query, &f)
 			if err != nil {
 				return err
 			}
-			return opts.print(pageDoc(p), func() error {
+			return opts.Print(cli.PageDoc(p), func() error {
 				table := make([][]string, 0, len(p.Items))
 				for _, r := range p.Items {
-					table = append(table, []string{itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, dash(text(r.V.CommandID)),
-						truncate.FitRunes(text(r.V.Error), 80)})
+					table = append(table, []string{cli.Itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, cli.Dash(cli.Text(r.V.CommandID)),
+						truncate.FitRunes(cli.Text(r.V.Error), 80)})
 				}
-				defer sayMore(opts, cmd, p)
-				return opts.out.table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
+				defer cli.SayMore(opts, cmd, p)
+				return opts.Out.Table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&tasks, "tasks", false, "show the tasks")
-	f.addState(cmd, "waiting", "issued", "completed", "failed", "timeout", "refused", "cancelled")
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page of --tasks")
+	f.AddState(cmd, "waiting", "issued", "completed", "failed", "timeout", "refused", "cancelled")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page of --tasks")
 	return cmd
 }
 
-func newBulkRetriesWatchCommand(opts *options) *cobra.Command {
+func newBulkRetriesWatchCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch BULK_RETRY",
 		Short: "Follow a bulk retry until it finishes",
@@ -152,15 +154,15 @@ retried, 1 if some were not, 7 if it timed out. Ctrl-C stops watching; the bulk 
   signalbox bulk-retries watch 7d2a --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.resolveBulkRetry(cmd, args[0])
+			s, id, err := resolveBulkRetry(opts, cmd, args[0])
 			if err != nil {
 				return err
 			}
-			var b record[shape.BulkRetry]
-			if err := s.get(cmd.Context(), s.path("bulk-retry-requests", id), nil, &b); err != nil {
+			var b cli.Record[shape.BulkRetry]
+			if err := s.Get(cmd.Context(), s.Path("bulk-retry-requests", id), nil, &b); err != nil {
 				return err
 			}
-			return opts.watchBulkRetry(cmd.Context(), s, b, false)
+			return watchBulkRetry(cmd.Context(), opts, s, b, false)
 		},
 	}
 }
@@ -169,31 +171,31 @@ retried, 1 if some were not, 7 if it timed out. Ctrl-C stops watching; the bulk 
 const bulkProgressEvery = 500 * time.Millisecond
 
 // watchBulkRetry shows progress: the stream of commands says when to look again. With lastOnly it shows one document at the end.
-func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.BulkRetry], lastOnly bool) error {
+func watchBulkRetry(ctx context.Context, o *cli.Options, s *cli.Scope, b cli.Record[shape.BulkRetry], lastOnly bool) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	shown, last := "", time.Time{}
 	show := func() error {
-		last = o.now()
+		last = o.Now()
 		if line := b.V.Status + " " + bulkProgress(&b.V); lastOnly || line == shown {
 			return nil
 		} else {
 			shown = line
 		}
-		if o.json {
-			line, err := marshal(b)
+		if o.JSON {
+			line, err := cli.Marshal(b)
 			if err != nil {
 				return err
 			}
-			o.out.wrote = true
-			return o.out.writeLine(line)
+			o.Out.Wrote = true
+			return o.Out.WriteLine(line)
 		}
-		o.out.text("%s  %s", shortID(b.V.ID), oneLine(bulkProgress(&b.V)))
+		o.Out.Text("%s  %s", cli.ShortID(b.V.ID), cli.OneLine(bulkProgress(&b.V)))
 		return nil
 	}
 	look := func(ctx context.Context) error {
-		var latest record[shape.BulkRetry]
-		if err := s.get(ctx, s.path("bulk-retry-requests", b.V.ID), nil, &latest); err != nil {
+		var latest cli.Record[shape.BulkRetry]
+		if err := s.Get(ctx, s.Path("bulk-retry-requests", b.V.ID), nil, &latest); err != nil {
 			return err
 		}
 		b = latest
@@ -201,7 +203,7 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 			return err
 		}
 		if b.V.Terminal() {
-			return errStop
+			return cli.ErrStop
 		}
 		return nil
 	}
@@ -209,23 +211,23 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 		return err
 	}
 	if !b.V.Terminal() {
-		follow := &stream{client: s.client, path: s.path("commands", "stream"), follow: true, delay: o.retryDelay,
-			notice: o.out.say, opened: look}
-		err := follow.run(ctx, func(rec *streamRecord) error {
-			if rec.Command.V.ID != b.V.ID && o.now().Sub(last) < bulkProgressEvery {
+		follow := &cli.Stream{Client: s.Client, Path: s.Path("commands", "stream"), Follow: true, Delay: o.RetryDelay,
+			Notice: o.Out.Say, Opened: look}
+		err := follow.Run(ctx, func(rec *cli.StreamRecord) error {
+			if rec.Command.V.ID != b.V.ID && o.Now().Sub(last) < bulkProgressEvery {
 				return nil
 			}
 			return look(ctx)
 		})
 		if ctx.Err() != nil {
-			return exitf(ExitFailed, "stopped watching; bulk retry %s continues", b.V.ID)
+			return cli.Exitf(cli.ExitFailed, "stopped watching; bulk retry %s continues", b.V.ID)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if lastOnly {
-		if err := o.showBulkRetry(b); err != nil {
+		if err := showBulkRetry(o, b); err != nil {
 			return err
 		}
 	}
@@ -233,16 +235,16 @@ func (o *options) watchBulkRetry(ctx context.Context, s *scope, b record[shape.B
 	case "completed":
 		return nil
 	case "timeout":
-		return exitf(ExitTimeout, "bulk retry %s timed out: %s", b.V.ID, oneLine(text(b.V.Error)))
+		return cli.Exitf(cli.ExitTimeout, "bulk retry %s timed out: %s", b.V.ID, cli.OneLine(cli.Text(b.V.Error)))
 	case "cancelled":
-		return exitf(ExitFailed, "bulk retry %s was cancelled: %s", b.V.ID, bulkProgress(&b.V))
+		return cli.Exitf(cli.ExitFailed, "bulk retry %s was cancelled: %s", b.V.ID, bulkProgress(&b.V))
 	}
-	exit := exitf(ExitFailed, "bulk retry %s: %s", b.V.ID, oneLine(text(b.V.Error)))
-	exit.hint = "`signalbox bulk-retries show " + b.V.ID + " --tasks --state failed` says why"
+	exit := cli.Exitf(cli.ExitFailed, "bulk retry %s: %s", b.V.ID, cli.OneLine(cli.Text(b.V.Error)))
+	exit.Hint = "`signalbox bulk-retries show " + b.V.ID + " --tasks --state failed` says why"
 	return exit
 }
 
-func newBulkRetriesPauseCommand(opts *options) *cobra.Command {
+func newBulkRetriesPauseCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "pause BULK_RETRY",
 		Short: "Pause a bulk retry",
@@ -250,35 +252,35 @@ func newBulkRetriesPauseCommand(opts *options) *cobra.Command {
 still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries pause 7d2a`,
 		Args:    cobra.ExactArgs(1),
-		RunE:    opts.steerBulkRetry,
+		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
 	}
 }
 
-func newBulkRetriesResumeCommand(opts *options) *cobra.Command {
+func newBulkRetriesResumeCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume BULK_RETRY",
 		Short:   "Resume a paused bulk retry",
 		Example: `  signalbox bulk-retries resume 7d2a`,
 		Args:    cobra.ExactArgs(1),
-		RunE:    opts.steerBulkRetry,
+		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
 	}
 }
 
 // steerBulkRetry posts to the route that has the command's name.
-func (o *options) steerBulkRetry(cmd *cobra.Command, args []string) error {
-	s, id, err := o.resolveBulkRetry(cmd, args[0])
+func steerBulkRetry(o *cli.Options, cmd *cobra.Command, args []string) error {
+	s, id, err := resolveBulkRetry(o, cmd, args[0])
 	if err != nil {
 		return err
 	}
-	var b record[shape.BulkRetry]
-	if err := s.post(cmd.Context(), s.path("bulk-retry-requests", id, cmd.Name()), nil, &b); err != nil {
+	var b cli.Record[shape.BulkRetry]
+	if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests", id, cmd.Name()), nil, &b); err != nil {
 		return err
 	}
-	return o.showBulkRetry(b)
+	return showBulkRetry(o, b)
 }
 
-func newBulkRetriesCancelCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newBulkRetriesCancelCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "cancel BULK_RETRY",
 		Short: "Cancel the rest of a bulk retry",
@@ -287,20 +289,20 @@ are still counted. Exit code 5 if it has finished.`,
 		Example: `  signalbox bulk-retries cancel 7d2a --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.resolveBulkRetry(cmd, args[0])
+			s, id, err := resolveBulkRetry(opts, cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Cancel bulk retry %s?", id)); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Cancel bulk retry %s?", id)); err != nil {
 				return err
 			}
-			var b record[shape.BulkRetry]
-			if err := s.post(cmd.Context(), s.path("bulk-retry-requests", id, "cancel"), nil, &b); err != nil {
+			var b cli.Record[shape.BulkRetry]
+			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests", id, "cancel"), nil, &b); err != nil {
 				return err
 			}
-			return opts.showBulkRetry(b)
+			return showBulkRetry(opts, b)
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }

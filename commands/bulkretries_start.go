@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -40,8 +41,8 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 }
 
 func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
-	since, badSince := timeBound("--since", f.since, now)
-	until, badUntil := timeBound("--until", f.until, now)
+	since, badSince := cli.TimeBound("--since", f.since, now)
+	until, badUntil := cli.TimeBound("--until", f.until, now)
 	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
 	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Priority: f.priority,
 		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
@@ -57,7 +58,7 @@ func bareTaskIDs(engine string, args []string) (string, []string, error) {
 	for _, arg := range args {
 		if head, tail, ok := strings.Cut(arg, ":"); ok && tail != "" && slices.Contains(retryable, head) {
 			if engine != "" && engine != head {
-				return "", nil, usagef("--task-id: %q is not of the engine %s; all tasks must be of one", arg, engine)
+				return "", nil, cli.Usagef("--task-id: %q is not of the engine %s; all tasks must be of one", arg, engine)
 			}
 			engine, arg = head, tail
 		}
@@ -70,10 +71,10 @@ func leftOutText(p *shape.BulkPlan) string {
 	return fmt.Sprintf("%d skipped: their retry is in progress, has succeeded or may have run", p.LeftOut)
 }
 
-func newBulkRetriesStartCommand(opts *options) *cobra.Command {
+func newBulkRetriesStartCommand(opts *cli.Options) *cobra.Command {
 	var (
 		filter    bulkFilter
-		confirm   confirmation
+		confirm   cli.Confirmation
 		agentName string
 		key       string
 		most      int
@@ -105,79 +106,79 @@ when some were not, 7 when it timed out.`,
   signalbox bulk-retries start --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --agent web-1 --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			chosen, err := filter.body(opts.now())
+			chosen, err := filter.body(opts.Now())
 			if err != nil {
 				return err
 			}
 			if most < 1 || most > 10000 {
-				return usagef("--max: must be between 1 and 10000, got %d", most)
+				return cli.Usagef("--max: must be between 1 and 10000, got %d", most)
 			}
-			s := opts.newScope(cmd.Context())
+			s := opts.Scope(cmd.Context())
 			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
 				RecordedArguments: recorded}
-			if body.Filter.Failure, err = s.resolveFlag(cmd.Context(), "failure", filter.failure); err != nil {
+			if body.Filter.Failure, err = resolveFlag(cmd.Context(), s, "failure", filter.failure); err != nil {
 				return err
 			}
-			if body.AgentID, err = s.resolveFlag(cmd.Context(), "agent", agentName); err != nil {
+			if body.AgentID, err = resolveFlag(cmd.Context(), s, "agent", agentName); err != nil {
 				return err
 			}
-			var plan record[shape.BulkPlan]
-			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &plan); err != nil {
+			var plan cli.Record[shape.BulkPlan]
+			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests"), body, &plan); err != nil {
 				return err
 			}
 			if keys := plan.V.RejectedKeys; len(keys) > 0 {
-				return usagef("--%s: this server does not support this filter; nothing is retried", oneLine(keys[0]))
+				return cli.Usagef("--%s: this server does not support this filter; nothing is retried", cli.OneLine(keys[0]))
 			}
 			if n := plan.V.Unconfirmed; n > 0 {
-				opts.out.say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed skips such tasks",
+				opts.Out.Say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed skips such tasks",
 					human.Plural(n, "task", "tasks"))
 			}
 			if n := plan.V.Steps; n > 0 {
-				opts.out.say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
+				opts.Out.Say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
 			} else if plan.V.Caveat != "" {
-				opts.out.say("note: %s", oneLine(plan.V.Caveat))
+				opts.Out.Say("note: %s", cli.OneLine(plan.V.Caveat))
 			}
 			if plan.V.Warning != "" {
-				opts.out.say("warning: %s", oneLine(plan.V.Warning))
+				opts.Out.Say("warning: %s", cli.OneLine(plan.V.Warning))
 			}
 			if dryRun {
-				return opts.print(newDoc("plan", plan), func() error { return opts.showPlan(plan.V) })
+				return opts.Print(cli.Doc("plan", plan), func() error { return showPlan(opts, plan.V) })
 			}
 			if cmd.Flags().Changed("count") && exactly != plan.V.Count {
-				return exitf(ExitConflict, "%s, not %d: nothing is retried", matching(plan.V.Count), exactly)
+				return cli.Exitf(cli.ExitConflict, "%s, not %d: nothing is retried", matching(plan.V.Count), exactly)
 			}
 			if plan.V.Count == 0 && key == "" {
 				if n := plan.V.LeftOut; n > 0 {
-					return notFound("no task matches except %d whose retry is in progress, has succeeded or may have run", n)
+					return cli.NotFound("no task matches except %d whose retry is in progress, has succeeded or may have run", n)
 				}
-				return notFound("no task matches")
+				return cli.NotFound("no task matches")
 			}
-			if !confirm.yes {
-				opts.out.say("%s", opts.planText(plan.V))
+			if !confirm.Yes {
+				opts.Out.Say("%s", planText(opts, plan.V))
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Retry %s?", human.Plural(plan.V.Count, "task", "tasks"))); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Retry %s?", human.Plural(plan.V.Count, "task", "tasks"))); err != nil {
 				return err
 			}
 			body.DryRun, body.IdempotencyKey = false, key
 			// Tasks go on failing meanwhile, so the count binds only if somebody has looked at it or the server asks for it.
-			if !confirm.yes || cmd.Flags().Changed("count") || plan.V.MustConfirm {
+			if !confirm.Yes || cmd.Flags().Changed("count") || plan.V.MustConfirm {
 				body.ConfirmCount = &plan.V.Count
 			}
 			if key == "" && !plan.V.Until.Std().IsZero() {
 				body.Filter.Until = shape.At(plan.V.Until.Std()) // what was counted; under a key a repeat must ask for the same
 			}
-			var b record[shape.BulkRetry]
-			if err := s.post(cmd.Context(), s.path("bulk-retry-requests"), body, &b); err != nil {
+			var b cli.Record[shape.BulkRetry]
+			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests"), body, &b); err != nil {
 				return err
 			}
 			if !wait {
-				return opts.showBulkRetry(b)
+				return showBulkRetry(opts, b)
 			}
-			return opts.watchBulkRetry(cmd.Context(), s, b, opts.json)
+			return watchBulkRetry(cmd.Context(), opts, s, b, opts.JSON)
 		},
 	}
 	filter.add(cmd)
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&agentName, "agent", "", "agent that retries them: name, id or unique id prefix (default: any that can)")
 	fs.StringVar(&key, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
@@ -188,13 +189,13 @@ when some were not, 7 when it timed out.`,
 	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents())
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 	return cmd
 }
 
 func matching(n int) string { return human.Plural(n, "task matches", "tasks match") }
 
-func (o *options) planText(p shape.BulkPlan) string {
+func planText(o *cli.Options, p shape.BulkPlan) string {
 	s := matching(p.Count)
 	if p.More {
 		s += " (the oldest; raise --max for more)"
@@ -207,35 +208,35 @@ func (o *options) planText(p shape.BulkPlan) string {
 			s += fmt.Sprintf("\n  … and %d more", p.Count-i)
 			break
 		}
-		s += fmt.Sprintf("\n  %s  %s", oneLine(t.TaskID), oneLine(t.TaskName))
+		s += fmt.Sprintf("\n  %s  %s", cli.OneLine(t.TaskID), cli.OneLine(t.TaskName))
 	}
 	return s
 }
 
-func (o *options) showPlan(p shape.BulkPlan) error {
+func showPlan(o *cli.Options, p shape.BulkPlan) error {
 	more := ""
 	if p.More {
 		more = " (the oldest; raise --max for more)"
 	}
-	o.out.text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
+	o.Out.Text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
 	if p.LeftOut > 0 {
-		o.out.text("%s", leftOutText(&p))
+		o.Out.Text("%s", leftOutText(&p))
 	}
 	if p.WaitingFor != nil {
-		o.out.text("they would wait: %s", oneLine(*p.WaitingFor))
+		o.Out.Text("they would wait: %s", cli.OneLine(*p.WaitingFor))
 	}
 	if len(p.Tasks) == 0 {
 		return nil
 	}
 	rows := make([][]string, 0, len(p.Tasks))
 	for _, t := range p.Tasks {
-		rows = append(rows, []string{t.TaskID, t.TaskName, dash(text(t.Queue)), t.State, o.out.when(t.FinishedAt)})
+		rows = append(rows, []string{t.TaskID, t.TaskName, cli.Dash(cli.Text(t.Queue)), t.State, o.Out.When(t.FinishedAt)})
 	}
-	if err := o.out.table([]string{"TASK", "NAME", "QUEUE", "STATE", "FINISHED"}, rows); err != nil {
+	if err := o.Out.Table([]string{"TASK", "NAME", "QUEUE", "STATE", "FINISHED"}, rows); err != nil {
 		return err
 	}
 	if n := p.Count - len(p.Tasks); n > 0 {
-		o.out.text("… and %d more", n)
+		o.Out.Text("… and %d more", n)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -38,7 +39,7 @@ func (r issueRequest) timeToShow() time.Duration {
 
 // genericRequest goes to the route that takes any action.
 func genericRequest(action, targetType, targetID string, payload any) (issueRequest, error) {
-	text, err := marshal(payload)
+	text, err := cli.Marshal(payload)
 	return issueRequest{body: &shape.NewCommand{Action: action, TargetType: targetType, TargetID: targetID, Payload: text}}, err
 }
 
@@ -51,22 +52,23 @@ type issueFlags struct {
 	deadline       time.Duration // 0: the server's setting
 }
 
-func (f *issueFlags) add(cmd *cobra.Command, opts *options, defaultAgent string) {
+func (f *issueFlags) add(cmd *cobra.Command, opts *cli.Options, defaultAgent string) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: "+defaultAgent+")")
 	fs.BoolVar(&f.wait, "wait", false, "wait for the result")
-	durationVar(fs, &f.timeout, "timeout", time.Minute, "how long --wait waits before exit code 7; the command continues. --deadline adds to the default")
-	durationVar(fs, &f.deadline, "deadline", 0, "time for an agent to receive the command, and again to respond; 1s to 24h (default: agent.command_timeout, 60s)")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeAgents())
+	cli.DurationVar(fs, &f.timeout, "timeout", time.Minute,
+		"how long --wait waits before exit code 7; the command continues. --deadline adds to the default")
+	cli.DurationVar(fs, &f.deadline, "deadline", 0, "time for an agent to receive the command, and again to respond; 1s to 24h (default: agent.command_timeout, 60s)")
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 }
 
 // settle checks the times, and lets the default wait outlast the deadline and the time that the effect takes to show.
 func (f *issueFlags) settle(cmd *cobra.Command, effect time.Duration) error {
 	if f.timeout <= 0 {
-		return usagef("--timeout: must be positive, got %s", f.timeout)
+		return cli.Usagef("--timeout: must be positive, got %s", f.timeout)
 	}
 	if cmd.Flags().Changed("deadline") && (f.deadline <= 0 || f.deadline > command.MaxTimeout || f.deadline%time.Second != 0) {
-		return usagef("--deadline: must be whole seconds between 1s and 24h, got %s", human.Duration(f.deadline))
+		return cli.Usagef("--deadline: must be whole seconds between 1s and 24h, got %s", human.Duration(f.deadline))
 	}
 	if !cmd.Flags().Changed("timeout") {
 		f.timeout += f.deadline + effect
@@ -94,7 +96,7 @@ A command has a deadline: 60 seconds, unless --deadline or agent.command_timeout
 --agent may be left out when the project has one agent. Repeating a request with the same --idempotency-key never issues
 it twice.`
 
-func newCommandsIssueCommand(opts *options) *cobra.Command {
+func newCommandsIssueCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "issue",
 		Short: "Issue a command to an agent",
@@ -109,10 +111,10 @@ func newCommandsIssueCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newIssueVerbCommand(opts *options, verb issueVerb) *cobra.Command {
+func newIssueVerbCommand(opts *cli.Options, verb issueVerb) *cobra.Command {
 	var (
 		f       issueFlags
-		confirm confirmation
+		confirm cli.Confirmation
 	)
 	cmd := &cobra.Command{
 		Use:     verb.use,
@@ -128,16 +130,16 @@ func newIssueVerbCommand(opts *options, verb issueVerb) *cobra.Command {
 				return err
 			}
 			if verb.question != "" {
-				if err := confirm.ask(opts, verb.question); err != nil {
+				if err := confirm.Ask(opts, verb.question); err != nil {
 					return err
 				}
 			}
-			return opts.issue(cmd.Context(), req, f)
+			return issue(cmd.Context(), opts, req, f)
 		},
 	}
 	verb.flags(cmd)
 	if verb.question != "" {
-		confirm.add(cmd)
+		confirm.Add(cmd)
 	}
 	f.add(cmd, opts, "the project's only agent")
 	cmd.Flags().StringVar(&f.idempotencyKey, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
@@ -145,87 +147,88 @@ func newIssueVerbCommand(opts *options, verb issueVerb) *cobra.Command {
 }
 
 // issue sends the request and shows what became of it.
-func (o *options) issue(ctx context.Context, req issueRequest, f issueFlags) error {
-	s := o.newScope(ctx)
-	agentID, err := s.theAgent(ctx, f.agent)
+func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) error {
+	s := o.Scope(ctx)
+	agentID, err := theAgent(ctx, s, f.agent)
 	if err != nil {
 		return err
 	}
 	if req.task != nil {
-		task, _, err := s.targetTask(ctx, o, *req.task)
+		task, _, err := targetTask(ctx, s, o, *req.task)
 		if err != nil && !fault.Is(err, fault.Forbidden) {
 			return err
 		}
 		if req.route == "retry-task" {
-			s.warnBeforeRetry(ctx, o, task)
+			warnBeforeRetry(ctx, s, o, task)
 		}
 	}
-	c, offline, err := s.postCommand(ctx, agentID, req, f)
+	c, offline, err := postCommand(ctx, s, agentID, req, f)
 	if err != nil {
 		return err
 	}
 	if f.wait {
 		if offline {
-			o.out.say("the agent is offline; waiting for it to receive command %s", c.V.ID)
+			o.Out.Say("the agent is offline; waiting for it to receive command %s", c.V.ID)
 		}
-		if req.timeToShow() > 0 && o.stdio.IsTerminal {
-			o.out.say("a Celery worker takes about a minute to show whether it has restarted")
+		if req.timeToShow() > 0 && o.Stdio.IsTerminal {
+			o.Out.Say("a Celery worker takes about a minute to show whether it has restarted")
 		}
-		return o.waitFor(ctx, s, c, f.timeout)
+		return waitFor(ctx, o, s, c, f.timeout)
 	}
 	if !offline {
-		return o.showCommand(ctx, s, c)
+		return showCommand(ctx, o, s, c)
 	}
-	if err := o.showCommand(ctx, s, c, newDoc("agent_offline", true)); err != nil {
+	if err := showCommand(ctx, o, s, c, cli.Doc("agent_offline", true)); err != nil {
 		return err
 	}
-	exit := exitf(ExitDegraded, "the agent is offline: command %s stays pending", c.V.ID)
-	exit.hint = "`signalbox commands explain " + c.V.ID + "` shows what it is waiting for"
+	exit := cli.Exitf(cli.ExitDegraded, "the agent is offline: command %s stays pending", c.V.ID)
+	exit.Hint = "`signalbox commands explain " + c.V.ID + "` shows what it is waiting for"
 	return exit
 }
 
 // postCommand issues a command. offline tells that it was kept for an agent that is away.
-func (s *scope) postCommand(ctx context.Context, agentID string, req issueRequest, f issueFlags) (c record[shape.Command], offline bool, err error) {
+func postCommand(ctx context.Context, s *cli.Scope, agentID string, req issueRequest,
+	f issueFlags) (c cli.Record[shape.Command], offline bool, err error) {
 	*req.body.Options() = shape.CommandOptions{AgentID: shape.UUID(agentID), IdempotencyKey: f.idempotencyKey,
 		TimeoutSeconds: int(f.deadline / time.Second)}
-	path := s.path("commands")
+	path := s.Path("commands")
 	if req.route != "" {
-		path = s.path("commands", req.route)
+		path = s.Path("commands", req.route)
 	}
-	err = s.post(ctx, path, req.body, &c)
+	err = s.Post(ctx, path, req.body, &c)
 	if offline = fault.Is(err, fault.AgentOffline); offline {
-		c, err = s.keptCommand(ctx, err)
+		c, err = keptCommand(ctx, s, err)
 	}
 	return c, offline, err
 }
 
 // keptCommand finds the row that an agent_offline answer says was kept pending.
-func (s *scope) keptCommand(ctx context.Context, offline error) (record[shape.Command], error) {
-	var c record[shape.Command]
-	var api *apiError
+func keptCommand(ctx context.Context, s *cli.Scope, offline error) (cli.Record[shape.Command], error) {
+	var c cli.Record[shape.Command]
+	var api *cli.APIError
 	if !errors.As(offline, &api) {
 		return c, offline
 	}
-	id, _ := api.fault.Details["command_id"].(string)
-	if id, ok := fullID(id); ok {
-		return c, s.get(ctx, s.path("commands", id), nil, &c)
+	id, _ := api.Fault.Details["command_id"].(string)
+	if id, ok := cli.FullID(id); ok {
+		return c, s.Get(ctx, s.Path("commands", id), nil, &c)
 	}
 	return c, offline
 }
 
 // waitFor follows the command until it is finished, shows it, and returns its outcome as the exit.
-func (o *options) waitFor(ctx context.Context, s *scope, c record[shape.Command], timeout time.Duration) error {
+func waitFor(ctx context.Context, o *cli.Options, s *cli.Scope, c cli.Record[shape.Command], timeout time.Duration) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	waitCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := o.awaitCommand(waitCtx, s, &c); err != nil && waitCtx.Err() == nil {
+	if err := awaitCommand(waitCtx, o, s, &c); err != nil && waitCtx.Err() == nil {
 		return err
 	}
 	if ctx.Err() != nil {
-		return exitf(ExitFailed, "stopped waiting; command %s continues", c.V.ID)
+		return cli.Exitf(cli.ExitFailed, "stopped waiting; command %s continues", c.V.ID)
 	}
-	if err := o.showCommand(ctx, s, c, newDoc("timed_out", !c.V.Terminal())); err != nil {
+	if err := showCommand(ctx, o, s, c, cli.Doc("timed_out", !c.V.Terminal())); err != nil {
 		return err
 	}
 	return outcome(c.V, timeout)
@@ -233,25 +236,25 @@ func (o *options) waitFor(ctx context.Context, s *scope, c record[shape.Command]
 
 // awaitCommand follows a command until it has ended or ctx has. The row is read again each time the stream has been opened: what
 // happened before that the stream does not tell.
-func (o *options) awaitCommand(ctx context.Context, s *scope, c *record[shape.Command]) error {
+func awaitCommand(ctx context.Context, o *cli.Options, s *cli.Scope, c *cli.Record[shape.Command]) error {
 	if c == nil || c.V.Terminal() || ctx.Err() != nil {
 		return nil
 	}
 	query := bind.Values(shape.CommandStreamQuery{CommandID: shape.UUID(c.V.ID)})
-	follow := &stream{client: s.client, path: s.path("commands", "stream"), query: query, follow: true,
-		delay: o.retryDelay, notice: o.out.say, opened: func(ctx context.Context) error { return s.recheck(ctx, c) }}
-	return follow.run(ctx, func(*streamRecord) error { return s.recheck(ctx, c) })
+	follow := &cli.Stream{Client: s.Client, Path: s.Path("commands", "stream"), Query: query, Follow: true,
+		Delay: o.RetryDelay, Notice: o.Out.Say, Opened: func(ctx context.Context) error { return recheck(ctx, s, c) }}
+	return follow.Run(ctx, func(*cli.StreamRecord) error { return recheck(ctx, s, c) })
 }
 
 // recheck reads the row and ends the stream when the command is finished.
-func (s *scope) recheck(ctx context.Context, c *record[shape.Command]) error {
-	var latest record[shape.Command]
-	if err := s.get(ctx, s.path("commands", c.V.ID), nil, &latest); err != nil {
+func recheck(ctx context.Context, s *cli.Scope, c *cli.Record[shape.Command]) error {
+	var latest cli.Record[shape.Command]
+	if err := s.Get(ctx, s.Path("commands", c.V.ID), nil, &latest); err != nil {
 		return err
 	}
 	*c = latest
 	if latest.V.Terminal() {
-		return errStop
+		return cli.ErrStop
 	}
 	return nil
 }
@@ -265,14 +268,14 @@ func outcome(c shape.Command, waited time.Duration) error {
 		}
 		return nil
 	case "failed":
-		return exitf(ExitFailed, "command %s failed: %s", c.ID, oneLine(text(c.Error)))
+		return cli.Exitf(cli.ExitFailed, "command %s failed: %s", c.ID, cli.OneLine(cli.Text(c.Error)))
 	case "cancelled":
-		return exitf(ExitFailed, "command %s was cancelled", c.ID)
+		return cli.Exitf(cli.ExitFailed, "command %s was cancelled", c.ID)
 	case "timeout":
-		return exitf(ExitTimeout, "command %s timed out: %s", c.ID, oneLine(text(c.Error)))
+		return cli.Exitf(cli.ExitTimeout, "command %s timed out: %s", c.ID, cli.OneLine(cli.Text(c.Error)))
 	}
-	exit := exitf(ExitTimeout, "command %s is still %s after %s", c.ID, c.Status, waited)
-	exit.hint = "`signalbox commands explain " + c.ID + "` shows what it is waiting for"
+	exit := cli.Exitf(cli.ExitTimeout, "command %s is still %s after %s", c.ID, c.Status, waited)
+	exit.Hint = "`signalbox commands explain " + c.ID + "` shows what it is waiting for"
 	return exit
 }
 
@@ -293,18 +296,18 @@ func failedRetries(c shape.Command) error {
 	if failed == 0 {
 		return nil
 	}
-	exit := exitf(ExitFailed, "command %s completed, but %d of its retries failed", c.ID, failed)
+	exit := cli.Exitf(cli.ExitFailed, "command %s completed, but %d of its retries failed", c.ID, failed)
 	if ids := slices.Sorted(maps.Keys(reasons)); len(ids) > 0 {
-		exit.msg += oneLine("; task " + ids[0] + ": " + reasons[ids[0]])
+		exit.Msg += cli.OneLine("; task " + ids[0] + ": " + reasons[ids[0]])
 	}
-	exit.hint = "repeat it only for the tasks that were not retried; Celery needs result_extended to keep their names and arguments"
+	exit.Hint = "repeat it only for the tasks that were not retried; Celery needs result_extended to keep their names and arguments"
 	return exit
 }
 
 // rawPayload parses --payload; absent means an empty object.
-func rawPayload(j *jsonFlag) json.RawMessage {
-	if j.raw == nil {
+func rawPayload(j *cli.JSONFlag) json.RawMessage {
+	if j.Raw == nil {
 		return json.RawMessage("{}")
 	}
-	return j.raw
+	return j.Raw
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
+
+	"signalbox/commands/cli"
 )
 
 // scheduleRef names a schedule that a scheduler adapter of the agent owns.
@@ -25,8 +27,8 @@ func (r *scheduleRef) request(action string) (issueRequest, error) {
 func scheduleFireVerb() issueVerb {
 	var (
 		scheduleID, name, task, engine, queue, fireID, at string
-		args                                              = jsonFlag{kind: '[', raw: []byte("[]")}
-		kwargs                                            = jsonFlag{kind: '{', raw: []byte("{}")}
+		args                                              = cli.JSONFlag{Kind: '[', Raw: []byte("[]")}
+		kwargs                                            = cli.JSONFlag{Kind: '{', Raw: []byte("{}")}
 	)
 	return issueVerb{
 		use: "schedule-fire", short: "Run a schedule's task once",
@@ -49,7 +51,7 @@ The id is generated unless you set --fire-id.`,
 			now := time.Now().UTC()
 			scheduled := now
 			if at != "" {
-				t, err := parseTime("--scheduled-for", at)
+				t, err := cli.ParseTime("--scheduled-for", at)
 				if err != nil {
 					return issueRequest{}, err
 				}
@@ -58,15 +60,15 @@ The id is generated unless you set --fire-id.`,
 			if fireID == "" {
 				fireID = uuid.NewString()
 			}
-			id, ok := fullID(fireID)
+			id, ok := cli.FullID(fireID)
 			if !ok {
-				return issueRequest{}, usagef("--fire-id: %q is not a UUID", fireID)
+				return issueRequest{}, cli.Usagef("--fire-id: %q is not a UUID", fireID)
 			}
 			if name == "" {
 				name = scheduleID
 			}
 			payload := map[string]any{"schedule_id": scheduleID, "schedule_name": name, "task_name": task, "engine": engine,
-				"queue": orNull(queue), "args": args.value(), "kwargs": kwargs.value(), "fire_id": id,
+				"queue": cli.OrNull(queue), "args": args.Value(), "kwargs": kwargs.Value(), "fire_id": id,
 				"scheduled_for": scheduled.Format(time.RFC3339Nano), "fired_at": now.Format(time.RFC3339Nano)}
 			return genericRequest("schedule.fire", "schedule", scheduleID, payload)
 		},
@@ -143,7 +145,7 @@ func scheduleResyncVerb() issueVerb {
 func scheduleExternalVerb(word string) issueVerb {
 	var (
 		owner   string
-		payload = jsonFlag{kind: '{'}
+		payload = cli.JSONFlag{Kind: '{'}
 	)
 	verb := issueVerb{
 		use: "schedule-external-" + word, short: "Start the external schedule projection of an agent",

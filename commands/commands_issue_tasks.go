@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -48,23 +49,23 @@ func mustRequire(cmd *cobra.Command, names ...string) {
 
 // retryFlags say how a task is run again.
 type retryFlags struct {
-	args, kwargs jsonFlag
+	args, kwargs cli.JSONFlag
 	delay        time.Duration
 }
 
 func (f *retryFlags) add(cmd *cobra.Command) {
-	f.args.kind, f.kwargs.kind = '[', '{'
+	f.args.Kind, f.kwargs.Kind = '[', '{'
 	cmd.Flags().Var(&f.args, "args", "positional arguments instead of the original ones; needs --kwargs too")
 	cmd.Flags().Var(&f.kwargs, "kwargs", "keyword arguments instead of the original ones; needs --args too")
-	durationVar(cmd.Flags(), &f.delay, "delay", 0, "run it this much later, whole seconds up to 24h")
+	cli.DurationVar(cmd.Flags(), &f.delay, "delay", 0, "run it this much later, whole seconds up to 24h")
 	cmd.MarkFlagsRequiredTogether("args", "kwargs")
 }
 
 func (f *retryFlags) fill(cmd *cobra.Command, body *shape.RetryTask) error {
-	body.OverrideArgs, body.OverrideKwargs = f.args.raw, f.kwargs.raw
+	body.OverrideArgs, body.OverrideKwargs = f.args.Raw, f.kwargs.Raw
 	if cmd.Flags().Changed("delay") {
 		if f.delay < 0 || f.delay > 24*time.Hour || f.delay%time.Second != 0 {
-			return usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))
+			return cli.Usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))
 		}
 		body.ETASeconds = new(int(f.delay / time.Second))
 	}
@@ -116,7 +117,7 @@ func requeueDeadLetterVerb() issueVerb {
 
 func bulkRetryVerb() issueVerb {
 	var (
-		filter = jsonFlag{kind: '{'}
+		filter = cli.JSONFlag{Kind: '{'}
 		engine string
 		state  string
 		queue  string
@@ -147,10 +148,10 @@ survives restarts and shows progress.`,
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
 			if most < 1 || most > 10000 {
-				return issueRequest{}, usagef("--max: must be between 1 and 10000, got %d", most)
+				return issueRequest{}, cli.Usagef("--max: must be between 1 and 10000, got %d", most)
 			}
-			var value any = filter.value()
-			if filter.raw == nil {
+			var value any = filter.Value()
+			if filter.Raw == nil {
 				value = shape.BulkRetryFilter{TaskIDs: taskIDs, RetryFilter: shape.RetryFilter{Engine: engine, State: state, Queue: queue, Name: name}}
 			}
 			// Its own route takes no task ids any more (agents E.9); this one is for what the published adapters want.
@@ -173,12 +174,12 @@ func withoutEmpty(m map[string]any) map[string]any {
 type newTask struct {
 	name, queue, eta, engine string
 	priority                 int
-	args, kwargs             jsonFlag
+	args, kwargs             cli.JSONFlag
 }
 
 // addFlags adds all but the name.
 func (t *newTask) addFlags(cmd *cobra.Command) {
-	t.args, t.kwargs = jsonFlag{kind: '[', raw: json.RawMessage("[]")}, jsonFlag{kind: '{', raw: json.RawMessage("{}")}
+	t.args, t.kwargs = cli.JSONFlag{Kind: '[', Raw: json.RawMessage("[]")}, cli.JSONFlag{Kind: '{', Raw: json.RawMessage("{}")}
 	cmd.Flags().Var(&t.args, "args", "positional arguments as a JSON list")
 	cmd.Flags().Var(&t.kwargs, "kwargs", "keyword arguments as a JSON object")
 	cmd.Flags().StringVar(&t.engine, "engine", "", "engine to submit to, when the agent has several")
@@ -188,11 +189,11 @@ func (t *newTask) addFlags(cmd *cobra.Command) {
 }
 
 func (t *newTask) request(cmd *cobra.Command) (issueRequest, error) {
-	payload := map[string]any{"name": t.name, "args": t.args.value(), "kwargs": t.kwargs.value(),
-		"queue": orNull(t.queue), "priority": nil, "eta": nil}
+	payload := map[string]any{"name": t.name, "args": t.args.Value(), "kwargs": t.kwargs.Value(),
+		"queue": cli.OrNull(t.queue), "priority": nil, "eta": nil}
 	if cmd.Flags().Changed("priority") {
 		if t.priority < 0 || t.priority > 255 {
-			return issueRequest{}, usagef("--priority: must be between 0 and 255, got %d", t.priority)
+			return issueRequest{}, cli.Usagef("--priority: must be between 0 and 255, got %d", t.priority)
 		}
 		payload["priority"] = t.priority
 	}
@@ -200,7 +201,7 @@ func (t *newTask) request(cmd *cobra.Command) (issueRequest, error) {
 		payload["engine"] = t.engine
 	}
 	if t.eta != "" {
-		at, err := parseTime("--eta", t.eta)
+		at, err := cli.ParseTime("--eta", t.eta)
 		if err != nil {
 			return issueRequest{}, err
 		}
@@ -221,13 +222,6 @@ func submitTaskVerb() issueVerb {
 		},
 		request: task.request,
 	}
-}
-
-func orNull(s string) any {
-	if s == "" {
-		return nil
-	}
-	return s
 }
 
 func reconcileTaskVerb() issueVerb {
@@ -256,7 +250,7 @@ func actionNames() []string {
 func rawVerb() issueVerb {
 	var (
 		action, targetType, targetID string
-		payload                      = jsonFlag{kind: '{'}
+		payload                      = cli.JSONFlag{Kind: '{'}
 	)
 	return issueVerb{
 		use: "raw", short: "Issue any action with a payload as given",

@@ -3,9 +3,10 @@ package commands
 import (
 	"regexp"
 
-	"signalbox/transport/api/shape"
-
 	"github.com/spf13/cobra"
+
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
 )
 
 func purgeQueueVerb() issueVerb {
@@ -34,7 +35,7 @@ the confirmation token was made for; --force skips that check. Needs the admin r
 			body := &shape.PurgeQueue{Queue: queue, ConfirmToken: token, Force: force, Engine: engine}
 			if cmd.Flags().Changed("observed-depth") {
 				if depth < 0 {
-					return issueRequest{}, usagef("--observed-depth: must not be negative, got %d", depth)
+					return issueRequest{}, cli.Usagef("--observed-depth: must not be negative, got %d", depth)
 				}
 				body.ObservedDepth = new(int64(depth))
 			}
@@ -101,7 +102,7 @@ func poolResizeVerb() issueVerb {
 				name, delta = "shrink", shrink
 			}
 			if delta < 1 || delta > 100 {
-				return issueRequest{}, usagef("--%s: must be between 1 and 100, got %d", name, delta)
+				return issueRequest{}, cli.Usagef("--%s: must be between 1 and 100, got %d", name, delta)
 			}
 			if name == "shrink" {
 				delta = -delta
@@ -154,7 +155,7 @@ func rateLimitVerb() issueVerb {
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
 			if !rateForm.MatchString(rate) {
-				return issueRequest{}, usagef("--rate: must be 0 for no limit, or a whole number with an optional /s, /m or /h, "+
+				return issueRequest{}, cli.Usagef("--rate: must be 0 for no limit, or a whole number with an optional /s, /m or /h, "+
 					"such as 10/m; got %q", rate)
 			}
 			body := &shape.RateLimit{TaskName: task, Rate: rate, WorkerName: worker, Engine: engine}
@@ -180,9 +181,9 @@ func deadLetterListVerb() issueVerb {
 		},
 		request: func(*cobra.Command) (issueRequest, error) {
 			if limit < 1 || limit > 200 {
-				return issueRequest{}, usagef("--limit: must be between 1 and 200, got %d", limit)
+				return issueRequest{}, cli.Usagef("--limit: must be between 1 and 200, got %d", limit)
 			}
-			payload := map[string]any{"engine": engine, "queue": orNull(queue), "limit": limit, "cursor": orNull(cursor)}
+			payload := map[string]any{"engine": engine, "queue": cli.OrNull(queue), "limit": limit, "cursor": cli.OrNull(cursor)}
 			return genericRequest("dlq.list", "queue", queue, payload)
 		},
 	}

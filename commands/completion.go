@@ -3,14 +3,14 @@ package commands
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newCompletionCommand(opts *options) *cobra.Command {
+func newCompletionCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "completion bash|zsh|fish|powershell",
 		Short: "Write a completion script for a shell",
@@ -38,66 +38,29 @@ reached.`,
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("shell", args[0]).with("script", b.String()), func() error {
-				return opts.out.writeLine([]byte(strings.TrimRight(b.String(), "\n")))
+			return opts.Print(cli.Doc("shell", args[0]).With("script", b.String()), func() error {
+				return opts.Out.WriteLine([]byte(strings.TrimRight(b.String(), "\n")))
 			})
 		},
 	}
 	return cmd
 }
 
-// completionPatience bounds what a completion may ask the server: a shell must not hang on a tab.
-const completionPatience = time.Second
-
-func (o *options) completeProjects(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
-	defer cancel()
-	c := o.newClient()
-	projects, err := listProjects(ctx, c, false)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var slugs []string
-	for _, p := range projects {
-		if strings.HasPrefix(p.V.Slug, prefix) {
-			slugs = append(slugs, p.V.Slug+"\t"+oneLine(p.V.Name))
-		}
-	}
-	return slugs, cobra.ShellCompDirectiveNoFileComp
-}
-
-func (o *options) completeAgents() cobra.CompletionFunc {
+func completeAgents(o *cli.Options) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
 		defer cancel()
-		s := o.newScope(ctx)
-		var agents []record[shape.Agent]
-		if err := s.get(ctx, s.path("agents"), nil, &agents); err != nil {
+		s := o.Scope(ctx)
+		var agents []cli.Record[shape.Agent]
+		if err := s.Get(ctx, s.Path("agents"), nil, &agents); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		var names []string
 		for _, a := range agents {
 			if strings.HasPrefix(a.V.Name, prefix) {
-				names = append(names, oneLine(a.V.Name)+"\t"+a.V.State)
+				names = append(names, cli.OneLine(a.V.Name)+"\t"+a.V.State)
 			}
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
-}
-
-// firstArg completes the first argument only.
-func firstArg(complete cobra.CompletionFunc) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		return complete(cmd, args, prefix)
-	}
-}
-
-func contextOf(cmd *cobra.Command) context.Context {
-	if ctx := cmd.Context(); ctx != nil {
-		return ctx
-	}
-	return context.Background()
 }

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"slices"
@@ -13,21 +12,15 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 )
-
-// clientEnv are the SIGNALBOX_ variables that are no settings of the appliance: the ones clients read.
-var clientEnv = [...]string{"SIGNALBOX_SERVER", "SIGNALBOX_API_KEY", "SIGNALBOX_API_KEY_FILE", "SIGNALBOX_CA_FILE", "SIGNALBOX_PROJECT",
-	"SIGNALBOX_DAEMON_CONFIG"}
-
-// settingFlags gives a command one flag for every setting of the appliance; those given are laid over file and environment.
-type settingFlags struct{ given map[string]string }
 
 // settingKeys are made once, for the several commands that have them as flags.
 var settingKeys = sync.OnceValue(config.Keys)
 
-// add defines the flags on cmd. The data directory has a global flag already.
-func (s *settingFlags) add(cmd *cobra.Command) {
-	s.given = map[string]string{}
+// addSettingFlags defines the flags on cmd. The data directory has a global flag already.
+func addSettingFlags(s *cli.SettingFlags, cmd *cobra.Command) {
+	s.Given = map[string]string{}
 	present := settingKeys()
 	for i, key := range slices.Concat(present, config.RetiredKeys()) {
 		if key.Path == "data_dir" {
@@ -36,12 +29,12 @@ func (s *settingFlags) add(cmd *cobra.Command) {
 		define := func(value *settingFlag, name, usage string) {
 			cmd.Flags().VarPF(value, name, "", usage).Hidden = i >= len(present)
 		}
-		define(&settingFlag{into: s.given, path: key.Path, kind: key.Kind}, key.Flag, key.Doc)
+		define(&settingFlag{into: s.Given, path: key.Path, kind: key.Kind}, key.Flag, key.Doc)
 		if key.Kind == "boolean" {
 			cmd.Flags().Lookup(key.Flag).NoOptDefVal = "true"
 		}
 		if key.Secret {
-			define(&settingFlag{into: s.given, path: key.Path + "_file", kind: "file"}, key.Flag+"-file",
+			define(&settingFlag{into: s.Given, path: key.Path + "_file", kind: "file"}, key.Flag+"-file",
 				"File that holds the value of --"+key.Flag+".")
 		}
 	}
@@ -75,34 +68,7 @@ func (f *settingFlag) Set(text string) error {
 	return nil
 }
 
-// loadConfig loads the configuration with the global flags and the given setting flags on top. A configuration that breaks
-// rules comes back as *config.InvalidError.
-func (o *options) loadConfig(s *settingFlags) (*config.Config, *config.Origins, []config.Warning, error) {
-	cfg, origins, warnings, err := config.Load(o.configSources(s))
-	if service := o.service(); service != nil && err == nil {
-		service.Resolve(&cfg.Server.AdminSocket, &cfg.Backup.Dir, &cfg.Server.TLSCertFile, &cfg.Server.TLSKeyFile, &cfg.Server.TLSTrustDir)
-	}
-	return cfg, origins, warnings, err
-}
-
-func (o *options) configSources(s *settingFlags) config.LoadOptions {
-	flags := map[string]string{}
-	if s != nil {
-		for path, text := range s.given {
-			flags[path] = text
-		}
-	}
-	if o.dataDir != "" {
-		flags["data_dir"] = o.dataDir
-	}
-	sources := config.LoadOptions{File: cmp.Or(o.configFile, o.recoveredConfig()), Env: o.stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
-	if service := o.service(); service != nil {
-		o.asUnit(service, &sources)
-	}
-	return sources
-}
-
-func newConfigCommand(opts *options) *cobra.Command {
+func newConfigCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "config",
 		Short:   "Show, check or create the configuration",
@@ -112,63 +78,63 @@ func newConfigCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newConfigShowCommand(opts *options) *cobra.Command {
-	var settings settingFlags
+func newConfigShowCommand(opts *cli.Options) *cobra.Command {
+	var settings cli.SettingFlags
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Show every setting in effect and where its value came from; secrets are masked",
 		Example: `  signalbox config show
   signalbox config show --config /etc/signalbox/signalbox.toml --listen 127.0.0.1:7800 --json`,
 		RunE: func(*cobra.Command, []string) error {
-			cfg, origins, warnings, err := opts.loadConfig(&settings)
+			cfg, origins, warnings, err := opts.LoadConfig(&settings)
 			if err != nil {
-				return &usageError{err: err}
+				return &cli.UsageError{Err: err}
 			}
 			entries := config.Show(cfg, origins)
-			return opts.print(newDoc("settings", entries).with("warnings", warningTexts(warnings)), func() error {
-				opts.sayWarnings(warnings)
-				opts.out.wrote = true
-				return config.WriteShow(opts.stdio.Out, entries)
+			return opts.Print(cli.Doc("settings", entries).With("warnings", warningTexts(warnings)), func() error {
+				sayWarnings(opts, warnings)
+				opts.Out.Wrote = true
+				return config.WriteShow(opts.Stdio.Out, entries)
 			})
 		},
 	}
-	settings.add(cmd)
+	addSettingFlags(&settings, cmd)
 	return cmd
 }
 
-func newConfigCheckCommand(opts *options) *cobra.Command {
-	var settings settingFlags
+func newConfigCheckCommand(opts *cli.Options) *cobra.Command {
+	var settings cli.SettingFlags
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Validate the configuration and report all problems",
 		Example: `  signalbox config check --config /etc/signalbox/signalbox.toml
   signalbox config check --json`,
 		RunE: func(*cobra.Command, []string) error {
-			sources := opts.configSources(&settings)
+			sources := opts.ConfigSources(&settings)
 			sources.Inspect = server.Inspect
 			_, _, warnings, err := config.Load(sources)
 			var invalid *config.InvalidError
 			if err != nil && !errors.As(err, &invalid) {
 				return err
 			}
-			if !opts.json {
-				opts.sayWarnings(warnings)
+			if !opts.JSON {
+				sayWarnings(opts, warnings)
 			}
-			doc := newDoc("ok", err == nil).with("problems", problemDocs(invalid)).
-				with("warnings", warningTexts(warnings))
-			if err := opts.print(doc, nil); err != nil {
+			doc := cli.Doc("ok", err == nil).With("problems", problemDocs(invalid)).
+				With("warnings", warningTexts(warnings))
+			if err := opts.Print(doc, nil); err != nil {
 				return err
 			}
 			if err != nil {
-				return &usageError{err: err}
+				return &cli.UsageError{Err: err}
 			}
-			if !opts.json {
-				opts.out.text("the configuration is valid")
+			if !opts.JSON {
+				opts.Out.Text("the configuration is valid")
 			}
 			return nil
 		},
 	}
-	settings.add(cmd)
+	addSettingFlags(&settings, cmd)
 	return cmd
 }
 
@@ -196,13 +162,13 @@ func warningTexts(warnings []config.Warning) []string {
 	return texts
 }
 
-func (o *options) sayWarnings(warnings []config.Warning) {
+func sayWarnings(o *cli.Options, warnings []config.Warning) {
 	for _, w := range warnings {
-		o.out.say("warning: %s", w)
+		o.Out.Say("warning: %s", w)
 	}
 }
 
-func newConfigInitCommand(opts *options) *cobra.Command {
+func newConfigInitCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "init [FILE]",
 		Short: "Write a commented configuration file with every default; never overwrites",
@@ -214,19 +180,19 @@ func newConfigInitCommand(opts *options) *cobra.Command {
 			if len(args) == 1 {
 				path = args[0]
 			}
-			if opts.assets.ExampleConfig == "" {
-				return exitf(ExitFailed, "this build carries no example configuration")
+			if opts.Assets.ExampleConfig == "" {
+				return cli.Exitf(cli.ExitFailed, "this build carries no example configuration")
 			}
-			err := config.Init(path, []byte(opts.assets.ExampleConfig))
+			err := config.Init(path, []byte(opts.Assets.ExampleConfig))
 			if errors.Is(err, fs.ErrExist) {
-				return exitf(ExitConflict, "%s exists already; it was left as it is", path)
+				return cli.Exitf(cli.ExitConflict, "%s exists already; it was left as it is", path)
 			}
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("path", path), func() error {
-				opts.out.text("%s", path)
-				opts.out.say("start with: signalbox serve --config %s", path)
+			return opts.Print(cli.Doc("path", path), func() error {
+				opts.Out.Text("%s", path)
+				opts.Out.Say("start with: signalbox serve --config %s", path)
 				return nil
 			})
 		},

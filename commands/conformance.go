@@ -18,11 +18,12 @@ import (
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/sim/roomclient"
 	"signalbox/transport/sim/roomclient/conformance"
 )
 
-func newConformanceCommand(opts *options) *cobra.Command {
+func newConformanceCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "conformance",
 		Short: "Check that a server keeps to a protocol",
@@ -43,7 +44,7 @@ type conformanceRooms struct {
 	timeout      time.Duration
 }
 
-func newConformanceRoomsCommand(opts *options) *cobra.Command {
+func newConformanceRoomsCommand(opts *cli.Options) *cobra.Command {
 	var c conformanceRooms
 	cmd := &cobra.Command{
 		Use:   "rooms",
@@ -65,20 +66,20 @@ what was seen, or why it was skipped. A run takes about two minutes, most of the
 	f.StringVar(&c.keyFile, "key-file", "", "file with the registration key")
 	f.StringArrayVar(&c.agentKeys, "agent-key", nil, "ID=KEY of an agent that exists; give it twice")
 	f.IntSliceVar(&c.only, "only", nil, "only the vectors of these numbers")
-	durationVar(f, &c.timeout, "timeout", conformance.DefaultTimeout, "longest time for one vector, beside what it has to wait")
+	cli.DurationVar(f, &c.timeout, "timeout", conformance.DefaultTimeout, "longest time for one vector, beside what it has to wait")
 	return cmd
 }
 
 // options reads the flags.
-func (c *conformanceRooms) options(opts *options) (o conformance.Options, err error) {
+func (c *conformanceRooms) options(opts *cli.Options) (o conformance.Options, err error) {
 	known := len(conformance.Vectors())
 	for _, n := range c.only {
 		if n < 1 || n > known {
-			return o, usagef("--only: the vectors are numbered 1 to %d, got %d", known, n)
+			return o, cli.Usagef("--only: the vectors are numbered 1 to %d, got %d", known, n)
 		}
 	}
 	if c.timeout < time.Second {
-		return o, usagef("--timeout: must be at least 1s, got %s", c.timeout)
+		return o, cli.Usagef("--timeout: must be at least 1s, got %s", c.timeout)
 	}
 	if err := c.checkKeys(); err != nil {
 		return o, err
@@ -87,11 +88,11 @@ func (c *conformanceRooms) options(opts *options) (o conformance.Options, err er
 	text := ""
 	switch {
 	case c.key != "":
-		text, err = cleanAPIKey("--key", c.key)
+		text, err = cli.CleanAPIKey("--key", c.key)
 	case c.keyFile != "":
-		text, err = readAPIKey("--key-file", c.keyFile)
+		text, err = cli.ReadAPIKey("--key-file", c.keyFile)
 	case len(c.agentKeys) != 2:
-		return o, usagef("--agent-key: two agents are needed, got %d", len(c.agentKeys))
+		return o, cli.Usagef("--agent-key: two agents are needed, got %d", len(c.agentKeys))
 	}
 	if err != nil {
 		return o, err
@@ -103,7 +104,7 @@ func (c *conformanceRooms) options(opts *options) (o conformance.Options, err er
 			return o, err
 		}
 		if slices.ContainsFunc(o.Agents, func(other conformance.Agent) bool { return other.ID == a.ID }) {
-			return o, usagef("--agent-key: the two agents must differ")
+			return o, cli.Usagef("--agent-key: the two agents must differ")
 		}
 		o.Agents = append(o.Agents, a)
 	}
@@ -120,80 +121,80 @@ func (c *conformanceRooms) checkKeys() error {
 	}
 	switch ways {
 	case 0:
-		return usagef("a registration key is needed: make one with `signalbox roomagents keys mint conformance --out registration.key` " +
+		return cli.Usagef("a registration key is needed: make one with `signalbox roomagents keys mint conformance --out registration.key` " +
 			"and give it with --key-file; where none can be had, name two agents that exist with --agent-key")
 	case 1:
 		return nil
 	}
-	return usagef("give only one of --key, --key-file and --agent-key")
+	return cli.Usagef("give only one of --key, --key-file and --agent-key")
 }
 
 // readAgentKey reads ID=KEY. Its errors show no key.
 func readAgentKey(pair string) (conformance.Agent, error) {
 	id, key, ok := strings.Cut(pair, "=")
 	if !ok {
-		return conformance.Agent{}, usagef("--agent-key: must be ID=KEY")
+		return conformance.Agent{}, cli.Usagef("--agent-key: must be ID=KEY")
 	}
 	parsed, err := uuid.Parse(id)
 	if err != nil {
-		return conformance.Agent{}, usagef("--agent-key: %q is not the id of an agent", truncate.FitRunes(oneLine(id), 40))
+		return conformance.Agent{}, cli.Usagef("--agent-key: %q is not the id of an agent", truncate.FitRunes(cli.OneLine(id), 40))
 	}
-	key, err = cleanAPIKey("--agent-key", key)
+	key, err = cli.CleanAPIKey("--agent-key", key)
 	return conformance.Agent{ID: parsed, Key: secret.NewText(key)}, err
 }
 
 // reach sets how the server is reached. There is no local way: what is asked is what clients of the network see.
-func (c *conformanceRooms) reach(opts *options, o *conformance.Options) error {
-	server, origin := opts.server, "--server"
+func (c *conformanceRooms) reach(opts *cli.Options, o *conformance.Options) error {
+	server, origin := opts.Server, "--server"
 	if server == "" {
-		server, origin = opts.stdio.env("SIGNALBOX_SERVER"), "SIGNALBOX_SERVER"
+		server, origin = opts.Stdio.Getenv("SIGNALBOX_SERVER"), "SIGNALBOX_SERVER"
 	}
 	if server == "" {
-		return usagef("--server: is required, the base URL that agents use")
+		return cli.Usagef("--server: is required, the base URL that agents use")
 	}
-	remote, err := opts.newRemoteClient(origin, server)
+	remote, err := opts.RemoteClient(origin, server)
 	if err != nil {
 		return err
 	}
-	base, err := url.Parse(remote.base)
+	base, err := url.Parse(remote.Base)
 	if err != nil {
-		return usagef("%s: not a URL", origin)
+		return cli.Usagef("%s: not a URL", origin)
 	}
 	if base.Scheme == "http" && !loopback.Is(base.Hostname()) {
-		opts.out.say("warning: sending keys to %s without TLS", base.Host)
+		opts.Out.Say("warning: sending keys to %s without TLS", base.Host)
 	}
-	o.Endpoint, o.HTTP = remote.base, remote.http
-	if t, ok := remote.http.Transport.(*http.Transport); ok && t.TLSClientConfig != nil {
+	o.Endpoint, o.HTTP = remote.Base, remote.HTTP
+	if t, ok := remote.HTTP.Transport.(*http.Transport); ok && t.TLSClientConfig != nil {
 		o.TLS = &tls.Config{RootCAs: t.TLSClientConfig.RootCAs, MinVersion: tls.VersionTLS12}
 	}
 	return nil
 }
 
-func (c *conformanceRooms) run(ctx context.Context, opts *options) error {
+func (c *conformanceRooms) run(ctx context.Context, opts *cli.Options) error {
 	o, err := c.options(opts)
 	if err != nil {
 		return err
 	}
 	defer o.HTTP.CloseIdleConnections()
-	if !opts.json {
-		o.Report = func(r conformance.Result) { opts.out.vector(&r) }
+	if !opts.JSON {
+		o.Report = func(r conformance.Result) { showVector(opts.Out, &r) }
 	}
 	report, err := conformance.Run(ctx, o)
 	for _, left := range report.Left {
-		opts.out.say("left behind: %s", oneLine(left))
+		opts.Out.Say("left behind: %s", cli.OneLine(left))
 	}
 	if err != nil && len(report.Results) == 0 {
 		return conformanceTrouble(o.Endpoint, err)
 	}
 	failed := report.Failures()
-	if e := opts.showReport(o.Endpoint, &report); e != nil {
+	if e := showReport(opts, o.Endpoint, &report); e != nil {
 		return e
 	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("broken off: %w", err)
 	case failed > 0:
-		return exitf(ExitFailed, "%d of %d vectors failed", failed, len(report.Results))
+		return cli.Exitf(cli.ExitFailed, "%d of %d vectors failed", failed, len(report.Results))
 	}
 	return nil
 }
@@ -206,42 +207,42 @@ func conformanceTrouble(server string, err error) error {
 	)
 	switch {
 	case errors.As(err, &refused) && (refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden):
-		e := exitf(ExitAuth, "%s", oneLine(err.Error()))
-		e.hint = "a registration key is made with `signalbox roomagents keys mint`, or in the gateway with POST /gateway/api-keys; an agent's own key " +
+		e := cli.Exitf(cli.ExitAuth, "%s", cli.OneLine(err.Error()))
+		e.Hint = "a registration key is made with `signalbox roomagents keys mint`, or in the gateway with POST /gateway/api-keys; an agent's own key " +
 			"registers nothing"
 		return e
 	case errors.As(err, &refused):
-		e := exitf(ExitFailed, "%s", oneLine(err.Error()))
-		e.hint = "is this the address of a server that speaks the rooms protocol?"
+		e := cli.Exitf(cli.ExitFailed, "%s", cli.OneLine(err.Error()))
+		e.Hint = "is this the address of a server that speaks the rooms protocol?"
 		return e
 	case errors.As(err, &network):
-		return &unreachableError{target: server, err: err, hint: "check the address, and that a server listens there"}
+		return &cli.UnreachableError{Target: server, Err: err, Hint: "check the address, and that a server listens there"}
 	}
 	return err
 }
 
-// vector writes the line of one result, and under it what there is to say.
-func (p *printer) vector(r *conformance.Result) {
-	p.text("%2d  %-7s  %s", r.Number, r.Outcome, r.Name)
-	detail := truncate.FitRunes(oneLine(r.Detail), 600)
+// showVector writes the line of one result, and under it what there is to say.
+func showVector(p *cli.Printer, r *conformance.Result) {
+	p.Text("%2d  %-7s  %s", r.Number, r.Outcome, r.Name)
+	detail := truncate.FitRunes(cli.OneLine(r.Detail), 600)
 	switch {
 	case r.Rule != "":
-		p.text("             %s: %s", r.Rule, detail)
+		p.Text("             %s: %s", r.Rule, detail)
 	case detail != "":
-		p.text("             %s", detail)
+		p.Text("             %s", detail)
 	}
 }
 
 // showReport writes the sums, or the whole document.
-func (o *options) showReport(server string, r *conformance.Report) error {
+func showReport(o *cli.Options, server string, r *conformance.Report) error {
 	sums := map[conformance.Outcome]int{}
 	for i := range r.Results {
 		sums[r.Results[i].Outcome]++
 	}
-	doc := newDoc("server", server).with("passed", sums[conformance.Passed]).with("failed", sums[conformance.Failed]).
-		with("skipped", sums[conformance.Skipped]).with("vectors", nonNil(r.Results)).with("left", nonNil(r.Left))
-	return o.print(doc, func() error {
-		o.out.text("%s passed, %s failed, %s skipped", strconv.Itoa(sums[conformance.Passed]), strconv.Itoa(sums[conformance.Failed]),
+	doc := cli.Doc("server", server).With("passed", sums[conformance.Passed]).With("failed", sums[conformance.Failed]).
+		With("skipped", sums[conformance.Skipped]).With("vectors", cli.NonNil(r.Results)).With("left", cli.NonNil(r.Left))
+	return o.Print(doc, func() error {
+		o.Out.Text("%s passed, %s failed, %s skipped", strconv.Itoa(sums[conformance.Passed]), strconv.Itoa(sums[conformance.Failed]),
 			strconv.Itoa(sums[conformance.Skipped]))
 		return nil
 	})

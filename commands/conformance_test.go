@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+
+	"signalbox/commands/cli"
 )
 
 // A server that registers agents and knows nothing else: what it breaks is told with the rule, and the exit code says so.
@@ -28,8 +30,8 @@ func TestConformanceTellsWhatFailed(t *testing.T) {
 	t.Cleanup(srv.Close)
 	run := func(args ...string) (code int, out, talk string) {
 		var stdout, stderr bytes.Buffer
-		opts := newOptions(Stdio{In: strings.NewReader(""), Out: &stdout, Err: &stderr}, Assets{})
-		code = opts.execute(t.Context(), append([]string{"conformance", "rooms", "--server", srv.URL}, args...))
+		opts := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), Out: &stdout, Err: &stderr}, cli.Assets{})
+		code = execute(t.Context(), opts, append([]string{"conformance", "rooms", "--server", srv.URL}, args...))
 		return code, stdout.String(), stderr.String()
 	}
 	code, out, talk := run("--key", key, "--only", "1,3,18")
@@ -44,7 +46,7 @@ func TestConformanceTellsWhatFailed(t *testing.T) {
 			t.Errorf("stderr lacks %q:\n%s", want, talk)
 		}
 	}
-	if code != ExitFailed || strings.Contains(out+talk, "\x1b") || strings.Contains(out+talk, key) {
+	if code != cli.ExitFailed || strings.Contains(out+talk, "\x1b") || strings.Contains(out+talk, key) {
 		t.Errorf("exit code %d:\n%s%s", code, out, talk)
 	}
 
@@ -61,12 +63,12 @@ func TestConformanceTellsWhatFailed(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &doc); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if code != ExitFailed || doc.Schema != 1 || doc.Failed != 1 || len(doc.Vectors) != 1 || doc.Vectors[0].Rule != "B.3" ||
+	if code != cli.ExitFailed || doc.Schema != 1 || doc.Failed != 1 || len(doc.Vectors) != 1 || doc.Vectors[0].Rule != "B.3" ||
 		doc.Vectors[0].Outcome != "FAIL" || len(doc.Left) != 2 {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 
-	if code, out, talk := run("--key", "wrong-key"); code != ExitAuth || !strings.Contains(talk, "401") || strings.Contains(out+talk, "wrong-key") {
+	if code, out, talk := run("--key", "wrong-key"); code != cli.ExitAuth || !strings.Contains(talk, "401") || strings.Contains(out+talk, "wrong-key") {
 		t.Errorf("exit code %d:\n%s%s", code, out, talk)
 	}
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newConnectionsCommand(opts *options) *cobra.Command {
+func newConnectionsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "connections",
 		Short: "List, show and evict the live connections of room agents",
@@ -26,7 +27,7 @@ server restart.`,
 	return cmd
 }
 
-func newConnectionsListCommand(opts *options) *cobra.Command {
+func newConnectionsListCommand(opts *cli.Options) *cobra.Command {
 	var agent string
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -35,25 +36,25 @@ func newConnectionsListCommand(opts *options) *cobra.Command {
 transport, last heartbeat and the client's version.`,
 		Example: `  signalbox connections list
   signalbox connections list --agent build-bot --json`,
-		RunE: runList(opts, listing[shape.Connection]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Connection], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.Connection]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Connection], error) {
+				c := opts.Client()
 				var query shape.ConnectionsQuery
 				var err error
-				if query.Agent, err = c.findOptional(cmd.Context(), kindRoomAgent, agent); err != nil {
+				if query.Agent, err = c.FindOptional(cmd.Context(), cli.KindRoomAgent, agent); err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.Connection](cmd.Context(), c, "/connections", bind.Values(query))
+				return cli.FetchAll[shape.Connection](cmd.Context(), c, "/connections", bind.Values(query))
 			},
-			header: []string{"AGENT", "SCOPE/FILTER", "CLAIMS", "ATTACHED", "CURSOR", "LAG", "LAST BEAT", "CLIENT", "CONNECTION"},
-			row: func(r shape.Connection) []string {
-				return []string{r.Agent.Name, r.Scope + "/" + r.Filter, dash(claimNames(r)), attachment(r),
-					itoa(r.Cursor), itoa(r.Lag), beatAge(r), dash(clientText(r)), r.ConnectionID}
+			Header: []string{"AGENT", "SCOPE/FILTER", "CLAIMS", "ATTACHED", "CURSOR", "LAG", "LAST BEAT", "CLIENT", "CONNECTION"},
+			Row: func(r shape.Connection) []string {
+				return []string{r.Agent.Name, r.Scope + "/" + r.Filter, cli.Dash(claimNames(r)), attachment(r),
+					cli.Itoa(r.Cursor), cli.Itoa(r.Lag), beatAge(r), cli.Dash(clientText(r)), r.ConnectionID}
 			},
 		}),
 	}
 	cmd.Flags().StringVar(&agent, "agent", "", "only this agent's connections: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
 	return cmd
 }
 
@@ -81,59 +82,59 @@ func beatAge(c shape.Connection) string {
 }
 
 func clientText(c shape.Connection) string {
-	return strings.TrimSpace(text(c.Client) + " " + text(c.ClientVersion))
+	return strings.TrimSpace(cli.Text(c.Client) + " " + cli.Text(c.ClientVersion))
 }
 
-func newConnectionsShowCommand(opts *options) *cobra.Command {
+func newConnectionsShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show CONNECTION",
 		Short: "Show one connection",
 		Example: `  signalbox connections show 5d0c
   signalbox connections show 5d0c1c3e-8d0e-4f64-9b9f-3c2b7b1a0e11 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeConnections()),
+		ValidArgsFunction: cli.FirstArg(completeConnections(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindConnection, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindConnection, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.Connection]
-			if err := c.get(cmd.Context(), apiPath("connections", id), nil, &r); err != nil {
+			var r cli.Record[shape.Connection]
+			if err := c.Get(cmd.Context(), cli.APIPath("connections", id), nil, &r); err != nil {
 				return err
 			}
-			return opts.print(newDoc("connection", r), func() error { return opts.showConnection(r.V) })
+			return opts.Print(cli.Doc("connection", r), func() error { return showConnection(opts, r.V) })
 		},
 	}
 }
 
-func (o *options) showConnection(c shape.Connection) error {
-	protocol, lease := itoa(c.Protocol)+" (the client declared none)", ""
+func showConnection(o *cli.Options, c shape.Connection) error {
+	protocol, lease := cli.Itoa(c.Protocol)+" (the client declared none)", ""
 	if c.Declared != nil {
 		protocol = fmt.Sprintf("%d (the client speaks %d)", c.Protocol, *c.Declared)
 	}
 	if c.RoleLease != nil {
 		lease = c.RoleLease.Role + " in " + c.RoleLease.RoomName
 	}
-	err := o.out.facts(
+	err := o.Out.Facts(
 		[2]string{"connection", c.ConnectionID}, [2]string{"agent", c.Agent.Name}, [2]string{"scope", c.Scope},
 		[2]string{"filter", c.Filter}, [2]string{"claims", claimNames(c)}, [2]string{"attached", attachment(c)},
-		[2]string{"read up to", itoa(c.Cursor)}, [2]string{"behind", fmt.Sprintf("%d of %d", c.Lag, c.Head)},
-		[2]string{"generation", itoa(c.Generation)}, [2]string{"last beat", beatAge(c) + " ago"},
-		[2]string{"role", lease}, [2]string{"starts sessions", yesNo(c.SpawnCapable)}, [2]string{"client", clientText(c)},
-		[2]string{"protocol", protocol}, [2]string{"opened", o.out.when(&c.OpenedAt)})
+		[2]string{"read up to", cli.Itoa(c.Cursor)}, [2]string{"behind", fmt.Sprintf("%d of %d", c.Lag, c.Head)},
+		[2]string{"generation", cli.Itoa(c.Generation)}, [2]string{"last beat", beatAge(c) + " ago"},
+		[2]string{"role", lease}, [2]string{"starts sessions", cli.YesNo(c.SpawnCapable)}, [2]string{"client", clientText(c)},
+		[2]string{"protocol", protocol}, [2]string{"opened", o.Out.When(&c.OpenedAt)})
 	if err != nil || len(c.Placements) == 0 {
 		return err
 	}
-	o.out.text("")
+	o.Out.Text("")
 	rows := make([][]string, 0, len(c.Placements))
 	for _, p := range c.Placements {
-		rows = append(rows, []string{p.SessionID, dash(p.RoomName), p.RoomID})
+		rows = append(rows, []string{p.SessionID, cli.Dash(p.RoomName), p.RoomID})
 	}
-	return o.out.table([]string{"SESSION", "PLACED IN", "ROOM"}, rows)
+	return o.Out.Table([]string{"SESSION", "PLACED IN", "ROOM"}, rows)
 }
 
-func newConnectionsEvictCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newConnectionsEvictCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "evict CONNECTION",
 		Short: "Close a connection and release its claims, placements and role",
@@ -142,21 +143,21 @@ after the last event it handled; to keep an agent out, rotate its key first.`,
 		Example: `  signalbox connections evict 5d0c --yes
   signalbox connections evict 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeConnections()),
+		ValidArgsFunction: cli.FirstArg(completeConnections(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindConnection, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindConnection, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Close connection %s?", id)); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Close connection %s?", id)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("connections", id), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("connections", id), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("connection_id", id).with("evicted", true), opts.out.line("connection %s evicted", oneLine(id)))
+			return opts.Print(cli.Doc("connection_id", id).With("evicted", true), opts.Out.Line("connection %s evicted", cli.OneLine(id)))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }

@@ -10,10 +10,11 @@ import (
 
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newConsoleCommand(opts *options) *cobra.Command {
+func newConsoleCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "console",
 		Short: "Sign in to the web console",
@@ -26,7 +27,7 @@ func newConsoleCommand(opts *options) *cobra.Command {
 
 const resetTwoFactorHelp = "also turn off the user's two-factor authentication"
 
-func newConsoleLinkCommand(opts *options) *cobra.Command {
+func newConsoleLinkCommand(opts *cli.Options) *cobra.Command {
 	var person string
 	var resetTwoFactor bool
 	cmd := &cobra.Command{
@@ -38,31 +39,31 @@ func newConsoleLinkCommand(opts *options) *cobra.Command {
   signalbox console link --person ben@example.com --reset-two-factor`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			var c *client
+			var c *cli.Client
 			var id string
 			switch {
 			case cmd.Flags().Changed("person"):
-				c, id, err = opts.clientAnd(cmd.Context(), kindPerson, person)
+				c, id, err = opts.Find(cmd.Context(), cli.KindPerson, person)
 			case resetTwoFactor:
-				err = usagef("--reset-two-factor needs --person")
+				err = cli.Usagef("--reset-two-factor needs --person")
 			case cmd.Flags().Changed(revokeKeysFlag):
-				err = usagef("--revoke-keys needs --person")
+				err = cli.Usagef("--revoke-keys needs --person")
 			default:
-				c = opts.newClient()
+				c = opts.Client()
 			}
 			if err != nil {
 				return err
 			}
-			return opts.makeLink(cmd, c, "/console-links", id, shape.NewConsoleLink{PersonID: shape.UUID(id), ResetTwoFactor: resetTwoFactor})
+			return makeLink(opts, cmd, c, "/console-links", id, shape.NewConsoleLink{PersonID: shape.UUID(id), ResetTwoFactor: resetTwoFactor})
 		},
 	}
 	cmd.Flags().StringVar(&person, "person", "", "whose password the link sets: email, name or id")
 	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return offersKeys(cmd)
 }
 
-func newPeopleResetCommand(opts *options) *cobra.Command {
+func newPeopleResetCommand(opts *cli.Options) *cobra.Command {
 	var resetTwoFactor bool
 	cmd := &cobra.Command{
 		Use:   "reset PERSON",
@@ -72,13 +73,13 @@ password stays the same until it is used.`,
 		Example: `  signalbox people reset ben@example.com
   signalbox people reset ben@example.com --reset-two-factor`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.makeLink(cmd, c, apiPath("people", id, "password-link"), id, shape.NewPasswordLink{ResetTwoFactor: resetTwoFactor})
+			return makeLink(opts, cmd, c, cli.APIPath("people", id, "password-link"), id, shape.NewPasswordLink{ResetTwoFactor: resetTwoFactor})
 		},
 	}
 	cmd.Flags().BoolVar(&resetTwoFactor, "reset-two-factor", false, resetTwoFactorHelp)
@@ -86,29 +87,29 @@ password stays the same until it is used.`,
 }
 
 // makeLink prints a new link. user is the id of the user whose password it sets, if it does.
-func (o *options) makeLink(cmd *cobra.Command, c *client, path, user string, body any) error {
-	var link record[shape.OneTimeLink]
-	if err := c.post(cmd.Context(), path, body, &link); err != nil {
+func makeLink(o *cli.Options, cmd *cobra.Command, c *cli.Client, path, user string, body any) error {
+	var link cli.Record[shape.OneTimeLink]
+	if err := c.Post(cmd.Context(), path, body, &link); err != nil {
 		return err
 	}
-	if !o.json {
-		o.printLink(link.V)
-		if authorityOf(cmd.Context(), c, link.V.URL) != nil {
-			o.out.say("%s", o.browserAdvice())
+	if !o.JSON {
+		printLink(o, link.V)
+		if cli.AuthorityOf(cmd.Context(), c, link.V.URL) != nil {
+			o.Out.Say("%s", browserAdvice(o))
 		}
 	}
 	if user != "" {
-		return o.reviewKeys(cmd, c, user, newDoc("link", link))
+		return reviewKeys(o, cmd, c, user, cli.Doc("link", link))
 	}
-	return o.print(newDoc("link", link), nil)
+	return o.Print(cli.Doc("link", link), nil)
 }
 
 // printLink keeps stdout for the link alone.
-func (o *options) printLink(link shape.OneTimeLink) {
-	o.out.text("%s", oneLine(link.URL))
-	o.out.say("The link works once. Expires: %s", o.out.relative(&link.ExpiresAt))
-	if tunnel := tunnelTo(link.URL, o.inContainer()); tunnel != "" {
-		o.out.say("From another computer, first run: %s", tunnel)
+func printLink(o *cli.Options, link shape.OneTimeLink) {
+	o.Out.Text("%s", cli.OneLine(link.URL))
+	o.Out.Say("The link works once. Expires: %s", o.Out.Relative(&link.ExpiresAt))
+	if tunnel := tunnelTo(link.URL, runsInContainer(o)); tunnel != "" {
+		o.Out.Say("From another computer, first run: %s", tunnel)
 	}
 }
 
@@ -118,7 +119,7 @@ func tunnelTo(address string, inContainer bool) string {
 	if err != nil || !loopback.Is(u.Hostname()) || u.Port() == "" {
 		return ""
 	}
-	tunnel := "ssh -L " + shellQuote(u.Port()+":"+u.Host) + " "
+	tunnel := "ssh -L " + cli.ShellQuote(u.Port()+":"+u.Host) + " "
 	if inContainer { // nobody outside knows its name
 		return tunnel + "HOST  # the machine that publishes this container's port"
 	}
@@ -126,22 +127,22 @@ func tunnelTo(address string, inContainer bool) string {
 	if err != nil {
 		host = "HOST"
 	}
-	return tunnel + shellQuote(host)
+	return tunnel + cli.ShellQuote(host)
 }
 
-// inContainer goes by the marks of Docker, Podman and Kubernetes.
-func (o *options) inContainer() bool {
-	return exists("/.dockerenv") || exists("/run/.containerenv") || o.stdio.env("KUBERNETES_SERVICE_HOST") != ""
+// runsInContainer goes by the marks of Docker, Podman and Kubernetes.
+func runsInContainer(o *cli.Options) bool {
+	return cli.Exists("/.dockerenv") || cli.Exists("/run/.containerenv") || o.Stdio.Getenv("KUBERNETES_SERVICE_HOST") != ""
 }
 
 // offerConsole tells the way into the console at a start. Only a terminal gets a link: anything else is a log.
-func (o *options) offerConsole(ctx context.Context, a *server.Appliance, command string) {
-	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
+func offerConsole(ctx context.Context, o *cli.Options, a *server.Appliance, command string) {
+	say := func(format string, args ...any) { fmt.Fprintf(o.Stdio.Out, format+"\n", args...) }
 	if a.Authority().Serves(a.URL()) {
-		defer say("%s", o.browserAdvice())
+		defer say("%s", browserAdvice(o))
 	}
 	var link string
-	if o.stdio.IsTerminal {
+	if o.Stdio.IsTerminal {
 		link, _ = a.FirstLink(context.WithoutCancel(ctx)) // the command will say what is wrong
 	}
 	if link == "" {
@@ -151,7 +152,7 @@ func (o *options) offerConsole(ctx context.Context, a *server.Appliance, command
 	}
 	say("Open the console with this link. It works once, within 15 minutes:")
 	say("  %s", link)
-	if tunnel := tunnelTo(link, o.inContainer()); tunnel != "" {
+	if tunnel := tunnelTo(link, runsInContainer(o)); tunnel != "" {
 		say("From another computer, first run: %s", tunnel)
 	}
 	say("For a new link, run: %s", command)

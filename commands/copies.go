@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -28,20 +29,20 @@ type copiesView struct {
 
 func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
-	durationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
-	durationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
+	cli.DurationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
+	cli.DurationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
 	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe or still downloading and its daemons respond")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
 	if v.maxAge != 0 && v.maxAge < time.Second {
-		return q, usagef("--max-age: must be at least 1s, got %s", v.maxAge)
+		return q, cli.Usagef("--max-age: must be at least 1s, got %s", v.maxAge)
 	}
 	q.MaxAgeSeconds = shape.VerificationAge(v.maxAge / time.Second)
 	return q, nil
 }
 
-func newCopiesCommand(opts *options) *cobra.Command {
+func newCopiesCommand(opts *cli.Options) *cobra.Command {
 	cmd := newCopiesListCommand(opts)
 	cmd.Use = "copies"
 	cmd.Short = "Check that content has verified copies; scrub for bit rot and repair it"
@@ -54,10 +55,10 @@ func newCopiesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newCopiesListCommand(opts *options) *cobra.Command {
+func newCopiesListCommand(opts *cli.Options) *cobra.Command {
 	var (
 		view     copiesView
-		f        filters
+		f        cli.Filters
 		daemon   string
 		verdicts []string
 		unsafe   bool
@@ -82,7 +83,7 @@ a new one. A missing inventory is requested automatically.`,
   signalbox copies list --daemon attic --max-age 30d --check`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.checkLimit(); err != nil {
+			if err := f.CheckLimit(); err != nil {
 				return err
 			}
 			query, err := view.query()
@@ -98,32 +99,32 @@ a new one. A missing inventory is requested automatically.`,
 				query.Text = args[0]
 			}
 			ctx := cmd.Context()
-			c := opts.newClient()
-			if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
+			c := opts.Client()
+			if query.Daemon, err = optionalID(ctx, c, kindDaemon, daemon); err != nil {
 				return err
 			}
-			if err := opts.askHolders(ctx, c, &view); err != nil {
+			if err := askHolders(ctx, opts, c, &view); err != nil {
 				return err
 			}
 			pages := &contentPages{client: c}
-			p, err := fetchPages[shape.Content](ctx, pages, "/copies", bind.Values(query), &f)
+			p, err := cli.FetchPages[shape.Content](ctx, pages, "/copies", bind.Values(query), &f)
 			if err != nil {
 				return err
 			}
-			if err := opts.printContents(p, &pages.totals); err != nil || !view.check {
+			if err := printContents(opts, p, &pages.totals); err != nil || !view.check {
 				return err
 			}
 			return cmp.Or(view.checkAsked(&pages.totals), checkCounts(&pages.totals, verdicts, unsafe))
 		},
 	}
 	view.add(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue from this cursor of an earlier list")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
 	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", ")+"; corrupt is an alias of rotten")
 	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is neither safe nor still downloading")
 	cmd.Flags().BoolVar(&missing, "missing", false, "only content with a copy that is gone, lacks files or is unlisted")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
+	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -146,14 +147,14 @@ func chosenVerdicts(named []string, unsafe bool) ([]string, error) {
 		if v == "corrupt" {
 			named[i] = string(copies.Rotten)
 		} else if !slices.Contains(verdictWords(), v) {
-			return nil, usagef("--verdict: must be one of %s, got %q", strings.Join(verdictWords(), ", "), v)
+			return nil, cli.Usagef("--verdict: must be one of %s, got %q", strings.Join(verdictWords(), ", "), v)
 		}
 	}
 	switch {
 	case !unsafe:
 		return named, nil
 	case len(named) > 0:
-		return nil, usagef("--unsafe: cannot be combined with --verdict")
+		return nil, cli.Usagef("--unsafe: cannot be combined with --verdict")
 	}
 	return slices.DeleteFunc(verdictWords(), passesCheck), nil
 }
@@ -180,7 +181,7 @@ func (v *copiesView) checkAsked(t *shape.ContentTotals) error {
 	if len(why) == 0 {
 		return nil
 	}
-	return exitf(ExitFailed, "not known to be safe: %s", oneLine(strings.Join(why, "; ")))
+	return cli.Exitf(cli.ExitFailed, "not known to be safe: %s", cli.OneLine(strings.Join(why, "; ")))
 }
 
 // checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
@@ -193,35 +194,35 @@ func checkCounts(t *shape.ContentTotals, verdicts []string, unsafe bool) error {
 	}
 	switch {
 	case bad > 0:
-		return exitf(ExitFailed, "%d of %d not safe", bad, all)
+		return cli.Exitf(cli.ExitFailed, "%d of %d not safe", bad, all)
 	case t.Unhashed > 0:
-		return exitf(ExitFailed, "%s not hashed yet, and so not known to be safe", human.Count(uint64(t.Unhashed), "resource"))
+		return cli.Exitf(cli.ExitFailed, "%s not hashed yet, and so not known to be safe", human.Count(uint64(t.Unhashed), "resource"))
 	case all == 0:
-		return notFound("no such content is known")
+		return cli.NotFound("no such content is known")
 	}
 	return nil
 }
 
 // contentPages reads pages of content, and keeps what holds for all of them.
 type contentPages struct {
-	client *client
+	client *cli.Client
 	totals shape.ContentTotals
 }
 
-func (p *contentPages) get(ctx context.Context, path string, query url.Values, out any) error {
+func (p *contentPages) Get(ctx context.Context, path string, query url.Values, out any) error {
 	var all struct {
-		page[shape.Content]
+		cli.Page[shape.Content]
 		shape.ContentTotals
 	}
-	err := p.client.get(ctx, path, query, &all)
-	*out.(*page[shape.Content]), p.totals = all.page, all.ContentTotals
+	err := p.client.Get(ctx, path, query, &all)
+	*out.(*cli.Page[shape.Content]), p.totals = all.Page, all.ContentTotals
 	return err
 }
 
 // askHolders has the daemons that are online list their resources: all of them for --refresh and --check, else those that never did.
-func (o *options) askHolders(ctx context.Context, c *client, v *copiesView) error {
+func askHolders(ctx context.Context, o *cli.Options, c *cli.Client, v *copiesView) error {
 	var daemons []shape.Daemon
-	if err := c.get(ctx, "/daemons", nil, &daemons); err != nil {
+	if err := c.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
 	v.failures = map[string]error{}
@@ -230,7 +231,7 @@ func (o *options) askHolders(ctx context.Context, c *client, v *copiesView) erro
 			continue
 		}
 		if !v.fresh.refresh && !v.check {
-			if view, err := resourceView(ctx, c, apiPath("daemons", d.ID, "resources")); err != nil {
+			if view, err := resourceView(ctx, c, cli.APIPath("daemons", d.ID, "resources")); err != nil {
 				return err
 			} else if view != nil {
 				continue
@@ -239,15 +240,15 @@ func (o *options) askHolders(ctx context.Context, c *client, v *copiesView) erro
 		var err error
 		for _, scope := range []string{"resources", "storage"} {
 			if err == nil {
-				_, err = o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: scope}, v.fresh.wait)
+				_, err = askInventory(ctx, o, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: scope}, v.fresh.wait)
 			}
 		}
 		switch {
 		case err == nil:
 		case v.fresh.refresh:
 			return err
-		case v.check && exitCode(err) == ExitAuth:
-			o.out.say("this key may not refresh inventories, so the check uses the last ones; the server renews them every archive.inventory_interval")
+		case v.check && cli.ExitCode(err) == cli.ExitAuth:
+			o.Out.Say("this key may not refresh inventories, so the check uses the last ones; the server renews them every archive.inventory_interval")
 			return nil
 		default:
 			v.failures[d.ID] = err
@@ -256,26 +257,26 @@ func (o *options) askHolders(ctx context.Context, c *client, v *copiesView) erro
 	return nil
 }
 
-func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) error {
-	doc := pageDoc(p, newDoc("counts", t.Counts).with("unhashed", t.Unhashed).with("max_age_seconds", t.MaxAgeSeconds).with("daemons", t.Daemons).
-		with("unasked", t.Unasked))
-	return o.print(doc, func() error {
+func printContents(o *cli.Options, p *cli.Page[shape.Content], t *shape.ContentTotals) error {
+	doc := cli.PageDoc(p, cli.Doc("counts", t.Counts).With("unhashed", t.Unhashed).With("max_age_seconds", t.MaxAgeSeconds).With("daemons", t.Daemons).
+		With("unasked", t.Unasked))
+	return o.Print(doc, func() error {
 		var rows [][]string
-		for _, c := range values(p.Items) {
-			rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), o.archiveLabel(c.Verdict), c.Reason, shortKey(c.Key)})
+		for _, c := range cli.Values(p.Items) {
+			rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), archiveLabel(o, c.Verdict), c.Reason, shortKey(c.Key)})
 		}
 		header := []string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}
-		if slices.ContainsFunc(values(p.Items), func(c shape.Content) bool { return c.Qualifier != "" }) {
+		if slices.ContainsFunc(cli.Values(p.Items), func(c shape.Content) bool { return c.Qualifier != "" }) {
 			header = append(header, "WHICH")
 			for i, c := range p.Items {
-				rows[i] = append(rows[i], dash(c.V.Qualifier))
+				rows[i] = append(rows[i], cli.Dash(c.V.Qualifier))
 			}
 		}
-		if err := o.out.table(header, rows); err != nil {
+		if err := o.Out.Table(header, rows); err != nil {
 			return err
 		}
 		if p.NextCursor != nil {
-			o.out.say("there are more; --limit shows more at once")
+			o.Out.Say("there are more; --limit shows more at once")
 		}
 		var sums []string
 		for _, v := range verdictWords() {
@@ -284,19 +285,19 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 			}
 		}
 		if len(sums) == 0 {
-			o.out.say("hint: %s; then try again with --refresh", hintReading)
+			o.Out.Say("hint: %s; then try again with --refresh", hintReading)
 		} else {
-			o.out.say("%s", strings.Join(sums, ", "))
+			o.Out.Say("%s", strings.Join(sums, ", "))
 		}
 		if t.Counts["lost"] > 0 {
-			o.out.say("lost: if a disk is not mounted, mount it, and the next listing ends the alert")
-			o.out.say("lost: if it was deleted on purpose, `signalbox copies dismiss KEY` or `signalbox copies dismiss --all` ends the alert")
+			o.Out.Say("lost: if a disk is not mounted, mount it, and the next listing ends the alert")
+			o.Out.Say("lost: if it was deleted on purpose, `signalbox copies dismiss KEY` or `signalbox copies dismiss --all` ends the alert")
 		}
 		if t.Counts["shared"] > 0 {
-			o.out.say("shared: %s", shape.Content{Verdict: "shared"}.Remedy())
+			o.Out.Say("shared: %s", shape.Content{Verdict: "shared"}.Remedy())
 		}
 		for _, d := range t.Daemons {
-			o.out.say("%s %s", oneLine(d.Name), o.holderText(&d))
+			o.Out.Say("%s %s", cli.OneLine(d.Name), holderText(o, &d))
 		}
 		return nil
 	})
@@ -305,10 +306,10 @@ func (o *options) printContents(p *page[shape.Content], t *shape.ContentTotals) 
 func holders(c *shape.Content) string { return strings.Join(c.Holders(), ", ") }
 
 // holderText tells how old the knowledge of a daemon is.
-func (o *options) holderText(d *shape.Holder) string {
+func holderText(o *cli.Options, d *shape.Holder) string {
 	text := "never listed all its content"
 	if d.ListedAt != nil {
-		text = "listed its content " + o.out.relative(d.ListedAt)
+		text = "listed its content " + o.Out.Relative(d.ListedAt)
 	}
 	if d.Unhashed > 0 {
 		text += "; " + unhashedText(d.Unhashed)
@@ -316,7 +317,7 @@ func (o *options) holderText(d *shape.Holder) string {
 	if !d.Online {
 		text += "; it is offline"
 	} else if d.Problem != nil {
-		text += "; it could not be asked: " + oneLine(*d.Problem)
+		text += "; it could not be asked: " + cli.OneLine(*d.Problem)
 	}
 	if !d.CanScrub {
 		text += "; it cannot scrub or repair until it is upgraded"

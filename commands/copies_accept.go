@@ -7,12 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newCopiesAcceptCommand(opts *options) *cobra.Command {
+func newCopiesAcceptCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm confirmation
+		confirm cli.Confirmation
 		daemon  string
 	)
 	cmd := &cobra.Command{
@@ -23,11 +24,11 @@ sizes and modification times. No file is changed, but the alert ends, and the ne
 		Example: `  signalbox copies accept music
   signalbox copies accept music --daemon box --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeContent()),
+		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			c := opts.newClient()
-			id, err := c.optionalID(ctx, kindDaemon, daemon)
+			c := opts.Client()
+			id, err := optionalID(ctx, c, kindDaemon, daemon)
 			if err != nil {
 				return err
 			}
@@ -40,23 +41,23 @@ sizes and modification times. No file is changed, but the alert ends, and the ne
 				return err
 			}
 			for _, name := range x.CorruptFiles() {
-				opts.out.say("%s", oneLine(name))
+				opts.Out.Say("%s", cli.OneLine(name))
 			}
-			what := human.Count(x.RottenFiles, "file") + " at " + oneLine(x.Daemon)
-			if err := confirm.ask(opts, fmt.Sprintf("Accept %s as edited? Refreshes then replace the versions in other copies.", what)); err != nil {
+			what := human.Count(x.RottenFiles, "file") + " at " + cli.OneLine(x.Daemon)
+			if err := confirm.Ask(opts, fmt.Sprintf("Accept %s as edited? Refreshes then replace the versions in other copies.", what)); err != nil {
 				return err
 			}
-			var accepted record[shape.Copy]
+			var accepted cli.Record[shape.Copy]
 			request := shape.AcceptRequest{Daemon: shape.UUID(x.DaemonID), Files: x.RottenFiles}
-			if err := c.post(ctx, apiPath("copies", content.V.Key, "accept"), request, &accepted); err != nil {
+			if err := c.Post(ctx, cli.APIPath("copies", content.V.Key, "accept"), request, &accepted); err != nil {
 				return err
 			}
-			return opts.print(newDoc("copy", accepted), opts.out.line("accepted %s", what))
+			return opts.Print(cli.Doc("copy", accepted), opts.Out.Line("accepted %s", what))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the corrupt copy, if several have one")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
+	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	return cmd
 }
 
@@ -66,9 +67,9 @@ func copyToAccept(c shape.Content, daemon shape.UUID) (shape.Copy, error) {
 	})
 	switch {
 	case len(corrupt) == 0:
-		return shape.Copy{}, exitf(ExitConflict, "no corrupt file is known there, so there is nothing to accept")
+		return shape.Copy{}, cli.Exitf(cli.ExitConflict, "no corrupt file is known there, so there is nothing to accept")
 	case len(corrupt) > 1 && daemon == "":
-		return shape.Copy{}, usagef("--daemon: is required, because several copies are corrupt")
+		return shape.Copy{}, cli.Usagef("--daemon: is required, because several copies are corrupt")
 	}
 	return corrupt[0], nil
 }

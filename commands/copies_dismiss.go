@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newCopiesDismissCommand(opts *options) *cobra.Command {
+func newCopiesDismissCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm confirmation
+		confirm cli.Confirmation
 		all     bool
 	)
 	cmd := &cobra.Command{
@@ -24,44 +25,44 @@ without another copy leaves the list, and is listed again if it comes back.`,
 		Example: `  signalbox copies dismiss holiday
   signalbox copies dismiss --all --yes --json`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: completeEach(opts.completeContent()),
+		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) == 1) {
-				return usagef("name the content or pass --all, but not both")
+				return cli.Usagef("name the content or pass --all, but not both")
 			}
 			ctx := cmd.Context()
-			c := opts.newClient()
-			chosen := make([]record[shape.Content], 1)
+			c := opts.Client()
+			chosen := make([]cli.Record[shape.Content], 1)
 			var err error
 			if all {
-				chosen, _, err = list[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Missing: true}), math.MaxInt)
+				chosen, _, err = cli.List[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Missing: true}), math.MaxInt)
 			} else if chosen[0], err = theContent(ctx, c, args[0], shape.CopiesQuery{}, shape.Content.Dismissible); err == nil {
-				confirm.yes = true // naming it is the confirmation
+				confirm.Yes = true // naming it is the confirmation
 			}
 			if err == nil && len(chosen) > 0 {
-				err = confirm.ask(opts, fmt.Sprintf("Forget the missing copies of %s of content?", human.Count(uint64(len(chosen)), "piece")))
+				err = confirm.Ask(opts, fmt.Sprintf("Forget the missing copies of %s of content?", human.Count(uint64(len(chosen)), "piece")))
 			}
 			if err != nil {
 				return err
 			}
 			keys := []string{}
-			for _, content := range values(chosen) {
-				if err := c.post(ctx, apiPath("copies", content.Key, "dismiss"), nil, nil); err != nil {
+			for _, content := range cli.Values(chosen) {
+				if err := c.Post(ctx, cli.APIPath("copies", content.Key, "dismiss"), nil, nil); err != nil {
 					return err
 				}
-				if keys = append(keys, content.Key); !opts.json {
-					opts.out.text("dismissed %s", oneLine(shape.Qualified(content.Name, content.Qualifier)))
+				if keys = append(keys, content.Key); !opts.JSON {
+					opts.Out.Text("dismissed %s", cli.OneLine(shape.Qualified(content.Name, content.Qualifier)))
 				}
 			}
-			return opts.print(newDoc("dismissed", keys), func() error {
+			return opts.Print(cli.Doc("dismissed", keys), func() error {
 				if len(keys) == 0 {
-					opts.out.say("no copy is missing")
+					opts.Out.Say("no copy is missing")
 				}
 				return nil
 			})
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "all content with a copy that is gone, lacks files or is unlisted")
 	return cmd
 }

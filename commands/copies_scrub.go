@@ -13,10 +13,11 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newCopiesScrubCommand(opts *options) *cobra.Command {
+func newCopiesScrubCommand(opts *cli.Options) *cobra.Command {
 	var (
 		daemon              string
 		watch, all, inHours bool
@@ -31,51 +32,51 @@ periodically from then on. --all refreshes the inventories and scrubs everything
   signalbox copies scrub holiday --daemon attic --json
   signalbox copies scrub --all --daemon attic --in-hours`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: completeEach(opts.completeContent()),
+		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case all == (len(args) == 1):
-				return usagef("name the content or pass --all, but not both")
+				return cli.Usagef("name the content or pass --all, but not both")
 			case all && watch:
-				return usagef("--watch: is for one piece of content; `signalbox status` reports corruption")
+				return cli.Usagef("--watch: is for one piece of content; `signalbox status` reports corruption")
 			case inHours && !all:
-				return usagef("--in-hours: requires --all")
+				return cli.Usagef("--in-hours: requires --all")
 			}
 			ctx := cmd.Context()
-			c := opts.newClient()
-			id, err := c.optionalID(ctx, kindDaemon, daemon)
+			c := opts.Client()
+			id, err := optionalID(ctx, c, kindDaemon, daemon)
 			if err != nil {
 				return err
 			}
 			if all {
-				return opts.scrubAll(ctx, c, shape.ScrubAllRequest{Daemon: id, InHours: inHours})
+				return scrubAll(ctx, opts, c, shape.ScrubAllRequest{Daemon: id, InHours: inHours})
 			}
 			content, err := theContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, func(c shape.Content) bool { return len(c.Copies) > 0 })
 			if err != nil {
 				return err
 			}
-			var order record[shape.ScrubOrder]
-			if err := c.post(ctx, apiPath("copies", content.V.Key, "scrub"), shape.ScrubRequest{Daemon: id}, &order); err != nil {
+			var order cli.Record[shape.ScrubOrder]
+			if err := c.Post(ctx, cli.APIPath("copies", content.V.Key, "scrub"), shape.ScrubRequest{Daemon: id}, &order); err != nil {
 				return err
 			}
 			for _, x := range order.V.Copies {
-				opts.out.say("%s is scrubbing %s", oneLine(x.Daemon), oneLine(content.V.Name))
+				opts.Out.Say("%s is scrubbing %s", cli.OneLine(x.Daemon), cli.OneLine(content.V.Name))
 			}
 			for _, x := range content.V.Copies {
 				if daemon == "" && !slices.ContainsFunc(order.V.Copies, sameCopy(&x)) {
-					opts.out.say("%s is skipped (%s)", oneLine(x.Daemon), oneLine(scrubText(&x)))
+					opts.Out.Say("%s is skipped (%s)", cli.OneLine(x.Daemon), cli.OneLine(scrubText(&x)))
 				}
 			}
 			for _, a := range content.V.Unlisted() {
 				if daemon == "" && !slices.ContainsFunc(order.V.Copies, sameCopy(&shape.Copy{DaemonID: a.DaemonID, ResourceID: a.ResourceID})) {
-					opts.out.say("%s is skipped (%s)", oneLine(a.Daemon), a.Label())
+					opts.Out.Say("%s is skipped (%s)", cli.OneLine(a.Daemon), a.Label())
 				}
 			}
 			if watch {
-				return opts.watchScrubs(ctx, c, &content.V, order.V.Copies)
+				return watchScrubs(ctx, opts, c, &content.V, order.V.Copies)
 			}
-			return opts.print(newDoc("scrub", order), func() error {
-				opts.out.say("`signalbox copies show %s` shows the progress", shortKey(content.V.Key))
+			return opts.Print(cli.Doc("scrub", order), func() error {
+				opts.Out.Say("`signalbox copies show %s` shows the progress", shortKey(content.V.Key))
 				return nil
 			})
 		},
@@ -84,42 +85,42 @@ periodically from then on. --all refreshes the inventories and scrubs everything
 	cmd.Flags().BoolVar(&all, "all", false, "every copy of all content")
 	cmd.Flags().BoolVar(&inHours, "in-hours", false, "with --all: read only within archive.scrub_hours")
 	cmd.Flags().BoolVar(&watch, "watch", false, "wait for the result; the exit code is 1 for corruption, 8 if a scrub is stuck")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
+	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	return cmd
 }
 
 // scrubAll asks the daemons first: the server can name only the copies that it knows. One that does not answer spoils the
 // exit code, and not the scrubs of the others.
-func (o *options) scrubAll(ctx context.Context, c *client, body shape.ScrubAllRequest) (gap error) {
+func scrubAll(ctx context.Context, o *cli.Options, c *cli.Client, body shape.ScrubAllRequest) (gap error) {
 	var daemons []shape.Daemon
-	if err := c.get(ctx, "/daemons", nil, &daemons); err != nil {
+	if err := c.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
 	for _, d := range daemons {
 		if d.State != "online" || body.Daemon != "" && string(body.Daemon) != d.ID {
 			continue
 		}
-		if _, err := o.askInventory(ctx, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: "resources"}, time.Minute); err != nil {
-			gap = exitf(ExitDegraded, "%s did not refresh its inventory, so only content listed earlier is scrubbed: %v", d.Name, err)
+		if _, err := askInventory(ctx, o, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: "resources"}, time.Minute); err != nil {
+			gap = cli.Exitf(cli.ExitDegraded, "%s did not refresh its inventory, so only content listed earlier is scrubbed: %v", d.Name, err)
 		}
 	}
-	var order record[shape.Sweeps]
-	if err := c.post(ctx, "/copies/scrub", body, &order); err != nil {
+	var order cli.Record[shape.Sweeps]
+	if err := c.Post(ctx, "/copies/scrub", body, &order); err != nil {
 		return err
 	}
 	var rows [][]string
 	for _, d := range order.V.Daemons {
 		note := "-"
 		if d.Refusal != nil {
-			note, gap = *d.Refusal, exitf(ExitDegraded, "not everything is scrubbed: %s", *d.Refusal)
+			note, gap = *d.Refusal, cli.Exitf(cli.ExitDegraded, "not everything is scrubbed: %s", *d.Refusal)
 		} else if d.Unhashed > 0 {
 			note = unhashedText(d.Unhashed)
 		}
-		rows = append(rows, []string{d.Name, itoa(d.Copies), sizeText(d.Bytes), note})
+		rows = append(rows, []string{d.Name, cli.Itoa(d.Copies), sizeText(d.Bytes), note})
 	}
-	err := o.print(newDoc("scrub", order), func() error {
-		defer o.out.say("`signalbox status` reports corruption, and `signalbox copies show CONTENT` shows a scrub's progress")
-		return o.out.table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows)
+	err := o.Print(cli.Doc("scrub", order), func() error {
+		defer o.Out.Say("`signalbox status` reports corruption, and `signalbox copies show CONTENT` shows a scrub's progress")
+		return o.Out.Table([]string{"DAEMON", "COPIES", "TO READ", "LEFT OUT"}, rows)
 	})
 	return cmp.Or(err, gap)
 }
@@ -129,22 +130,22 @@ func sameCopy(x *shape.Copy) func(shape.Copy) bool {
 }
 
 // watchScrubs waits until each of the copies has been read since it was as given, and shows the content.
-func (o *options) watchScrubs(ctx context.Context, c *client, content *shape.Content, before []shape.Copy) error {
-	var now record[shape.Content]
-	for pause := o.retryDelay; ; pause = min(2*pause, 8*o.retryDelay) {
+func watchScrubs(ctx context.Context, o *cli.Options, c *cli.Client, content *shape.Content, before []shape.Copy) error {
+	var now cli.Record[shape.Content]
+	for pause := o.RetryDelay; ; pause = min(2*pause, 8*o.RetryDelay) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		now = record[shape.Content]{}
-		if err := c.get(ctx, apiPath("copies", content.Key), nil, &now); fault.Is(err, fault.NotFound) {
-			return exitf(ExitFailed, "%s was edited or removed: no daemon has it as it was; `signalbox copies` shows what there is", content.Name)
+		now = cli.Record[shape.Content]{}
+		if err := c.Get(ctx, cli.APIPath("copies", content.Key), nil, &now); fault.Is(err, fault.NotFound) {
+			return cli.Exitf(cli.ExitFailed, "%s was edited or removed: no daemon has it as it was; `signalbox copies` shows what there is", content.Name)
 		} else if err != nil {
 			return err
 		}
 		if waits, verdict := scrubsOutcome(before, &now.V); !waits {
-			if err := o.showCopies(now); err != nil {
+			if err := showCopies(o, now); err != nil {
 				return err
 			}
 			return verdict
@@ -165,7 +166,7 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 		i := slices.IndexFunc(now, sameCopy(&was))
 		if a := content.AbsenceOf(was); i < 0 && a != nil && a.State == "hashing" {
 			if !a.Online {
-				return false, exitf(ExitDegraded, "the scrub at %s is stuck (offline); it will resume automatically", a.Daemon)
+				return false, cli.Exitf(cli.ExitDegraded, "the scrub at %s is stuck (offline); it will resume automatically", a.Daemon)
 			}
 			waits = true
 			continue
@@ -176,13 +177,13 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 		}
 		switch x := &now[i]; {
 		case !x.Online, x.Scrub != nil && x.Scrub.Problem != nil:
-			return false, exitf(ExitDegraded, "the scrub at %s is stuck (%s); it will resume automatically", x.Daemon, scrubText(x))
+			return false, cli.Exitf(cli.ExitDegraded, "the scrub at %s is stuck (%s); it will resume automatically", x.Daemon, scrubText(x))
 		case endOf(x).Equal(endOf(&was)):
 			waits = true
 		case x.RottenFiles > 0:
-			verdict = exitf(ExitFailed, "%s corrupt at %s", human.Count(uint64(x.RottenFiles), "file"), x.Daemon)
+			verdict = cli.Exitf(cli.ExitFailed, "%s corrupt at %s", human.Count(uint64(x.RottenFiles), "file"), x.Daemon)
 		case x.Scrub.EditedFiles > 0 && verdict == nil:
-			verdict = exitf(ExitFailed, "%s edited or removed at %s", human.Count(uint64(x.Scrub.EditedFiles), "file"), x.Daemon)
+			verdict = cli.Exitf(cli.ExitFailed, "%s edited or removed at %s", human.Count(uint64(x.Scrub.EditedFiles), "file"), x.Daemon)
 		}
 	}
 	return waits, verdict
@@ -190,9 +191,9 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 
 // editedCopy reports a copy that has become other content, which a repair would not find.
 func editedCopy(content *shape.Content, was shape.Copy) error {
-	e := exitf(ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
+	e := cli.Exitf(cli.ExitFailed, "the copy at %s was edited or removed, and no longer matches this content", was.Daemon)
 	if undo := undoEdit(content, was.DaemonID, was.Daemon); undo != "" {
-		e.hint = "to undo that, " + undo
+		e.Hint = "to undo that, " + undo
 	}
 	return e
 }
@@ -207,7 +208,7 @@ func undoEdit(content *shape.Content, daemonID, daemon string) string {
 		copies.ShellWord(content.Copies[i].Daemon), copies.ShellWord(content.Name), copies.ShellWord(daemon))
 }
 
-func newCopiesMendCommand(opts *options) *cobra.Command {
+func newCopiesMendCommand(opts *cli.Options) *cobra.Command {
 	var daemon, from string
 	p := &jobPlan{refresh: true}
 	cmd := &cobra.Command{
@@ -220,14 +221,14 @@ is verified afterwards.` + confirmLong,
 		Example: `  signalbox copies repair holiday
   signalbox copies mend holiday --daemon attic --from nas --yes --watch --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeContent()),
+		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.plan(cmd.Context(), p, false, func(ctx context.Context, c *client) (*jobRequest, error) {
-				id, err := c.optionalID(ctx, kindDaemon, daemon)
+			return plan(cmd.Context(), opts, p, false, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
+				id, err := optionalID(ctx, c, kindDaemon, daemon)
 				if err != nil {
 					return nil, err
 				}
-				source, err := c.optionalID(ctx, kindDaemon, from)
+				source, err := optionalID(ctx, c, kindDaemon, from)
 				if err != nil {
 					return nil, err
 				}
@@ -236,7 +237,7 @@ is verified afterwards.` + confirmLong,
 					return nil, err
 				}
 				var m shape.MendPreview
-				if err := c.post(ctx, apiPath("copies", content.V.Key, "mend"), shape.RepairRequest{Daemon: id, From: source}, &m); err != nil {
+				if err := c.Post(ctx, cli.APIPath("copies", content.V.Key, "mend"), shape.RepairRequest{Daemon: id, From: source}, &m); err != nil {
 					return nil, err
 				}
 				return &jobRequest{mend: m.ID, resource: shape.Named{ID: m.From.ResourceID, Name: content.V.Name},
@@ -246,17 +247,17 @@ is verified afterwards.` + confirmLong,
 	}
 	cmd.Flags().StringVar(&daemon, "daemon", "", "the daemon with the corrupt copy, if several have one")
 	cmd.Flags().StringVar(&from, "from", "", "the daemon to repair from (default: the one with the most recently verified copy)")
-	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
-	_ = cmd.RegisterFlagCompletionFunc("from", opts.completeDaemons())
+	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
+	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
 	p.addCommon(cmd, false)
 	return cmd
 }
 
 // contentToRepair explains an ambiguous name if nothing of that name is corrupt, which is what an edit of a plain copy looks like.
-func contentToRepair(ctx context.Context, c *client, arg string, daemon shape.UUID) (record[shape.Content], error) {
+func contentToRepair(ctx context.Context, c *cli.Client, arg string, daemon shape.UUID) (cli.Record[shape.Content], error) {
 	found, err := matchingContent(ctx, c, arg, shape.CopiesQuery{Daemon: daemon}, isCorrupt)
 	if err != nil {
-		return record[shape.Content]{}, err
+		return cli.Record[shape.Content]{}, err
 	}
 	content, err := onlyContent(arg, found)
 	if len(found) > 1 && !isCorrupt(found[0].V) {

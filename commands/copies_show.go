@@ -13,11 +13,12 @@ import (
 
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newCopiesShowCommand(opts *options) *cobra.Command {
+func newCopiesShowCommand(opts *cli.Options) *cobra.Command {
 	var view copiesView
 	cmd := &cobra.Command{
 		Use:   "show CONTENT",
@@ -25,28 +26,28 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox copies show holiday
   signalbox copies show tree:4685f626aff9 --check --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeContent()),
+		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query, err := view.query()
 			if err != nil {
 				return err
 			}
-			c := opts.newClient()
-			if err := opts.askHolders(cmd.Context(), c, &view); err != nil {
+			c := opts.Client()
+			if err := askHolders(cmd.Context(), opts, c, &view); err != nil {
 				return err
 			}
 			content, err := theContent(cmd.Context(), c, args[0], query, nil)
 			if err != nil {
 				return err
 			}
-			if err := opts.showCopies(content); err != nil || !view.check {
+			if err := showCopies(opts, content); err != nil || !view.check {
 				return err
 			}
 			if !passesCheck(content.V.Verdict) {
-				return exitf(ExitFailed, "not safe: %s", content.V.Reason)
+				return cli.Exitf(cli.ExitFailed, "not safe: %s", content.V.Reason)
 			}
 			var totals shape.ContentTotals
-			if err := c.get(cmd.Context(), "/copies", bind.Values(shape.CopiesQuery{Text: content.V.Key}), &totals); err != nil {
+			if err := c.Get(cmd.Context(), "/copies", bind.Values(shape.CopiesQuery{Text: content.V.Key}), &totals); err != nil {
 				return err
 			}
 			return view.checkAsked(&totals)
@@ -58,8 +59,8 @@ func newCopiesShowCommand(opts *options) *cobra.Command {
 
 // theContent finds the one piece of content that a name, a part of one, a path or the beginning of a key stands for, among those that
 // the query chooses. Of several, those that the command is meant for go first; meant may be nil.
-func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQuery, meant func(shape.Content) bool) (
-	none record[shape.Content], err error) {
+func theContent(ctx context.Context, c *cli.Client, arg string, query shape.CopiesQuery, meant func(shape.Content) bool) (
+	none cli.Record[shape.Content], err error) {
 	found, err := matchingContent(ctx, c, arg, query, meant)
 	if err != nil {
 		return none, err
@@ -67,67 +68,67 @@ func theContent(ctx context.Context, c *client, arg string, query shape.CopiesQu
 	return onlyContent(arg, found)
 }
 
-func matchingContent(ctx context.Context, c *client, arg string, query shape.CopiesQuery, meant func(shape.Content) bool) (
-	[]record[shape.Content], error) {
+func matchingContent(ctx context.Context, c *cli.Client, arg string, query shape.CopiesQuery, meant func(shape.Content) bool) (
+	[]cli.Record[shape.Content], error) {
 	if err := c.Err(); err != nil {
 		return nil, err
 	}
-	if arg = resourceName(arg); arg == "" {
-		return nil, usagef("content: name or key is empty")
+	if arg = cli.ResourceName(arg); arg == "" {
+		return nil, cli.Usagef("content: name or key is empty")
 	}
 	query.Text = arg
-	found, _, err := list[shape.Content](ctx, c, "/copies", bind.Values(query), math.MaxInt)
+	found, _, err := cli.List[shape.Content](ctx, c, "/copies", bind.Values(query), math.MaxInt)
 	if err != nil {
 		return nil, err
 	}
-	if exact := keep(found, len(found), func(c shape.Content) bool { return c.Name == arg }); len(exact) > 0 {
+	if exact := cli.Keep(found, len(found), func(c shape.Content) bool { return c.Name == arg }); len(exact) > 0 {
 		found = exact
 	}
-	if likely := keep(found, len(found), func(c shape.Content) bool { return meant != nil && meant(c) }); len(likely) > 0 {
+	if likely := cli.Keep(found, len(found), func(c shape.Content) bool { return meant != nil && meant(c) }); len(likely) > 0 {
 		found = likely
 	}
 	return found, nil
 }
 
-func onlyContent(arg string, found []record[shape.Content]) (none record[shape.Content], err error) {
+func onlyContent(arg string, found []cli.Record[shape.Content]) (none cli.Record[shape.Content], err error) {
 	switch len(found) {
 	case 0:
-		return none, notFound("no content %q is known; `signalbox copies --refresh` updates the inventories", arg)
+		return none, cli.NotFound("no content %q is known; `signalbox copies --refresh` updates the inventories", arg)
 	case 1:
 		return found[0], nil
 	}
 	var candidates []string
 	for _, f := range found[:min(len(found), 10)] {
-		candidates = append(candidates, fmt.Sprintf("%s %s at %s", shortKey(f.V.Key), oneLine(shape.Qualified(f.V.Name, f.V.Qualifier)),
-			oneLine(holders(&f.V))))
+		candidates = append(candidates, fmt.Sprintf("%s %s at %s", shortKey(f.V.Key), cli.OneLine(shape.Qualified(f.V.Name, f.V.Qualifier)),
+			cli.OneLine(holders(&f.V))))
 	}
 	if more := len(found) - len(candidates); more > 0 {
 		candidates = append(candidates, fmt.Sprintf("and %d more", more))
 	}
-	return none, ambiguous("content", arg, candidates)
+	return none, cli.Ambiguous("content", arg, candidates)
 }
 
-func (o *options) completeContent() cobra.CompletionFunc {
+func completeContent(o *cli.Options) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
 		defer cancel()
 		var names []string
-		c := o.newClient()
+		c := o.Client()
 		query := bind.Values(shape.CopiesQuery{Text: prefix})
-		rows, _, _ := list[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
+		rows, _, _ := cli.List[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
 		for _, r := range rows {
-			names = append(names, oneLine(r.V.Name)+"\t"+r.V.Verdict)
+			names = append(names, cli.OneLine(r.V.Name)+"\t"+r.V.Verdict)
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-func (o *options) showCopies(r record[shape.Content]) error {
-	return o.print(newDoc("content", r), func() error {
+func showCopies(o *cli.Options, r cli.Record[shape.Content]) error {
+	return o.Print(cli.Doc("content", r), func() error {
 		c := &r.V
-		if err := o.out.facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
+		if err := o.Out.Facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
 			[2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
-			[2]string{"verdict", o.archiveLabel(c.Verdict) + ": " + c.Reason}); err != nil {
+			[2]string{"verdict", archiveLabel(o, c.Verdict) + ": " + c.Reason}); err != nil {
 			return err
 		}
 		var rows, findings [][]string
@@ -136,11 +137,11 @@ func (o *options) showCopies(r record[shape.Content]) error {
 			if x.FreeBytes != nil {
 				free = sizeText(*x.FreeBytes)
 			}
-			rows = append(rows, []string{x.Daemon, dash(path.Join(x.Root, x.RelativeDir)), o.archiveLabel(copyState(x)), o.readBackText(x),
-				o.archiveLabel(scrubText(x)), free, o.out.when(&x.SeenAt)})
+			rows = append(rows, []string{x.Daemon, cli.Dash(path.Join(x.Root, x.RelativeDir)), archiveLabel(o, copyState(x)), readBackText(o, x),
+				archiveLabel(o, scrubText(x)), free, o.Out.When(&x.SeenAt)})
 			if x.Scrub != nil {
 				for _, f := range x.Scrub.Findings {
-					findings = append(findings, []string{x.Daemon, o.archiveLabel(f.Kind), cmp.Or(f.Name, f.Path)})
+					findings = append(findings, []string{x.Daemon, archiveLabel(o, f.Kind), cmp.Or(f.Name, f.Path)})
 				}
 				if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
 					findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})
@@ -149,7 +150,7 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		}
 		var absent [][]string
 		for _, a := range c.Absent {
-			absent = append(absent, []string{a.Daemon, dash(path.Join(a.Root, a.RelativeDir)), a.Label(), o.out.when(&a.Since), o.out.when(a.PurgeAt)})
+			absent = append(absent, []string{a.Daemon, cli.Dash(path.Join(a.Root, a.RelativeDir)), a.Label(), o.Out.When(&a.Since), o.Out.When(a.PurgeAt)})
 		}
 		var pairs [][]string
 		for _, p := range c.Pairs {
@@ -158,47 +159,47 @@ func (o *options) showCopies(r record[shape.Content]) error {
 		for _, t := range []struct {
 			header []string
 			rows   [][]string
-		}{{[]string{"DAEMON", "WHERE", "COMPLETE", o.archiveLabel("READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
+		}{{[]string{"DAEMON", "WHERE", "COMPLETE", archiveLabel(o, "READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
 			{[]string{"DAEMON", "WAS IN", "ABSENT", "SINCE", "KEPT UNTIL"}, absent},
 			{[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
 			{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
 			if len(t.rows) == 0 {
 				continue
 			}
-			o.out.text("")
-			if err := o.out.table(t.header, t.rows); err != nil {
+			o.Out.Text("")
+			if err := o.Out.Table(t.header, t.rows); err != nil {
 				return err
 			}
 		}
 		for _, x := range c.Copies {
 			if x.Change() != "" && x.RottenFiles == 0 {
-				o.out.say("%s at %s: %s", x.Change(), oneLine(x.Daemon), oneLine(x.ChangeText()))
+				o.Out.Say("%s at %s: %s", x.Change(), cli.OneLine(x.Daemon), cli.OneLine(x.ChangeText()))
 			}
 			if x.Scrub != nil && x.Scrub.EditedFiles > 0 && len(c.Copies) == 1 && strings.HasPrefix(c.Key, "tree:") {
-				o.out.say("if the edit was a mistake and the daemon SOURCE has the original, `signalbox jobs refresh SOURCE %s %s` undoes it",
-					oneLine(copies.ShellWord(c.Name)), oneLine(copies.ShellWord(x.Daemon)))
+				o.Out.Say("if the edit was a mistake and the daemon SOURCE has the original, `signalbox jobs refresh SOURCE %s %s` undoes it",
+					cli.OneLine(copies.ShellWord(c.Name)), cli.OneLine(copies.ShellWord(x.Daemon)))
 			}
 		}
 		for _, a := range c.Absent {
 			if a.JobID != nil && a.Cause != "" {
-				o.out.say("the trash of %s may be empty; `signalbox jobs explain %s` says why", oneLine(a.Daemon), shortID(*a.JobID))
+				o.Out.Say("the trash of %s may be empty; `signalbox jobs explain %s` says why", cli.OneLine(a.Daemon), cli.ShortID(*a.JobID))
 			} else if a.JobID != nil {
-				o.out.say("`signalbox jobs restore %s` restores it from the trash of %s", shortID(*a.JobID), oneLine(a.Daemon))
+				o.Out.Say("`signalbox jobs restore %s` restores it from the trash of %s", cli.ShortID(*a.JobID), cli.OneLine(a.Daemon))
 			} else if undo := undoEdit(c, a.DaemonID, a.Daemon); undo != "" && a.State == "lacking" {
-				o.out.say("to undo edits or deletions at %s, %s", oneLine(a.Daemon), oneLine(undo))
+				o.Out.Say("to undo edits or deletions at %s, %s", cli.OneLine(a.Daemon), cli.OneLine(undo))
 			}
 		}
 		if c.Dismissible() && !slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return a.Cause == "other_folder" }) {
-			o.out.say("if what is missing was removed on purpose, `signalbox copies dismiss %s` forgets it", shortKey(c.Key))
+			o.Out.Say("if what is missing was removed on purpose, `signalbox copies dismiss %s` forgets it", shortKey(c.Key))
 		}
 		if c.Verdict == "rotten" {
-			o.out.say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
+			o.Out.Say("`signalbox copies repair %s` replaces the corrupt files from another copy; if you edited one of them (tags, for example), "+
 				"save it elsewhere first, since the edit is replaced too", shortKey(c.Key))
 			if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Acceptable }) {
-				o.out.say("if all of them were edited on purpose, `signalbox copies accept %s` keeps them instead", shortKey(c.Key))
+				o.Out.Say("if all of them were edited on purpose, `signalbox copies accept %s` keeps them instead", shortKey(c.Key))
 			}
 		} else if remedy := c.Remedy(); remedy != "" {
-			o.out.say("%s", oneLine(remedy))
+			o.Out.Say("%s", cli.OneLine(remedy))
 		}
 		return nil
 	})
@@ -220,16 +221,16 @@ func copyState(x *shape.Copy) string {
 	return "no"
 }
 
-func (o *options) readBackText(x *shape.Copy) string {
+func readBackText(o *cli.Options, x *shape.Copy) string {
 	switch {
 	case x.ReadAt == nil && x.Change() == "changed":
 		return "changed since"
 	case x.ReadAt == nil:
 		return "never"
 	case x.ReadByJob != nil:
-		return o.out.when(x.ReadAt) + ", job " + shortID(*x.ReadByJob)
+		return o.Out.When(x.ReadAt) + ", job " + cli.ShortID(*x.ReadByJob)
 	}
-	return o.out.when(x.ReadAt) + ", scrub"
+	return o.Out.When(x.ReadAt) + ", scrub"
 }
 
 func scrubText(x *shape.Copy) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -58,8 +59,8 @@ func TestNoListIsCutInSilence(t *testing.T) {
 		{"schedules show nightly", 0, "and more: signalbox fires list"},
 	} {
 		var out, talk bytes.Buffer
-		stdio := Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
-		code := Execute(t.Context(), strings.Fields(c.line), stdio, Assets{})
+		stdio := cli.Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
+		code := Execute(t.Context(), strings.Fields(c.line), stdio, cli.Assets{})
 		lines := strings.Count(out.String(), "\n")
 		if code != 0 || lines != cmp.Or(c.lines, lines) || !strings.Contains(out.String()+talk.String(), c.says) || c.says == "" && talk.Len() > 0 {
 			t.Errorf("%s: exit code %d, %d lines, stderr %q", c.line, code, lines, &talk)
@@ -89,14 +90,14 @@ func TestNamesAreResolvedOverAllPages(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(p)
 	}))
 	defer server.Close()
-	opts := newOptions(Stdio{}, Assets{})
-	opts.requestTimeout = time.Minute
-	opts.stdio.Env = []string{"SIGNALBOX_SERVER=" + server.URL, "SIGNALBOX_API_KEY=" + uuid.NewString()}
-	c := opts.newClient()
+	opts := cli.NewOptions(cli.Stdio{}, cli.Assets{})
+	opts.RequestTimeout = time.Minute
+	opts.Stdio.Env = []string{"SIGNALBOX_SERVER=" + server.URL, "SIGNALBOX_API_KEY=" + uuid.NewString()}
+	c := opts.Client()
 	if got, err := theContent(t.Context(), c, "film", shape.CopiesQuery{}, isCorrupt); got.V.Name != "film" {
 		t.Errorf("content %q: %.100v", got.V.Name, err)
 	}
-	if got, err := c.resourceRow(t.Context(), shape.Named{ID: "nas"}, shape.Named{ID: "film", Name: "film"}); got.Name != "film" {
+	if got, err := resourceRow(t.Context(), c, shape.Named{ID: "nas"}, shape.Named{ID: "film", Name: "film"}); got.Name != "film" {
 		t.Errorf("resource %q: %v", got.Name, err)
 	}
 }

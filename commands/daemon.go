@@ -14,12 +14,13 @@ import (
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport"
 )
 
 // newDaemonCommand groups what is done on the daemon's own machine. It has a --config of its own: the daemon's file.
-func newDaemonCommand(opts *options) *cobra.Command {
+func newDaemonCommand(opts *cli.Options) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "daemon",
@@ -34,11 +35,11 @@ server ("signalbox serve"). A daemon keeps its own database and needs one config
   signalbox daemon run --config nas.toml`,
 	}
 	cmd.PersistentFlags().StringVar(&file, "config", "", "configuration file of the daemon (SIGNALBOX_DAEMON_CONFIG)")
-	load := func() (*daemonconfig.Config, error) { return opts.loadDaemonConfig(file) }
+	load := func() (*daemonconfig.Config, error) { return loadDaemonConfig(opts, file) }
 	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
 		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load),
 		newDaemonRollbackCommand(opts, load))
-	if opts.goos != "linux" {
+	if opts.GOOS != "linux" {
 		for _, sub := range cmd.Commands() {
 			sub.Args = cobra.ArbitraryArgs
 			sub.RunE = func(*cobra.Command, []string) error { return errors.New("the archive daemon runs only on Linux") }
@@ -48,32 +49,32 @@ server ("signalbox serve"). A daemon keeps its own database and needs one config
 }
 
 // daemonFile is the daemon's configuration file as the flag or the environment names it.
-func (o *options) daemonFile(flag string) (string, error) {
+func daemonFile(o *cli.Options, flag string) (string, error) {
 	if flag == "" {
-		flag = o.stdio.env("SIGNALBOX_DAEMON_CONFIG")
-		if err := checkPath("SIGNALBOX_DAEMON_CONFIG", flag); err != nil {
+		flag = o.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG")
+		if err := cli.CheckPath("SIGNALBOX_DAEMON_CONFIG", flag); err != nil {
 			return "", err
 		}
 	}
 	if flag == "" {
-		return "", usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG; signalbox daemon init creates one")
+		return "", cli.Usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG; signalbox daemon init creates one")
 	}
 	return flag, nil
 }
 
-func (o *options) loadDaemonConfig(flag string) (*daemonconfig.Config, error) {
-	file, err := o.daemonFile(flag)
+func loadDaemonConfig(o *cli.Options, flag string) (*daemonconfig.Config, error) {
+	file, err := daemonFile(o, flag)
 	if err != nil {
 		return nil, err
 	}
 	c, err := daemonconfig.Load(file)
 	if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) || errors.Is(err, os.ErrNotExist) {
-		return nil, &usageError{err: err}
+		return nil, &cli.UsageError{Err: err}
 	}
 	return c, err
 }
 
-func newDaemonRunCommand(opts *options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonRunCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:   "run",
 		Short: "Run the daemon",
@@ -89,23 +90,24 @@ the daemon reports when it is ready (Type=notify).`,
 			if err != nil {
 				return err
 			}
-			return opts.runDaemon(cmd.Context(), c)
+			return runDaemon(cmd.Context(), opts, c)
 		},
 	}
 }
 
-func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
-	log, _ := server.NewLogger(o.stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.stdio.IsTerminal)
-	version := readVersion(o.assets.Version).Version
-	notifier := transport.NewServiceManager(o.stdio.env, os.Getpid())
+func runDaemon(ctx context.Context, o *cli.Options, c *daemonconfig.Config) error {
+	log, _ := server.NewLogger(o.Stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.Stdio.IsTerminal)
+	version := cli.ReadVersion(o.Assets.Version).Version
+	notifier := transport.NewServiceManager(o.Stdio.Getenv, os.Getpid())
 	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: server.ExtendStart(notifier, log)})
 	if store.InUse(err) {
-		return &exitError{code: ExitConflict, msg: err.Error(), hint: "one daemon runs on a data directory; stop that process, or name another data_dir"}
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(),
+			Hint: "one daemon runs on a data directory; stop that process, or name another data_dir"}
 	}
 	if err != nil {
 		return err
 	}
-	ctx, stop := handleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon reads its configuration only when it starts") })
+	ctx, stop := cli.HandleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon reads its configuration only when it starts") })
 	defer stop()
 	watching, quiet := context.WithCancel(ctx)
 	defer quiet()
@@ -124,7 +126,7 @@ func (o *options) runDaemon(ctx context.Context, c *daemonconfig.Config) error {
 	return nil
 }
 
-func newDaemonStatusCommand(opts *options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonStatusCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show what the running daemon is doing",
@@ -143,19 +145,19 @@ database, trash that the daemon has no record of, and old versions kept by refre
 			}
 			s, err := daemonhost.ReadStatus(cmd.Context(), daemonSocket(c))
 			if errors.Is(err, daemonhost.ErrNotRunning) {
-				return &unreachableError{target: "the daemon at " + daemonSocket(c), hint: "start it with: signalbox daemon run", err: err}
+				return &cli.UnreachableError{Target: "the daemon at " + daemonSocket(c), Hint: "start it with: signalbox daemon run", Err: err}
 			}
 			if err != nil {
 				return err
 			}
-			return opts.showDaemonStatus(s)
+			return showDaemonStatus(opts, s)
 		},
 	}
 }
 
-func (o *options) showDaemonStatus(s daemonhost.Status) error {
-	return o.print(newDoc("daemon", s), func() error {
-		err := o.out.facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
+func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
+	return o.Print(cli.Doc("daemon", s), func() error {
+		err := o.Out.Facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
 			[2]string{"Connection", s.Connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
 			[2]string{"Inventory revision", fmt.Sprint(s.InventoryRevision)}, [2]string{"Events to deliver", fmt.Sprint(s.OutboxDepth)},
 			[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
@@ -171,21 +173,21 @@ func (o *options) showDaemonStatus(s daemonhost.Status) error {
 				}
 				rows = append(rows, []string{j.JobID, j.Role, j.State, j.Step, fmt.Sprint(j.Sequence), committed})
 			}
-			fmt.Fprintln(o.stdio.Out)
-			if err := o.out.table([]string{"JOB", "ROLE", "STATE", "STEP", "SEQUENCE", ""}, rows); err != nil {
+			fmt.Fprintln(o.Stdio.Out)
+			if err := o.Out.Table([]string{"JOB", "ROLE", "STATE", "STEP", "SEQUENCE", ""}, rows); err != nil {
 				return err
 			}
 		}
 		if len(s.Closing) > 0 {
-			fmt.Fprintf(o.stdio.Out, "\nRemoving the working files of ended jobs: %s\n", strings.Join(s.Closing, ", "))
+			fmt.Fprintf(o.Stdio.Out, "\nRemoving the working files of ended jobs: %s\n", strings.Join(s.Closing, ", "))
 		}
 		if len(s.Routes) > 0 {
 			rows := make([][]string, 0, len(s.Routes))
 			for _, r := range s.Routes {
 				rows = append(rows, []string{r.Name, r.Side, r.State, fmt.Sprint(r.Sequence), r.RouteID})
 			}
-			fmt.Fprintln(o.stdio.Out)
-			if err := o.out.table([]string{"ROUTE", "SIDE", "STATE", "SEQUENCE", "ID"}, rows); err != nil {
+			fmt.Fprintln(o.Stdio.Out)
+			if err := o.Out.Table([]string{"ROUTE", "SIDE", "STATE", "SEQUENCE", "ID"}, rows); err != nil {
 				return err
 			}
 		}
@@ -204,28 +206,28 @@ func (o *options) showDaemonStatus(s daemonhost.Status) error {
 				}
 				rows = append(rows, []string{name, size, state})
 			}
-			fmt.Fprintln(o.stdio.Out)
-			if err := o.out.table([]string{"TO BE LISTED", "SIZE", "STATE"}, rows); err != nil {
+			fmt.Fprintln(o.Stdio.Out)
+			if err := o.Out.Table([]string{"TO BE LISTED", "SIZE", "STATE"}, rows); err != nil {
 				return err
 			}
 		}
-		if err := o.leftoverTable("OLD VERSIONS", s.OldVersions); err != nil {
+		if err := leftoverTable(o, "OLD VERSIONS", s.OldVersions); err != nil {
 			return err
 		}
 		if len(s.OldVersions) > 0 {
-			o.out.say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
+			o.Out.Say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
 				"remove the directory when you no longer need them")
 		}
-		if err := o.leftoverTable("LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
+		if err := leftoverTable(o, "LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
 			return err
 		}
-		defer o.out.say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` on the server restores it " +
+		defer o.Out.Say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` on the server restores it " +
 			"(JOB is the directory's name); if the job has ended, move the files back by hand")
-		return o.leftoverTable("FORGOTTEN TRASH", s.ForgottenTrash)
+		return leftoverTable(o, "FORGOTTEN TRASH", s.ForgottenTrash)
 	})
 }
 
-func (o *options) leftoverTable(title string, list []daemonhost.Leftover) error {
+func leftoverTable(o *cli.Options, title string, list []daemonhost.Leftover) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -233,6 +235,6 @@ func (o *options) leftoverTable(title string, list []daemonhost.Leftover) error 
 	for _, l := range list {
 		rows = append(rows, []string{l.Path, l.RootID})
 	}
-	fmt.Fprintln(o.stdio.Out)
-	return o.out.table([]string{title, "ROOT"}, rows)
+	fmt.Fprintln(o.Stdio.Out)
+	return o.Out.Table([]string{title, "ROOT"}, rows)
 }

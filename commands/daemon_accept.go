@@ -7,9 +7,10 @@ import (
 
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
+	"signalbox/commands/cli"
 )
 
-func newDaemonAcceptCommand(opts *options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonAcceptCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
 	var empty bool
 	cmd := &cobra.Command{
 		Use:   "accept ROOT",
@@ -35,14 +36,14 @@ root's id in the configuration must match the one on the disk.`,
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("accepted", a), func() error {
+			return opts.Print(cli.Doc("accepted", a), func() error {
 				switch a.Was {
 				case a.Daemon:
-					_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) already belongs to this daemon\n", a.Root, a.Path)
+					_, err = fmt.Fprintf(opts.Stdio.Out, "root %s (%s) already belongs to this daemon\n", a.Root, a.Path)
 				case "":
-					_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon\n", a.Root, a.Path)
+					_, err = fmt.Fprintf(opts.Stdio.Out, "root %s (%s) now belongs to this daemon\n", a.Root, a.Path)
 				default:
-					_, err = fmt.Fprintf(opts.stdio.Out, "root %s (%s) now belongs to this daemon; it belonged to daemon %s\n",
+					_, err = fmt.Fprintf(opts.Stdio.Out, "root %s (%s) now belongs to this daemon; it belonged to daemon %s\n",
 						a.Root, a.Path, a.Was)
 				}
 				return err

@@ -10,13 +10,14 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 )
 
 func daemonSocket(c *daemonconfig.Config) string {
 	return filepath.Join(c.DataDir, daemonhost.SocketFile)
 }
 
-func newDaemonCheckCommand(opts *options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+func newDaemonCheckCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
 	var offline bool
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -40,21 +41,21 @@ management. To test a path it briefly writes a small file there.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Minute)
 			defer cancel()
-			return opts.showDaemonCheck(daemonhost.Inspect(ctx, c, !offline))
+			return showDaemonCheck(opts, daemonhost.Inspect(ctx, c, !offline))
 		},
 	}
 	cmd.Flags().BoolVar(&offline, "offline", false, "do not contact the server or the torrent client")
 	return cmd
 }
 
-func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
+func showDaemonCheck(o *cli.Options, list []daemonhost.Finding) error {
 	bad := 0
 	for _, f := range list {
 		if !f.OK {
 			bad++
 		}
 	}
-	err := o.print(newDoc("ok", bad == 0).with("findings", list), func() error {
+	err := o.Print(cli.Doc("ok", bad == 0).With("findings", list), func() error {
 		rows := make([][]string, 0, len(list))
 		for _, f := range list {
 			mark := "ok"
@@ -65,7 +66,7 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 			}
 			rows = append(rows, []string{mark, f.Subject, f.Text})
 		}
-		if err := o.out.table(nil, rows); err != nil {
+		if err := o.Out.Table(nil, rows); err != nil {
 			return err
 		}
 		return nil
@@ -74,7 +75,7 @@ func (o *options) showDaemonCheck(list []daemonhost.Finding) error {
 		return err
 	}
 	if bad > 0 {
-		return exitf(ExitFailed, "%s to fix", human.Plural(bad, "finding", "findings"))
+		return cli.Exitf(cli.ExitFailed, "%s to fix", human.Plural(bad, "finding", "findings"))
 	}
 	return nil
 }

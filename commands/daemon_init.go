@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/daemonconfig"
+	"signalbox/commands/cli"
 	"signalbox/transport/rsync"
 )
 
@@ -42,7 +43,7 @@ type newDaemon struct {
 	authorized map[string]string // lines for authorized_keys, by key
 }
 
-func newDaemonInitCommand(opts *options, file *string) *cobra.Command {
+func newDaemonInitCommand(opts *cli.Options, file *string) *cobra.Command {
 	var in daemonInit
 	cmd := &cobra.Command{
 		Use:   "init",
@@ -64,11 +65,11 @@ Where it can, the daemon then keeps its files beside a content root, in .archive
       --receive /srv/in --outbox /srv/out --shared outbox=/mnt/nas/out`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			path, err := opts.daemonFile(*file)
+			path, err := daemonFile(opts, *file)
 			if err != nil {
 				return err
 			}
-			return opts.initDaemon(cmd.Context(), path, in)
+			return initDaemon(cmd.Context(), opts, path, in)
 		},
 	}
 	f := cmd.Flags()
@@ -99,20 +100,20 @@ func (in *daemonInit) addMachineFlags(cmd *cobra.Command) {
 }
 
 // write completes the flags, and creates the daemon's directories and configuration.
-func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemonInit) error {
+func (d *newDaemon) write(ctx context.Context, o *cli.Options, file string, in daemonInit) error {
 	held, err := in.client.backend()
 	if err != nil {
 		return err
 	}
-	setup := &clientSetup{dialog: o.newDialog(), unasked: in.unasked}
+	setup := &clientSetup{Dialog: o.NewDialog(), unasked: in.unasked}
 	defer setup.close()
 	if in.control == "" && held.IsClient() {
-		if in.control, err = setup.ask("URL of the Signalbox server, such as wss://box.example/daemon/v2", ""); err != nil {
+		if in.control, err = setup.Ask("URL of the Signalbox server, such as wss://box.example/daemon/v2", ""); err != nil {
 			return err
 		}
 	}
 	if in.control == "" {
-		return usagef("--control is required: the URL of the Signalbox server, such as wss://box.example/daemon/v2")
+		return cli.Usagef("--control is required: the URL of the Signalbox server, such as wss://box.example/daemon/v2")
 	}
 	if file, err = filepath.Abs(file); err != nil {
 		return err
@@ -130,11 +131,11 @@ func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemo
 	if e.DataDir, err = filepath.Abs(in.dataDir); err != nil {
 		return err
 	}
-	if o.caFile != "" {
-		if _, err := readAuthorities(o.caFile); err != nil {
+	if o.CAFile != "" {
+		if _, err := cli.ReadAuthorities(o.CAFile); err != nil {
 			return err
 		}
-		if e.CAFile, err = filepath.Abs(o.caFile); err != nil {
+		if e.CAFile, err = filepath.Abs(o.CAFile); err != nil {
 			return err
 		}
 	}
@@ -156,7 +157,7 @@ func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemo
 			return err
 		}
 		if marker == "" {
-			return usagef("--shared %s: must be MARKER=PATH", text)
+			return cli.Usagef("--shared %s: must be MARKER=PATH", text)
 		}
 		e.Shared = append(e.Shared, daemonconfig.Share{Marker: marker, Path: path})
 	}
@@ -176,7 +177,7 @@ func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemo
 	text := daemonconfig.Render(e.WithDefaultRoots())
 	c, err := daemonconfig.Parse(text, file, filepath.Dir(file))
 	if err != nil {
-		return &usageError{err: err}
+		return &cli.UsageError{Err: err}
 	}
 	if held.IsClient() {
 		if err := setup.try(ctx, c); err != nil {
@@ -206,28 +207,28 @@ func (d *newDaemon) write(ctx context.Context, o *options, file string, in daemo
 	return writeNew(file, text)
 }
 
-func (o *options) showSSHKeys(d *newDaemon) {
+func showSSHKeys(o *cli.Options, d *newDaemon) {
 	for _, k := range d.config.SSHKeys {
-		o.out.say("ssh key %s: %s", k.Name, rsync.Key(k).Instruction(d.authorized[k.Name]))
+		o.Out.Say("ssh key %s: %s", k.Name, rsync.Key(k).Instruction(d.authorized[k.Name]))
 	}
 }
 
-func (o *options) initDaemon(ctx context.Context, file string, in daemonInit) error {
+func initDaemon(ctx context.Context, o *cli.Options, file string, in daemonInit) error {
 	var d newDaemon
 	if err := d.write(ctx, o, file, in); err != nil {
 		return err
 	}
 	c, file := d.config, d.file
-	doc := newDoc("config", file).with("client_id", c.ClientID).with("made", d.made).with("authorized_keys", d.authorized)
-	return o.print(doc, func() error {
+	doc := cli.Doc("config", file).With("client_id", c.ClientID).With("made", d.made).With("authorized_keys", d.authorized)
+	return o.Print(doc, func() error {
 		for _, path := range d.made {
-			o.out.say("made %s", path)
+			o.Out.Say("made %s", path)
 		}
-		o.showSSHKeys(&d)
+		showSSHKeys(o, &d)
 		if _, err := os.Stat(c.TokenFile); err != nil {
-			o.out.say("Put the server's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
+			o.Out.Say("Put the server's token into %s (mode 0600), then: signalbox daemon check --config %s", c.TokenFile, file)
 		} else {
-			o.out.say("Next: signalbox daemon check --config %s", file)
+			o.Out.Say("Next: signalbox daemon check --config %s", file)
 		}
 		return nil
 	})
@@ -240,9 +241,9 @@ func namedPath(text, name string) (id, path string, err error) {
 		id, path = name, text
 	}
 	if path == "" {
-		return "", "", usagef("%q: the path is missing", text)
+		return "", "", cli.Usagef("%q: the path is missing", text)
 	}
-	if err := checkPath("path of "+id, path); err != nil {
+	if err := cli.CheckPath("path of "+id, path); err != nil {
 		return "", "", err
 	}
 	path, err = filepath.Abs(path)
@@ -255,7 +256,7 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 	for _, r := range c.Roots {
 		if r.Kind == daemonconfig.Content {
 			if st, err := os.Stat(r.Path); err != nil || !st.IsDir() {
-				return nil, usagef("content root %s: %s is not a directory; create it, or name another", r.ID, r.Path)
+				return nil, cli.Usagef("content root %s: %s is not a directory; create it, or name another", r.ID, r.Path)
 			}
 			if r.StateDir != "" {
 				dirs = append(dirs, r.StateDir)
@@ -269,7 +270,7 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 			continue
 		}
 		if err := os.MkdirAll(dir, 0o700); errors.Is(err, syscall.EROFS) {
-			return nil, usagef("%v; for read-only content, give --role source and an --outbox elsewhere", err)
+			return nil, cli.Usagef("%v; for read-only content, give --role source and an --outbox elsewhere", err)
 		} else if err != nil {
 			return nil, err
 		}
@@ -279,7 +280,7 @@ func makeDaemonDirs(c *daemonconfig.Config) (made []string, err error) {
 }
 
 func existsAlready(file string) error {
-	return &exitError{code: ExitConflict, msg: file + " exists and was left as it is", hint: "edit it, or name another file with --config"}
+	return &cli.ExitError{Code: cli.ExitConflict, Msg: file + " exists and was left as it is", Hint: "edit it, or name another file with --config"}
 }
 
 // writeNew writes a file that must not exist yet.

@@ -3,22 +3,18 @@ package commands
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
+	"signalbox/commands/cli"
 )
 
 // clientInit are the flags of daemon init about a torrent client.
@@ -49,14 +45,14 @@ func (in *clientInit) backend() (b daemonconfig.Backend, err error) {
 	}
 	switch {
 	case b.URL == "" && (in.user+in.passwordFile+in.apiKeyFile+in.torrentsDir != "" || len(in.paths) > 0):
-		return b, usagef("--client-…, --torrents-dir and --path-map need a torrent client: name it with --qbittorrent or --transmission")
+		return b, cli.Usagef("--client-…, --torrents-dir and --path-map need a torrent client: name it with --qbittorrent or --transmission")
 	case b.URL == "":
 		return daemonconfig.Backend{}, nil
 	case in.apiKeyFile != "" && in.transmission != "":
-		return b, usagef("--client-api-key-file: Transmission has no API keys")
+		return b, cli.Usagef("--client-api-key-file: Transmission has no API keys")
 	}
 	if err := daemonconfig.CheckClientURL(b.URL); err != nil {
-		return b, usagef("--%s: %w", b.Kind, err)
+		return b, cli.Usagef("--%s: %w", b.Kind, err)
 	}
 	for to, from := range map[*string]string{&b.PasswordFile: in.passwordFile, &b.APIKeyFile: in.apiKeyFile, &b.TorrentsDir: in.torrentsDir} {
 		if from != "" {
@@ -71,65 +67,16 @@ func (in *clientInit) backend() (b daemonconfig.Backend, err error) {
 			return b, err
 		}
 		if !filepath.IsAbs(client) {
-			return b, usagef("--path-map %s: must be CLIENT=LOCAL, such as /downloads=/srv/torrents", text)
+			return b, cli.Usagef("--path-map %s: must be CLIENT=LOCAL, such as /downloads=/srv/torrents", text)
 		}
 		b.Paths = append(b.Paths, daemonconfig.PathMap{Client: filepath.Clean(client), Local: local})
 	}
 	return b, nil
 }
 
-// dialog asks on a terminal for what a command line has left out.
-type dialog struct {
-	o     *options
-	lines *input.Lines // nil: nobody can be asked
-}
-
-func (o *options) newDialog() *dialog {
-	d := &dialog{o: o}
-	if o.stdio.InIsTerminal && o.stdio.In != nil {
-		d.lines = input.NewLines(o.stdio.In, maxPasswordInput)
-	}
-	return d
-}
-
-var errNoAnswer = exitf(ExitFailed, "no answer, nothing was written")
-
-// ask returns the answer, or the proposal for an empty one and where nobody can be asked.
-func (d *dialog) ask(question, proposal string) (string, error) {
-	if d.lines == nil {
-		return proposal, nil
-	}
-	if proposal != "" {
-		question += " [" + proposal + "]"
-	}
-	fmt.Fprint(d.o.stdio.Err, oneLine(question)+": ")
-	line, err := d.lines.Next()
-	if err == io.EOF {
-		return "", errNoAnswer
-	}
-	return cmp.Or(strings.TrimSpace(line), proposal), err
-}
-
-// askHidden does not show what is typed.
-func (d *dialog) askHidden(question string) (text string, err error) {
-	fmt.Fprint(d.o.stdio.Err, oneLine(question)+": ")
-	if in, ok := d.o.stdio.In.(*os.File); ok {
-		var typed []byte
-		typed, err = term.ReadPassword(int(in.Fd()))
-		text = string(typed)
-	} else {
-		text, err = d.lines.Next()
-	}
-	fmt.Fprintln(d.o.stdio.Err)
-	if errors.Is(err, io.EOF) || err == nil && text == "" {
-		return "", errNoAnswer
-	}
-	return text, cmp.Or(err, checkText("password", text))
-}
-
 // clientSetup finds out what the configuration of a torrent client needs.
 type clientSetup struct {
-	*dialog
+	*cli.Dialog
 	e      *daemonconfig.Example
 	client *daemonhost.Client
 	facts  daemonhost.ClientFacts
@@ -173,19 +120,19 @@ func (s *clientSetup) meet(ctx context.Context, passwordFile string) error {
 	given, err := daemonhost.ReadClientSecret(b)
 	switch {
 	case err != nil:
-		return &usageError{err: err}
+		return &cli.UsageError{Err: err}
 	case b.APIKeyFile != "":
 		return s.met(try(given))
-	case s.lines == nil && (b.User == "" || given.IsZero()):
-		return usagef("the client at %s needs --client-user and --client-password-file", b.URL)
+	case s.Lines == nil && (b.User == "" || given.IsZero()):
+		return cli.Usagef("the client at %s needs --client-user and --client-password-file", b.URL)
 	}
 	for b.User == "" {
-		if b.User, err = s.ask("User at "+b.URL, map[string]string{daemonconfig.QBittorrent: "admin"}[b.Kind]); err != nil {
+		if b.User, err = s.Ask("User at "+b.URL, map[string]string{daemonconfig.QBittorrent: "admin"}[b.Kind]); err != nil {
 			return err
 		}
 	}
 	if given.IsZero() {
-		text, err := s.askHidden("Password of " + b.User)
+		text, err := s.AskHidden("Password of " + b.User)
 		if err != nil {
 			return err
 		}
@@ -198,13 +145,13 @@ func (s *clientSetup) meet(ctx context.Context, passwordFile string) error {
 func (s *clientSetup) met(err error) error {
 	switch {
 	case daemonhost.WantsPassword(err):
-		return exitf(ExitAuth, "the client at %s refuses these credentials; nothing was written", s.e.Client.URL)
+		return cli.Exitf(cli.ExitAuth, "the client at %s refuses these credentials; nothing was written", s.e.Client.URL)
 	case err != nil:
-		exit := exitf(ExitUnreachable, "%s; nothing was written", fault.Message(err))
-		exit.hint = "--" + s.e.Client.Kind + " takes the address at which a browser on this machine shows that client's web interface"
+		exit := cli.Exitf(cli.ExitUnreachable, "%s; nothing was written", fault.Message(err))
+		exit.Hint = "--" + s.e.Client.Kind + " takes the address at which a browser on this machine shows that client's web interface"
 		return exit
 	}
-	s.o.out.say("found %s %s at %s", s.facts.Name, printable(s.facts.Version), s.e.Client.URL)
+	s.Opts.Out.Say("found %s %s at %s", s.facts.Name, cli.Printable(s.facts.Version), s.e.Client.URL)
 	return nil
 }
 
@@ -222,11 +169,11 @@ func (s *clientSetup) try(ctx context.Context, c *daemonconfig.Config) error {
 		if !f.OK {
 			wrong = append(wrong, f.Subject+": "+f.Text)
 		} else if f.Warning {
-			s.o.out.say("warning: %s: %s", f.Subject, printable(f.Text))
+			s.Opts.Out.Say("warning: %s: %s", f.Subject, cli.Printable(f.Text))
 		}
 	}
 	if len(wrong) > 0 {
-		return exitf(ExitFailed, "%s; nothing was written", strings.Join(slices.Compact(wrong), "; "))
+		return cli.Exitf(cli.ExitFailed, "%s; nothing was written", strings.Join(slices.Compact(wrong), "; "))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/commands/cli"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
@@ -51,8 +52,8 @@ func (h *clientHome) write(name, text string) string {
 func (h *clientHome) daemon(typed []string, args []string, code int, patterns ...string) {
 	h.t.Helper()
 	var said bytes.Buffer
-	stdio := Stdio{In: iotest.OneByteReader(strings.NewReader(strings.Join(typed, "\n") + "\n")), Out: &said, Err: &said, InIsTerminal: typed != nil}
-	if got := newOptions(stdio, Assets{}).execute(h.t.Context(), append([]string{"daemon", "--config", h.config}, args...)); got != code {
+	stdio := cli.Stdio{In: iotest.OneByteReader(strings.NewReader(strings.Join(typed, "\n") + "\n")), Out: &said, Err: &said, InIsTerminal: typed != nil}
+	if got := execute(h.t.Context(), cli.NewOptions(stdio, cli.Assets{}), append([]string{"daemon", "--config", h.config}, args...)); got != code {
 		h.t.Fatalf("%v: exit code %d, want %d:\n%s", args, got, code, &said)
 	}
 	for _, p := range patterns {
@@ -98,11 +99,11 @@ func TestDaemonInitAsksForWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	h := newClientHome(t, "qbittorrent 5.1.0", clienttest.Options{Container: inContainer, Incomplete: "/container-incomplete", AutoManage: true})
 	p, args := h.program, []string{"init", "--qbittorrent", h.program.URL, "--listen", "off"}
-	h.daemon([]string{h.control(), p.Username, "not the password"}, args, ExitAuth, "refuses these credentials")
-	h.daemon([]string{h.control(), p.Username}, args, ExitFailed, "no answer")
+	h.daemon([]string{h.control(), p.Username, "not the password"}, args, cli.ExitAuth, "refuses these credentials")
+	h.daemon([]string{h.control(), p.Username}, args, cli.ExitFailed, "no answer")
 	h.nothingWritten()
 
-	h.daemon([]string{h.control(), p.Username, p.Password, "relative", t.TempDir(), h.content, ""}, args, ExitOK, `found qBittorrent v?5\.1\.0`,
+	h.daemon([]string{h.control(), p.Username, p.Password, "relative", t.TempDir(), h.content, ""}, args, cli.ExitOK, `found qBittorrent v?5\.1\.0`,
 		"not the absolute path", "does not see the file at its path /container-downloads", `\[my-torrents\]`, "warning: client incomplete folder",
 		"warning: client automatic management")
 	c := h.load()
@@ -115,20 +116,21 @@ func TestDaemonInitAsksForWhatIsMissing(t *testing.T) {
 	if st, err := os.Stat(c.Backend.PasswordFile); err != nil || st.Mode() != 0o600 || bytes.Contains(text, []byte(p.Password)) {
 		t.Errorf("the password's file: %v, %v\n%s", st, err, text)
 	}
-	h.daemon([]string{h.control()}, args, ExitConflict, "exists and was left as it is")
+	h.daemon([]string{h.control()}, args, cli.ExitConflict, "exists and was left as it is")
 
 	// Only control is wrong.
-	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client password", "ok +client version", "ok +client path map", "warning +client incomplete folder",
+	h.daemon(nil, []string{"check"}, cli.ExitFailed, "ok +client password", "ok +client version", "ok +client path map",
+		"warning +client incomplete folder",
 		"warning +client automatic management", "1 finding to fix")
 	h.write("box.toml", strings.Replace(string(text), inContainer.Client, "/elsewhere", 1))
-	h.daemon(nil, []string{"check"}, ExitFailed, "WRONG +client path map")
+	h.daemon(nil, []string{"check"}, cli.ExitFailed, "WRONG +client path map")
 	h.write("box.password", "not the password\n")
-	h.daemon(nil, []string{"check"}, ExitFailed, "WRONG +client password")
-	h.daemon(nil, []string{"check", "--offline"}, ExitOK)
+	h.daemon(nil, []string{"check"}, cli.ExitFailed, "WRONG +client password")
+	h.daemon(nil, []string{"check", "--offline"}, cli.ExitOK)
 	if err := os.Chmod(c.Backend.PasswordFile, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	h.daemon(nil, []string{"check", "--offline"}, ExitFailed, "WRONG +client password .*make it 0600")
+	h.daemon(nil, []string{"check", "--offline"}, cli.ExitFailed, "WRONG +client password .*make it 0600")
 }
 
 func TestDaemonInitInAScript(t *testing.T) {
@@ -137,29 +139,31 @@ func TestDaemonInitInAScript(t *testing.T) {
 	signed := func(more ...string) []string {
 		return h.init(append([]string{"--client-user", h.program.Username, "--client-password-file", h.write("password", h.program.Password+"\r\n")}, more...)...)
 	}
-	h.daemon(nil, h.init(), ExitUsage, "needs --client-user and --client-password-file")
-	h.daemon(nil, []string{"init", "--transmission", "http://me:" + h.program.Password + "@127.0.0.1:1"}, ExitUsage, "--transmission: must not hold a user")
-	h.daemon(nil, []string{"init", "--path-map", "/a=/b"}, ExitUsage, "name it with --qbittorrent or --transmission")
-	h.daemon(nil, signed("--path-map", h.content), ExitUsage, "must be CLIENT=LOCAL")
-	h.daemon(nil, signed(), ExitUsage, "it has /container-downloads", "--content PATH")
-	h.daemon(nil, signed("--path-map", inContainer.Client+"="+t.TempDir()), ExitFailed, "client path map", "nothing was written")
-	h.daemon(nil, []string{"init", "--qbittorrent", h.program.URL, "--control", h.control(), "--listen", "off"}, ExitUnreachable,
+	h.daemon(nil, h.init(), cli.ExitUsage, "needs --client-user and --client-password-file")
+	h.daemon(nil, []string{"init", "--transmission", "http://me:" + h.program.Password + "@127.0.0.1:1"}, cli.ExitUsage,
+		"--transmission: must not hold a user")
+	h.daemon(nil, []string{"init", "--path-map", "/a=/b"}, cli.ExitUsage, "name it with --qbittorrent or --transmission")
+	h.daemon(nil, signed("--path-map", h.content), cli.ExitUsage, "must be CLIENT=LOCAL")
+	h.daemon(nil, signed(), cli.ExitUsage, "it has /container-downloads", "--content PATH")
+	h.daemon(nil, signed("--path-map", inContainer.Client+"="+t.TempDir()), cli.ExitFailed, "client path map", "nothing was written")
+	h.daemon(nil, []string{"init", "--qbittorrent", h.program.URL, "--control", h.control(), "--listen", "off"}, cli.ExitUnreachable,
 		"hint: --qbittorrent takes the address")
 	h.nothingWritten()
-	h.daemon(nil, signed("--content", "films="+h.content, "--torrents-dir", h.program.TorrentsDir), ExitOK, "its /container-downloads is .*My Torrents here")
-	h.daemon(nil, []string{"check"}, ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to fix")
+	h.daemon(nil, signed("--content", "films="+h.content, "--torrents-dir", h.program.TorrentsDir), cli.ExitOK,
+		"its /container-downloads is .*My Torrents here")
+	h.daemon(nil, []string{"check"}, cli.ExitFailed, "ok +client path map", "ok +client torrent files", "1 finding to fix")
 
 	// A root that is in use keeps its files.
 	h = newClientHome(t, "qbittorrent 5.3.0", clienttest.Options{})
 	if err := os.Mkdir(filepath.Join(h.content, ".archive-control"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	h.daemon(nil, h.init("--client-api-key-file", h.write("key", clienttest.APIKey+"\n")), ExitOK, "warning: .*exclude_patterns")
-	h.daemon(nil, []string{"check", "--offline"}, ExitOK, "warning +content root .*exclude_patterns")
+	h.daemon(nil, h.init("--client-api-key-file", h.write("key", clienttest.APIKey+"\n")), cli.ExitOK, "warning: .*exclude_patterns")
+	h.daemon(nil, []string{"check", "--offline"}, cli.ExitOK, "warning +content root .*exclude_patterns")
 
 	// Without a container nothing need be said.
 	h = newClientHome(t, "qbittorrent 5.3.0", clienttest.Options{})
-	h.daemon(nil, h.init("--client-api-key-file", h.write("key", clienttest.APIKey+"\n")), ExitOK, "content root my-torrents is")
+	h.daemon(nil, h.init("--client-api-key-file", h.write("key", clienttest.APIKey+"\n")), cli.ExitOK, "content root my-torrents is")
 	if c := h.load(); len(c.Backend.Paths) > 0 || c.Roots[0].Path != h.content {
 		t.Errorf("%+v", c)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/daemonconfig"
+	"signalbox/commands/cli"
 )
 
 // What daemon init proposes from the folders that a torrent client names: content roots, the path map, its torrent files.
@@ -78,7 +79,7 @@ func (s *clientSetup) locate(ctx context.Context, folder string, named []string)
 			return folder
 		}
 		s.e.Client.Paths = append(s.e.Client.Paths, m)
-		s.o.out.say("its %s is %s here", printable(m.Client), m.Local)
+		s.Opts.Out.Say("its %s is %s here", cli.Printable(m.Client), m.Local)
 		local, _ := s.mapped(folder)
 		return local
 	}
@@ -89,18 +90,18 @@ func (s *clientSetup) locate(ctx context.Context, folder string, named []string)
 		}
 	}
 	for len(named) == 0 {
-		local, err := s.ask(fmt.Sprintf("%s keeps torrents in %s. Where is that on this machine? (empty: leave it out)", s.facts.Name, folder), "")
+		local, err := s.Ask(fmt.Sprintf("%s keeps torrents in %s. Where is that on this machine? (empty: leave it out)", s.facts.Name, folder), "")
 		if err != nil || local == "" {
 			return "", err
 		}
 		m := daemonconfig.PathMap{Client: folder, Local: filepath.Clean(local)}
 		switch {
 		case !filepath.IsAbs(local) || !isDirectory(local):
-			s.o.out.say("%s is not the absolute path of a directory", local)
+			s.Opts.Out.Say("%s is not the absolute path of a directory", local)
 		case s.client.Sees(ctx, m):
 			return use(m), nil
 		default:
-			s.o.out.say("cannot write to %s, or %s does not see the file at its path %s", local, s.facts.Name, printable(folder))
+			s.Opts.Out.Say("cannot write to %s, or %s does not see the file at its path %s", local, s.facts.Name, cli.Printable(folder))
 		}
 	}
 	return "", nil
@@ -144,19 +145,19 @@ func (s *clientSetup) propose(ctx context.Context) error {
 		}
 		id, err := s.rootID(dir), error(nil)
 		if !s.unasked {
-			id, err = s.ask(fmt.Sprintf("Name of the content root %s (-: leave it out)", dir), id)
+			id, err = s.Ask(fmt.Sprintf("Name of the content root %s (-: leave it out)", dir), id)
 		}
 		if err != nil {
 			return err
 		}
 		if id != "-" {
 			s.e.Roots = append(s.e.Roots, daemonconfig.Root{ID: id, Kind: daemonconfig.Content, Path: dir})
-			s.o.out.say("content root %s is %s", id, printable(dir))
+			s.Opts.Out.Say("content root %s is %s", id, cli.Printable(dir))
 		}
 	}
 	if len(s.contentRoots()) == 0 {
-		return usagef("no folder of %s was found on this machine where this user may write (it has %s): name the directory with --content PATH, or "+
-			"with --path-map CLIENT=LOCAL", s.facts.Name, printable(strings.Join(s.facts.Folders, ", ")))
+		return cli.Usagef("no folder of %s was found on this machine where this user may write (it has %s): name the directory with --content PATH, or "+
+			"with --path-map CLIENT=LOCAL", s.facts.Name, cli.Printable(strings.Join(s.facts.Folders, ", ")))
 	}
 	return s.findTorrentFiles()
 }
@@ -167,7 +168,7 @@ func (s *clientSetup) findTorrentFiles() (err error) {
 	if local, ok := s.mapped(dir); dir == "" || b.TorrentsDir != "" || ok && isDirectory(local) || !ok && isDirectory(dir) {
 		return nil
 	}
-	b.TorrentsDir, err = s.ask(fmt.Sprintf("%s keeps its torrent files in %s. Where is that on this machine?", s.facts.Name, dir), "")
+	b.TorrentsDir, err = s.Ask(fmt.Sprintf("%s keeps its torrent files in %s. Where is that on this machine?", s.facts.Name, dir), "")
 	if err == nil && b.TorrentsDir != "" {
 		b.TorrentsDir, err = filepath.Abs(b.TorrentsDir)
 	}

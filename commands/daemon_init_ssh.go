@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/daemonconfig"
+	"signalbox/commands/cli"
 	"signalbox/transport/rsync"
 )
 
@@ -26,7 +27,7 @@ func (s *sshKeyFlags) add(cmd *cobra.Command) {
 func (s *sshKeyFlags) entries(ctx context.Context, dataDir string) (keys []daemonconfig.SSHKey, err error) {
 	if len(s.keys) > 0 {
 		if err := rsync.Installed(); err != nil {
-			return nil, usagef("--ssh-key: %v", err)
+			return nil, cli.Usagef("--ssh-key: %v", err)
 		}
 	}
 	for _, text := range s.keys {
@@ -36,7 +37,7 @@ func (s *sshKeyFlags) entries(ctx context.Context, dataDir string) (keys []daemo
 				return nil, err
 			}
 			if _, err := rsync.Key(k).AuthorizedLine(ctx); err != nil {
-				return nil, usagef("--ssh-key %s: %v", k.Name, err)
+				return nil, cli.Usagef("--ssh-key %s: %v", k.Name, err)
 			}
 		}
 		keys = append(keys, k)
@@ -45,7 +46,7 @@ func (s *sshKeyFlags) entries(ctx context.Context, dataDir string) (keys []daemo
 		name, path, _ := strings.Cut(text, "=")
 		i := slices.IndexFunc(keys, func(k daemonconfig.SSHKey) bool { return k.Name == name })
 		if i < 0 || path == "" {
-			return nil, usagef("--ssh-outbox %s: must be NAME=PATH with the name of an --ssh-key", text)
+			return nil, cli.Usagef("--ssh-outbox %s: must be NAME=PATH with the name of an --ssh-key", text)
 		}
 		keys[i].Outbox = path
 	}

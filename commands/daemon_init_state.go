@@ -32,7 +32,7 @@ func (s *clientSetup) placeState() {
 		})
 		named := slices.ContainsFunc(s.e.Roots, func(other daemonconfig.Root) bool { return other.Within(r) })
 		if dir == "" || tidied || named {
-			s.o.out.say("warning: %s", daemonhost.OrphanAdvice(r))
+			s.Opts.Out.Say("warning: %s", daemonhost.OrphanAdvice(r))
 		} else {
 			s.e.Roots[i].StateDir = dir
 		}

@@ -26,13 +26,14 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/archivejoin"
 )
 
 // join is one run of daemon join. It redeems the link first, so that the link neither expires during the questions nor stays usable
 // in a list of processes. Each later step can fail and be repeated.
 type join struct {
-	*options
+	*cli.Options
 	link     archivejoin.Link
 	in       daemonInit
 	file     string
@@ -40,9 +41,9 @@ type join struct {
 	findings []daemonhost.Finding
 }
 
-func newDaemonJoinCommand(opts *options, file *string) *cobra.Command {
+func newDaemonJoinCommand(opts *cli.Options, file *string) *cobra.Command {
 	var start string
-	j := &join{options: opts}
+	j := &join{Options: opts}
 	cmd := &cobra.Command{
 		Use:   "join LINK",
 		Short: "Set this machine up as a daemon, with a link from the server",
@@ -61,7 +62,7 @@ If a step fails, repeat the command with the same link. An existing configuratio
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if j.link, err = archivejoin.Parse(args[0]); err != nil {
-				return usagef("LINK: %w", err)
+				return cli.Usagef("LINK: %w", err)
 			}
 			if err := j.locate(*file); err != nil {
 				return err
@@ -75,7 +76,7 @@ If a step fails, repeat the command with the same link. An existing configuratio
 	}
 	j.in.addMachineFlags(cmd)
 	cmd.Flag("name").Usage = "name of this machine; default: the link's, or else the host name"
-	cmd.Flags().Var(&oneOf{into: &start, words: []string{startService, startForeground, startNo}}, "start",
+	cmd.Flags().Var(&cli.OneOf{Into: &start, Words: []string{startService, startForeground, startNo}}, "start",
 		"how to start the daemon: service, foreground or no (default: ask on a terminal, or else no)")
 	return cmd
 }
@@ -91,12 +92,12 @@ func (j *join) locate(flag string) (err error) {
 	host, _ := os.Hostname() // without one, the check below asks for --name
 	j.in.name = cmp.Or(given, host)
 	if err := invite.CheckName(j.in.name); err != nil {
-		return usagef("--%s", fault.Message(err))
+		return cli.Usagef("--%s", fault.Message(err))
 	}
-	if home := j.stdio.env("HOME"); flag == "" && j.stdio.env("SIGNALBOX_DAEMON_CONFIG") == "" && home != "" {
+	if home := j.Stdio.Getenv("HOME"); flag == "" && j.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG") == "" && home != "" {
 		flag = filepath.Join(home, "signalbox-daemon", j.in.name, "daemon.toml")
 	}
-	if j.file, err = j.daemonFile(flag); err != nil {
+	if j.file, err = daemonFile(j.Options, flag); err != nil {
 		return err
 	}
 	if j.file, err = filepath.Abs(j.file); err != nil {
@@ -104,16 +105,16 @@ func (j *join) locate(flag string) (err error) {
 	}
 	if st, err := os.Stat(j.file); err != nil {
 		return nil
-	} else if st.Size() == 0 && exists(j.beside(".joining")) { // an earlier run was killed while it wrote the file
+	} else if st.Size() == 0 && cli.Exists(j.beside(".joining")) { // an earlier run was killed while it wrote the file
 		return os.Remove(j.file)
 	}
-	if j.existing, err = j.loadDaemonConfig(j.file); err != nil {
+	if j.existing, err = loadDaemonConfig(j.Options, j.file); err != nil {
 		return err
 	}
 	sameServer := slices.ContainsFunc(j.link.Servers(), func(base string) bool { return archivejoin.ControlURL(base) == j.existing.Control })
 	if !sameServer || given != "" && given != j.existing.Name {
-		return &exitError{code: ExitConflict, hint: "name another file with --config",
-			msg: fmt.Sprintf("%s belongs to daemon %s of %s, and was left as it is", j.file, j.existing.Name, j.existing.Control)}
+		return &cli.ExitError{Code: cli.ExitConflict, Hint: "name another file with --config",
+			Msg: fmt.Sprintf("%s belongs to daemon %s of %s, and was left as it is", j.file, j.existing.Name, j.existing.Control)}
 	}
 	j.in.name = j.existing.Name
 	return nil
@@ -129,52 +130,52 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 		if err := j.redeem(ctx, server, c.ClientID, c.TokenFile); err != nil {
 			return nil, err
 		}
-		j.out.say("%s exists and is kept as it is", j.file)
+		j.Out.Say("%s exists and is kept as it is", j.file)
 		return c, j.check(ctx, c)
 	}
 	in := &j.in
 	in.control, in.serverName, in.tokenFile = archivejoin.ControlURL(server.URL), server.CertificateName, j.beside(".token")
 	marker := j.beside(".joining")
-	first := !exists(marker)
+	first := !cli.Exists(marker)
 	if err := j.begin(marker); err != nil {
 		return nil, err
 	}
 	if err := j.redeem(ctx, server, in.clientID, in.tokenFile); err != nil {
-		if refusal, ok := errors.AsType[*apiError](err); ok && first && refusal.status < http.StatusInternalServerError {
+		if refusal, ok := errors.AsType[*cli.APIError](err); ok && first && refusal.Status < http.StatusInternalServerError {
 			_ = os.Remove(marker) // no link is bound to its ID
 		}
 		return nil, err
 	}
 	if server.CA != nil {
-		j.caFile = j.beside("-ca.pem")
-		if err := fsync.Replace(j.caFile, server.CA); err != nil {
+		j.CAFile = j.beside("-ca.pem")
+		if err := fsync.Replace(j.CAFile, server.CA); err != nil {
 			return nil, err
 		}
 	}
 	in.accept, in.unasked = func(c *daemonconfig.Config) error { return j.check(ctx, c) }, true
 	var made newDaemon
-	if err = j.findContent(ctx, in); err == nil {
-		err = made.write(ctx, j.options, j.file, *in)
+	if err = findContent(ctx, j.Options, in); err == nil {
+		err = made.write(ctx, j.Options, j.file, *in)
 	}
 	if err != nil {
-		j.out.say("The token is kept: repeat this command with the same link to continue.")
+		j.Out.Say("The token is kept: repeat this command with the same link to continue.")
 		return nil, err
 	}
-	j.out.say("wrote %s", j.file)
-	j.showSSHKeys(&made)
+	j.Out.Say("wrote %s", j.file)
+	showSSHKeys(j.Options, &made)
 	return made.config, errors.Join(fsync.Path(filepath.Dir(j.file)), os.Remove(marker))
 }
 
 func (j *join) findServer(ctx context.Context) (_ *archivejoin.Server, err error) {
 	var roots *x509.CertPool
-	if j.caFile = cmp.Or(j.caFile, j.stdio.env("SIGNALBOX_CA_FILE")); j.caFile != "" {
-		if roots, err = readAuthorities(j.caFile); err != nil {
+	if j.CAFile = cmp.Or(j.CAFile, j.Stdio.Getenv("SIGNALBOX_CA_FILE")); j.CAFile != "" {
+		if roots, err = cli.ReadAuthorities(j.CAFile); err != nil {
 			return nil, err
 		}
 	}
 	server, err := j.link.Find(ctx, roots)
 	if err != nil {
-		return nil, &unreachableError{target: "the server", err: err, hint: hintJoinAddress}
+		return nil, &cli.UnreachableError{Target: "the server", Err: err, Hint: hintJoinAddress}
 	}
 	return server, nil
 }
@@ -184,7 +185,7 @@ const hintJoinAddress = "open the server's port in its firewall, or get a link w
 
 // begin takes the client ID of an unfinished run for the same server, or stores a new one. The server binds the link to that ID.
 func (j *join) begin(marker string) error {
-	text, err := input.ReadFile(marker, maxSecretFile)
+	text, err := input.ReadFile(marker, cli.MaxSecretFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -199,8 +200,9 @@ func (j *join) begin(marker string) error {
 	}
 	if err == nil { // another server's token must not be sent to this one
 		_ = os.Remove(j.in.tokenFile)
-	} else if exists(j.in.tokenFile) {
-		return &exitError{code: ExitConflict, msg: j.in.tokenFile + " exists and was left as it is", hint: "remove it, or name another file with --config"}
+	} else if cli.Exists(j.in.tokenFile) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: j.in.tokenFile + " exists and was left as it is",
+			Hint: "remove it, or name another file with --config"}
 	}
 	j.in.clientID = uuid.NewString()
 	if err := os.MkdirAll(filepath.Dir(j.file), 0o700); err != nil {
@@ -221,22 +223,22 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	c := &client{target: server.URL, hint: hintJoinAddress}
+	c := &cli.Client{Target: server.URL, Hint: hintJoinAddress}
 	resp, err := server.Client.Do(req)
 	if err == nil {
 		defer resp.Body.Close()
-		body, err = io.ReadAll(io.LimitReader(resp.Body, maxSecretFile))
+		body, err = io.ReadAll(io.LimitReader(resp.Body, cli.MaxSecretFile))
 	}
 	if err != nil {
-		return c.transportError(ctx, err)
+		return c.TransportError(ctx, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		refusal := decodeError(resp, body)
+		refusal := cli.DecodeError(resp, body)
 		if fault.Is(refusal, fault.Gone) {
-			if exists(tokenFile) {
+			if cli.Exists(tokenFile) {
 				return nil
 			}
-			refusal.hint = "get a new one with `signalbox daemons invite` on the server"
+			refusal.Hint = "get a new one with `signalbox daemons invite` on the server"
 		}
 		return refusal
 	}
@@ -244,13 +246,13 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	if err := json.Unmarshal(body, &got); err != nil || got.Token == "" {
 		return fmt.Errorf("unexpected response; is %s a Signalbox server?", server.URL)
 	}
-	if saved, _ := input.ReadFile(tokenFile, maxSecretFile); strings.TrimSpace(saved) == got.Token {
+	if saved, _ := input.ReadFile(tokenFile, cli.MaxSecretFile); strings.TrimSpace(saved) == got.Token {
 		return nil
 	}
 	if err := fsync.Replace(tokenFile, []byte(got.Token+"\n")); err != nil {
 		return err
 	}
-	j.out.say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
+	j.Out.Say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
 	return nil
 }
 
@@ -259,8 +261,8 @@ func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	j.findings = daemonhost.Inspect(ctx, c, true)
-	if j.json && !slices.ContainsFunc(j.findings, func(f daemonhost.Finding) bool { return !f.OK }) {
+	if j.JSON && !slices.ContainsFunc(j.findings, func(f daemonhost.Finding) bool { return !f.OK }) {
 		return nil
 	}
-	return j.showDaemonCheck(j.findings)
+	return showDaemonCheck(j.Options, j.findings)
 }

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/secret"
+	"signalbox/commands/cli"
 )
 
 // clientAddress is where a torrent client may listen.
@@ -56,16 +57,16 @@ func (in *clientInit) use(a clientAddress) {
 }
 
 // findContent settles what holds the content, unless the flags have.
-func (o *options) findContent(ctx context.Context, in *daemonInit) error {
+func findContent(ctx context.Context, o *cli.Options, in *daemonInit) error {
 	if in.client.qbittorrent+in.client.transmission != "" || len(in.content) > 0 {
 		return nil
 	}
-	d := o.newDialog()
-	found := responding(ctx, configuredClients(cmp.Or(o.stdio.env("XDG_CONFIG_HOME"), filepath.Join(o.stdio.env("HOME"), ".config"))))
-	if d.lines == nil {
+	d := o.NewDialog()
+	found := responding(ctx, configuredClients(cmp.Or(o.Stdio.Getenv("XDG_CONFIG_HOME"), filepath.Join(o.Stdio.Getenv("HOME"), ".config"))))
+	if d.Lines == nil {
 		// On a shared machine the usual ports may be a stranger's, so only a user may pick one of those.
 		if len(found) != 1 {
-			return usagef("name what holds the content: --qbittorrent URL, --transmission URL, or --content DIRECTORY")
+			return cli.Usagef("name what holds the content: --qbittorrent URL, --transmission URL, or --content DIRECTORY")
 		}
 		in.client.use(found[0])
 		return nil
@@ -75,16 +76,16 @@ func (o *options) findContent(ctx context.Context, in *daemonInit) error {
 	}
 	proposal := ""
 	for _, a := range found {
-		o.out.say("%s responds at %s", a.kind, a.url)
+		o.Out.Say("%s responds at %s", a.kind, a.url)
 		proposal = cmp.Or(proposal, a.url)
 	}
 	for {
-		answer, err := d.ask("URL of the torrent client, or a directory to use without one", proposal)
+		answer, err := d.Ask("URL of the torrent client, or a directory to use without one", proposal)
 		if err != nil {
 			return err
 		}
 		if rest, ok := strings.CutPrefix(answer, "~/"); ok {
-			answer = filepath.Join(o.stdio.env("HOME"), rest)
+			answer = filepath.Join(o.Stdio.Getenv("HOME"), rest)
 		}
 		if isDirectory(answer) {
 			in.content = []string{string(daemonconfig.Content) + "=" + answer}
@@ -94,7 +95,7 @@ func (o *options) findContent(ctx context.Context, in *daemonInit) error {
 			answer = "http://" + answer
 		}
 		if daemonconfig.CheckClientURL(answer) != nil {
-			o.out.say("that is neither an existing directory nor a URL such as http://127.0.0.1:8080, without a password")
+			o.Out.Say("that is neither an existing directory nor a URL such as http://127.0.0.1:8080, without a password")
 			continue
 		}
 		// Transmission first: it asks for a password at any path, so it would pass for qBittorrent too.
@@ -102,6 +103,6 @@ func (o *options) findContent(ctx context.Context, in *daemonInit) error {
 			in.client.use(is[0])
 			return nil
 		}
-		o.out.say("neither qBittorrent nor Transmission responds at %s", answer)
+		o.Out.Say("neither qBittorrent nor Transmission responds at %s", answer)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/kit/loop"
+	"signalbox/commands/cli"
 )
 
 // The values of --start.
@@ -29,50 +30,51 @@ const (
 // start runs the new daemon as the flag or the user says.
 func (j *join) start(ctx context.Context, c *daemonconfig.Config, how string) error {
 	if _, err := daemonhost.ReadStatus(ctx, daemonSocket(c)); err == nil {
-		j.out.say("daemon %s is already running", c.Name)
+		j.Out.Say("daemon %s is already running", c.Name)
 		return j.result(c, nil)
 	}
 	if how == "" {
 		how = j.askHowToStart(ctx)
 	}
 	var service *string
-	byHand := programName() + " daemon run --config " + shellQuote(j.file)
+	byHand := cli.ProgramName() + " daemon run --config " + cli.ShellQuote(j.file)
 	switch how {
 	case startService:
 		unit, err := j.installService(ctx, c)
 		if err != nil {
-			return &exitError{code: ExitFailed, msg: err.Error(), hint: "the configuration is complete; to start the daemon without a service: " + byHand}
+			return &cli.ExitError{Code: cli.ExitFailed, Msg: err.Error(),
+				Hint: "the configuration is complete; to start the daemon without a service: " + byHand}
 		}
-		j.out.say("daemon %s is connected, and runs as the service %s", c.Name, unit)
+		j.Out.Say("daemon %s is connected, and runs as the service %s", c.Name, unit)
 		service = &unit
 	case startForeground:
-		j.out.say("Running until Ctrl-C. To start it again: %s", byHand)
+		j.Out.Say("Running until Ctrl-C. To start it again: %s", byHand)
 		if err := j.result(c, nil); err != nil {
 			return err
 		}
-		return j.runDaemon(ctx, c)
+		return runDaemon(ctx, j.Options, c)
 	default:
-		j.out.say("Start it with: %s", byHand)
+		j.Out.Say("Start it with: %s", byHand)
 	}
 	return j.result(c, service)
 }
 
 func (j *join) result(c *daemonconfig.Config, service *string) error {
-	doc := newDoc("config", j.file).with("name", c.Name).with("client_id", c.ClientID).with("findings", j.findings).
-		with("service", service)
-	return j.print(doc, nil)
+	doc := cli.Doc("config", j.file).With("name", c.Name).With("client_id", c.ClientID).With("findings", j.findings).
+		With("service", service)
+	return j.Print(doc, nil)
 }
 
 func (j *join) askHowToStart(ctx context.Context) string {
-	d := j.newDialog()
-	if d.lines == nil {
+	d := j.NewDialog()
+	if d.Lines == nil {
 		return startNo
 	}
 	question, how := "Run the daemon as a systemd service that starts with the machine? [Y/n]", startService
 	if systemctl(ctx, "show-environment") != nil {
 		question, how = "systemd is not available to this user. Run the daemon in this terminal? [Y/n]", startForeground
 	}
-	answer, err := d.ask(question, "")
+	answer, err := d.Ask(question, "")
 	if err == nil && (answer == "" || strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")) {
 		return how
 	}
@@ -89,7 +91,7 @@ func systemdScope() string {
 
 func systemctl(ctx context.Context, args ...string) error {
 	if out, err := exec.CommandContext(ctx, "systemctl", append([]string{systemdScope()}, args...)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s", args[0], err, oneLine(strings.TrimSpace(string(out))))
+		return fmt.Errorf("systemctl %s: %w: %s", args[0], err, cli.OneLine(strings.TrimSpace(string(out))))
 	}
 	return nil
 }
@@ -136,7 +138,7 @@ func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit
 		return "", err
 	}
 	if uid := strconv.Itoa(os.Geteuid()); uid != "0" && exec.CommandContext(ctx, "loginctl", "--no-ask-password", "enable-linger", uid).Run() != nil {
-		j.out.say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
+		j.Out.Say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
@@ -55,33 +56,33 @@ func TestJoinIsRepeatedUntilItWorks(t *testing.T) {
 	join := func(typed string, code int, pattern string, args ...string) {
 		t.Helper()
 		var said bytes.Buffer
-		stdio := Stdio{In: iotest.OneByteReader(strings.NewReader(typed)), Out: &said, Err: &said, InIsTerminal: typed != "",
+		stdio := cli.Stdio{In: iotest.OneByteReader(strings.NewReader(typed)), Out: &said, Err: &said, InIsTerminal: typed != "",
 			Env: []string{"XDG_CONFIG_HOME=" + h.dir}}
-		got := newOptions(stdio, Assets{}).execute(t.Context(),
+		got := execute(t.Context(), cli.NewOptions(stdio, cli.Assets{}),
 			append([]string{"daemon", "join", inv.Link + ".", "--config", h.config, "--listen", "off", "--start", "no"}, args...))
 		if got != code || !regexp.MustCompile("(?s)"+pattern).Match(said.Bytes()) || bytes.Contains(said.Bytes(), bytes.TrimSpace(token)) {
 			t.Fatalf("%q %v: exit code %d, want %d and %q:\n%s", typed, args, got, code, pattern, &said)
 		}
 	}
 	login := "\n" + h.program.Username + "\n" + h.program.Password + "\n"
-	join("", ExitUsage, "--name: this link is for box", "--name", "other")
+	join("", cli.ExitUsage, "--name: this link is for box", "--name", "other")
 	h.nothingWritten()
-	join("", ExitUsage, "handed over the token.*needs --client-user")
-	join("", ExitNotFound, "expired or was already used.*daemons invite", "--config", h.dir+"/second.toml")
+	join("", cli.ExitUsage, "handed over the token.*needs --client-user")
+	join("", cli.ExitNotFound, "expired or was already used.*daemons invite", "--config", h.dir+"/second.toml")
 	s.Do("POST", "/daemon-invitations", shape.NewDaemonInvitation{Name: "box"}, http.StatusCreated, nil) // from here on the link is void
-	join("/nowhere\n"+h.program.URL+"\nme\nwrong\n", ExitAuth, "neither an existing directory.*repeat this command.*refuses these credentials")
-	join(login, ExitFailed, "WRONG +shared", "--shared", "nas="+h.dir)
-	join(login, ExitOK, "found Transmission.*content root my-torrents.*ok +control.*daemon run --config")
+	join("/nowhere\n"+h.program.URL+"\nme\nwrong\n", cli.ExitAuth, "neither an existing directory.*repeat this command.*refuses these credentials")
+	join(login, cli.ExitFailed, "WRONG +shared", "--shared", "nas="+h.dir)
+	join(login, cli.ExitOK, "found Transmission.*content root my-torrents.*ok +control.*daemon run --config")
 	first := h.load()
-	join("", ExitOK, `kept as it is.*"client_id":"`+first.ClientID, "--json")
-	join("", ExitConflict, "belongs to daemon box", "--name", "other")
+	join("", cli.ExitOK, `kept as it is.*"client_id":"`+first.ClientID, "--json")
+	join("", cli.ExitConflict, "belongs to daemon box", "--name", "other")
 	if left, _ := filepath.Glob(h.dir + "/*.joining"); first.TLS.ServerName != "localhost" || len(left) > 0 {
 		t.Errorf("server name %q, left behind %v", first.TLS.ServerName, left)
 	}
 
 	h.config = h.dir + "/plain.toml"
 	s.Do("POST", "/daemon-invitations", nil, http.StatusCreated, &inv)
-	join(t.TempDir()+"\n", ExitOK, "ok +content root content", "--name", "nas")
+	join(t.TempDir()+"\n", cli.ExitOK, "ok +content root content", "--name", "nas")
 	if c := h.load(); c.Backend.IsClient() || c.Name != "nas" || c.TLS.ServerName != "" {
 		t.Errorf("a plain directory: %+v", c)
 	}

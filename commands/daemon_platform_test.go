@@ -3,15 +3,17 @@ package commands
 import (
 	"strings"
 	"testing"
+
+	"signalbox/commands/cli"
 )
 
 func TestTheDaemonRefusesOnAMac(t *testing.T) {
 	t.Parallel()
-	for _, sub := range newDaemonCommand(newOptions(Stdio{}, Assets{})).Commands() {
+	for _, sub := range newDaemonCommand(cli.NewOptions(cli.Stdio{}, cli.Assets{})).Commands() {
 		var out strings.Builder
-		opts := newOptions(Stdio{Out: &out, Err: &out}, Assets{})
-		opts.goos = "darwin"
-		code := opts.execute(t.Context(), []string{"daemon", sub.Name()})
+		opts := cli.NewOptions(cli.Stdio{Out: &out, Err: &out}, cli.Assets{})
+		opts.GOOS = "darwin"
+		code := execute(t.Context(), opts, []string{"daemon", sub.Name()})
 		if code != 1 || out.String() != "signalbox: the archive daemon runs only on Linux\n" {
 			t.Errorf("%s: exit code %d: %s", sub.Name(), code, &out)
 		}

@@ -8,10 +8,11 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
+	"signalbox/commands/cli"
 )
 
-func newDaemonRollbackCommand(opts *options, load func() (*daemonconfig.Config, error)) *cobra.Command {
-	var confirm confirmation
+func newDaemonRollbackCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "rollback",
 		Short: "Roll the daemon's database back to the schema from before its last upgrade",
@@ -33,41 +34,41 @@ their step, or holds them for you to resolve. Let them finish first if you can.`
 				return err
 			}
 			defer back.Close()
-			opts.sayDaemonLosses(back)
+			sayDaemonLosses(opts, back)
 			if err := back.Busy(); err != nil {
-				return inUse(err, "stop the daemon first; nothing was changed")
+				return cli.InUse(err, "stop the daemon first; nothing was changed")
 			}
-			if err := confirm.ask(opts, "Roll back?"); err != nil {
+			if err := confirm.Ask(opts, "Roll back?"); err != nil {
 				return err
 			}
-			r, err := back.Take(cmd.Context(), opts.now())
+			r, err := back.Take(cmd.Context(), opts.Now())
 			if err != nil {
 				return err
 			}
-			forgotten := nonNil(back.Forgotten)
+			forgotten := cli.NonNil(back.Forgotten)
 			if back.Unreadable != nil {
 				forgotten = nil // null: not known
 			}
-			defer opts.out.say("install the version that ran before the upgrade, run its `daemon check`, and start it; a newer one would upgrade again")
-			return opts.showRestored(r, newDoc("snapshot", back.Snapshot.Path).with("kept_jobs", nonNil(back.Kept)).with("forgotten_jobs", forgotten))
+			defer opts.Out.Say("install the version that ran before the upgrade, run its `daemon check`, and start it; a newer one would upgrade again")
+			return opts.ShowRestored(r, cli.Doc("snapshot", back.Snapshot.Path).With("kept_jobs", cli.NonNil(back.Kept)).With("forgotten_jobs", forgotten))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func (o *options) sayDaemonLosses(back *daemon.Rollback) {
-	o.out.say("Rolling back to schema %d, from the snapshot %s", back.Snapshot.Version, back.Snapshot.Path)
-	o.out.say(`Content and trash stay as they are. The daemon will read its content again, and the server will report "epoch changed".`)
+func sayDaemonLosses(o *cli.Options, back *daemon.Rollback) {
+	o.Out.Say("Rolling back to schema %d, from the snapshot %s", back.Snapshot.Version, back.Snapshot.Path)
+	o.Out.Say(`Content and trash stay as they are. The daemon will read its content again, and the server will report "epoch changed".`)
 	if back.Unreadable != nil {
-		o.out.say("All jobs and scrub results are forgotten, because the database cannot be read: %s", oneLine(back.Unreadable.Error()))
+		o.Out.Say("All jobs and scrub results are forgotten, because the database cannot be read: %s", cli.OneLine(back.Unreadable.Error()))
 		return
 	}
-	o.out.say("Open jobs: %d kept, %d forgotten.", len(back.Kept), len(back.Forgotten))
+	o.Out.Say("Open jobs: %d kept, %d forgotten.", len(back.Kept), len(back.Forgotten))
 	if len(back.Forgotten) > 0 {
-		o.out.say("The server repeats or holds the forgotten ones, and their trash is never purged. If you can, finish or restore them first:")
+		o.Out.Say("The server repeats or holds the forgotten ones, and their trash is never purged. If you can, finish or restore them first:")
 	}
 	for _, id := range back.Forgotten {
-		o.out.say("  %s", id)
+		o.Out.Say("  %s", id)
 	}
 }

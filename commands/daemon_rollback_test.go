@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/commands/cli"
 	"signalbox/store"
 )
 
@@ -44,28 +45,29 @@ func TestDaemonRollsBackWithoutStaleState(t *testing.T) {
 			expect := func(answer string, code int, says string, args ...string) {
 				t.Helper()
 				opts, _, talk := r.options(answer, answer != "")
-				got := opts.execute(t.Context(), append([]string{"daemon", "--config", filepath.Join(r.dir, "nas.toml")}, args...))
+				got := execute(t.Context(), opts, append([]string{"daemon", "--config", filepath.Join(r.dir, "nas.toml")}, args...))
 				if got != code || !strings.Contains(talk.String(), says) {
 					t.Fatalf("%v: exit code %d, want %d and %q in:\n%s", args, got, code, says, talk)
 				}
 			}
 			path, token := filepath.Join(r.dir, "nas-state", "daemon.db"), filepath.Join(r.dir, "token")
 			check(os.WriteFile(token, []byte(strings.Repeat("t", 43)), 0o600))
-			expect("", ExitOK, "", "init", "--name", "nas", "--control", "ws://127.0.0.1:1/daemon/v2", "--token-file", token, "--content", "media="+t.TempDir())
+			expect("", cli.ExitOK, "", "init", "--name", "nas", "--control", "ws://127.0.0.1:1/daemon/v2", "--token-file", token, "--content",
+				"media="+t.TempDir())
 			check(os.MkdirAll(filepath.Dir(path), 0o700))
 			unpackReleased(t, c.release+"/daemon-source.db.gz", path)
-			expect("", ExitNotFound, "no snapshot", "rollback", "--yes")
+			expect("", cli.ExitNotFound, "no snapshot", "rollback", "--yes")
 
 			db, err := daemon.OpenDatabase(t.Context(), uuid.Nil, store.Options{Path: path})
 			check(err)
 			check(db.Update(t.Context(), "test", func(tx *store.Tx) error { _, err := tx.Exec(c.since); return err }))
-			expect("", ExitConflict, "stop the daemon first", "rollback", "--yes")
+			expect("", cli.ExitConflict, "stop the daemon first", "rollback", "--yes")
 			check(db.Close())
 			if name == "damaged" {
 				check(os.Truncate(path, 8192))
 			}
-			expect("n\n", ExitFailed, c.says, "rollback")
-			expect("y\n", ExitOK, c.says, "rollback")
+			expect("n\n", cli.ExitFailed, c.says, "rollback")
+			expect("y\n", cli.ExitOK, c.says, "rollback")
 
 			back, err := sql.Open("sqlite", path)
 			check(err)

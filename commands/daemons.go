@@ -9,11 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newDaemonsCommand(opts *options) *cobra.Command {
+func newDaemonsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "daemons",
 		Short: "Manage archive daemons and their alerts",
@@ -30,85 +31,86 @@ A daemon is listed once it has registered. It is named by its name, its id or a 
 	return cmd
 }
 
-func newDaemonsListCommand(opts *options) *cobra.Command {
+func newDaemonsListCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List archive daemons",
 		Example: `  signalbox daemons list
   signalbox daemons list --json`,
-		RunE: runList(opts, listing[shape.Daemon]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Daemon], error) {
-				c := opts.newClient()
-				return fetchAll[shape.Daemon](cmd.Context(), c, "/daemons", nil)
+		RunE: cli.RunList(opts, cli.Listing[shape.Daemon]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Daemon], error) {
+				c := opts.Client()
+				return cli.FetchAll[shape.Daemon](cmd.Context(), c, "/daemons", nil)
 			},
-			header: []string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"},
-			row: func(r shape.Daemon) []string {
-				return []string{r.Name, r.State, words(r.Role), r.Software, opts.out.when(&r.LastSeenAt), dash(r.Remote), r.ID}
+			Header: []string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"},
+			Row: func(r shape.Daemon) []string {
+				return []string{r.Name, r.State, words(r.Role), r.Software, opts.Out.When(&r.LastSeenAt), cli.Dash(r.Remote), r.ID}
 			},
 		}),
 	}
 }
 
-func newDaemonsShowCommand(opts *options) *cobra.Command {
+func newDaemonsShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show DAEMON",
 		Short: "Show a daemon's capabilities, storage, inventory age and open alerts",
 		Example: `  signalbox daemons show nas
   signalbox daemons show 5d0c --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
+			c, daemon, err := Find(cmd.Context(), opts, kindDaemon, args[0])
 			if err != nil {
 				return err
 			}
-			var d record[shape.DaemonDetail]
-			if err := c.get(cmd.Context(), apiPath("daemons", daemon.ID), nil, &d); err != nil {
+			var d cli.Record[shape.DaemonDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("daemons", daemon.ID), nil, &d); err != nil {
 				return err
 			}
-			return opts.print(newDoc("daemon", d), func() error { return opts.showDaemon(&d.V) })
+			return opts.Print(cli.Doc("daemon", d), func() error { return showDaemon(opts, &d.V) })
 		},
 	}
 }
 
-func (o *options) showDaemon(d *shape.DaemonDetail) error {
+func showDaemon(o *cli.Options, d *shape.DaemonDetail) error {
 	skew := ""
 	if d.ClockSkewMS >= 1000 || d.ClockSkewMS <= -1000 {
 		skew = fmt.Sprintf("%+.1fs", float64(d.ClockSkewMS)/1000)
 	}
-	err := o.out.facts([2]string{"name", d.Name}, [2]string{"id", d.ID}, [2]string{"state", d.State}, [2]string{"role", words(d.Role)},
+	err := o.Out.Facts([2]string{"name", d.Name}, [2]string{"id", d.ID}, [2]string{"state", d.State}, [2]string{"role", words(d.Role)},
 		[2]string{"software", d.Software}, [2]string{"protocol", d.Version}, [2]string{"from", d.Remote},
-		[2]string{"connected", yesNo(d.Attached)}, [2]string{"registered", o.out.when(&d.RegisteredAt)}, [2]string{"last seen", o.out.when(&d.LastSeenAt)},
-		[2]string{"offline since", o.out.when(d.OfflineAt)}, [2]string{"clock is off by", skew}, [2]string{"known since", o.out.when(&d.FirstSeenAt)},
-		[2]string{"generation", itoa(d.Generation)}, [2]string{"can", strings.Join(d.Capabilities, ", ")})
+		[2]string{"connected", cli.YesNo(d.Attached)}, [2]string{"registered", o.Out.When(&d.RegisteredAt)},
+		[2]string{"last seen", o.Out.When(&d.LastSeenAt)},
+		[2]string{"offline since", o.Out.When(d.OfflineAt)}, [2]string{"clock is off by", skew}, [2]string{"known since", o.Out.When(&d.FirstSeenAt)},
+		[2]string{"generation", cli.Itoa(d.Generation)}, [2]string{"can", strings.Join(d.Capabilities, ", ")})
 	if err != nil {
 		return err
 	}
-	o.showPeerNotes(d.Notes)
+	o.ShowPeerNotes(d.Notes)
 	if len(d.Storage) > 0 {
-		o.out.text("")
-		if err := o.storageTable(d.Storage); err != nil {
+		o.Out.Text("")
+		if err := storageTable(o, d.Storage); err != nil {
 			return err
 		}
 	}
 	if len(d.Views) > 0 {
-		o.out.text("")
+		o.Out.Text("")
 		rows := make([][]string, 0, len(d.Views))
 		for _, v := range d.Views {
-			rows = append(rows, []string{words(v.Scope), itoa(v.Entries), o.out.when(&v.CommittedAt)})
+			rows = append(rows, []string{words(v.Scope), cli.Itoa(v.Entries), o.Out.When(&v.CommittedAt)})
 		}
-		if err := o.out.table([]string{"INVENTORY", "ENTRIES", "AS OF"}, rows); err != nil {
+		if err := o.Out.Table([]string{"INVENTORY", "ENTRIES", "AS OF"}, rows); err != nil {
 			return err
 		}
 	}
 	if len(d.Alerts) > 0 {
-		o.out.text("")
-		return o.alertTable(d.Alerts)
+		o.Out.Text("")
+		return alertTable(o, d.Alerts)
 	}
 	return nil
 }
 
-func (o *options) alertTable(alerts []shape.Alert) error {
+func alertTable(o *cli.Options, alerts []shape.Alert) error {
 	rows := make([][]string, 0, len(alerts))
 	for _, a := range alerts {
 		about := "-"
@@ -118,13 +120,13 @@ func (o *options) alertTable(alerts []shape.Alert) error {
 		case a.DaemonID != nil:
 			about = "daemon " + *a.DaemonID
 		}
-		rows = append(rows, []string{itoa(a.ID), words(a.Kind), a.Detail, about, itoa(a.Times), o.out.when(&a.LastAt), o.out.when(a.ClearedAt)})
+		rows = append(rows, []string{cli.Itoa(a.ID), words(a.Kind), a.Detail, about, cli.Itoa(a.Times), o.Out.When(&a.LastAt), o.Out.When(a.ClearedAt)})
 	}
-	return o.out.table([]string{"ALERT", "KIND", "DETAIL", "ABOUT", "TIMES", "LAST", "CLOSED"}, rows)
+	return o.Out.Table([]string{"ALERT", "KIND", "DETAIL", "ABOUT", "TIMES", "LAST", "CLOSED"}, rows)
 }
 
-func newDaemonsForgetCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newDaemonsForgetCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "forget DAEMON",
 		Short: "Remove an unused daemon from the list",
@@ -133,31 +135,31 @@ Its past jobs are kept. It can register again.`,
 		Example: `  signalbox daemons forget old-nas --yes
   signalbox daemons forget 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
+			c, daemon, err := Find(cmd.Context(), opts, kindDaemon, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Forget daemon %s and its inventory?", daemon.Name)); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Forget daemon %s and its inventory?", daemon.Name)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("daemons", daemon.ID), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("daemons", daemon.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			doc := newDoc("daemon_id", daemon.ID).with("forgotten", true)
-			return opts.print(doc, opts.out.line("daemon %s forgotten", oneLine(daemon.Name)))
+			doc := cli.Doc("daemon_id", daemon.ID).With("forgotten", true)
+			return opts.Print(doc, opts.Out.Line("daemon %s forgotten", cli.OneLine(daemon.Name)))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-// alerts reads the newest alerts: all of them, or more than limit.
-func (c *client) alerts(ctx context.Context, cleared bool, limit int) (all []record[shape.Alert], err error) {
+// fetchAlerts reads the newest alerts: all of them, or more than limit.
+func fetchAlerts(ctx context.Context, c *cli.Client, cleared bool, limit int) (all []cli.Record[shape.Alert], err error) {
 	for q := (shape.AlertsQuery{Cleared: cleared, Limit: 500}); len(all) <= limit; q.Before = all[len(all)-1].V.ID {
-		var some []record[shape.Alert]
-		err = c.get(ctx, "/alerts", bind.Values(q), &some)
+		var some []cli.Record[shape.Alert]
+		err = c.Get(ctx, "/alerts", bind.Values(q), &some)
 		if err != nil || len(some) == 0 || q.Before != 0 && some[0].V.ID >= q.Before { // an older server ignores before
 			break
 		}
@@ -166,7 +168,7 @@ func (c *client) alerts(ctx context.Context, cleared bool, limit int) (all []rec
 	return all, err
 }
 
-func newDaemonsAlertsCommand(opts *options) *cobra.Command {
+func newDaemonsAlertsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alerts",
 		Short: "List and dismiss archive alerts",
@@ -182,16 +184,16 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 		Short: "List open alerts, newest first",
 		Example: `  signalbox daemons alerts list
   signalbox daemons alerts list --all --json`,
-		RunE: runList(opts, listing[shape.Alert]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Alert], error) {
+		RunE: cli.RunList(opts, cli.Listing[shape.Alert]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Alert], error) {
 				if limit < 1 {
-					return nil, usagef("--limit: must be at least 1, got %d", limit)
+					return nil, cli.Usagef("--limit: must be at least 1, got %d", limit)
 				}
-				c := opts.newClient()
-				alerts, err := c.alerts(cmd.Context(), all, limit)
-				return onePage(limitRows(opts, alerts, limit), err)
+				c := opts.Client()
+				alerts, err := fetchAlerts(cmd.Context(), c, all, limit)
+				return cli.OnePage(cli.LimitRows(opts, alerts, limit), err)
 			},
-			show: opts.alertTable,
+			Show: func(alerts []shape.Alert) error { return alertTable(opts, alerts) },
 		}),
 	}
 	show.Flags().BoolVar(&all, "all", false, "include closed ones")
@@ -204,13 +206,13 @@ func newDaemonsAlertsCommand(opts *options) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := strconv.ParseUint(args[0], 10, 63); err != nil {
-				return usagef("%q is not an alert: use the number from the list", args[0])
+				return cli.Usagef("%q is not an alert: use the number from the list", args[0])
 			}
-			c := opts.newClient()
-			if err := c.post(cmd.Context(), apiPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
+			c := opts.Client()
+			if err := c.Post(cmd.Context(), cli.APIPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("alert", args[0]).with("dismissed", true), opts.out.line("alert %s dismissed", args[0]))
+			return opts.Print(cli.Doc("alert", args[0]).With("dismissed", true), opts.Out.Line("alert %s dismissed", args[0]))
 		},
 	}
 	cmd.AddCommand(show, dismiss)

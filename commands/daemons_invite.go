@@ -3,10 +3,11 @@ package commands
 import (
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newDaemonsInviteCommand(opts *options) *cobra.Command {
+func newDaemonsInviteCommand(opts *cli.Options) *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
 		Use:   "invite [NAME...]",
@@ -21,26 +22,26 @@ earlier one. With the built-in CA, the link pins that CA, so no certificate has 
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, names []string) error {
-			c := opts.newClient()
+			c := opts.Client()
 			if len(names) == 0 {
 				names = []string{""}
 			}
-			made := make([]record[shape.DaemonInvitation], len(names))
+			made := make([]cli.Record[shape.DaemonInvitation], len(names))
 			for i, name := range names {
-				if err := c.post(cmd.Context(), "/daemon-invitations", shape.NewDaemonInvitation{Name: name, Address: address}, &made[i]); err != nil {
+				if err := c.Post(cmd.Context(), "/daemon-invitations", shape.NewDaemonInvitation{Name: name, Address: address}, &made[i]); err != nil {
 					return err
 				}
 			}
-			return opts.print(newDoc("invitations", made), func() error {
+			return opts.Print(cli.Doc("invitations", made), func() error {
 				for i, inv := range made {
 					if names[i] != "" {
-						opts.out.say("On %s:", names[i])
+						opts.Out.Say("On %s:", names[i])
 					}
-					opts.out.text("signalbox daemon join %s", shellQuote(oneLine(inv.V.Link)))
+					opts.Out.Text("signalbox daemon join %s", cli.ShellQuote(cli.OneLine(inv.V.Link)))
 				}
-				opts.out.say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
+				opts.Out.Say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
 				if made[0].V.LocalOnly {
-					opts.out.say("warning: it works only on the server's own machine. For others, start the server with " +
+					opts.Out.Say("warning: it works only on the server's own machine. For others, start the server with " +
 						"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address")
 				}
 				return nil

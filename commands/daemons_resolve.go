@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -30,89 +30,85 @@ var whereListed = map[string]string{
 	kindJob:    "a job is named by its id: `signalbox jobs list` has them",
 }
 
-// named asks what a text stands for. An exact name wins over beginnings of ids and parts of names.
-func (c *client) named(ctx context.Context, kind, arg string) (shape.Named, error) {
-	return c.onlyMatch(ctx, shape.ArchiveResolveQuery{Kind: kind, Text: arg})
+// findNamed asks what a text stands for. An exact name wins over beginnings of ids and parts of names.
+func findNamed(ctx context.Context, c *cli.Client, kind, arg string) (shape.Named, error) {
+	return onlyMatch(ctx, c, shape.ArchiveResolveQuery{Kind: kind, Text: arg})
 }
 
-func (c *client) namedResource(ctx context.Context, daemon shape.Named, arg string) (shape.Named, error) {
-	return c.onlyMatch(ctx, shape.ArchiveResolveQuery{Kind: kindResource, Text: arg, Daemon: shape.UUID(daemon.ID)})
+func namedResource(ctx context.Context, c *cli.Client, daemon shape.Named, arg string) (shape.Named, error) {
+	return onlyMatch(ctx, c, shape.ArchiveResolveQuery{Kind: kindResource, Text: arg, Daemon: shape.UUID(daemon.ID)})
 }
 
 // optionalID resolves the value of a flag, which may be empty.
-func (c *client) optionalID(ctx context.Context, kind, arg string) (shape.UUID, error) {
+func optionalID(ctx context.Context, c *cli.Client, kind, arg string) (shape.UUID, error) {
 	if arg == "" {
 		return "", c.Err()
 	}
-	found, err := c.named(ctx, kind, arg)
+	found, err := findNamed(ctx, c, kind, arg)
 	return shape.UUID(found.ID), err
 }
 
-func (c *client) onlyMatch(ctx context.Context, query shape.ArchiveResolveQuery) (shape.Named, error) {
+func onlyMatch(ctx context.Context, c *cli.Client, query shape.ArchiveResolveQuery) (shape.Named, error) {
 	if err := c.Err(); err != nil {
 		return shape.Named{}, err
 	}
 	kind, arg := query.Kind, query.Text
 	if arg == "" {
-		return shape.Named{}, usagef("%s: name or id is empty", kind)
+		return shape.Named{}, cli.Usagef("%s: name or id is empty", kind)
 	}
-	answer, err := c.resolveInArchive(ctx, query)
+	answer, err := resolveInArchive(ctx, c, query)
 	if err != nil {
 		return shape.Named{}, err
 	}
 	matches := answer.Matches
 	switch len(matches) {
 	case 0:
-		return shape.Named{}, &apiError{fault: fault.New(fault.NotFound, "no %s %q", kind, arg), wireCode: string(fault.NotFound), hint: whereListed[kind]}
+		return shape.Named{}, &cli.APIError{Fault: fault.New(fault.NotFound, "no %s %q", kind, arg), WireCode: string(fault.NotFound),
+			Hint: whereListed[kind]}
 	case 1:
 		return matches[0], nil
 	}
 	candidates := make([]string, 0, len(matches))
 	for _, m := range matches {
-		candidates = append(candidates, strings.TrimSpace(m.ID+" "+oneLine(cmp.Or(answer.Places[m.ID], m.Name))))
+		candidates = append(candidates, strings.TrimSpace(m.ID+" "+cli.OneLine(cmp.Or(answer.Places[m.ID], m.Name))))
 	}
-	return shape.Named{}, ambiguous(kind, arg, candidates)
+	return shape.Named{}, cli.Ambiguous(kind, arg, candidates)
 }
 
 // resolveInArchive asks what a text stands for in the archive plane.
-func (c *client) resolveInArchive(ctx context.Context, query shape.ArchiveResolveQuery) (answer shape.Matches, err error) {
-	err = c.get(ctx, "/archive/resolve", bind.Values(query), &answer)
+func resolveInArchive(ctx context.Context, c *cli.Client, query shape.ArchiveResolveQuery) (answer shape.Matches, err error) {
+	err = c.Get(ctx, "/archive/resolve", bind.Values(query), &answer)
 	return answer, err
 }
 
-// archiveClient makes the client and resolves one argument.
-func (o *options) archiveClient(ctx context.Context, kind, arg string) (*client, shape.Named, error) {
-	c := o.newClient()
-	if id, ok := fullID(arg); ok && kind == kindJob { // however old it is
+// Find makes the client and resolves one argument.
+func Find(ctx context.Context, o *cli.Options, kind, arg string) (*cli.Client, shape.Named, error) {
+	c := o.Client()
+	if id, ok := cli.FullID(arg); ok && kind == kindJob { // however old it is
 		return c, shape.Named{ID: id}, c.Err()
 	}
-	n, err := c.named(ctx, kind, arg)
+	n, err := findNamed(ctx, c, kind, arg)
 	return c, n, err
 }
 
 // hintReading is for content that is not listed although it is there.
 const hintReading = "content without a torrent is listed once its daemon has read it; `signalbox daemon status --config FILE` on that machine shows what is being read"
 
-// resourceName takes a name as a shell completes it, with a closing slash and raw bytes, or as the inventory spells it.
-func resourceName(arg string) string {
-	return pathrule.Spell(pathrule.Raw(strings.TrimRight(arg, "/")))
-}
-
-// resource finds a resource of a daemon in what is known of it; a daemon that was never asked is asked first.
-func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
-	found, err := c.namedResource(ctx, daemon, arg)
+// findResource finds a resource of a daemon in what is known of it; a daemon that was never asked is asked first.
+func findResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
+	found, err := namedResource(ctx, c, daemon, arg)
 	if !fault.Is(err, fault.NotFound) {
 		return found, err
 	}
-	if _, askErr := o.askInventory(ctx, c, daemon, shape.InventoryRequest{Scope: "resources"}, wait); askErr != nil {
-		o.out.say("the inventory of %s could not be refreshed: %v", oneLine(daemon.Name), askErr)
+	if _, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources"}, wait); askErr != nil {
+		o.Out.Say("the inventory of %s could not be refreshed: %v", cli.OneLine(daemon.Name), askErr)
 		return found, err
 	}
-	if found, err = c.namedResource(ctx, daemon, arg); fault.Is(err, fault.NotFound) {
-		api := &apiError{fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), wireCode: string(fault.NotFound)}
-		api.hint = "`signalbox inventory resources " + oneLine(daemon.Name) + "` lists what it has; " + hintReading
+	if found, err = namedResource(ctx, c, daemon, arg); fault.Is(err, fault.NotFound) {
+		api := &cli.APIError{Fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), WireCode: string(fault.NotFound)}
+		api.Hint = "`signalbox inventory resources " + cli.OneLine(daemon.Name) + "` lists what it has; " + hintReading
 		if strings.Contains(arg, "/") {
-			api.hint = "name a resource as the inventory lists it, without a path inside it, or as ROOT/DIR/NAME; a job takes a part of one with --files 'NAME/DIR/**'"
+			api.Hint = "name a resource as the inventory lists it, without a path inside it, or as ROOT/DIR/NAME; a job takes a part of one with --files 'NAME/DIR/**'"
 		}
 		err = api
 	}
@@ -121,25 +117,25 @@ func (o *options) resource(ctx context.Context, c *client, daemon shape.Named, a
 
 // jobResource finds the resource of a job. Content is not listed until its daemon has read it, so a part of a name counts
 // only when the daemon has said that nothing has exactly that name.
-func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
-	found, err := c.namedResource(ctx, daemon, arg)
+func jobResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
+	found, err := namedResource(ctx, c, daemon, arg)
 	if arg == "" || err == nil && (found.Name == arg || found.ID == arg) {
 		return found, err
 	}
 	deadline := time.Now().Add(wait)
-	for pause := o.retryDelay; ; pause = min(2*pause, 20*o.retryDelay) {
-		a, askErr := o.askInventory(ctx, c, daemon, shape.InventoryRequest{Scope: "resources", Name: arg}, time.Until(deadline))
+	for pause := o.RetryDelay; ; pause = min(2*pause, 20*o.RetryDelay) {
+		a, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources", Name: arg}, time.Until(deadline))
 		switch {
 		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
-			return o.resource(ctx, c, daemon, arg, wait)
+			return findResource(ctx, o, c, daemon, arg, wait)
 		case a.Error == nil || a.Error.Code != "busy":
 			return shape.Named{}, askErr
 		case !time.Now().Before(deadline):
-			exit := exitf(ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
-			exit.hint = "it is still reading: try again later, or with a longer --wait"
+			exit := cli.Exitf(cli.ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
+			exit.Hint = "it is still reading: try again later, or with a longer --wait"
 			return shape.Named{}, exit
-		case pause == o.retryDelay:
-			o.out.say("waiting until %s has read %s", oneLine(daemon.Name), oneLine(arg))
+		case pause == o.RetryDelay:
+			o.Out.Say("waiting until %s has read %s", cli.OneLine(daemon.Name), cli.OneLine(arg))
 		}
 		select {
 		case <-time.After(min(pause, time.Until(deadline))):
@@ -150,17 +146,17 @@ func (o *options) jobResource(ctx context.Context, c *client, daemon shape.Named
 }
 
 // askInventory has a daemon asked, and waits for its answer.
-func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Named, body shape.InventoryRequest,
+func askInventory(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, body shape.InventoryRequest,
 	wait time.Duration) (shape.InventoryQuery, error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
 	body.Wait = &seconds
 	patient := *c
-	patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
-	if o.stdio.IsTerminal {
-		o.out.say("querying %s", oneLine(daemon.Name))
+	patient.Timeout = max(c.Timeout, time.Duration(seconds)*time.Second+c.Timeout/2)
+	if o.Stdio.IsTerminal {
+		o.Out.Say("querying %s", cli.OneLine(daemon.Name))
 	}
 	var a shape.InventoryQuery
-	if err := patient.post(ctx, apiPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
+	if err := patient.Post(ctx, cli.APIPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
 		return a, err
 	}
 	switch a.State {
@@ -169,49 +165,49 @@ func (o *options) askInventory(ctx context.Context, c *client, daemon shape.Name
 	case "failed":
 		return a, faultExit(a.Error, "the query to daemon %s failed", daemon.Name)
 	}
-	exit := exitf(ExitTimeout, "daemon %s has not responded within %ds", daemon.Name, seconds)
-	exit.hint = "the query continues, and its result will be stored: try again without --refresh, or with a longer --wait"
+	exit := cli.Exitf(cli.ExitTimeout, "daemon %s has not responded within %ds", daemon.Name, seconds)
+	exit.Hint = "the query continues, and its result will be stored: try again without --refresh, or with a longer --wait"
 	return a, exit
 }
 
 // faultExit is the exit of a work that ended with an error of the archive plane.
-func faultExit(e *shape.ArchiveError, format string, args ...any) *exitError {
-	code := ExitFailed
+func faultExit(e *shape.ArchiveError, format string, args ...any) *cli.ExitError {
+	code := cli.ExitFailed
 	if e != nil && e.Retryable {
-		code = ExitDegraded
+		code = cli.ExitDegraded
 	}
-	exit := exitf(code, format, args...)
+	exit := cli.Exitf(code, format, args...)
 	if text := e.String(); text != "" {
-		exit.msg += ": " + text
+		exit.Msg += ": " + text
 	}
 	return exit
 }
 
-func (o *options) completeDaemons() cobra.CompletionFunc {
-	return o.completeFrom("/daemons", func(r record[completable]) (string, string) { return r.V.Name, r.V.State })
+func completeDaemons(o *cli.Options) cobra.CompletionFunc {
+	return o.CompleteFrom("/daemons", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.State })
 }
 
-func (o *options) completeRoutes() cobra.CompletionFunc {
-	return o.completeFrom("/routes", func(r record[completable]) (string, string) { return r.V.Name, r.V.State })
+func completeRoutes(o *cli.Options) cobra.CompletionFunc {
+	return o.CompleteFrom("/routes", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.State })
 }
 
 // completeJobs completes ids of jobs that have not ended.
-func (o *options) completeJobs(query shape.JobsQuery) cobra.CompletionFunc {
+func completeJobs(o *cli.Options, query shape.JobsQuery) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
 		defer cancel()
-		c := o.newClient()
+		c := o.Client()
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		rows, _, err := list[shape.Job](ctx, c, "/jobs", bind.Values(query), 100)
+		rows, _, err := cli.List[shape.Job](ctx, c, "/jobs", bind.Values(query), 100)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		var ids []string
 		for _, r := range rows {
 			if strings.HasPrefix(r.V.ID, prefix) {
-				ids = append(ids, r.V.ID+"\t"+oneLine(r.V.Operation+" "+r.V.Title+", "+r.V.State))
+				ids = append(ids, r.V.ID+"\t"+cli.OneLine(r.V.Operation+" "+r.V.Title+", "+r.V.State))
 			}
 		}
 		return ids, cobra.ShellCompDirectiveNoFileComp
@@ -219,26 +215,26 @@ func (o *options) completeJobs(query shape.JobsQuery) cobra.CompletionFunc {
 }
 
 // completeResources completes names of resources of the daemon that the first argument names.
-func (o *options) completeResources() cobra.CompletionFunc {
+func completeResources(o *cli.Options) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(contextOf(cmd), completionPatience)
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
 		defer cancel()
 		if len(args) == 0 {
-			return o.completeDaemons()(cmd, args, prefix)
+			return completeDaemons(o)(cmd, args, prefix)
 		}
-		c, daemon, err := o.archiveClient(ctx, kindDaemon, args[0])
+		c, daemon, err := Find(ctx, o, kindDaemon, args[0])
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		query := bind.Values(shape.ResourcesQuery{Text: prefix})
-		rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, 100)
+		rows, _, err := cli.List[shape.Resource](ctx, c, cli.APIPath("daemons", daemon.ID, "resources"), query, 100)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		var names []string
 		for _, r := range rows {
 			if strings.HasPrefix(r.V.Name, prefix) {
-				names = append(names, oneLine(r.V.Name)+"\t"+sizeText(r.V.LogicalBytes))
+				names = append(names, cli.OneLine(r.V.Name)+"\t"+sizeText(r.V.LogicalBytes))
 			}
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
-
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -35,8 +35,8 @@ var archiveLabels = map[string]string{"rotten": shape.VerdictLabel("rotten"), "m
 	"to carry": "to transfer", "made anew": "recreated", "READ BACK": "VERIFIED", "WAY": "TRANSPORT"}
 
 // archiveLabel is for tables. A pipe gets the released text, which scripts may compare.
-func (o *options) archiveLabel(released string) string {
-	if o.stdio.IsTerminal {
+func archiveLabel(o *cli.Options, released string) string {
+	if o.Stdio.IsTerminal {
 		return archiveTerm(released)
 	}
 	return released

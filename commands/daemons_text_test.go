@@ -1,11 +1,15 @@
 package commands
 
-import "testing"
+import (
+	"testing"
+
+	"signalbox/commands/cli"
+)
 
 func TestArchiveLabelsChangeOnlyOnATerminal(t *testing.T) {
 	t.Parallel()
 	for terminal, want := range map[bool]string{true: "corrupt", false: "rotten"} {
-		if got := newOptions(Stdio{IsTerminal: terminal}, Assets{}).archiveLabel("rotten"); got != want {
+		if got := archiveLabel(cli.NewOptions(cli.Stdio{IsTerminal: terminal}, cli.Assets{}), "rotten"); got != want {
 			t.Errorf("terminal %t: got %q, want %q", terminal, got, want)
 		}
 	}

@@ -7,12 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newDBCommand(opts *options) *cobra.Command {
+func newDBCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "db",
 		Short:   "Check or vacuum the database",
@@ -22,7 +23,7 @@ func newDBCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newDBCheckCommand(opts *options) *cobra.Command {
+func newDBCheckCommand(opts *cli.Options) *cobra.Command {
 	var quick bool
 	cmd := &cobra.Command{
 		Use:   "check",
@@ -34,41 +35,41 @@ Damage stays listed in signalbox status until a check without --quick passes or 
 		Example: `  signalbox db check
   signalbox db check --quick --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
 			query := bind.Values(shape.CheckDatabaseQuery{Quick: quick})
 			var r shape.Check
 			err = u.do(cmd.Context(), "/db/check", query, nil, &r, func(f *store.File) error {
-				r, err = opts.checkStopped(cmd.Context(), f, quick)
+				r, err = checkStopped(cmd.Context(), opts, f, quick)
 				return err
 			})
 			if err != nil {
 				return err
 			}
 			if path, err := u.database(); err == nil && r.OK && store.NewFindings(path).Get(store.Damaged) != nil {
-				opts.out.say("damage that was found earlier stays listed until a check without --quick passes")
+				opts.Out.Say("damage that was found earlier stays listed until a check without --quick passes")
 			}
-			return opts.showCheck(r)
+			return showCheck(opts, r)
 		},
 	}
 	cmd.Flags().BoolVar(&quick, "quick", false, "do not compare indexes with their tables")
 	return cmd
 }
 
-func (o *options) checkStopped(ctx context.Context, f *store.File, quick bool) (shape.Check, error) {
-	o.out.say("no server is running; checking %s itself", f.Path())
-	start := o.now()
-	problems, err := server.CheckDatabase(ctx, f, quick, func(err error) { o.out.say("%v", err) })
+func checkStopped(ctx context.Context, o *cli.Options, f *store.File, quick bool) (shape.Check, error) {
+	o.Out.Say("no server is running; checking %s itself", f.Path())
+	start := o.Now()
+	problems, err := server.CheckDatabase(ctx, f, quick, func(err error) { o.Out.Say("%v", err) })
 	return shape.Check{OK: len(problems) == 0, Quick: quick, SchemaVersion: f.SchemaVersion(),
-		Seconds: o.now().Sub(start).Seconds(), Problems: nonNil(problems)}, err
+		Seconds: o.Now().Sub(start).Seconds(), Problems: cli.NonNil(problems)}, err
 }
 
-func (o *options) showCheck(r shape.Check) error {
-	err := o.print(newDoc("check", r), func() error {
+func showCheck(o *cli.Options, r shape.Check) error {
+	err := o.Print(cli.Doc("check", r), func() error {
 		for _, p := range r.Problems {
-			o.out.text("%s", printable(p))
+			o.Out.Text("%s", cli.Printable(p))
 		}
 		return nil
 	})
@@ -76,17 +77,17 @@ func (o *options) showCheck(r shape.Check) error {
 		return err
 	}
 	if !r.OK {
-		e := exitf(ExitFailed, "the database is damaged: %d findings", len(r.Problems))
-		e.hint = "stop the server and restore a backup with `signalbox restore FILE`; the damaged database is kept"
+		e := cli.Exitf(cli.ExitFailed, "the database is damaged: %d findings", len(r.Problems))
+		e.Hint = "stop the server and restore a backup with `signalbox restore FILE`; the damaged database is kept"
 		return e
 	}
-	if !o.json {
-		o.out.text("the database is intact (schema %d, %.1f s)", r.SchemaVersion, r.Seconds)
+	if !o.JSON {
+		o.Out.Text("the database is intact (schema %d, %.1f s)", r.SchemaVersion, r.Seconds)
 	}
 	return nil
 }
 
-func newDBVacuumCommand(opts *options) *cobra.Command {
+func newDBVacuumCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "vacuum",
 		Short: "Return the space of deleted rows to the file system",
@@ -96,26 +97,26 @@ wanted for something else.`,
 		Example: `  signalbox db vacuum
   signalbox db vacuum --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
 			var r shape.Vacuum
 			err = u.do(cmd.Context(), "/db/vacuum", nil, nil, &r, func(f *store.File) error {
-				r, err = opts.vacuumStopped(cmd.Context(), f)
+				r, err = vacuumStopped(cmd.Context(), opts, f)
 				return err
 			})
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("vacuum", r), opts.out.line("%s before, %s now", bytesText(r.BytesBefore), bytesText(r.BytesAfter)))
+			return opts.Print(cli.Doc("vacuum", r), opts.Out.Line("%s before, %s now", cli.BytesText(r.BytesBefore), cli.BytesText(r.BytesAfter)))
 		},
 	}
 }
 
-func (o *options) vacuumStopped(ctx context.Context, f *store.File) (r shape.Vacuum, err error) {
-	o.out.say("no server is running; vacuuming %s itself", f.Path())
-	start := o.now()
+func vacuumStopped(ctx context.Context, o *cli.Options, f *store.File) (r shape.Vacuum, err error) {
+	o.Out.Say("no server is running; vacuuming %s itself", f.Path())
+	start := o.Now()
 	if r.BytesBefore, _, err = f.Space(ctx); err != nil {
 		return r, err
 	}
@@ -125,6 +126,6 @@ func (o *options) vacuumStopped(ctx context.Context, f *store.File) (r shape.Vac
 	if r.BytesAfter, _, err = f.Space(ctx); err != nil {
 		return r, fmt.Errorf("after the vacuum: %w", err)
 	}
-	r.Seconds = o.now().Sub(start).Seconds()
+	r.Seconds = o.Now().Sub(start).Seconds()
 	return r, nil
 }

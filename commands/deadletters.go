@@ -8,11 +8,12 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newDeadLettersCommand(opts *options) *cobra.Command {
+func newDeadLettersCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dead-letters",
 		Short: "List and requeue dead letters",
@@ -23,7 +24,7 @@ func newDeadLettersCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newDeadLettersListCommand(opts *options) *cobra.Command {
+func newDeadLettersListCommand(opts *cli.Options) *cobra.Command {
 	var engine, queue, cursor string
 	var limit int
 	cmd := &cobra.Command{
@@ -37,25 +38,25 @@ each; 7 if there is no response within 15 seconds; 1 if the agent failed.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > 200 {
-				return usagef("--limit: must be between 1 and 200, got %d", limit)
+				return cli.Usagef("--limit: must be between 1 and 200, got %d", limit)
 			}
-			s := opts.newScope(cmd.Context())
+			s := opts.Scope(cmd.Context())
 			query := bind.Values(shape.DeadLettersQuery{Engine: engine, Queue: queue, Limit: limit, Cursor: cursor})
-			var p record[shape.DeadLetterPage]
-			if err := s.get(cmd.Context(), s.path("dead-letters"), query, &p); err != nil {
+			var p cli.Record[shape.DeadLetterPage]
+			if err := s.Get(cmd.Context(), s.Path("dead-letters"), query, &p); err != nil {
 				return explainCandidates(err)
 			}
-			return opts.print(newDoc("dead_letters", p), func() error {
+			return opts.Print(cli.Doc("dead_letters", p), func() error {
 				rows := make([][]string, 0, len(p.V.Entries))
 				for _, e := range p.V.Entries {
-					rows = append(rows, []string{e.TaskID, dash(text(e.TaskName)), dash(text(e.Queue)), number(e.Attempts),
-						dash(text(e.FailedAt)), truncate.FitRunes(text(e.ErrorExcerpt), 80)})
+					rows = append(rows, []string{e.TaskID, cli.Dash(cli.Text(e.TaskName)), cli.Dash(cli.Text(e.Queue)), cli.Number(e.Attempts),
+						cli.Dash(cli.Text(e.FailedAt)), truncate.FitRunes(cli.Text(e.ErrorExcerpt), 80)})
 				}
-				if err := opts.out.table([]string{"TASK", "NAME", "QUEUE", "ATTEMPTS", "FAILED", "ERROR"}, rows); err != nil {
+				if err := opts.Out.Table([]string{"TASK", "NAME", "QUEUE", "ATTEMPTS", "FAILED", "ERROR"}, rows); err != nil {
 					return err
 				}
 				if p.V.NextCursor != nil {
-					opts.out.say("more with --cursor %s", *p.V.NextCursor)
+					opts.Out.Say("more with --cursor %s", *p.V.NextCursor)
 				}
 				return nil
 			})
@@ -77,7 +78,7 @@ func explainCandidates(err error) error {
 	for _, c := range list {
 		m, _ := c.(map[string]any)
 		if reason, ok := m["reason"].(string); ok {
-			reasons = append(reasons, oneLine(reason))
+			reasons = append(reasons, cli.OneLine(reason))
 		}
 	}
 	if len(reasons) == 0 {
@@ -86,7 +87,7 @@ func explainCandidates(err error) error {
 	return fmt.Errorf("%w:\n  %s", err, strings.Join(reasons, "\n  "))
 }
 
-func newDeadLettersRequeueCommand(opts *options) *cobra.Command {
+func newDeadLettersRequeueCommand(opts *cli.Options) *cobra.Command {
 	b := taskBatch{action: "requeue_dead_letter", things: "dead letters", done: "requeued"}
 	cmd := &cobra.Command{
 		Use:   "requeue [ENGINE] TASK...",
@@ -96,11 +97,11 @@ func newDeadLettersRequeueCommand(opts *options) *cobra.Command {
   signalbox dead-letters requeue rq:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --agent web-1 --json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, isID := fullID(args[0]); b.engine == "" && !isID && engineName.MatchString(args[0]) {
+			if _, isID := cli.FullID(args[0]); b.engine == "" && !isID && engineName.MatchString(args[0]) {
 				b.engine, args = args[0], args[1:]
 			}
 			if len(args) == 0 {
-				return usagef("dead-letters requeue needs TASK after the engine %s, or ENGINE:TASK_ID", b.engine)
+				return cli.Usagef("dead-letters requeue needs TASK after the engine %s, or ENGINE:TASK_ID", b.engine)
 			}
 			return b.run(cmd, opts, args)
 		},

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands/cli"
 )
 
 var (
@@ -89,7 +90,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 
 // parseOnly finds the command that the arguments name and checks flags and arguments without running it.
 func parseOnly(args []string) error {
-	root := newRootFor(newOptions(Stdio{}, Assets{}), args)
+	root := newRootFor(cli.NewOptions(cli.Stdio{}, cli.Assets{}), args)
 	cmd, rest, err := root.Find(args)
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func parseOnly(args []string) error {
 		return err
 	}
 	if isGroup(cmd) && cmd.Flags().NArg() > 0 {
-		return usagef("unknown command %q for %q", cmd.Flags().Arg(0), cmd.CommandPath())
+		return cli.Usagef("unknown command %q for %q", cmd.Flags().Arg(0), cmd.CommandPath())
 	}
 	return cmd.ValidateArgs(cmd.Flags().Args())
 }

@@ -17,15 +17,16 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/doctor"
+	"signalbox/commands/cli"
 	"signalbox/transport/doctorclient"
 )
 
 // runDoctor lives by the time of the server, and returns the exit code and all that was written.
 func runDoctor(t *testing.T, s *appliancetest.Server, env []string, args ...string) (code int, out, talk string) {
 	var stdout, stderr strings.Builder
-	o := newOptions(Stdio{Out: &stdout, Err: &stderr, Env: env}, Assets{})
-	o.now = s.Now
-	code = o.execute(t.Context(), append([]string{"doctor", "--request-timeout", "2m"}, args...))
+	o := cli.NewOptions(cli.Stdio{Out: &stdout, Err: &stderr, Env: env}, cli.Assets{})
+	o.Now = s.Now
+	code = execute(t.Context(), o, append([]string{"doctor", "--request-timeout", "2m"}, args...))
 	return code, stdout.String(), stderr.String()
 }
 
@@ -43,7 +44,8 @@ func TestDoctorNeedsOnlyAnAgentsEnvFile(t *testing.T) {
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now()))
 	file := filepath.Join(t.TempDir(), "web.env")
 	var said strings.Builder
-	if code := Execute(t.Context(), []string{"agents", "mint", "web", "--out", file, "--data-dir", s.Config.DataDir}, Stdio{Out: &said, Err: &said}, Assets{}); code != ExitOK {
+	if code := Execute(t.Context(), []string{"agents", "mint", "web", "--out", file, "--data-dir", s.Config.DataDir},
+		cli.Stdio{Out: &said, Err: &said}, cli.Assets{}); code != cli.ExitOK {
 		t.Fatal(&said)
 	}
 	code, out, talk := runDoctor(t, s, nil, "--env-file", file, "--json")
@@ -52,11 +54,11 @@ func TestDoctorNeedsOnlyAnAgentsEnvFile(t *testing.T) {
 		Checks doctor.Report
 	}
 	err := json.Unmarshal([]byte(out), &doc)
-	if err != nil || code != ExitOK || !doc.OK || len(doc.Checks) != 8 || doc.Checks.Count(doctor.OK) != 7 || talk != "" {
+	if err != nil || code != cli.ExitOK || !doc.OK || len(doc.Checks) != 8 || doc.Checks.Count(doctor.OK) != 7 || talk != "" {
 		t.Errorf("exit code %d, %v: %s%s", code, err, out, talk)
 	}
 	code, out, _ = runDoctor(t, s, []string{"Z4J_BRAIN_URL=" + s.URL(), "Z4J_TOKEN=mistyped"})
-	if code != ExitAuth || !strings.Contains(out, "problem  credential  Signalbox answers 401") || !strings.Contains(out, "Check `Z4J_TOKEN`") {
+	if code != cli.ExitAuth || !strings.Contains(out, "problem  credential  Signalbox answers 401") || !strings.Contains(out, "Check `Z4J_TOKEN`") {
 		t.Errorf("a wrong token: exit code %d: %s", code, out)
 	}
 }
@@ -70,31 +72,31 @@ func TestDoctorChoosesTheWayAndTheCredential(t *testing.T) {
 	const agent, operator = "Z4J_BRAIN_URL=https://agent.test Z4J_TOKEN=token ", "SIGNALBOX_SERVER=https://env.test SIGNALBOX_API_KEY=key "
 	for _, c := range []struct {
 		env, file string
-		set       func(*options)
+		set       func(*cli.Options)
 		want      string
 	}{
 		{"", "", nil, "this machine"},
-		{agent + operator, "", func(o *options) { o.dataDir = "d" }, "this machine"},
+		{agent + operator, "", func(o *cli.Options) { o.DataDir = "d" }, "this machine"},
 		{agent + "SIGNALBOX_API_KEY=key", "", nil, "agent.test token agent"},
 		{agent + operator, "", nil, "env.test key"},
 		{agent + operator, file, nil, "file.test filed agent longpoll"},
-		{agent, "", func(o *options) { o.server = "https://flag.test" }, "flag.test token agent"},
-		{"", file, func(o *options) { o.server, o.apiKey = "https://flag.test", "given" }, "flag.test given"},
+		{agent, "", func(o *cli.Options) { o.Server = "https://flag.test" }, "flag.test token agent"},
+		{"", file, func(o *cli.Options) { o.Server, o.APIKey = "https://flag.test", "given" }, "flag.test given"},
 		{agent + "SSL_CERT_FILE=" + roots, "", nil, "agent.test token agent roots"},
 		{agent + "SIGNALBOX_CA_FILE=" + roots, "", nil, "agent.test token agent"},
 		{operator + "SIGNALBOX_CA_FILE=" + roots, "", nil, "env.test key roots"},
 		{agent + "SSL_CERT_FILE=" + file, "", nil, "exit 2"},
 		{agent, roots, nil, "exit 2"},
-		{"", file, func(o *options) { o.dataDir = "d" }, "exit 2"},
+		{"", file, func(o *cli.Options) { o.DataDir = "d" }, "exit 2"},
 		{"SIGNALBOX_SERVER=https://env.test", "", nil, "exit 4"},
 	} {
-		o := newOptions(Stdio{Env: strings.Fields(c.env)}, Assets{})
+		o := cli.NewOptions(cli.Stdio{Env: strings.Fields(c.env)}, cli.Assets{})
 		if c.set != nil {
 			c.set(o)
 		}
 		got := "this machine"
-		if way, err := o.findWay(c.file); err != nil {
-			got = fmt.Sprint("exit ", exitCode(err))
+		if way, err := findWay(o, c.file); err != nil {
+			got = fmt.Sprint("exit ", cli.ExitCode(err))
 		} else if way != nil {
 			got = way.URL.Host + " " + way.Token.Reveal()
 			for i, has := range []bool{way.Agent, way.LongPoll, way.Roots != nil} {
@@ -124,11 +126,11 @@ func TestDoctorExaminesAServerThatRunsOrIsDown(t *testing.T) {
 	defer held.Close()
 	env := []string{"SIGNALBOX_SERVER_LISTEN=" + held.Addr().String(), "SIGNALBOX_METRICS_LISTEN=127.0.0.1:0"}
 	code, out, talk := runDoctor(t, s, env, "--data-dir", s.Config.DataDir)
-	if code != ExitFailed || !strings.Contains(out, "No server answers") || !strings.Contains(out, fmt.Sprint("is held by process ", os.Getpid())) ||
+	if code != cli.ExitFailed || !strings.Contains(out, "No server answers") || !strings.Contains(out, fmt.Sprint("is held by process ", os.Getpid())) ||
 		!strings.Contains(talk, "problems: 1,") {
 		t.Errorf("while it is down: exit code %d: %s%s", code, out, talk)
 	}
-	if code, _, talk := runDoctor(t, s, env, "--data-dir", s.Config.DataDir, "--slow"); code != ExitUsage {
+	if code, _, talk := runDoctor(t, s, env, "--data-dir", s.Config.DataDir, "--slow"); code != cli.ExitUsage {
 		t.Errorf("--slow without a way: exit code %d: %s", code, talk)
 	}
 }
@@ -140,10 +142,10 @@ func TestDoctorsExitCodes(t *testing.T) {
 	var got []int
 	for _, level := range levels {
 		report = append(report, doctor.Result{Level: level})
-		got = append(got, exitCode(doctorExit(report, nil)))
+		got = append(got, cli.ExitCode(doctorExit(report, nil)))
 	}
-	got = append(got, exitCode(doctorExit(report, doctorclient.ErrRefused)), exitCode(doctorExit(report, doctorclient.ErrUnreachable)))
-	if want := []int{ExitOK, ExitOK, ExitOK, ExitDegraded, ExitFailed, ExitAuth, ExitUnreachable}; !slices.Equal(got, want) {
+	got = append(got, cli.ExitCode(doctorExit(report, doctorclient.ErrRefused)), cli.ExitCode(doctorExit(report, doctorclient.ErrUnreachable)))
+	if want := []int{cli.ExitOK, cli.ExitOK, cli.ExitOK, cli.ExitDegraded, cli.ExitFailed, cli.ExitAuth, cli.ExitUnreachable}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
@@ -152,7 +154,7 @@ func TestAStartThatMayNotWriteSaysWhoOwnsTheDirectory(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.DataDir = t.TempDir()
-	if hint := hintOf(explainStart(fs.ErrPermission, cfg)); hint != "" {
+	if hint := cli.HintOf(explainStart(fs.ErrPermission, cfg)); hint != "" {
 		t.Errorf("a good directory: %s", hint)
 	}
 	// Root may write anywhere, so the sin that every user can commit is a secret that others may read.
@@ -160,7 +162,7 @@ func TestAStartThatMayNotWriteSaysWhoOwnsTheDirectory(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil || os.Chmod(path, 0o644) != nil {
 		t.Fatal(err)
 	}
-	if hint := hintOf(explainStart(fs.ErrPermission, cfg)); !strings.Contains(hint, "chmod 600 "+path) {
+	if hint := cli.HintOf(explainStart(fs.ErrPermission, cfg)); !strings.Contains(hint, "chmod 600 "+path) {
 		t.Errorf("hint %q", hint)
 	}
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newEventsCommand(opts *options) *cobra.Command {
+func newEventsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "events",
 		Short:   "List and follow the events that agents report",
@@ -23,115 +24,115 @@ func newEventsCommand(opts *options) *cobra.Command {
 // eventFilters narrow both the list and the tail.
 type eventFilters struct {
 	engine, taskID, kind string
-	filters
+	cli.Filters
 }
 
-func (f *eventFilters) add(cmd *cobra.Command, o *options) {
+func (f *eventFilters) add(cmd *cobra.Command, o *cli.Options) {
 	cmd.Flags().StringVar(&f.engine, "engine", "", "only this engine, such as celery")
 	cmd.Flags().StringVar(&f.taskID, "task-id", "", "only this task: ENGINE:TASK_ID, or a full id")
 	cmd.Flags().StringVar(&f.kind, "kind", "", "only this kind, such as task.failed")
-	f.addAgent(cmd, o)
+	addAgentFilter(&f.Filters, cmd, o)
 }
 
-func (f *eventFilters) query(cmd *cobra.Command, s *scope, since string) (url.Values, error) {
-	agentID, err := s.resolveFlag(cmd.Context(), "agent", f.agent)
+func (f *eventFilters) query(cmd *cobra.Command, s *cli.Scope, since string) (url.Values, error) {
+	agentID, err := resolveFlag(cmd.Context(), s, "agent", f.Agent)
 	return bind.Values(shape.EventFilter{Engine: f.engine, TaskID: f.taskID, Kind: f.kind, AgentID: agentID, Since: shape.Timestamp(since)}), err
 }
 
-func newEventsListCommand(opts *options) *cobra.Command {
+func newEventsListCommand(opts *cli.Options) *cobra.Command {
 	var f eventFilters
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List events, newest first",
 		Example: `  signalbox events list --kind task.failed --since 1h
   signalbox events list --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
-		RunE: runList(opts, listing[shape.Event]{
-			filters: &f.filters,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Event], error) {
-				since, err := f.sinceTime(opts.now())
+		RunE: cli.RunList(opts, cli.Listing[shape.Event]{
+			Filters: &f.Filters,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Event], error) {
+				since, err := f.SinceTime(opts.Now())
 				if err != nil {
 					return nil, err
 				}
-				s := opts.newScope(cmd.Context())
+				s := opts.Scope(cmd.Context())
 				query, err := f.query(cmd, s, since)
 				if err != nil {
 					return nil, err
 				}
-				return searchPages[shape.Event](cmd.Context(), opts, s, s.path("events"), query, &f.filters)
+				return cli.SearchPages[shape.Event](cmd.Context(), opts, s, s.Path("events"), query, &f.Filters)
 			},
-			show: opts.eventTable,
+			Show: func(rows []shape.Event) error { return eventTable(opts, rows) },
 		}),
 	}
 	f.add(cmd, opts)
-	f.addSince(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
-	f.addPartial(cmd)
+	f.AddSince(cmd)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
+	f.AddPartial(cmd)
 	return cmd
 }
 
-func (o *options) eventTable(rows []shape.Event) error {
+func eventTable(o *cli.Options, rows []shape.Event) error {
 	table := make([][]string, 0, len(rows))
 	for _, r := range rows {
-		table = append(table, []string{o.out.when(&r.OccurredAt), r.Kind, r.Engine, dash(r.TaskID), truncate.FitRunes(string(r.Payload), 100)})
+		table = append(table, []string{o.Out.When(&r.OccurredAt), r.Kind, r.Engine, cli.Dash(r.TaskID), truncate.FitRunes(string(r.Payload), 100)})
 	}
-	return o.out.table([]string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}, table)
+	return o.Out.Table([]string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}, table)
 }
 
-func newEventsTailCommand(opts *options) *cobra.Command {
+func newEventsTailCommand(opts *cli.Options) *cobra.Command {
 	var (
 		f eventFilters
-		w streamFlags
+		w cli.StreamFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "tail",
 		Short: "Follow events as they are stored",
-		Long:  "Follow events as they are stored." + streamLong,
+		Long:  "Follow events as they are stored." + cli.StreamHelp,
 		Example: `  signalbox events tail
   signalbox events tail --kind task.failed --json
   signalbox events tail --since 15m
   signalbox events tail --cursor 1f2e3d4c.812 --follow=false --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s := opts.newScope(cmd.Context())
+			s := opts.Scope(cmd.Context())
 			if err := s.Err(); err != nil {
 				return err
 			}
-			since, err := f.sinceTime(opts.now())
+			since, err := f.SinceTime(opts.Now())
 			if err != nil {
 				return err
 			}
-			if since != "" && w.cursor == "" {
-				w.cursor = "0" // what happened since then is in the log already
+			if since != "" && w.Cursor == "" {
+				w.Cursor = "0" // what happened since then is in the log already
 			}
-			st, err := w.stream(s, s.path("events", "stream"))
+			st, err := w.Stream(s, s.Path("events", "stream"))
 			if err != nil {
 				return err
 			}
-			if st.query, err = f.query(cmd, s, since); err != nil {
+			if st.Query, err = f.query(cmd, s, since); err != nil {
 				return err
 			}
-			return opts.follow(cmd.Context(), st, w.limit, opts.showEvent)
+			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error { return showEvent(opts, rec) })
 		},
 	}
-	w.add(cmd)
+	w.Add(cmd)
 	f.add(cmd, opts)
-	f.addSince(cmd)
+	f.AddSince(cmd)
 	return cmd
 }
 
-func (o *options) showEvent(rec *streamRecord) error {
-	if o.json {
-		return o.out.ndjson(rec)
+func showEvent(o *cli.Options, rec *cli.StreamRecord) error {
+	if o.JSON {
+		return o.Out.NDJSON(rec)
 	}
 	if rec.Type == "gap" {
-		o.out.say("gap: %s", gapText(rec.Reason))
+		o.Out.Say("gap: %s", cli.GapText(rec.Reason))
 		return nil
 	}
-	e, err := rec.event()
+	e, err := rec.TaskEvent()
 	if err != nil {
 		return err
 	}
-	o.out.text("%s  %s  %s  %s  %s", o.out.stamp(&e.OccurredAt), pad(oneLine(e.Kind), 15), oneLine(e.Engine),
-		dash(oneLine(e.TaskID)), truncate.FitRunes(oneLine(string(e.Payload)), 120))
+	o.Out.Text("%s  %s  %s  %s  %s", o.Out.Stamp(&e.OccurredAt), cli.Pad(cli.OneLine(e.Kind), 15), cli.OneLine(e.Engine),
+		cli.Dash(cli.OneLine(e.TaskID)), truncate.FitRunes(cli.OneLine(string(e.Payload)), 120))
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -15,7 +16,7 @@ import (
 // otherFailures is what the group is called that takes what lies beyond the cap of groups.
 const otherFailures = "(all further kinds)"
 
-func newFailuresCommand(opts *options) *cobra.Command {
+func newFailuresCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "failures",
 		Short: "Group failed tasks by what failed and where",
@@ -38,9 +39,9 @@ group as regressed; an ignored group stays ignored, but its failures are still c
 	return cmd
 }
 
-func newFailuresListCommand(opts *options) *cobra.Command {
+func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f            filters
+		f            cli.Filters
 		engine, name string
 	)
 	cmd := &cobra.Command{
@@ -48,19 +49,19 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 		Short: "List failure groups, most recently seen first",
 		Example: `  signalbox failures list --state open
   signalbox failures list --name billing.charge --since 1d --json`,
-		RunE: runList(opts, listing[shape.Failure]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Failure], error) {
-				since, err := f.sinceTime(opts.now())
+		RunE: cli.RunList(opts, cli.Listing[shape.Failure]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Failure], error) {
+				since, err := f.SinceTime(opts.Now())
 				if err != nil {
 					return nil, err
 				}
-				s := opts.newScope(cmd.Context())
-				query := bind.Values(shape.FailuresQuery{State: f.state, Engine: engine, TaskName: name, Since: shape.Timestamp(since)})
-				return fetchPages[shape.Failure](cmd.Context(), s, s.path("failures"), query, &f)
+				s := opts.Scope(cmd.Context())
+				query := bind.Values(shape.FailuresQuery{State: f.State, Engine: engine, TaskName: name, Since: shape.Timestamp(since)})
+				return cli.FetchPages[shape.Failure](cmd.Context(), s, s.Path("failures"), query, &f)
 			},
-			header: []string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"},
-			row: func(g shape.Failure) []string {
+			Header: []string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"},
+			Row: func(g shape.Failure) []string {
 				task, where := g.Engine+":"+g.TaskName, "-"
 				if len(g.Frames) > 0 {
 					where = g.Frames[0]
@@ -68,28 +69,28 @@ func newFailuresListCommand(opts *options) *cobra.Command {
 				if g.CatchAll {
 					task = otherFailures
 				}
-				return []string{shortID(g.ID), g.State, itoa(g.Failures), opts.out.when(&g.LastSeenAt), task,
-					dash(g.ExceptionClass), truncate.FitRunes(where, 60)}
+				return []string{cli.ShortID(g.ID), g.State, cli.Itoa(g.Failures), opts.Out.When(&g.LastSeenAt), task,
+					cli.Dash(g.ExceptionClass), truncate.FitRunes(where, 60)}
 			},
 		}),
 	}
-	f.addState(cmd, "open", "resolved", "ignored")
-	f.addSince(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.AddState(cmd, "open", "resolved", "ignored")
+	f.AddSince(cmd)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
 	cmd.Flags().StringVar(&engine, "engine", "", "only this engine, such as celery")
 	cmd.Flags().StringVar(&name, "name", "", "only this task name")
 	return cmd
 }
 
 // resolveFailure makes the scope and finds the group that an argument means.
-func (o *options) resolveFailure(ctx context.Context, arg string) (*scope, string, error) {
-	s := o.newScope(ctx)
-	id, err := s.resolve(ctx, "failure", arg)
+func resolveFailure(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(ctx)
+	id, err := s.Resolve(ctx, "failure", arg)
 	return s, id, err
 }
 
-func newFailuresShowCommand(opts *options) *cobra.Command {
+func newFailuresShowCommand(opts *cli.Options) *cobra.Command {
 	var latest int
 	cmd := &cobra.Command{
 		Use:   "show GROUP",
@@ -99,18 +100,18 @@ func newFailuresShowCommand(opts *options) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if latest < 0 || latest > 500 {
-				return usagef("--latest: must be between 0 and 500, got %d", latest)
+				return cli.Usagef("--latest: must be between 0 and 500, got %d", latest)
 			}
-			s, id, err := opts.resolveFailure(cmd.Context(), args[0])
+			s, id, err := resolveFailure(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var g record[shape.FailureDetail]
+			var g cli.Record[shape.FailureDetail]
 			query := bind.Values(shape.FailureQuery{Latest: &latest})
-			if err := s.get(cmd.Context(), s.path("failures", id), query, &g); err != nil {
+			if err := s.Get(cmd.Context(), s.Path("failures", id), query, &g); err != nil {
 				return err
 			}
-			return opts.print(newDoc("failure", g), func() error { return opts.showFailure(&g.V) })
+			return opts.Print(cli.Doc("failure", g), func() error { return showFailure(opts, &g.V) })
 		},
 	}
 	cmd.Flags().IntVar(&latest, "latest", 20, "number of failures to show, newest first; 0 for none")
@@ -126,43 +127,43 @@ func sharesText(shares []shape.TaskShare) string {
 	return truncate.FitRunes(strings.Join(parts, ", "), 120)
 }
 
-func (o *options) showFailure(g *shape.FailureDetail) error {
+func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 	task := g.Engine + ":" + g.TaskName
 	if g.CatchAll {
 		task = otherFailures
 	}
 	state := g.State
-	if by := text(g.StateBy); by != "" {
+	if by := cli.Text(g.StateBy); by != "" {
 		state += " by " + by
 	}
 	reopened := ""
 	if g.Reopened > 0 {
-		reopened = itoa(g.Reopened)
+		reopened = cli.Itoa(g.Reopened)
 	}
-	if err := o.out.facts([2]string{"group", g.ID}, [2]string{"task", task}, [2]string{"exception", g.ExceptionClass},
+	if err := o.Out.Facts([2]string{"group", g.ID}, [2]string{"task", task}, [2]string{"exception", g.ExceptionClass},
 		[2]string{"where", strings.Join(g.Frames, ", called by ")}, [2]string{"state", state},
-		[2]string{"since", o.out.when(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", itoa(g.Failures)},
-		[2]string{"first seen", o.out.when(&g.FirstSeenAt)}, [2]string{"last seen", o.out.when(&g.LastSeenAt)},
+		[2]string{"since", o.Out.When(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", cli.Itoa(g.Failures)},
+		[2]string{"first seen", o.Out.When(&g.FirstSeenAt)}, [2]string{"last seen", o.Out.When(&g.LastSeenAt)},
 		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {
 		return err
 	}
-	if tb := text(g.SampleTraceback); tb != "" {
-		o.out.text("\n%s", printable(tb))
+	if tb := cli.Text(g.SampleTraceback); tb != "" {
+		o.Out.Text("\n%s", cli.Printable(tb))
 	}
 	if len(g.Latest) == 0 {
 		return nil
 	}
-	o.out.text("\nFailures, newest first; `signalbox tasks show TASK` shows details:")
+	o.Out.Text("\nFailures, newest first; `signalbox tasks show TASK` shows details:")
 	table := make([][]string, 0, len(g.Latest))
 	for _, f := range g.Latest {
-		table = append(table, []string{o.out.when(&f.OccurredAt), f.Engine + ":" + f.TaskID, dash(text(f.TaskName)),
-			dash(text(f.TaskState)), dash(truncate.FitRunes(f.Arguments, 60))})
+		table = append(table, []string{o.Out.When(&f.OccurredAt), f.Engine + ":" + f.TaskID, cli.Dash(cli.Text(f.TaskName)),
+			cli.Dash(cli.Text(f.TaskState)), cli.Dash(truncate.FitRunes(f.Arguments, 60))})
 	}
-	return o.out.table([]string{"FAILED", "TASK", "NAME", "STATE NOW", "ARGUMENTS"}, table)
+	return o.Out.Table([]string{"FAILED", "TASK", "NAME", "STATE NOW", "ARGUMENTS"}, table)
 }
 
-func newFailuresStateCommand(opts *options, verb, short, long string) *cobra.Command {
+func newFailuresStateCommand(opts *cli.Options, verb, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use:     verb + " GROUP",
 		Short:   short,
@@ -170,17 +171,17 @@ func newFailuresStateCommand(opts *options, verb, short, long string) *cobra.Com
 		Example: "  signalbox failures " + verb + " 5d1a\n  signalbox failures " + verb + " 5d1a --json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.resolveFailure(cmd.Context(), args[0])
+			s, id, err := resolveFailure(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var g record[shape.FailureDetail]
-			if err := s.post(cmd.Context(), s.path("failures", id, verb), nil, &g); err != nil {
+			var g cli.Record[shape.FailureDetail]
+			if err := s.Post(cmd.Context(), s.Path("failures", id, verb), nil, &g); err != nil {
 				return err
 			}
-			return opts.print(newDoc("failure", g), func() error {
-				opts.out.text("%s  %s  %s:%s  %s", shortID(g.V.ID), g.V.State, oneLine(g.V.Engine), oneLine(g.V.TaskName),
-					dash(oneLine(g.V.ExceptionClass)))
+			return opts.Print(cli.Doc("failure", g), func() error {
+				opts.Out.Text("%s  %s  %s:%s  %s", cli.ShortID(g.V.ID), g.V.State, cli.OneLine(g.V.Engine), cli.OneLine(g.V.TaskName),
+					cli.Dash(cli.OneLine(g.V.ExceptionClass)))
 				return nil
 			})
 		},

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands/cli"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -62,7 +63,8 @@ func TestFailureScripts(t *testing.T) {
 		var out strings.Builder
 		printed := func() bool {
 			out.Reset()
-			Execute(t.Context(), args[1:], Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + ts.Getenv("SIGNALBOX_DATA_DIR")}}, Assets{})
+			Execute(t.Context(), args[1:], cli.Stdio{Out: &out, Err: &out,
+				Env: []string{"SIGNALBOX_DATA_DIR=" + ts.Getenv("SIGNALBOX_DATA_DIR")}}, cli.Assets{})
 			return want.MatchString(out.String())
 		}
 		if !testkit.Within(appliancetest.Wait, printed) {

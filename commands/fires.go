@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 var fireStates = [...]string{"buffered", "delivered", "failed", "acked_success", "acked_failed", "buffer_expired"}
 
-func newFiresCommand(opts *options) *cobra.Command {
+func newFiresCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fires",
 		Short: "List, show and explain scheduled runs",
@@ -32,9 +33,9 @@ ends as buffer_expired. Agents that connect over long-poll report no engines: ` 
 	return cmd
 }
 
-func newFiresListCommand(opts *options) *cobra.Command {
+func newFiresListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f        filters
+		f        cli.Filters
 		schedule string
 	)
 	cmd := &cobra.Command{
@@ -42,36 +43,37 @@ func newFiresListCommand(opts *options) *cobra.Command {
 		Short: "List scheduled runs, newest first",
 		Example: `  signalbox fires list --state buffered
   signalbox fires list --schedule nightly-report --since 7d --limit 200 --json`,
-		RunE: runList(opts, listing[shape.Fire]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Fire], error) {
-				since, err := f.sinceTime(opts.now())
+		RunE: cli.RunList(opts, cli.Listing[shape.Fire]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Fire], error) {
+				since, err := f.SinceTime(opts.Now())
 				if err != nil {
 					return nil, err
 				}
-				s := opts.newScope(cmd.Context())
-				query := shape.FiresQuery{Status: f.state, Since: shape.Timestamp(since)}
+				s := opts.Scope(cmd.Context())
+				query := shape.FiresQuery{Status: f.State, Since: shape.Timestamp(since)}
 				if schedule != "" {
-					id, err := s.resolve(cmd.Context(), "schedule", schedule)
+					id, err := s.Resolve(cmd.Context(), "schedule", schedule)
 					if err != nil {
 						return nil, err
 					}
 					query.ScheduleID = shape.UUID(id)
 				}
-				return fetchPages[shape.Fire](cmd.Context(), s, s.path("fires"), bind.Values(query), &f)
+				return cli.FetchPages[shape.Fire](cmd.Context(), s, s.Path("fires"), bind.Values(query), &f)
 			},
-			header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR", "OUTCOME"},
-			row: func(r shape.Fire) []string {
-				return []string{shortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.out.when(&r.ScheduledFor),
-					dash(latencyText(r.LatencyMS)), dash(truncate.FitRunes(text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)), dash(runOutcome(r.TaskState, r.TaskLost))}
+			Header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR", "OUTCOME"},
+			Row: func(r shape.Fire) []string {
+				return []string{cli.ShortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.Out.When(&r.ScheduledFor),
+					cli.Dash(latencyText(r.LatencyMS)), cli.Dash(truncate.FitRunes(cli.Text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)),
+					cli.Dash(runOutcome(r.TaskState, r.TaskLost))}
 			},
 		}),
 	}
-	f.addState(cmd, fireStates[:]...)
+	f.AddState(cmd, fireStates[:]...)
 	cmd.Flags().StringVar(&schedule, "schedule", "", "only this schedule: name, id or unique id prefix")
-	f.addSince(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.AddSince(cmd)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
 	return cmd
 }
 
@@ -83,13 +85,13 @@ func latencyText(ms *int64) string {
 }
 
 // resolveFire makes the scope and finds the fire that an argument means.
-func (o *options) resolveFire(ctx context.Context, arg string) (*scope, string, error) {
-	s := o.newScope(ctx)
-	id, err := s.resolve(ctx, "fire", arg)
+func resolveFire(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(ctx)
+	id, err := s.Resolve(ctx, "fire", arg)
 	return s, id, err
 }
 
-func newFiresShowCommand(opts *options) *cobra.Command {
+func newFiresShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show FIRE",
 		Short: "Show a scheduled run",
@@ -97,29 +99,29 @@ func newFiresShowCommand(opts *options) *cobra.Command {
   signalbox fires show 7d2a --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.resolveFire(cmd.Context(), args[0])
+			s, id, err := resolveFire(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var f record[shape.Fire]
-			if err := s.get(cmd.Context(), s.path("fires", id), nil, &f); err != nil {
+			var f cli.Record[shape.Fire]
+			if err := s.Get(cmd.Context(), s.Path("fires", id), nil, &f); err != nil {
 				return err
 			}
-			return opts.print(newDoc("fire", f), func() error {
+			return opts.Print(cli.Doc("fire", f), func() error {
 				v := f.V
-				return opts.out.facts(
+				return opts.Out.Facts(
 					[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
-					[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.out.when(&v.ScheduledFor)},
-					[2]string{"fired", opts.out.when(&v.FiredAt)}, [2]string{"acked", opts.out.when(v.AckedAt)},
-					[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.out.when(v.FinishedAt)},
-					[2]string{"command", text(v.CommandID)}, [2]string{"task", text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
-					[2]string{"error", strings.TrimSpace(text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(text(v.ErrorCode)))})
+					[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.Out.When(&v.ScheduledFor)},
+					[2]string{"fired", opts.Out.When(&v.FiredAt)}, [2]string{"acked", opts.Out.When(v.AckedAt)},
+					[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.Out.When(v.FinishedAt)},
+					[2]string{"command", cli.Text(v.CommandID)}, [2]string{"task", cli.Text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
+					[2]string{"error", strings.TrimSpace(cli.Text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(cli.Text(v.ErrorCode)))})
 			})
 		},
 	}
 }
 
-func newFiresExplainCommand(opts *options) *cobra.Command {
+func newFiresExplainCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain FIRE",
 		Short: "Explain what a scheduled run is waiting for and what happens next",
@@ -129,52 +131,52 @@ can or cannot, what happens next and when. If it was sent to an agent, its comma
   signalbox fires explain 7d2a --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.resolveFire(cmd.Context(), args[0])
+			s, id, err := resolveFire(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var e record[shape.FireExplanation]
-			if err := s.get(cmd.Context(), s.path("fires", id, "explain"), nil, &e); err != nil {
+			var e cli.Record[shape.FireExplanation]
+			if err := s.Get(cmd.Context(), s.Path("fires", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			return opts.print(newDoc("explanation", e), func() error { return opts.showFireExplanation(e.V) })
+			return opts.Print(cli.Doc("explanation", e), func() error { return showFireExplanation(opts, e.V) })
 		},
 	}
 }
 
-func (o *options) showFireExplanation(e shape.FireExplanation) error {
-	o.saySentences(e.Summary, e.Sentences)
+func showFireExplanation(o *cli.Options, e shape.FireExplanation) error {
+	o.SaySentences(e.Summary, e.Sentences)
 	if len(e.Candidates) > 0 {
-		o.out.text("\nAgents of the project:")
+		o.Out.Text("\nAgents of the project:")
 		rows := make([][]string, 0, len(e.Candidates))
 		for _, c := range e.Candidates {
 			engines := strings.Join(c.Engines, ",")
 			if c.Declared {
 				engines += " (declared)"
 			}
-			rows = append(rows, []string{c.Name, c.State, dash(engines), yesNo(c.Eligible), c.Reason})
+			rows = append(rows, []string{c.Name, c.State, cli.Dash(engines), cli.YesNo(c.Eligible), c.Reason})
 		}
-		if err := o.out.table([]string{"AGENT", "STATE", "ENGINES", "ELIGIBLE", "REASON"}, rows); err != nil {
+		if err := o.Out.Table([]string{"AGENT", "STATE", "ENGINES", "ELIGIBLE", "REASON"}, rows); err != nil {
 			return err
 		}
 	}
-	o.sayNext(&e.Next)
+	sayNext(o, &e.Next)
 	return nil
 }
 
-func (o *options) sayNext(next *shape.NextStep) {
+func sayNext(o *cli.Options, next *shape.NextStep) {
 	if next == nil || next.What == "" {
 		return
 	}
 	at := ""
 	if next.At != nil {
-		at = ", " + o.out.relative(next.At)
+		at = ", " + o.Out.Relative(next.At)
 	}
-	o.out.text("\nNext: %s%s", printable(next.What), at)
+	o.Out.Text("\nNext: %s%s", cli.Printable(next.What), at)
 }
 
 // newSchedulesExplainCommand explains the fires of a schedule.
-func newSchedulesExplainCommand(opts *options) *cobra.Command {
+func newSchedulesExplainCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain SCHEDULE",
 		Short: "Explain when a schedule runs next and what its buffered runs are waiting for",
@@ -184,18 +186,18 @@ what its buffered runs are waiting for.`,
   signalbox schedules explain 3f1c --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.newScope(cmd.Context())
-			id, err := s.resolve(cmd.Context(), "schedule", args[0])
+			s := opts.Scope(cmd.Context())
+			id, err := s.Resolve(cmd.Context(), "schedule", args[0])
 			if err != nil {
 				return err
 			}
-			var e record[shape.ScheduleExplanation]
-			if err := s.get(cmd.Context(), s.path("schedules", id, "explain"), nil, &e); err != nil {
+			var e cli.Record[shape.ScheduleExplanation]
+			if err := s.Get(cmd.Context(), s.Path("schedules", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			return opts.print(newDoc("explanation", e), func() error {
-				opts.saySentences(e.V.Summary, e.V.Sentences)
-				opts.sayNext(&e.V.Next)
+			return opts.Print(cli.Doc("explanation", e), func() error {
+				opts.SaySentences(e.V.Summary, e.V.Sentences)
+				sayNext(opts, &e.V.Next)
 				return nil
 			})
 		},
@@ -205,7 +207,7 @@ what its buffered runs are waiting for.`,
 // runOutcome is the state of a scheduled run's task, as the list of tasks writes it.
 func runOutcome(state *string, lost bool) string {
 	if lost {
-		return text(state) + " (lost)"
+		return cli.Text(state) + " (lost)"
 	}
-	return text(state)
+	return cli.Text(state)
 }

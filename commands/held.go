@@ -11,11 +11,12 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newHeldCommand(opts *options) *cobra.Command {
+func newHeldCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "held",
 		Short: "List, run or skip the work that is held after a restore",
@@ -40,31 +41,31 @@ These commands cover all projects and the archive, unless you give --project.`,
 // heldKindFlag adds --kind.
 func heldKindFlag(cmd *cobra.Command, kind *string) {
 	kinds := []string{"scheduled_run", "command", "bulk_retry", "rule_run", "eviction", "purge"}
-	cmd.Flags().Var(&oneOf{kind, kinds}, "kind", "only this kind: "+strings.Join(kinds, ", "))
+	cmd.Flags().Var(&cli.OneOf{Into: kind, Words: kinds}, "kind", "only this kind: "+strings.Join(kinds, ", "))
 }
 
 // fetchHeld reads the held work that --project and --kind leave.
-func (o *options) fetchHeld(ctx context.Context, kind string) (*client, []shape.HeldItem, error) {
-	c := o.newClient()
+func fetchHeld(ctx context.Context, o *cli.Options, kind string) (*cli.Client, []shape.HeldItem, error) {
+	c := o.Client()
 	var all shape.Held
-	if err := c.get(ctx, "/held", nil, &all); err != nil {
+	if err := c.Get(ctx, "/held", nil, &all); err != nil {
 		return nil, nil, err
 	}
 	return c, slices.DeleteFunc(all.Items, func(it shape.HeldItem) bool {
-		return kind != "" && it.Kind != kind || o.project != "" && text(it.Project) != o.project
+		return kind != "" && it.Kind != kind || o.Project != "" && cli.Text(it.Project) != o.Project
 	}), nil
 }
 
-func (o *options) showHeld(items []shape.HeldItem) error {
+func showHeld(o *cli.Options, items []shape.HeldItem) error {
 	var rows [][]string
 	for _, it := range items {
-		rows = append(rows, []string{it.ID, it.Kind, dash(text(it.Project)), truncate.FitRunes(it.Name, 60), o.out.when(&it.DueAt),
+		rows = append(rows, []string{it.ID, it.Kind, cli.Dash(cli.Text(it.Project)), truncate.FitRunes(it.Name, 60), o.Out.When(&it.DueAt),
 			truncate.FitRunes(it.Detail, 120)})
 	}
-	return o.out.table([]string{"HELD", "KIND", "PROJECT", "NAME", "DUE", "DETAIL"}, rows)
+	return o.Out.Table([]string{"HELD", "KIND", "PROJECT", "NAME", "DUE", "DETAIL"}, rows)
 }
 
-func newHeldListCommand(opts *options) *cobra.Command {
+func newHeldListCommand(opts *cli.Options) *cobra.Command {
 	var kind string
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -72,16 +73,16 @@ func newHeldListCommand(opts *options) *cobra.Command {
 		Example: `  signalbox held list
   signalbox held list --kind scheduled_run --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, items, err := opts.fetchHeld(cmd.Context(), kind)
+			_, items, err := fetchHeld(cmd.Context(), opts, kind)
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("items", nonNil(items)).with("next_cursor", nil), func() error {
+			return opts.Print(cli.Doc("items", cli.NonNil(items)).With("next_cursor", nil), func() error {
 				if len(items) == 0 {
-					opts.out.say("nothing is held")
+					opts.Out.Say("nothing is held")
 					return nil
 				}
-				return opts.showHeld(items)
+				return showHeld(opts, items)
 			})
 		},
 	}
@@ -89,9 +90,9 @@ func newHeldListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newHeldDecideCommand(opts *options, verb, short, long string) *cobra.Command {
+func newHeldDecideCommand(opts *cli.Options, verb, short, long string) *cobra.Command {
 	var (
-		confirm confirmation
+		confirm cli.Confirmation
 		kind    string
 		all     bool
 	)
@@ -103,24 +104,24 @@ func newHeldDecideCommand(opts *options, verb, short, long string) *cobra.Comman
   signalbox held %[1]s --all --kind scheduled_run --yes`, verb),
 		Args: func(_ *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
-				return usagef("held %s takes either IDs or --all", verb)
+				return cli.Usagef("held %s takes either IDs or --all", verb)
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, items, err := opts.fetchHeld(cmd.Context(), kind)
+			c, items, err := fetchHeld(cmd.Context(), opts, kind)
 			if err == nil && !all {
 				items, err = pickHeld(items, args)
 			} else if err == nil && len(items) > 0 {
-				err = confirm.ask(opts, fmt.Sprintf("%s%s %s?", strings.ToUpper(verb[:1]), verb[1:], heldSummary(items)))
+				err = confirm.Ask(opts, fmt.Sprintf("%s%s %s?", strings.ToUpper(verb[:1]), verb[1:], heldSummary(items)))
 			}
 			if err != nil {
 				return err
 			}
-			return opts.decideHeld(cmd.Context(), c, verb, items)
+			return decideHeld(cmd.Context(), opts, c, verb, items)
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	heldKindFlag(cmd, &kind)
 	cmd.Flags().BoolVar(&all, "all", false, "all held work, or all that matches --kind and --project")
 	return cmd
@@ -144,7 +145,7 @@ func pickHeld(items []shape.HeldItem, args []string) (picked []shape.HeldItem, e
 	digits := func(id string) string { return strings.ToLower(strings.ReplaceAll(id, "-", "")) }
 	for _, arg := range args {
 		if len(digits(arg)) < 4 {
-			return nil, usagef("%q: give at least 4 digits of an id from `signalbox held list`", arg)
+			return nil, cli.Usagef("%q: give at least 4 digits of an id from `signalbox held list`", arg)
 		}
 		var found shape.HeldItem
 		var ids []string
@@ -155,9 +156,9 @@ func pickHeld(items []shape.HeldItem, args []string) (picked []shape.HeldItem, e
 		}
 		switch {
 		case len(ids) == 0:
-			return nil, notFound("nothing with the id %q is held; see `signalbox held list`", arg)
+			return nil, cli.NotFound("nothing with the id %q is held; see `signalbox held list`", arg)
 		case len(ids) > 1:
-			return nil, ambiguous("held item", arg, ids)
+			return nil, cli.Ambiguous("held item", arg, ids)
 		case !slices.Contains(picked, found):
 			picked = append(picked, found)
 		}
@@ -166,28 +167,29 @@ func pickHeld(items []shape.HeldItem, args []string) (picked []shape.HeldItem, e
 }
 
 // decideHeld sends the ids of what was listed, so that work which is held later is not decided unseen.
-func (o *options) decideHeld(ctx context.Context, c *client, verb string, items []shape.HeldItem) error {
+func decideHeld(ctx context.Context, o *cli.Options, c *cli.Client, verb string, items []shape.HeldItem) error {
 	total := shape.HeldDecided{Refused: []shape.HeldRefusal{}}
 	for _, r := range shape.HeldRequests(items, verb) {
 		var part shape.HeldDecided
-		if err := c.post(ctx, r.Path, r.HeldSelection, &part); err != nil {
+		if err := c.Post(ctx, r.Path, r.HeldSelection, &part); err != nil {
 			if total.Decided > 0 {
-				o.out.say("%d of %d were decided before this error", total.Decided, len(items))
+				o.Out.Say("%d of %d were decided before this error", total.Decided, len(items))
 			}
 			return err
 		}
 		total.Decided, total.Refused = total.Decided+part.Decided, append(total.Refused, part.Refused...)
 	}
-	doc := newDoc("decided", total.Decided).with("refused", total.Refused)
-	err := o.print(doc, o.out.line("%s %s", human.Plural(total.Decided, "item", "items"), map[string]string{"run": "released to run", "skip": "skipped"}[verb]))
+	doc := cli.Doc("decided", total.Decided).With("refused", total.Refused)
+	err := o.Print(doc, o.Out.Line("%s %s", human.Plural(total.Decided, "item", "items"),
+		map[string]string{"run": "released to run", "skip": "skipped"}[verb]))
 	if err != nil {
 		return err
 	}
 	for _, r := range total.Refused {
-		o.out.say("%s %s: %s", r.ID, oneLine(r.Name), oneLine(r.Reason))
+		o.Out.Say("%s %s: %s", r.ID, cli.OneLine(r.Name), cli.OneLine(r.Reason))
 	}
 	if n := len(total.Refused); n > 0 {
-		return exitf(ExitConflict, "%s refused", human.Plural(n, "item was", "items were"))
+		return cli.Exitf(cli.ExitConflict, "%s refused", human.Plural(n, "item was", "items were"))
 	}
 	return nil
 }
@@ -196,23 +198,23 @@ func (o *options) decideHeld(ctx context.Context, c *client, verb string, items 
 const statusHeldRows = 20
 
 // heldOfStatus reads the first held items, if the status says that there are any.
-func heldOfStatus(ctx context.Context, c *client, s shape.Status) (first shape.Held, err error) {
+func heldOfStatus(ctx context.Context, c *cli.Client, s shape.Status) (first shape.Held, err error) {
 	if slices.ContainsFunc(s.Attention, func(c shape.Concern) bool { return c.Trigger == "work_held" }) {
-		err = c.get(ctx, "/held", bind.Values(shape.HeldQuery{Limit: statusHeldRows}), &first)
+		err = c.Get(ctx, "/held", bind.Values(shape.HeldQuery{Limit: statusHeldRows}), &first)
 	}
 	return first, err
 }
 
-func (o *options) showStatusHeld(first shape.Held) error {
+func showStatusHeld(o *cli.Options, first shape.Held) error {
 	if len(first.Items) == 0 {
 		return nil
 	}
-	o.out.text("")
-	if err := o.showHeld(first.Items); err != nil {
+	o.Out.Text("")
+	if err := showHeld(o, first.Items); err != nil {
 		return err
 	}
 	if more := first.Total - len(first.Items); more > 0 {
-		o.out.text("and %d more: signalbox held list", more)
+		o.Out.Text("and %d more: signalbox held list", more)
 	}
 	return nil
 }

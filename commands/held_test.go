@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 // printed runs a command, and compares its exit code and everything that it prints.
@@ -18,8 +19,8 @@ func printed(t *testing.T, r *run, code int, pattern string, args ...string) {
 		t.Fatal(err)
 	}
 	opts, out, talk := r.options("", false)
-	opts.assets.Schema = string(schema)
-	got := opts.execute(t.Context(), args)
+	opts.Assets.Schema = string(schema)
+	got := execute(t.Context(), opts, args)
 	if text := talk.String() + out.String(); got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(text) {
 		t.Errorf("%v: exit code %d, want %d and %s in:\n%s", args, got, code, pattern, text)
 	}
@@ -59,29 +60,29 @@ func TestHeldWorkIsListedAndDecided(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "copy.db")
 			t.Run("before", func(t *testing.T) {
 				serveForTest(t, r.dir)
-				printed(t, r, ExitOK, "", "backup", file)
-				printed(t, r, ExitOK, "nothing is held", "held", "list")
+				printed(t, r, cli.ExitOK, "", "backup", file)
+				printed(t, r, cli.ExitOK, "nothing is held", "held", "list")
 			})
 			if way == "restore" {
 				inDatabase(t, file, twoOverdueSchedules)
-				printed(t, r, ExitUsage, `will hold.*overdue-daily.*overdue-once.*Confirm with --yes`, "restore", file)
-				printed(t, r, ExitOK, `will hold.*overdue-daily[^\n]*held\n.*overdue-once.*signalbox held list`, "restore", file, "--yes")
+				printed(t, r, cli.ExitUsage, `will hold.*overdue-daily.*overdue-once.*Confirm with --yes`, "restore", file)
+				printed(t, r, cli.ExitOK, `will hold.*overdue-daily[^\n]*held\n.*overdue-once.*signalbox held list`, "restore", file, "--yes")
 				serveAgain(t, r.dir)
 			} else {
 				inDatabase(t, filepath.Join(r.dir, "signalbox.db"), twoOverdueSchedules)
 				serveAgain(t, r.dir, "--restored")
 			}
-			printed(t, r, ExitOK, `2 items are held after a restore.*scheduled_run +default +overdue-once.*overdue-daily`, "status")
-			printed(t, r, ExitOK, `overdue-daily +buffered \(held\)`, "fires", "list")
+			printed(t, r, cli.ExitOK, `2 items are held after a restore.*scheduled_run +default +overdue-once.*overdue-daily`, "status")
+			printed(t, r, cli.ExitOK, `overdue-daily +buffered \(held\)`, "fires", "list")
 			var list struct{ Items []struct{ ID string } }
-			runJSON(t, r, ExitOK, &list, "held", "list")
-			printed(t, r, ExitUsage, "either IDs or --all", "held", "run")
-			printed(t, r, ExitUsage, `Run 2 scheduled runs\? Confirm with --yes`, "held", "run", "--all")
-			printed(t, r, ExitOK, "0 items", "held", "run", "--all", "--kind", "purge")
-			printed(t, r, ExitNotFound, "nothing with the id", "held", "run", list.Items[0].ID, "zzzz")
-			printed(t, r, ExitOK, "1 item skipped", "held", "skip", list.Items[0].ID[:8])
-			printed(t, r, ExitOK, "1 item released to run", "held", "run", "--all", "--yes")
-			printed(t, r, ExitOK, `overdue-daily +buffered.*overdue-once +buffer_expired[^\n]*skipped|overdue-once +buffer_expired.*overdue-daily +buffered`, "fires", "list")
+			runJSON(t, r, cli.ExitOK, &list, "held", "list")
+			printed(t, r, cli.ExitUsage, "either IDs or --all", "held", "run")
+			printed(t, r, cli.ExitUsage, `Run 2 scheduled runs\? Confirm with --yes`, "held", "run", "--all")
+			printed(t, r, cli.ExitOK, "0 items", "held", "run", "--all", "--kind", "purge")
+			printed(t, r, cli.ExitNotFound, "nothing with the id", "held", "run", list.Items[0].ID, "zzzz")
+			printed(t, r, cli.ExitOK, "1 item skipped", "held", "skip", list.Items[0].ID[:8])
+			printed(t, r, cli.ExitOK, "1 item released to run", "held", "run", "--all", "--yes")
+			printed(t, r, cli.ExitOK, `overdue-daily +buffered.*overdue-once +buffer_expired[^\n]*skipped|overdue-once +buffer_expired.*overdue-daily +buffered`, "fires", "list")
 		})
 	}
 }
@@ -95,7 +96,7 @@ func TestRollbackStopsWhatTheOldVersionWouldRepeat(t *testing.T) {
 		INSERT INTO commands (id, project_no, agent_no, action, target_type, target_id, payload, status, issued_at, timeout_at)
 		VALUES (randomblob(16), 1, 1, 'retry_task', 'task', 'celery:open', '{}', 'pending', 1, 4102444800000000)`)
 	t.Run("upgraded", func(t *testing.T) { serveAgain(t, r.dir) })
-	printed(t, r, ExitOK, `cannot hold it.*overdue-once[^\n]*skipped\n.*celery:open +times out`, "restore", "--before-upgrade", "--yes")
+	printed(t, r, cli.ExitOK, `cannot hold it.*overdue-once[^\n]*skipped\n.*celery:open +times out`, "restore", "--before-upgrade", "--yes")
 	var due int
 	inDatabase(t, database, `SELECT (SELECT count(*) FROM schedules WHERE decided_at < next_run_at AND next_run_at < unixepoch() * 1000000) +
 		(SELECT count(*) FROM pending_fires) + (SELECT count(*) FROM commands WHERE completed_at IS NULL AND timeout_at > unixepoch() * 1000000)`, &due)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"signalbox/commands/cli"
 )
 
 // Each way to speak the wrong scheme, or to distrust the certificate, has its next step.
@@ -25,7 +27,7 @@ func TestTroubleWithTLSHasANextStep(t *testing.T) {
 		strings.Replace(r.url, "http:", "https:", 1):      "hint: the server speaks plain http there",
 	} {
 		opts, _, talk := r.options("", false)
-		if got := opts.execute(t.Context(), []string{"status", "--server", address}); got == ExitOK || !strings.Contains(talk.String(), want) {
+		if got := execute(t.Context(), opts, []string{"status", "--server", address}); got == cli.ExitOK || !strings.Contains(talk.String(), want) {
 			t.Errorf("%s: exit code %d, want %q: %s", address, got, want, talk)
 		}
 	}
@@ -45,10 +47,10 @@ func TestBenchAgentsTrustTheGivenAuthorityOverTheSocketToo(t *testing.T) {
 	if err := os.WriteFile(envFile, []byte(env), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	byFlag := newOptions(Stdio{}, Assets{})
-	byFlag.caFile = path
-	byEnv := newOptions(Stdio{Env: []string{"SIGNALBOX_CA_FILE=" + path}}, Assets{})
-	for _, opts := range []*options{byFlag, byEnv} {
+	byFlag := cli.NewOptions(cli.Stdio{}, cli.Assets{})
+	byFlag.CAFile = path
+	byEnv := cli.NewOptions(cli.Stdio{Env: []string{"SIGNALBOX_CA_FILE=" + path}}, cli.Assets{})
+	for _, opts := range []*cli.Options{byFlag, byEnv} {
 		pool, err := (&benchAgents{envFiles: []string{envFile}}).openPool(t.Context(), opts)
 		if err != nil || pool.Configs[0].TLS == nil || pool.Configs[0].TLS.RootCAs == nil {
 			t.Errorf("the authority does not reach the agents: %v", err)
@@ -82,7 +84,7 @@ func TestFollowingOnATerminalSaysThatItWaits(t *testing.T) {
 		if strings.Contains(tt.args, "missing") {
 			r.fake.refuse = &reply{status: 404, code: "not_found", message: "project not found"}
 		}
-		opts.execute(t.Context(), strings.Fields(tt.args))
+		execute(t.Context(), opts, strings.Fields(tt.args))
 		if got := strings.Contains(talk.String(), "waiting; press Ctrl-C to stop\n"); got != tt.want {
 			t.Errorf("terminal %t, %s: says %q", tt.terminal, tt.args, talk)
 		}
@@ -94,28 +96,16 @@ func TestRefusedCursorIsNoPlaceToResume(t *testing.T) {
 	r := newRun(t)
 	r.fake.refuse = &reply{status: 422, code: "validation_error", message: "cursor: is none"}
 	opts, _, talk := r.options("", false)
-	if got := opts.execute(t.Context(), []string{"commands", "watch", "--project", "default", "--cursor", "abc"}); got != ExitUsage ||
+	if got := execute(t.Context(), opts, []string{"commands", "watch", "--project", "default", "--cursor", "abc"}); got != cli.ExitUsage ||
 		talk.String() != "signalbox: cursor: is none\n" {
 		t.Errorf("exit code %d: %q", got, talk)
-	}
-}
-
-func TestGapReasonsAreSentences(t *testing.T) {
-	t.Parallel()
-	for _, reason := range []string{"epoch", "ahead", "retention"} {
-		if got := gapText(reason); !strings.Contains(got, "; continuing ") {
-			t.Errorf("%s is told as %q", reason, got)
-		}
-	}
-	if got := gapText("a\nb"); got != "a b" {
-		t.Errorf("another reason is told as %q", got)
 	}
 }
 
 // In a usage text, a type of several words would run into the description, and required flags must be seen.
 func TestFlagUsagesAreClear(t *testing.T) {
 	t.Parallel()
-	walk(newRootCommand(newOptions(Stdio{}, Assets{})), func(cmd *cobra.Command) {
+	walk(newRootCommand(cli.NewOptions(cli.Stdio{}, cli.Assets{})), func(cmd *cobra.Command) {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			if name, _ := pflag.UnquoteUsage(f); strings.Contains(name, " ") {
 				t.Errorf("%s: --%s takes a %q", cmd.CommandPath(), f.Name, name)

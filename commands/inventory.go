@@ -9,11 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newInventoryCommand(opts *options) *cobra.Command {
+func newInventoryCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inventory",
 		Short: "List a daemon's resources, files and storage",
@@ -37,29 +38,29 @@ type freshness struct {
 
 func (f *freshness) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.refresh, "refresh", false, "request a new report from the daemon")
-	durationVar(cmd.Flags(), &f.wait, "wait", time.Minute, "how long to wait for the daemon, up to 2m")
+	cli.DurationVar(cmd.Flags(), &f.wait, "wait", time.Minute, "how long to wait for the daemon, up to 2m")
 }
 
 // ask asks the daemon when --refresh says so.
-func (f *freshness) ask(ctx context.Context, o *options, c *client, daemon shape.Named, body shape.InventoryRequest) error {
+func (f *freshness) ask(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, body shape.InventoryRequest) error {
 	if !f.refresh {
 		return nil
 	}
-	_, err := o.askInventory(ctx, c, daemon, body, f.wait)
+	_, err := askInventory(ctx, o, c, daemon, body, f.wait)
 	return err
 }
 
 // asOf tells on a terminal how old what is shown is.
-func (o *options) asOf(at *shape.Time) {
-	if o.stdio.IsTerminal && at != nil {
-		o.out.say("as of %s; --refresh updates it", o.out.relative(at))
+func asOf(o *cli.Options, at *shape.Time) {
+	if o.Stdio.IsTerminal && at != nil {
+		o.Out.Say("as of %s; --refresh updates it", o.Out.Relative(at))
 	}
 }
 
-func newInventoryResourcesCommand(opts *options) *cobra.Command {
+func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 	var (
 		fresh  freshness
-		f      filters
+		f      cli.Filters
 		absent bool
 	)
 	cmd := &cobra.Command{
@@ -69,13 +70,13 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
   signalbox inventory resources nas ubuntu --refresh
   signalbox inventory resources nas --absent --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: completeEach(opts.completeDaemons()),
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.checkLimit(); err != nil {
+			if err := f.CheckLimit(); err != nil {
 				return err
 			}
 			ctx := cmd.Context()
-			c, daemon, err := opts.archiveClient(ctx, kindDaemon, args[0])
+			c, daemon, err := Find(ctx, opts, kindDaemon, args[0])
 			if err != nil {
 				return err
 			}
@@ -83,13 +84,13 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
 				return err
 			}
-			path := apiPath("daemons", daemon.ID, "resources")
+			path := cli.APIPath("daemons", daemon.ID, "resources")
 			view, err := resourceView(ctx, c, path)
 			if err != nil {
 				return err
 			}
 			if view == nil && !fresh.refresh {
-				if _, err := opts.askInventory(ctx, c, daemon, ask, fresh.wait); err != nil {
+				if _, err := askInventory(ctx, opts, c, daemon, ask, fresh.wait); err != nil {
 					return err
 				}
 				if view, err = resourceView(ctx, c, path); err != nil {
@@ -99,83 +100,84 @@ func newInventoryResourcesCommand(opts *options) *cobra.Command {
 			query := shape.ResourcesQuery{Absent: absent}
 			if len(args) == 2 {
 				if query.Text = args[1]; query.Text == "" {
-					return usagef("TEXT: is empty")
+					return cli.Usagef("TEXT: is empty")
 				}
 			}
-			p, err := fetchPages[shape.Resource](ctx, c, path, bind.Values(query), &f)
+			p, err := cli.FetchPages[shape.Resource](ctx, c, path, bind.Values(query), &f)
 			if err != nil {
 				return err
 			}
-			return opts.print(pageDoc(p, newDoc("view", printedView(view))), func() error {
+			return opts.Print(cli.PageDoc(p, cli.Doc("view", printedView(view))), func() error {
 				table := make([][]string, 0, len(p.Items))
 				names := map[string]int{}
 				for _, r := range p.Items {
 					names[r.V.Name]++
-					table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), itoa(r.V.FileCount), resourceState(&r.V), r.V.Root, r.V.ResourceID})
+					table = append(table, []string{r.V.Name, sizeText(r.V.LogicalBytes), complete(&r.V), cli.Itoa(r.V.FileCount),
+						resourceState(&r.V), r.V.Root, r.V.ResourceID})
 				}
 				header := []string{"NAME", "SIZE", "COMPLETE", "FILES", "STATE", "ROOT", "ID"}
-				if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Labels) > 0 || r.Category != "" }) {
+				if slices.ContainsFunc(cli.Values(p.Items), func(r shape.Resource) bool { return len(r.Labels) > 0 || r.Category != "" }) {
 					header = append(header, "CATEGORY", "LABELS")
 					for i, r := range p.Items {
-						table[i] = append(table[i], dash(r.V.Category), dash(strings.Join(r.V.Labels, ", ")))
+						table[i] = append(table[i], cli.Dash(r.V.Category), cli.Dash(strings.Join(r.V.Labels, ", ")))
 					}
 				}
-				if slices.ContainsFunc(values(p.Items), func(r shape.Resource) bool { return len(r.Trackers) > 0 }) {
+				if slices.ContainsFunc(cli.Values(p.Items), func(r shape.Resource) bool { return len(r.Trackers) > 0 }) {
 					header = append(header, "TRACKERS")
 					for i, r := range p.Items {
-						table[i] = append(table[i], dash(truncate.FitRunes(strings.Join(r.V.Trackers, ", "), 50)))
+						table[i] = append(table[i], cli.Dash(truncate.FitRunes(strings.Join(r.V.Trackers, ", "), 50)))
 					}
 				}
-				if err := opts.out.table(header, table); err != nil {
+				if err := opts.Out.Table(header, table); err != nil {
 					return err
 				}
 				for _, r := range p.Items {
-					opts.remark(daemon, &r.V, names[r.V.Name] > 1)
+					remarkOnResource(opts, daemon, &r.V, names[r.V.Name] > 1)
 				}
 				if p.NextCursor != nil {
-					opts.out.say("there are more; --limit shows more at once")
+					opts.Out.Say("there are more; --limit shows more at once")
 				}
 				if view != nil && view.Unhashed > 0 {
-					opts.out.say("%s: %s", oneLine(daemon.Name), unhashedText(view.Unhashed))
+					opts.Out.Say("%s: %s", cli.OneLine(daemon.Name), unhashedText(view.Unhashed))
 				}
-				if len(p.Items) == 0 && f.cursor == "" {
-					opts.out.say("hint: %s; then try again with --refresh", hintReading)
+				if len(p.Items) == 0 && f.Cursor == "" {
+					opts.Out.Say("hint: %s; then try again with --refresh", hintReading)
 				}
 				if view != nil {
-					opts.asOf(&view.CommittedAt)
+					asOf(opts, &view.CommittedAt)
 				}
 				return nil
 			})
 		},
 	}
 	fresh.add(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue from this cursor of an earlier list")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().BoolVar(&absent, "absent", false, "include resources that no longer exist")
 	return cmd
 }
 
-// remark says what is wrong or odd about a resource, and where it lies if another has the same name.
-func (o *options) remark(daemon shape.Named, r *shape.Resource, namesake bool) {
+// remarkOnResource says what is wrong or odd about a resource, and where it lies if another has the same name.
+func remarkOnResource(o *cli.Options, daemon shape.Named, r *shape.Resource, namesake bool) {
 	arg := r.Name
 	if namesake && !r.Absent && r.Root != "" {
 		arg = r.ResourceID
-		o.out.say("%s is %s in root %s", oneLine(arg), oneLine(strings.TrimPrefix(r.RelativeDir+"/"+r.Name, "/")), oneLine(r.Root))
+		o.Out.Say("%s is %s in root %s", cli.OneLine(arg), cli.OneLine(strings.TrimPrefix(r.RelativeDir+"/"+r.Name, "/")), cli.OneLine(r.Root))
 	}
 	switch {
 	case r.Absent:
 	case r.Problem != nil:
-		o.out.say("%s: %s", oneLine(r.Name), oneLine(*r.Problem))
+		o.Out.Say("%s: %s", cli.OneLine(r.Name), cli.OneLine(*r.Problem))
 	case r.NotedCount > 0:
-		o.out.say("%s has unusual entries (%d, of which %d cannot be transferred): `signalbox inventory tree %s %s --entries noted --refresh` names them",
-			oneLine(r.Name), r.NotedCount, r.UncarriedCount, shellQuote(oneLine(daemon.Name)), shellQuote(oneLine(arg)))
+		o.Out.Say("%s has unusual entries (%d, of which %d cannot be transferred): `signalbox inventory tree %s %s --entries noted --refresh` names them",
+			cli.OneLine(r.Name), r.NotedCount, r.UncarriedCount, cli.ShellQuote(cli.OneLine(daemon.Name)), cli.ShellQuote(cli.OneLine(arg)))
 	}
 }
 
 // resourceView tells how fresh a daemon's list of resources is; nil: it never gave one.
-func resourceView(ctx context.Context, c *client, path string) (*shape.InventoryView, error) {
+func resourceView(ctx context.Context, c *cli.Client, path string) (*shape.InventoryView, error) {
 	var p shape.ResourcePage
-	err := c.get(ctx, path, bind.Values(shape.ResourcesQuery{Limit: 1}), &p)
+	err := c.Get(ctx, path, bind.Values(shape.ResourcesQuery{Limit: 1}), &p)
 	return p.View, err
 }
 
@@ -204,7 +206,7 @@ func resourceState(r *shape.Resource) string {
 	return words(r.BackendState)
 }
 
-func newInventoryStorageCommand(opts *options) *cobra.Command {
+func newInventoryStorageCommand(opts *cli.Options) *cobra.Command {
 	var fresh freshness
 	cmd := &cobra.Command{
 		Use:   "storage DAEMON",
@@ -212,39 +214,40 @@ func newInventoryStorageCommand(opts *options) *cobra.Command {
 		Example: `  signalbox inventory storage nas
   signalbox inventory storage nas --refresh --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeDaemons()),
-		RunE: runList(opts, listing[shape.Storage]{
-			fetch: func(cmd *cobra.Command, args []string) (*page[shape.Storage], error) {
-				c, daemon, err := opts.archiveClient(cmd.Context(), kindDaemon, args[0])
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
+		RunE: cli.RunList(opts, cli.Listing[shape.Storage]{
+			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.Storage], error) {
+				c, daemon, err := Find(cmd.Context(), opts, kindDaemon, args[0])
 				if err != nil {
 					return nil, err
 				}
-				return onePage(opts.storage(cmd.Context(), c, daemon, &fresh))
+				return cli.OnePage(fetchStorage(cmd.Context(), opts, c, daemon, &fresh))
 			},
-			show: opts.storageTable,
+			Show: func(rows []shape.Storage) error { return storageTable(opts, rows) },
 		}),
 	}
 	fresh.add(cmd)
 	return cmd
 }
 
-// storage reads the roots of a daemon, and asks it when none are known.
-func (o *options) storage(ctx context.Context, c *client, daemon shape.Named, fresh *freshness) (rows []record[shape.Storage], err error) {
+// fetchStorage reads the roots of a daemon, and asks it when none are known.
+func fetchStorage(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named,
+	fresh *freshness) (rows []cli.Record[shape.Storage], err error) {
 	ask := shape.InventoryRequest{Scope: "storage"}
 	if err := fresh.ask(ctx, o, c, daemon, ask); err != nil {
 		return nil, err
 	}
-	path := apiPath("daemons", daemon.ID, "storage")
-	if err := c.get(ctx, path, nil, &rows); err != nil || len(rows) > 0 || fresh.refresh {
+	path := cli.APIPath("daemons", daemon.ID, "storage")
+	if err := c.Get(ctx, path, nil, &rows); err != nil || len(rows) > 0 || fresh.refresh {
 		return rows, err
 	}
-	if _, err := o.askInventory(ctx, c, daemon, ask, fresh.wait); err != nil {
+	if _, err := askInventory(ctx, o, c, daemon, ask, fresh.wait); err != nil {
 		return nil, err
 	}
-	return rows, c.get(ctx, path, nil, &rows)
+	return rows, c.Get(ctx, path, nil, &rows)
 }
 
-func (o *options) storageTable(rows []shape.Storage) error {
+func storageTable(o *cli.Options, rows []shape.Storage) error {
 	table := make([][]string, 0, len(rows))
 	for _, s := range rows {
 		state := "writable"
@@ -254,10 +257,11 @@ func (o *options) storageTable(rows []shape.Storage) error {
 		case !s.Writable:
 			state = "read only"
 		}
-		table = append(table, []string{s.RootID, s.Kind, sizeText(s.FreeBytes), sizeText(s.TotalBytes), dash(strings.Join(s.SameFilesystemAs, ", ")), state,
-			o.out.when(&s.SeenAt)})
+		table = append(table, []string{s.RootID, s.Kind, sizeText(s.FreeBytes), sizeText(s.TotalBytes),
+			cli.Dash(strings.Join(s.SameFilesystemAs, ", ")), state,
+			o.Out.When(&s.SeenAt)})
 	}
-	return o.out.table([]string{"ROOT", "FOR", "FREE", "TOTAL", "SAME FILE SYSTEM AS", "STATE", "AS OF"}, table)
+	return o.Out.Table([]string{"ROOT", "FOR", "FREE", "TOTAL", "SAME FILE SYSTEM AS", "STATE", "AS OF"}, table)
 }
 
 // printedView is what --json tells of a view: all but its revision.

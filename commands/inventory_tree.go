@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newInventoryTreeCommand(opts *options) *cobra.Command {
+func newInventoryTreeCommand(opts *cli.Options) *cobra.Command {
 	var (
 		fresh   freshness
 		limit   int
@@ -30,17 +31,17 @@ are not plain text, links that point outside, and what cannot be transferred, su
 		Example: `  signalbox inventory tree nas ubuntu-24.04
   signalbox inventory tree nas ubuntu-24.04 --refresh --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources()),
+		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
-				return usagef("--limit: must be at least 1, got %d", limit)
+				return cli.Usagef("--limit: must be at least 1, got %d", limit)
 			}
 			ctx := cmd.Context()
-			c, daemon, err := opts.archiveClient(ctx, kindDaemon, args[0])
+			c, daemon, err := Find(ctx, opts, kindDaemon, args[0])
 			if err != nil {
 				return err
 			}
-			resource, err := opts.resource(ctx, c, daemon, args[1], fresh.wait)
+			resource, err := findResource(ctx, opts, c, daemon, args[1], fresh.wait)
 			if err != nil {
 				return err
 			}
@@ -50,7 +51,7 @@ are not plain text, links that point outside, and what cannot be transferred, su
 			}
 			tree, err := readTree(ctx, c, daemon, resource, entries, limit)
 			if fault.Is(err, fault.NotFound) && !fresh.refresh {
-				if _, err := opts.askInventory(ctx, c, daemon, ask, fresh.wait); err != nil {
+				if _, err := askInventory(ctx, opts, c, daemon, ask, fresh.wait); err != nil {
 					return err
 				}
 				tree, err = readTree(ctx, c, daemon, resource, entries, limit)
@@ -62,11 +63,11 @@ are not plain text, links that point outside, and what cannot be transferred, su
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("tree", doc), func() error {
+			return opts.Print(cli.Doc("tree", doc), func() error {
 				if entries == "noted" {
-					return opts.showNoted(tree)
+					return showNoted(opts, tree)
 				}
-				if err := opts.showContent(tree); err != nil {
+				if err := showContent(opts, tree); err != nil {
 					return err
 				}
 				noted, err := readTree(ctx, c, daemon, resource, "noted", limit)
@@ -77,14 +78,15 @@ are not plain text, links that point outside, and what cannot be transferred, su
 				if err != nil || len(noted.files) == 0 || noted.files[0].V.Note == nil {
 					return err
 				}
-				opts.out.text("")
-				return opts.showNoted(noted)
+				opts.Out.Text("")
+				return showNoted(opts, noted)
 			})
 		},
 	}
 	fresh.add(cmd)
 	selections := []string{"files", "noted", "all"}
-	cmd.Flags().Var(&oneOf{into: &entries, words: selections}, "entries", "what to list: files (the default), noted (unusual entries only), all (directories too)")
+	cmd.Flags().Var(&cli.OneOf{Into: &entries, Words: selections}, "entries",
+		"what to list: files (the default), noted (unusual entries only), all (directories too)")
 	_ = cmd.RegisterFlagCompletionFunc("entries", cobra.FixedCompletions(selections, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().IntVar(&limit, "limit", 1000, "maximum number of files; pages are fetched as needed")
 	return cmd
@@ -92,37 +94,37 @@ are not plain text, links that point outside, and what cannot be transferred, su
 
 // tree is a content tree of all pages that were asked for.
 type tree struct {
-	first record[treeDoc]
-	files []record[shape.File]
+	first cli.Record[treeDoc]
+	files []cli.Record[shape.File]
 	next  *string
 }
 
 // shown is the tree as one document: the fields of its first page and all files.
 func (t *tree) shown() (map[string]any, error) {
 	fields := map[string]json.RawMessage{}
-	if err := json.Unmarshal(t.first.raw, &fields); err != nil {
+	if err := json.Unmarshal(t.first.Raw, &fields); err != nil {
 		return nil, fmt.Errorf("read tree: %w", err)
 	}
 	doc := make(map[string]any, len(fields))
 	for name, value := range fields {
 		doc[name] = value
 	}
-	doc["files"], doc["next_cursor"] = nonNil(t.files), t.next
+	doc["files"], doc["next_cursor"] = cli.NonNil(t.files), t.next
 	return doc, nil
 }
 
 var errTreeMoved = errors.New("the content changed while it was being read; try again")
 
-func readTree(ctx context.Context, c *client, daemon, resource shape.Named, entries string, limit int) (*tree, error) {
-	path := apiPath("daemons", daemon.ID, "tree")
+func readTree(ctx context.Context, c *cli.Client, daemon, resource shape.Named, entries string, limit int) (*tree, error) {
+	path := cli.APIPath("daemons", daemon.ID, "tree")
 	for range 3 { // a tree that is replaced between two pages is read from its beginning
 		t := &tree{}
 		query := shape.TreeQuery{Resource: resource.ID, Entries: entries}
 		again := false
 		for {
 			query.Limit = int64(min(limit-len(t.files), 500))
-			var p record[treeDoc]
-			if err := c.get(ctx, path, bind.Values(query), &p); err != nil {
+			var p cli.Record[treeDoc]
+			if err := c.Get(ctx, path, bind.Values(query), &p); err != nil {
 				if again = len(t.files) > 0 && (fault.Is(err, fault.Conflict) || fault.Is(err, fault.Stale)); again {
 					break
 				}
@@ -141,11 +143,11 @@ func readTree(ctx context.Context, c *client, daemon, resource shape.Named, entr
 	return nil, errTreeMoved
 }
 
-func (o *options) showContent(t *tree) error {
+func showContent(o *cli.Options, t *tree) error {
 	d := &t.first.V
 	torrent := "none"
 	if d.MetaVersion != nil {
-		torrent = "version " + itoa(*d.MetaVersion)
+		torrent = "version " + cli.Itoa(*d.MetaVersion)
 		if d.PieceBytes != nil {
 			torrent += ", pieces of " + sizeText(*d.PieceBytes)
 		}
@@ -153,39 +155,39 @@ func (o *options) showContent(t *tree) error {
 			torrent += ", its file is not available"
 		}
 	}
-	err := o.out.facts([2]string{"name", d.Name}, [2]string{"id", d.ResourceID}, [2]string{"state", words(d.BackendState)},
-		[2]string{"size", sizeText(d.LogicalBytes)}, [2]string{"on disk", sizeText(d.AllocatedBytes)}, [2]string{"files", itoa(d.FileCount)},
-		[2]string{"torrent", torrent}, [2]string{"infohash v1", text(d.Identity.InfohashV1)}, [2]string{"infohash v2", text(d.Identity.InfohashV2)},
-		[2]string{"tree fingerprint", text(d.Identity.TreeFingerprint)}, [2]string{"revision", d.ContentRevision},
-		[2]string{"shares files with", strings.Join(d.SharedWith, ", ")}, [2]string{"as of", o.out.when(&d.FetchedAt)})
+	err := o.Out.Facts([2]string{"name", d.Name}, [2]string{"id", d.ResourceID}, [2]string{"state", words(d.BackendState)},
+		[2]string{"size", sizeText(d.LogicalBytes)}, [2]string{"on disk", sizeText(d.AllocatedBytes)}, [2]string{"files", cli.Itoa(d.FileCount)},
+		[2]string{"torrent", torrent}, [2]string{"infohash v1", cli.Text(d.Identity.InfohashV1)}, [2]string{"infohash v2", cli.Text(d.Identity.InfohashV2)},
+		[2]string{"tree fingerprint", cli.Text(d.Identity.TreeFingerprint)}, [2]string{"revision", d.ContentRevision},
+		[2]string{"shares files with", strings.Join(d.SharedWith, ", ")}, [2]string{"as of", o.Out.When(&d.FetchedAt)})
 	if err != nil {
 		return err
 	}
-	o.out.text("")
+	o.Out.Text("")
 	rows := make([][]string, 0, len(t.files))
 	for _, f := range t.files {
-		rows = append(rows, []string{itoa(f.V.Index), sizeText(f.V.LogicalBytes), fileState(&f.V), f.V.Path})
+		rows = append(rows, []string{cli.Itoa(f.V.Index), sizeText(f.V.LogicalBytes), fileState(&f.V), f.V.Path})
 	}
-	if err := o.out.table([]string{"INDEX", "SIZE", "STATE", "PATH"}, rows); err != nil {
+	if err := o.Out.Table([]string{"INDEX", "SIZE", "STATE", "PATH"}, rows); err != nil {
 		return err
 	}
 	if t.next != nil {
-		o.out.say("there are more files; --limit shows more")
+		o.Out.Say("there are more files; --limit shows more")
 	}
 	return nil
 }
 
 // showNoted lists odd entries with their reasons.
-func (o *options) showNoted(t *tree) error {
+func showNoted(o *cli.Options, t *tree) error {
 	rows := make([][]string, 0, len(t.files))
 	for _, f := range t.files {
-		rows = append(rows, []string{f.V.Path, yesNo(f.V.Kind != "uncarried"), text(f.V.Note)})
+		rows = append(rows, []string{f.V.Path, cli.YesNo(f.V.Kind != "uncarried"), cli.Text(f.V.Note)})
 	}
-	if err := o.out.table([]string{"ODD ENTRY", "CARRIED", "NOTE"}, rows); err != nil {
+	if err := o.Out.Table([]string{"ODD ENTRY", "CARRIED", "NOTE"}, rows); err != nil {
 		return err
 	}
 	if t.next != nil {
-		o.out.say("there are more unusual entries; --limit shows more")
+		o.Out.Say("there are more unusual entries; --limit shows more")
 	}
 	return nil
 }
@@ -212,5 +214,5 @@ func fileState(f *shape.File) string {
 // treeDoc keeps the bytes of its files for --json.
 type treeDoc struct {
 	shape.ResourceTree
-	Files []record[shape.File] `json:"files"`
+	Files []cli.Record[shape.File] `json:"files"`
 }

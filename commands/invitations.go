@@ -6,10 +6,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newInvitationsCommand(opts *options) *cobra.Command {
+func newInvitationsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invitations",
 		Short: "Invite users by link",
@@ -24,13 +25,13 @@ func newInvitationsCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.deleteListed(cmd.Context(), "invitations", "invitation", args[0], "revoked")
+			return opts.DeleteListed(cmd.Context(), "invitations", "invitation", args[0], "revoked")
 		},
 	})
 	return cmd
 }
 
-func newInvitationsCreateCommand(opts *options) *cobra.Command {
+func newInvitationsCreateCommand(opts *cli.Options) *cobra.Command {
 	role, roles := "viewer", []string{"viewer", "operator", "admin", "auditor", "none"}
 	var everywhere bool
 	var into string
@@ -47,18 +48,18 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if everywhere && cmd.Flags().Changed("project") {
-				return usagef("--all-projects excludes --project")
+				return cli.Usagef("--all-projects excludes --project")
 			}
 			if into != "" && !cmd.Flags().Changed("role") && !everywhere && !cmd.Flags().Changed("project") {
 				role = "none"
 			}
 			if role == "none" && (everywhere || cmd.Flags().Changed("project")) {
-				return usagef("--role none gives access to no project, so it excludes --project and --all-projects")
+				return cli.Usagef("--role none gives access to no project, so it excludes --project and --all-projects")
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			body := shape.NewInvitation{Email: args[0]}
 			if into != "" {
-				id, err := c.find(cmd.Context(), kindRoom, into)
+				id, err := c.Find(cmd.Context(), cli.KindRoom, into)
 				if err != nil {
 					return err
 				}
@@ -68,50 +69,50 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 				body.Role = role
 			}
 			if role != "none" && !everywhere {
-				s := opts.newScope(cmd.Context())
+				s := opts.Scope(cmd.Context())
 				var p shape.Project
-				if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
+				if err := s.Get(cmd.Context(), s.Path(), nil, &p); err != nil {
 					return err
 				}
 				body.ProjectID = shape.UUID(p.ID)
 			}
-			var made record[shape.Invitation]
-			if err := c.post(cmd.Context(), "/invitations", body, &made); err != nil {
+			var made cli.Record[shape.Invitation]
+			if err := c.Post(cmd.Context(), "/invitations", body, &made); err != nil {
 				return err
 			}
 			if into == "" && cmd.Flags().Changed("room") {
-				opts.out.say("warning: --room is empty, so the invitation is not limited to a room; it gives the role %s", role)
+				opts.Out.Say("warning: --room is empty, so the invitation is not limited to a room; it gives the role %s", role)
 			}
-			return opts.print(newDoc("invitation", made), func() error {
-				opts.printLink(shape.OneTimeLink{URL: made.V.URL, ExpiresAt: made.V.ExpiresAt})
+			return opts.Print(cli.Doc("invitation", made), func() error {
+				printLink(opts, shape.OneTimeLink{URL: made.V.URL, ExpiresAt: made.V.ExpiresAt})
 				if made.V.RoomRole == "guest" {
-					opts.out.say("%s", made.V.GuestNote())
+					opts.Out.Say("%s", made.V.GuestNote())
 				}
 				return nil
 			})
 		},
 	}
-	cmd.Flags().Var(&oneOf{into: &role, words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
+	cmd.Flags().Var(&cli.OneOf{Into: &role, Words: roles}, "role", "viewer, operator, admin, auditor, or none for rooms only")
 	cmd.Flags().StringVar(&into, "room", "", "room that the user joins, as a guest; without --role it gives no project")
 	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
+	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
-func newInvitationsListCommand(opts *options) *cobra.Command {
+func newInvitationsListCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List open invitations",
 		Example: `  signalbox invitations list
   signalbox invitations list --json`,
-		RunE: runList(opts, listing[shape.Invitation]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Invitation], error) {
-				c := opts.newClient()
-				return fetchAll[shape.Invitation](cmd.Context(), c, "/invitations", nil)
+		RunE: cli.RunList(opts, cli.Listing[shape.Invitation]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Invitation], error) {
+				c := opts.Client()
+				return cli.FetchAll[shape.Invitation](cmd.Context(), c, "/invitations", nil)
 			},
-			header: []string{"EMAIL", "ROLE", "PROJECT", "ROOM", "BY", "EXPIRES", "ID", "CREATES"},
-			row: func(i shape.Invitation) []string {
+			Header: []string{"EMAIL", "ROLE", "PROJECT", "ROOM", "BY", "EXPIRES", "ID", "CREATES"},
+			Row: func(i shape.Invitation) []string {
 				role, project, room := "none", "-", "-"
 				if i.Role != nil {
 					role, project = *i.Role, cmp.Or(optional.Value(i.ProjectSlug), "(all)")
@@ -123,7 +124,7 @@ func newInvitationsListCommand(opts *options) *cobra.Command {
 				if i.RoomRole == "guest" {
 					creates = "guest"
 				}
-				return []string{i.Email, role, project, room, i.CreatedByName, opts.out.when(&i.ExpiresAt), i.ID, creates}
+				return []string{i.Email, role, project, room, i.CreatedByName, opts.Out.When(&i.ExpiresAt), i.ID, creates}
 			},
 		}),
 	}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -30,7 +31,7 @@ func verbRequest(t *testing.T, line string) (route string, body []byte) {
 			t.Fatalf("%s: %v", line, err)
 		}
 		req.body.Options().AgentID = "11111111-1111-4111-8111-111111111111"
-		body, err := marshal(req.body)
+		body, err := cli.Marshal(req.body)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,7 +152,7 @@ func TestWaitFailsWhenABulkRetryLeftTasksOut(t *testing.T) {
 	} {
 		c := shape.Command{ID: "c", Action: "bulk_retry", Status: "completed", Result: json.RawMessage(result)}
 		err := outcome(c, 0)
-		if (err == nil) != (want == "") || err != nil && (exitCode(err) != ExitFailed || !strings.HasSuffix(err.Error(), want)) {
+		if (err == nil) != (want == "") || err != nil && (cli.ExitCode(err) != cli.ExitFailed || !strings.HasSuffix(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", result, err, want)
 		}
 		c.Action = "dlq.list"

@@ -9,11 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newJobsCommand(opts *options) *cobra.Command {
+func newJobsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "jobs",
 		Short: "Preview, run, watch, explain, cancel and resolve archive jobs",
@@ -37,9 +38,9 @@ var jobStates = []string{"pending", "preflight", "assigning", "running", "stalle
 
 var jobOperations = []string{"transfer", "adopt", "evict"}
 
-func newJobsListCommand(opts *options) *cobra.Command {
+func newJobsListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f                 filters
+		f                 cli.Filters
 		open              bool
 		daemon, operation string
 		qualifiers        map[string]string
@@ -49,45 +50,45 @@ func newJobsListCommand(opts *options) *cobra.Command {
 		Short: "List jobs, newest first",
 		Example: `  signalbox jobs list --open
   signalbox jobs list --state manual --daemon nas --json`,
-		RunE: runList(opts, listing[shape.Job]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Job], error) {
-				if open && f.state != "" {
-					return nil, usagef("--open and --state exclude each other")
+		RunE: cli.RunList(opts, cli.Listing[shape.Job]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Job], error) {
+				if open && f.State != "" {
+					return nil, cli.Usagef("--open and --state exclude each other")
 				}
 				ctx := cmd.Context()
-				c := opts.newClient()
-				query := shape.JobsQuery{Open: open, State: shape.JobState(f.state), Operation: shape.JobOperation(operation)}
+				c := opts.Client()
+				query := shape.JobsQuery{Open: open, State: shape.JobState(f.State), Operation: shape.JobOperation(operation)}
 				var err error
-				if query.Daemon, err = c.optionalID(ctx, kindDaemon, daemon); err != nil {
+				if query.Daemon, err = optionalID(ctx, c, kindDaemon, daemon); err != nil {
 					return nil, err
 				}
-				p, err := fetchPages[shape.Job](ctx, c, "/jobs", bind.Values(query), &f)
-				if err == nil && !opts.json {
+				p, err := cli.FetchPages[shape.Job](ctx, c, "/jobs", bind.Values(query), &f)
+				if err == nil && !opts.JSON {
 					qualifiers = jobQualifiers(ctx, c, p.Items)
 				}
 				return p, err
 			},
-			header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
-			row: func(r shape.Job) []string {
+			Header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
+			Row: func(r shape.Job) []string {
 				title := shape.Qualified(truncate.FitRunes(r.Title, 40), qualifiers[r.ID])
-				return []string{r.ID, opts.archiveLabel(jobOperation(&r)), title, jobWay(&r), jobState(&r),
-					dash(text(r.Step)), percent(r.Progress.OverallFraction), opts.out.when(&r.CreatedAt)}
+				return []string{r.ID, archiveLabel(opts, jobOperation(&r)), title, jobWay(&r), jobState(&r),
+					cli.Dash(cli.Text(r.Step)), percent(r.Progress.OverallFraction), opts.Out.When(&r.CreatedAt)}
 			},
 		}),
 	}
-	f.addState(cmd, jobStates...)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue from this cursor of an earlier list")
+	f.AddState(cmd, jobStates...)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().BoolVar(&open, "open", false, "only jobs that have not ended")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only jobs of this daemon: name, id or unique id prefix")
-	cmd.Flags().Var(&oneOf{into: &operation, words: jobOperations}, "operation", "only "+strings.Join(jobOperations, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("daemon", opts.completeDaemons())
+	cmd.Flags().Var(&cli.OneOf{Into: &operation, Words: jobOperations}, "operation", "only "+strings.Join(jobOperations, ", "))
+	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	_ = cmd.RegisterFlagCompletionFunc("operation", cobra.FixedCompletions(jobOperations, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
-func newJobsShowCommand(opts *options) *cobra.Command {
+func newJobsShowCommand(opts *cli.Options) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "show JOB",
@@ -95,34 +96,34 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 		Example: `  signalbox jobs show 0193a2b4c5d6
   signalbox jobs show 0193a2b4c5d6 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
-				return usagef("--limit: must be at least 1, got %d", limit)
+				return cli.Usagef("--limit: must be at least 1, got %d", limit)
 			}
 			ctx := cmd.Context()
-			c, id, err := opts.archiveClient(ctx, kindJob, args[0])
+			c, id, err := Find(ctx, opts, kindJob, args[0])
 			if err != nil {
 				return err
 			}
-			var j record[shape.JobDetail]
-			if err := c.get(ctx, apiPath("jobs", id.ID), nil, &j); err != nil {
+			var j cli.Record[shape.JobDetail]
+			if err := c.Get(ctx, cli.APIPath("jobs", id.ID), nil, &j); err != nil {
 				return err
 			}
-			story, next, err := list[shape.JobEntry](ctx, c, apiPath("jobs", id.ID, "timeline"), url.Values{}, limit)
+			story, next, err := cli.List[shape.JobEntry](ctx, c, cli.APIPath("jobs", id.ID, "timeline"), url.Values{}, limit)
 			if err != nil {
 				return err
 			}
-			return opts.print(newDoc("job", j).with("timeline", story).with("next_cursor", next), func() error {
-				if err := opts.showJob(&j.V); err != nil {
+			return opts.Print(cli.Doc("job", j).With("timeline", story).With("next_cursor", next), func() error {
+				if err := showJob(opts, &j.V); err != nil {
 					return err
 				}
-				opts.out.text("")
+				opts.Out.Text("")
 				for i := range story {
-					opts.out.text("%s", opts.storyLine(&story[i].V))
+					opts.Out.Text("%s", storyLine(opts, &story[i].V))
 				}
 				if next != nil && len(story) == limit {
-					opts.out.say("there may be more events; --limit shows more")
+					opts.Out.Say("there may be more events; --limit shows more")
 				}
 				return nil
 			})
@@ -132,34 +133,35 @@ func newJobsShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showJob(j *shape.JobDetail) error {
+func showJob(o *cli.Options, j *shape.JobDetail) error {
 	moved, kept := "", ""
 	if j.Restore == nil {
-		kept = o.out.when(j.RetainUntil)
+		kept = o.Out.When(j.RetainUntil)
 	}
 	if !j.Ended() {
-		moved = o.out.when(j.Progress.MovedAt)
+		moved = o.Out.When(j.Progress.MovedAt)
 	}
-	err := o.out.facts([2]string{"id", j.ID}, [2]string{"operation", o.archiveLabel(jobOperation(&j.Job))}, [2]string{"title", j.Title},
+	err := o.Out.Facts([2]string{"id", j.ID}, [2]string{"operation", archiveLabel(o, jobOperation(&j.Job))}, [2]string{"title", j.Title},
 		[2]string{"daemons", jobWay(&j.Job)},
-		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", yesNo(j.Committed)},
-		[2]string{"resource", j.ResourceID}, [2]string{"route", text(j.RouteID)}, [2]string{"parent", text(j.ParentID)},
-		[2]string{"preview", text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
-		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", jobWarning(j)}, [2]string{"reason", text(j.Reason)},
-		[2]string{"cancel", text(j.CancelEffect)}, [2]string{"evict", text(j.EvictJobID)},
-		[2]string{"last movement", moved}, [2]string{"created", o.out.when(&j.CreatedAt)}, [2]string{"by", principalText(j.CreatedBy, j.CreatedByName)},
+		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", cli.YesNo(j.Committed)},
+		[2]string{"resource", j.ResourceID}, [2]string{"route", cli.Text(j.RouteID)}, [2]string{"parent", cli.Text(j.ParentID)},
+		[2]string{"preview", cli.Text(j.PreviewID)}, [2]string{"error", j.Error.String()}, [2]string{"trash kept until", kept},
+		[2]string{"old versions", oldVersionsText(j.OldVersions)}, [2]string{"warning", jobWarning(j)}, [2]string{"reason", cli.Text(j.Reason)},
+		[2]string{"cancel", cli.Text(j.CancelEffect)}, [2]string{"evict", cli.Text(j.EvictJobID)},
+		[2]string{"last movement", moved}, [2]string{"created", o.Out.When(&j.CreatedAt)}, [2]string{"by", cli.PrincipalText(j.CreatedBy, j.CreatedByName)},
 		[2]string{"policy", jobPolicyText(j.Policy)},
-		[2]string{"started", o.out.when(j.StartedAt)}, [2]string{"ended", o.out.when(j.EndedAt)})
+		[2]string{"started", o.Out.When(j.StartedAt)}, [2]string{"ended", o.Out.When(j.EndedAt)})
 	if err != nil {
 		return err
 	}
 	if len(j.StepList) > 0 {
 		rows := make([][]string, 0, len(j.StepList))
 		for _, s := range j.StepList {
-			rows = append(rows, []string{strings.ToUpper(s.Step), s.State, dash(text(s.Daemon)), fmt.Sprint(s.Attempts), dash(evidenceText(s.Evidence.Raw))})
+			rows = append(rows, []string{strings.ToUpper(s.Step), s.State, cli.Dash(cli.Text(s.Daemon)), fmt.Sprint(s.Attempts),
+				cli.Dash(evidenceText(s.Evidence.Raw))})
 		}
-		o.out.text("")
-		if err := o.out.table([]string{"STEP", "STATE", "BY", "ATTEMPTS", "EVIDENCE"}, rows); err != nil {
+		o.Out.Text("")
+		if err := o.Out.Table([]string{"STEP", "STATE", "BY", "ATTEMPTS", "EVIDENCE"}, rows); err != nil {
 			return err
 		}
 	}
@@ -168,18 +170,19 @@ func (o *options) showJob(j *shape.JobDetail) error {
 		for _, p := range j.Participants {
 			reported := "-"
 			if r := p.Says(); r != nil {
-				reported = fmt.Sprintf("%s, revision %d, event %d, committed %s", r.State, r.Revision, r.Sequence, yesNo(r.Committed))
+				reported = fmt.Sprintf("%s, revision %d, event %d, committed %s", r.State, r.Revision, r.Sequence, cli.YesNo(r.Committed))
 			}
-			rows = append(rows, []string{p.Daemon, p.Role, onlineText(p.Online), dash(p.State), fmt.Sprint(p.Revision), fmt.Sprint(p.Sequence), yesNo(p.Committed), reported})
+			rows = append(rows, []string{p.Daemon, p.Role, onlineText(p.Online), cli.Dash(p.State), fmt.Sprint(p.Revision),
+				fmt.Sprint(p.Sequence), cli.YesNo(p.Committed), reported})
 		}
-		o.out.text("")
-		if err := o.out.table([]string{"DAEMON", "ROLE", "IS", "STATE", "REVISION", "EVENT", "COMMITTED", "REPORTED LAST"}, rows); err != nil {
+		o.Out.Text("")
+		if err := o.Out.Table([]string{"DAEMON", "ROLE", "IS", "STATE", "REVISION", "EVENT", "COMMITTED", "REPORTED LAST"}, rows); err != nil {
 			return err
 		}
 	}
 	if len(j.Alerts) > 0 {
-		o.out.text("")
-		return o.alertTable(j.Alerts)
+		o.Out.Text("")
+		return alertTable(o, j.Alerts)
 	}
 	return nil
 }
@@ -194,7 +197,7 @@ func jobWarning(j *shape.JobDetail) string {
 	return restoreWarning(j)
 }
 
-func newJobsExplainCommand(opts *options) *cobra.Command {
+func newJobsExplainCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain JOB",
 		Short: "Explain what a job is waiting for and what to do",
@@ -202,48 +205,48 @@ func newJobsExplainCommand(opts *options) *cobra.Command {
 		Example: `  signalbox jobs explain 0193a2b4c5d6
   signalbox jobs explain 0193a2b4c5d6 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.archiveClient(cmd.Context(), kindJob, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindJob, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.explainJob(cmd.Context(), c, id.ID)
+			return explainJob(cmd.Context(), opts, c, id.ID)
 		},
 	}
 }
 
 // decideJob sends a decision and shows the job as it is then.
-func (o *options) decideJob(ctx context.Context, c *client, id, verb string, body any) error {
-	var j record[shape.JobDetail]
-	if err := c.post(ctx, apiPath("jobs", id, verb), body, &j); err != nil {
+func decideJob(ctx context.Context, o *cli.Options, c *cli.Client, id, verb string, body any) error {
+	var j cli.Record[shape.JobDetail]
+	if err := c.Post(ctx, cli.APIPath("jobs", id, verb), body, &j); err != nil {
 		return err
 	}
-	return o.print(newDoc("job", j), func() error {
-		o.out.text("job %s is %s", j.V.ID, jobState(&j.V.Job))
+	return o.Print(cli.Doc("job", j), func() error {
+		o.Out.Text("job %s is %s", j.V.ID, jobState(&j.V.Job))
 		if j.V.CancelEffect != nil {
-			o.out.text("%s", *j.V.CancelEffect)
+			o.Out.Text("%s", *j.V.CancelEffect)
 		}
 		if j.V.Explanation.NextAction != "" {
-			o.out.say("Next: %s", j.V.Explanation.NextAction)
+			o.Out.Say("Next: %s", j.V.Explanation.NextAction)
 		}
 		return nil
 	})
 }
 
-// theJob reads the job that an argument names.
-func (o *options) theJob(ctx context.Context, arg string) (*client, record[shape.JobDetail], error) {
-	var j record[shape.JobDetail]
-	c, id, err := o.archiveClient(ctx, kindJob, arg)
+// findJob reads the job that an argument names.
+func findJob(ctx context.Context, o *cli.Options, arg string) (*cli.Client, cli.Record[shape.JobDetail], error) {
+	var j cli.Record[shape.JobDetail]
+	c, id, err := Find(ctx, o, kindJob, arg)
 	if err == nil {
-		err = c.get(ctx, apiPath("jobs", id.ID), nil, &j)
+		err = c.Get(ctx, cli.APIPath("jobs", id.ID), nil, &j)
 	}
 	return c, j, err
 }
 
-func newJobsCancelCommand(opts *options) *cobra.Command {
+func newJobsCancelCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm confirmation
+		confirm cli.Confirmation
 		reason  string
 	)
 	cmd := &cobra.Command{
@@ -257,27 +260,27 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 		Example: `  signalbox jobs cancel 0193a2b4c5d6 --reason 'wrong target' --yes
   signalbox jobs cancel 0193a2b4c5d6 --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, j, err := opts.theJob(cmd.Context(), args[0])
+			c, j, err := findJob(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
 			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", archiveTerm(jobOperation(&j.V.Job)),
 				j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
-			if err := confirm.ask(opts, question); err != nil {
+			if err := confirm.Ask(opts, question); err != nil {
 				return err
 			}
 			body := shape.JobReason{Reason: reason}
-			return opts.decideJob(cmd.Context(), c, j.V.ID, "cancel", body)
+			return decideJob(cmd.Context(), opts, c, j.V.ID, "cancel", body)
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why; kept in the audit log and sent to the daemons")
 	return cmd
 }
 
-func newJobsRetryCommand(opts *options) *cobra.Command {
+func newJobsRetryCommand(opts *cli.Options) *cobra.Command {
 	var attempts int
 	cmd := &cobra.Command{
 		Use:   "retry JOB",
@@ -288,16 +291,16 @@ job that has failed is not retried: start a new one.`,
 		Example: `  signalbox jobs retry 0193a2b4c5d6
   signalbox jobs retry 0193a2b4c5d6 --attempts 10 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{State: "waiting"}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{State: "waiting"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if attempts < 0 || attempts > 100 {
-				return usagef("--attempts: must be 1 to 100, got %d", attempts)
+				return cli.Usagef("--attempts: must be 1 to 100, got %d", attempts)
 			}
-			c, id, err := opts.archiveClient(cmd.Context(), kindJob, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindJob, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.decideJob(cmd.Context(), c, id.ID, "retry", shape.JobRetry{Attempts: shape.PositiveInt(attempts)})
+			return decideJob(cmd.Context(), opts, c, id.ID, "retry", shape.JobRetry{Attempts: shape.PositiveInt(attempts)})
 		},
 	}
 	cmd.Flags().IntVar(&attempts, "attempts", 0, "how many; 0: as many as a new job has")
@@ -314,9 +317,9 @@ var resolutions = map[string]string{
 	"abandon": "Abandon it? It ends as failed. The daemons forget the job, and all its files stay in place, for you to inspect and remove.",
 }
 
-func newJobsResolveCommand(opts *options) *cobra.Command {
+func newJobsResolveCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm                   confirmation
+		confirm                   cli.Confirmation
 		reason                    string
 		resume, complete, abandon bool
 	)
@@ -334,7 +337,7 @@ For an eviction there is a fourth option: jobs restore puts the content back fro
 		Example: `  signalbox jobs resolve 0193a2b4c5d6 --resume --reason 'database of nas was restored' --yes
   signalbox jobs resolve 0193a2b4c5d6 --abandon --reason 'disk lost' --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{State: "manual"}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{State: "manual"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			decision := ""
 			for name, given := range map[string]bool{"resume": resume, "complete": complete, "abandon": abandon} {
@@ -343,9 +346,9 @@ For an eviction there is a fourth option: jobs restore puts the content back fro
 				}
 			}
 			if strings.TrimSpace(reason) == "" {
-				return usagef("--reason: is required; it is recorded in the audit log")
+				return cli.Usagef("--reason: is required; it is recorded in the audit log")
 			}
-			c, j, err := opts.theJob(cmd.Context(), args[0])
+			c, j, err := findJob(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -353,15 +356,15 @@ For an eviction there is a fourth option: jobs restore puts the content back fro
 			if special := resolutions[decision+" "+j.V.Operation]; special != "" {
 				meaning = special
 			}
-			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", shortID(j.V.ID), jobState(&j.V.Job), archiveTerm(jobOperation(&j.V.Job)),
+			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", cli.ShortID(j.V.ID), jobState(&j.V.Job), archiveTerm(jobOperation(&j.V.Job)),
 				j.V.Title, jobWay(&j.V.Job), meaning)
-			if err := confirm.ask(opts, question); err != nil {
+			if err := confirm.Ask(opts, question); err != nil {
 				return err
 			}
-			return opts.decideJob(cmd.Context(), c, j.V.ID, "resolve", shape.JobResolution{Decision: shape.Resolution(decision), Reason: reason})
+			return decideJob(cmd.Context(), opts, c, j.V.ID, "resolve", shape.JobResolution{Decision: shape.Resolution(decision), Reason: reason})
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().BoolVar(&resume, "resume", false, "continue from the server's state")
 	cmd.Flags().BoolVar(&complete, "complete", false, "mark the job as completed")
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "end the job as failed; its files stay")

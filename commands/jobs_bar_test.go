@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -145,11 +146,11 @@ func TestLiveWatcherDrawsInPlace(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	var out, talk bytes.Buffer
-	o := newOptions(Stdio{Out: &out, Err: &talk, IsTerminal: true}, Assets{})
-	o.now = func() time.Time { return at }
+	o := cli.NewOptions(cli.Stdio{Out: &out, Err: &talk, IsTerminal: true}, cli.Assets{})
+	o.Now = func() time.Time { return at }
 	w := &liveWatcher{o: o, done: make(chan struct{}), panel: panel{}} // without the tick
 	j := fullJob(at)
-	rec := &streamRecord{TransitionRecord: shape.TransitionRecord{Type: "job"}}
+	rec := &cli.StreamRecord{TransitionRecord: shape.TransitionRecord{Type: "job"}}
 	if err := w.record(rec, &shape.JobRecord{Job: *j}); err != nil {
 		t.Fatal(err)
 	}
@@ -183,8 +184,8 @@ func TestLineWatcherSaysWhatIsVisible(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	var out bytes.Buffer
-	o := newOptions(Stdio{Out: &out}, Assets{})
-	o.now = func() time.Time { return at }
+	o := cli.NewOptions(cli.Stdio{Out: &out}, cli.Assets{})
+	o.Now = func() time.Time { return at }
 	w := &lineWatcher{o: o}
 	j := *fullJob(at)
 	feed := func(change func(*shape.Job), after time.Duration) string {
@@ -192,7 +193,7 @@ func TestLineWatcherSaysWhatIsVisible(t *testing.T) {
 		at = at.Add(after)
 		out.Reset()
 		change(&j)
-		if err := w.record(&streamRecord{TransitionRecord: shape.TransitionRecord{Type: "job"}}, &shape.JobRecord{Job: j}); err != nil {
+		if err := w.record(&cli.StreamRecord{TransitionRecord: shape.TransitionRecord{Type: "job"}}, &shape.JobRecord{Job: j}); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()

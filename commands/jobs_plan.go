@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -21,7 +22,7 @@ type jobPlan struct {
 	parent                                                       string
 	retention, maxVerifyAge, wait                                time.Duration
 	listFiles, watch, leaveOut, refresh, unchecked, keepDir      bool
-	confirm                                                      confirmation
+	confirm                                                      cli.Confirmation
 	given                                                        func(flag string) bool
 }
 
@@ -33,7 +34,7 @@ type jobRequest struct {
 	mend           string // in place of body: the preview that the server has begun for a mend
 }
 
-func newJobsPreviewCommand(opts *options) *cobra.Command {
+func newJobsPreviewCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "preview",
 		Short: "Show what a job would do and whether it can run, without changing anything",
@@ -52,9 +53,9 @@ func (p *jobPlan) addCommon(cmd *cobra.Command, preview bool) {
 	f := cmd.Flags()
 	p.given = f.Changed
 	f.BoolVar(&p.listFiles, "list-files", false, "show what happens to every file")
-	durationVar(f, &p.wait, "wait", 5*time.Minute, "how long to wait for the preview: daemons may have to read large trees first")
+	cli.DurationVar(f, &p.wait, "wait", 5*time.Minute, "how long to wait for the preview: daemons may have to read large trees first")
 	if !preview {
-		p.confirm.add(cmd)
+		p.confirm.Add(cmd)
 		f.BoolVar(&p.watch, "watch", false, "follow the job until its work is done; the exit code shows the outcome")
 	}
 }
@@ -78,7 +79,7 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 }
 
 // addCarrying adds the flags of jobs that carry content over a route.
-func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *options) {
+func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
 	f.StringVar(&p.route, "route", "", "route: name, id or unique id prefix (default: the only one between the daemons)")
 	f.StringVar(&p.root, "root", "", "content root at the target (default: its only one)")
@@ -89,14 +90,15 @@ func (p *jobPlan) addCarrying(cmd *cobra.Command, opts *options) {
 	f.BoolVar(&p.leaveOut, "leave-out", false, "skip what cannot be transferred, such as sockets and unreadable files; it stays at the source")
 	f.StringVar(&p.keepFree, "keep-free", "", "space to leave free at the target, such as 10GiB (default 1GiB)")
 	p.word(cmd, &p.sparse, "sparse", "what to do with holes in files", "prefer", "require", "dense")
-	_ = cmd.RegisterFlagCompletionFunc("route", opts.completeRoutes())
+	_ = cmd.RegisterFlagCompletionFunc("route", completeRoutes(opts))
 }
 
 // addEviction adds the flags that say how a source's copy is given up.
 func (p *jobPlan) addEviction(cmd *cobra.Command) {
 	f := cmd.Flags()
-	durationVar(f, &p.retention, "retention", 0, "how long the files stay in the source's trash, from 0s to 90d (default 7d)")
-	durationVar(f, &p.maxVerifyAge, "max-verify-age", 0, "maximum age of the target's verification at release and purge, from 1s to 24h (default 24h)")
+	cli.DurationVar(f, &p.retention, "retention", 0, "how long the files stay in the source's trash, from 0s to 90d (default 7d)")
+	cli.DurationVar(f, &p.maxVerifyAge, "max-verify-age", 0,
+		"maximum age of the target's verification at release and purge, from 1s to 24h (default 24h)")
 	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&p.unchecked, "allow-unchecked", false, "evict even if the source's daemon is too old to check for edits made since the copy")
 }
@@ -105,21 +107,21 @@ func (p *jobPlan) addEviction(cmd *cobra.Command) {
 func (p *jobPlan) checkEviction(evicts bool) error {
 	for _, flag := range []string{"retention", "max-verify-age", "allow-library-links", "allow-unchecked"} {
 		if p.given(flag) && !evicts {
-			return usagef("--%s: is for a move; add --evict-after", flag)
+			return cli.Usagef("--%s: is for a move; add --evict-after", flag)
 		}
 	}
 	switch {
 	case p.retention < 0 || p.retention > archive.MaxTrashRetention:
-		return usagef("--retention: must be from 0s to 90d, got %s", human.Duration(p.retention))
+		return cli.Usagef("--retention: must be from 0s to 90d, got %s", human.Duration(p.retention))
 	case p.given("max-verify-age") && (p.maxVerifyAge < time.Second || p.maxVerifyAge > archive.DefaultMaxVerifyAge):
-		return usagef("--max-verify-age: must be from 1s to 24h, got %s", human.Duration(p.maxVerifyAge))
+		return cli.Usagef("--max-verify-age: must be from 1s to 24h, got %s", human.Duration(p.maxVerifyAge))
 	}
 	return nil
 }
 
 // word adds a flag that takes one of some words; without it the server's default counts.
 func (p *jobPlan) word(cmd *cobra.Command, into *string, name, what string, words ...string) {
-	cmd.Flags().Var(&oneOf{into: into, words: words}, name, what+": "+strings.Join(words, ", "))
+	cmd.Flags().Var(&cli.OneOf{Into: into, Words: words}, name, what+": "+strings.Join(words, ", "))
 	_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
@@ -127,7 +129,7 @@ const confirmLong = `
 
 A preview is shown first. The job starts after you confirm, or with --yes.`
 
-func newJobsTransferCommand(opts *options, preview bool) *cobra.Command {
+func newJobsTransferCommand(opts *cli.Options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "transfer SOURCE RESOURCE TARGET",
@@ -142,10 +144,10 @@ The copy goes to the top of the target's root, unless you give --dir or --keep-d
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,
 		SuggestFor:        []string{"copy", "move"},
 		Args:              cobra.ExactArgs(3),
-		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources(), opts.completeDaemons()),
+		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
-				return opts.transferRequest(ctx, c, p, args)
+			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
+				return transferRequest(ctx, opts, c, p, args)
 			})
 		},
 	}
@@ -163,7 +165,7 @@ The copy goes to the top of the target's root, unless you give --dir or --keep-d
 	return cmd
 }
 
-func newJobsAdoptCommand(opts *options, preview bool) *cobra.Command {
+func newJobsAdoptCommand(opts *cli.Options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "adopt DAEMON RESOURCE",
@@ -173,10 +175,10 @@ read and verified, and then committed, so that another copy may be evicted.` + c
 		Example: `  signalbox jobs adopt attic ubuntu-24.04
   signalbox jobs adopt attic ubuntu-24.04 --verify strict --yes --watch --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources()),
+		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
-				return opts.adoptRequest(ctx, c, p, args)
+			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
+				return adoptRequest(ctx, opts, c, p, args)
 			})
 		},
 	}
@@ -192,7 +194,7 @@ read and verified, and then committed, so that another copy may be evicted.` + c
 	return cmd
 }
 
-func newJobsEvictCommand(opts *options, preview bool) *cobra.Command {
+func newJobsEvictCommand(opts *cli.Options, preview bool) *cobra.Command {
 	p := &jobPlan{}
 	cmd := &cobra.Command{
 		Use:   "evict JOB|SOURCE [RESOURCE]",
@@ -208,10 +210,10 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
   signalbox jobs evict nas ubuntu-24.04 --yes --watch
   signalbox jobs evict nas ubuntu-24.04 --job 0193a2b4c5d6 --retention 720h --yes --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources()),
+		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
-				return opts.evictRequest(ctx, c, p, args)
+			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
+				return evictRequest(ctx, opts, c, p, args)
 			})
 		},
 	}
@@ -227,6 +229,6 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 	p.addPatterns(cmd)
 	p.addEviction(cmd)
 	p.addCommon(cmd, preview)
-	_ = cmd.RegisterFlagCompletionFunc("job", opts.completeJobs(shape.JobsQuery{State: "completed"}))
+	_ = cmd.RegisterFlagCompletionFunc("job", completeJobs(opts, shape.JobsQuery{State: "completed"}))
 	return cmd
 }

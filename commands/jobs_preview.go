@@ -11,16 +11,17 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // plan makes the preview, shows it, and starts the job that it is for unless only the preview is wanted.
-func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(context.Context, *client) (*jobRequest, error)) error {
+func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request func(context.Context, *cli.Client) (*jobRequest, error)) error {
 	if p.wait < time.Second {
-		return usagef("--wait: must be at least 1s, got %s", p.wait)
+		return cli.Usagef("--wait: must be at least 1s, got %s", p.wait)
 	}
-	c := o.newClient()
+	c := o.Client()
 	if err := c.Err(); err != nil {
 		return err
 	}
@@ -28,77 +29,77 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 	if err != nil {
 		return err
 	}
-	preview, err := o.preview(ctx, c, r, p.wait)
+	preview, err := preview(ctx, o, c, r, p.wait)
 	if err != nil {
 		return err
 	}
 	// --yes is no consent to a loss, and whoever gives it wants no questions.
-	asks := !only && !p.confirm.yes && o.stdio.InIsTerminal
+	asks := !only && !p.confirm.Yes && o.Stdio.InIsTerminal
 	if preview.V.WantsUncheckedConsent() && asks {
-		if preview, err = o.consentUnchecked(ctx, c, p, r); err != nil {
+		if preview, err = consentUnchecked(ctx, o, c, p, r); err != nil {
 			return err
 		}
 	}
 	if preview.V.WantsConsent() && asks {
-		if preview, err = o.consent(ctx, c, p, r, &preview.V); err != nil {
+		if preview, err = consent(ctx, o, c, p, r, &preview.V); err != nil {
 			return err
 		}
 	}
-	doc := newDoc("preview", preview)
+	doc := cli.Doc("preview", preview)
 	if p.listFiles && preview.V.Planned() {
-		files, _, err := list[shape.PlannedFile](ctx, c, apiPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
+		files, _, err := cli.List[shape.PlannedFile](ctx, c, cli.APIPath("job-previews", preview.V.ID, "files"), url.Values{}, allPlanned)
 		if err != nil {
 			return err
 		}
-		doc = doc.with("files", files)
-		if !o.json {
-			if err := o.plannedTable(files); err != nil {
+		doc = doc.With("files", files)
+		if !o.JSON {
+			if err := plannedTable(o, files); err != nil {
 				return err
 			}
-			o.out.text("")
+			o.Out.Text("")
 		}
-	} else if !o.json {
-		if err := o.showChanges(ctx, c, &preview.V); err != nil {
+	} else if !o.JSON {
+		if err := showChanges(ctx, o, c, &preview.V); err != nil {
 			return err
 		}
 	}
-	if !o.json {
-		if err := o.showPreview(r, &preview.V); err != nil {
+	if !o.JSON {
+		if err := showPreview(o, r, &preview.V); err != nil {
 			return err
 		}
 	}
 	if preview.V.State != "passed" {
-		if err := o.print(doc, nil); err != nil {
+		if err := o.Print(doc, nil); err != nil {
 			return err
 		}
 		return faultExit(preview.V.Error, "the %s cannot be done", archiveTerm(r.operation(&preview.V)))
 	}
 	if only {
-		return o.print(doc, nil)
+		return o.Print(doc, nil)
 	}
-	if err := p.confirm.ask(o, question(r, p, &preview.V)); err != nil {
+	if err := p.confirm.Ask(o, question(r, p, &preview.V)); err != nil {
 		return err
 	}
-	var j record[shape.JobDetail]
-	if err := c.post(ctx, "/jobs", shape.NewJob{PreviewID: shape.UUID(preview.V.ID)}, &j); err != nil {
+	var j cli.Record[shape.JobDetail]
+	if err := c.Post(ctx, "/jobs", shape.NewJob{PreviewID: shape.UUID(preview.V.ID)}, &j); err != nil {
 		return err
 	}
 	if p.watch {
-		if !o.json {
-			o.out.say("job %s", j.V.ID)
+		if !o.JSON {
+			o.Out.Say("job %s", j.V.ID)
 		}
-		if err := o.watchJob(ctx, c, j.V.ID, "0", true, givenUp); err != nil {
+		if err := watchJob(ctx, o, c, j.V.ID, "0", true, givenUp); err != nil {
 			return err
 		}
 		// The job is done, whether or not this can still be told.
-		if p.refresh && c.get(ctx, apiPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
-			o.out.say("old versions: %s", oldVersionsText(j.V.OldVersions))
+		if p.refresh && c.Get(ctx, cli.APIPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
+			o.Out.Say("old versions: %s", oldVersionsText(j.V.OldVersions))
 		}
 		return nil
 	}
-	return o.print(doc.with("job", j), func() error {
-		o.out.text("job %s started", j.V.ID)
-		o.out.say("follow it with `signalbox jobs watch %s`", j.V.ID)
+	return o.Print(doc.With("job", j), func() error {
+		o.Out.Text("job %s started", j.V.ID)
+		o.Out.Say("follow it with `signalbox jobs watch %s`", j.V.ID)
 		return nil
 	})
 }
@@ -107,33 +108,33 @@ func (o *options) plan(ctx context.Context, p *jobPlan, only bool, request func(
 const previewPatience = 60 * time.Second
 
 // preview has a preview made and waits until it is done.
-func (o *options) preview(ctx context.Context, c *client, r *jobRequest, wait time.Duration) (v record[shape.Preview], err error) {
+func preview(ctx context.Context, o *cli.Options, c *cli.Client, r *jobRequest, wait time.Duration) (v cli.Record[shape.Preview], err error) {
 	deadline := time.Now().Add(wait)
 	method, path, body := http.MethodPost, "/job-previews", any(r.body)
 	if r.mend != "" {
-		method, path, body = http.MethodGet, apiPath("job-previews", r.mend), nil
+		method, path, body = http.MethodGet, cli.APIPath("job-previews", r.mend), nil
 	}
-	if o.stdio.IsTerminal {
-		o.out.say("querying the daemons")
+	if o.Stdio.IsTerminal {
+		o.Out.Say("querying the daemons")
 	}
 	for {
 		seconds := max(int(min(time.Until(deadline), previewPatience)/time.Second), 1)
 		patient := *c
-		patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
-		if err := patient.do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), body, &v); err != nil {
+		patient.Timeout = max(c.Timeout, time.Duration(seconds)*time.Second+c.Timeout/2)
+		if err := patient.Do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), body, &v); err != nil {
 			return v, err
 		}
 		if v.V.State != "running" {
 			return v, nil
 		}
 		if !time.Now().Before(deadline) {
-			exit := exitf(ExitTimeout, "the preview did not finish within %s", wait)
-			exit.hint = "the daemons may have a lot to read: try again with a longer --wait"
+			exit := cli.Exitf(cli.ExitTimeout, "the preview did not finish within %s", wait)
+			exit.Hint = "the daemons may have a lot to read: try again with a longer --wait"
 			return v, exit
 		}
-		method, path, body = http.MethodGet, apiPath("job-previews", v.V.ID), nil
+		method, path, body = http.MethodGet, cli.APIPath("job-previews", v.V.ID), nil
 		select {
-		case <-time.After(o.retryDelay): // a server that does not wait is not asked without a pause
+		case <-time.After(o.RetryDelay): // a server that does not wait is not asked without a pause
 		case <-ctx.Done():
 			return v, ctx.Err()
 		}
@@ -183,13 +184,14 @@ func purgeDelay(retention time.Duration) string {
 	return "after " + human.Elapsed(retention)
 }
 
-func (o *options) plannedTable(files []record[shape.PlannedFile]) error {
+func plannedTable(o *cli.Options, files []cli.Record[shape.PlannedFile]) error {
 	rows := make([][]string, 0, len(files))
 	for _, f := range files {
-		rows = append(rows, []string{itoa(f.V.Index), words(cmp.Or(text(f.V.Change), f.V.Action)), dash(words(text(f.V.Method))), sizeText(f.V.Bytes),
-			shownPath(&f.V), text(f.V.Warning)})
+		rows = append(rows, []string{cli.Itoa(f.V.Index), words(cmp.Or(cli.Text(f.V.Change), f.V.Action)),
+			cli.Dash(words(cli.Text(f.V.Method))), sizeText(f.V.Bytes),
+			shownPath(&f.V), cli.Text(f.V.Warning)})
 	}
-	return o.out.table([]string{"INDEX", "ACTION", "HOW", "SIZE", "PATH", "WARNING"}, rows)
+	return o.Out.Table([]string{"INDEX", "ACTION", "HOW", "SIZE", "PATH", "WARNING"}, rows)
 }
 
 // operation is the word that was typed. To the server a refresh is a transfer.
@@ -203,7 +205,7 @@ func (r *jobRequest) operation(v *shape.Preview) string {
 	return v.Operation
 }
 
-func (o *options) showPreview(r *jobRequest, v *shape.Preview) error {
+func showPreview(o *cli.Options, r *jobRequest, v *shape.Preview) error {
 	way := r.target.Name
 	switch v.Operation {
 	case "transfer":
@@ -211,12 +213,12 @@ func (o *options) showPreview(r *jobRequest, v *shape.Preview) error {
 	case "evict":
 		way = r.source.Name + ", kept by " + r.target.Name
 	}
-	return o.previewFacts([][2]string{{"preview", v.ID}, {"operation", o.archiveLabel(r.operation(v))},
+	return previewFacts(o, [][2]string{{"preview", v.ID}, {"operation", archiveLabel(o, r.operation(v))},
 		{"resource", r.resource.Name}, {"daemons", way}}, v)
 }
 
 // previewFacts shows what a preview found, below what it is about.
-func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
+func previewFacts(o *cli.Options, facts [][2]string, v *shape.Preview) error {
 	if r := v.Request; r != nil && (r.EvictAfter || v.Operation == "evict") {
 		facts = append(facts, [2]string{"source's copy", "evicted, and purged " + purgeDelay(time.Duration(r.RetentionSeconds)*time.Second)})
 	}
@@ -236,20 +238,20 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 	if v.Planned() {
 		facts = append(facts, refreshFacts(s.Refresh, s.LeftOut)...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)},
-			[2]string{o.archiveLabel("to carry"), amount(s.Transfer, s.TransferBytes)},
-			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{o.archiveLabel("made anew"), count(s.Synthesized)},
+			[2]string{archiveLabel(o, "to carry"), amount(s.Transfer, s.TransferBytes)},
+			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{archiveLabel(o, "made anew"), count(s.Synthesized)},
 			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
 			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		facts = append(facts, arrivalFacts(s.Arrival)...)
 		if s.DroppedPieces > 0 {
-			facts = append(facts, [2]string{"pieces dropped", itoa(s.DroppedPieces)})
+			facts = append(facts, [2]string{"pieces dropped", cli.Itoa(s.DroppedPieces)})
 		}
 	}
-	if err := o.out.facts(facts...); err != nil {
+	if err := o.Out.Facts(facts...); err != nil {
 		return err
 	}
 	if len(s.Needs) > 0 && v.State == "passed" {
-		o.out.text("")
+		o.Out.Text("")
 		rows := make([][]string, 0, len(s.Needs))
 		for _, n := range s.Needs {
 			root := n.RootID
@@ -258,15 +260,15 @@ func (o *options) previewFacts(facts [][2]string, v *shape.Preview) error {
 			}
 			rows = append(rows, []string{n.Daemon, root, n.Kind, sizeText(n.Bytes), keepFreeText(n.KeepFree), sizeText(n.FreeBytes)})
 		}
-		if err := o.out.table([]string{"DAEMON", "ROOT", "FOR", "NEEDS", "KEEPS FREE", "FREE"}, rows); err != nil {
+		if err := o.Out.Table([]string{"DAEMON", "ROOT", "FOR", "NEEDS", "KEEPS FREE", "FREE"}, rows); err != nil {
 			return err
 		}
 	}
 	for _, w := range v.Warnings {
-		o.out.text("warning: %s", printable(w))
+		o.Out.Text("warning: %s", cli.Printable(w))
 	}
 	if v.State == "passed" && len(v.Warnings) == 0 {
-		o.out.text("no problems found")
+		o.Out.Text("no problems found")
 	}
 	return nil
 }
@@ -276,9 +278,9 @@ func parseKeepFree(text string) (int64, error) {
 	n, err := input.Size(text)
 	switch {
 	case err != nil:
-		return 0, usagef("--keep-free: %v, got %q", err, text)
+		return 0, cli.Usagef("--keep-free: %v, got %q", err, text)
 	case n < 1 || n > 1<<62:
-		return 0, usagef("--keep-free: must be from 1B (nothing) to 4EiB, got %q", text)
+		return 0, cli.Usagef("--keep-free: must be from 1B (nothing) to 4EiB, got %q", text)
 	}
 	return n, nil
 }

@@ -8,10 +8,11 @@ import (
 
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newJobsRefreshCommand(opts *options, preview bool) *cobra.Command {
+func newJobsRefreshCommand(opts *cli.Options, preview bool) *cobra.Command {
 	p := &jobPlan{refresh: true}
 	cmd := &cobra.Command{
 		Use:   "refresh SOURCE RESOURCE TARGET",
@@ -22,10 +23,10 @@ made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
 		Args:              cobra.ExactArgs(3),
-		ValidArgsFunction: completeEach(opts.completeResources(), opts.completeResources(), opts.completeDaemons()),
+		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts), completeDaemons(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.plan(cmd.Context(), p, preview, func(ctx context.Context, c *client) (*jobRequest, error) {
-				return opts.transferRequest(ctx, c, p, args)
+			return plan(cmd.Context(), opts, p, preview, func(ctx context.Context, c *cli.Client) (*jobRequest, error) {
+				return transferRequest(ctx, opts, c, p, args)
 			})
 		},
 	}

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -22,7 +23,7 @@ func (p *jobPlan) fill(body *shape.NewPreview) error {
 	}
 	switch {
 	case p.stopped && p.start:
-		return usagef("--start and --leave-stopped exclude each other")
+		return cli.Usagef("--start and --leave-stopped exclude each other")
 	case p.start:
 		policies.Activation = "start"
 	case p.stopped:
@@ -58,40 +59,40 @@ func (p *jobPlan) destination(root, dir string) *shape.JobDestination {
 	return &shape.JobDestination{Root: root, Dir: dir, Category: p.category, Labels: p.labels}
 }
 
-func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
+func transferRequest(ctx context.Context, o *cli.Options, c *cli.Client, p *jobPlan, args []string) (*jobRequest, error) {
 	if err := p.checkEviction(p.evictAfter); err != nil {
 		return nil, err
 	}
 	if p.keepDir && p.given("dir") {
-		return nil, usagef("--dir and --keep-dir exclude each other")
+		return nil, cli.Usagef("--dir and --keep-dir exclude each other")
 	}
 	r := &jobRequest{}
 	var err error
-	if r.source, err = c.named(ctx, kindDaemon, args[0]); err != nil {
+	if r.source, err = findNamed(ctx, c, kindDaemon, args[0]); err != nil {
 		return nil, err
 	}
-	if r.target, err = c.named(ctx, kindDaemon, args[2]); err != nil {
+	if r.target, err = findNamed(ctx, c, kindDaemon, args[2]); err != nil {
 		return nil, err
 	}
-	route, err := c.theRoute(ctx, p.route, r.source, r.target)
+	route, err := theRoute(ctx, c, p.route, r.source, r.target)
 	if err != nil {
 		return nil, err
 	}
-	if r.resource, err = o.sourceResource(ctx, c, r.source, args[1], p); err != nil {
+	if r.resource, err = sourceResource(ctx, o, c, r.source, args[1], p); err != nil {
 		return nil, err
 	}
-	root, err := o.contentRoot(ctx, c, r.target, p)
+	root, err := contentRoot(ctx, o, c, r.target, p)
 	if err != nil {
 		return nil, err
 	}
 	dir := p.dir
 	if p.keepDir {
-		known, err := c.resourceRow(ctx, r.source, r.resource)
+		known, err := resourceRow(ctx, c, r.source, r.resource)
 		if err != nil {
 			return nil, err
 		}
 		if known.ResourceID == "" {
-			return nil, notFound("--keep-dir: daemon %s does not list %s yet; use --dir", r.source.Name, oneLine(args[1]))
+			return nil, cli.NotFound("--keep-dir: daemon %s does not list %s yet; use --dir", r.source.Name, cli.OneLine(args[1]))
 		}
 		dir = known.RelativeDir
 	}
@@ -100,16 +101,16 @@ func (o *options) transferRequest(ctx context.Context, c *client, p *jobPlan, ar
 
 // sourceResource finds what a job copies or gives up. Content is not listed once it was moved.
 // An earlier transfer still knows it by its exact name, which goes before another resource that has that name as a part.
-func (o *options) sourceResource(ctx context.Context, c *client, source shape.Named, arg string, p *jobPlan) (shape.Named, error) {
-	found, err := o.jobResource(ctx, c, source, arg, p.wait)
+func sourceResource(ctx context.Context, o *cli.Options, c *cli.Client, source shape.Named, arg string, p *jobPlan) (shape.Named, error) {
+	found, err := jobResource(ctx, o, c, source, arg, p.wait)
 	if err != nil || found.Name == arg || found.ID == arg {
 		return found, err
 	}
-	rows, listErr := c.completedTransfers(ctx, source)
+	rows, listErr := completedTransfers(ctx, c, source)
 	if listErr != nil {
 		return found, listErr
 	}
-	for _, j := range values(rows) {
+	for _, j := range cli.Values(rows) {
 		if j.Source != nil && j.Source.DaemonID == source.ID && (j.Title == arg || j.ResourceID == arg) {
 			return shape.Named{ID: j.ResourceID, Name: j.Title}, nil
 		}
@@ -118,18 +119,18 @@ func (o *options) sourceResource(ctx context.Context, c *client, source shape.Na
 }
 
 // completedTransfers lists those that a daemon took part in, newest first.
-func (c *client) completedTransfers(ctx context.Context, daemon shape.Named) ([]record[shape.Job], error) {
+func completedTransfers(ctx context.Context, c *cli.Client, daemon shape.Named) ([]cli.Record[shape.Job], error) {
 	query := bind.Values(shape.JobsQuery{State: "completed", Operation: "transfer", Daemon: shape.UUID(daemon.ID)})
-	rows, _, err := list[shape.Job](ctx, c, "/jobs", query, 1_000_000)
+	rows, _, err := cli.List[shape.Job](ctx, c, "/jobs", query, 1_000_000)
 	return rows, err
 }
 
 // contentRoot is the root that --root names. Without it, the only content root of the daemon is meant.
-func (o *options) contentRoot(ctx context.Context, c *client, daemon shape.Named, p *jobPlan) (string, error) {
+func contentRoot(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, p *jobPlan) (string, error) {
 	if p.root != "" {
 		return p.root, nil
 	}
-	rows, err := o.storage(ctx, c, daemon, &freshness{wait: p.wait})
+	rows, err := fetchStorage(ctx, o, c, daemon, &freshness{wait: p.wait})
 	if err != nil {
 		return "", err
 	}
@@ -137,31 +138,31 @@ func (o *options) contentRoot(ctx context.Context, c *client, daemon shape.Named
 	for _, s := range rows {
 		if s.V.Kind == "content" {
 			roots = append(roots, s.V.RootID)
-			shown = append(shown, fmt.Sprintf("%s, %s free", oneLine(s.V.RootID), sizeText(s.V.FreeBytes)))
+			shown = append(shown, fmt.Sprintf("%s, %s free", cli.OneLine(s.V.RootID), sizeText(s.V.FreeBytes)))
 		}
 	}
 	switch len(roots) {
 	case 0:
-		return "", notFound("daemon %s has no content root", daemon.Name)
+		return "", cli.NotFound("daemon %s has no content root", daemon.Name)
 	case 1:
 		return roots[0], nil
 	}
-	return "", usagef("--root: daemon %s has %d content roots, name one of\n  %s", daemon.Name, len(roots), strings.Join(shown, "\n  "))
+	return "", cli.Usagef("--root: daemon %s has %d content roots, name one of\n  %s", daemon.Name, len(roots), strings.Join(shown, "\n  "))
 }
 
-func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
+func adoptRequest(ctx context.Context, o *cli.Options, c *cli.Client, p *jobPlan, args []string) (*jobRequest, error) {
 	r := &jobRequest{}
 	var err error
-	if r.target, err = c.named(ctx, kindDaemon, args[0]); err != nil {
+	if r.target, err = findNamed(ctx, c, kindDaemon, args[0]); err != nil {
 		return nil, err
 	}
 	r.source = r.target
-	if r.resource, err = o.jobResource(ctx, c, r.target, args[1], p.wait); err != nil {
+	if r.resource, err = jobResource(ctx, o, c, r.target, args[1], p.wait); err != nil {
 		return nil, err
 	}
 	root, dir := p.root, p.dir
 	if root == "" {
-		known, err := c.resourceRow(ctx, r.target, r.resource)
+		known, err := resourceRow(ctx, c, r.target, r.resource)
 		if err != nil {
 			return nil, err
 		}
@@ -170,7 +171,7 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 		}
 	}
 	if root == "" {
-		if root, err = o.contentRoot(ctx, c, r.target, p); err != nil {
+		if root, err = contentRoot(ctx, o, c, r.target, p); err != nil {
 			return nil, err
 		}
 	}
@@ -178,9 +179,9 @@ func (o *options) adoptRequest(ctx context.Context, c *client, p *jobPlan, args 
 }
 
 // resourceRow reads what is known of a resource; zero when it is not in the list.
-func (c *client) resourceRow(ctx context.Context, daemon, resource shape.Named) (shape.Resource, error) {
+func resourceRow(ctx context.Context, c *cli.Client, daemon, resource shape.Named) (shape.Resource, error) {
 	query := bind.Values(shape.ResourcesQuery{Text: resource.Name})
-	rows, _, err := list[shape.Resource](ctx, c, apiPath("daemons", daemon.ID, "resources"), query, math.MaxInt)
+	rows, _, err := cli.List[shape.Resource](ctx, c, cli.APIPath("daemons", daemon.ID, "resources"), query, math.MaxInt)
 	for _, r := range rows {
 		if r.V.ResourceID == resource.ID {
 			return r.V, nil
@@ -189,54 +190,54 @@ func (c *client) resourceRow(ctx context.Context, daemon, resource shape.Named) 
 	return shape.Resource{}, err
 }
 
-func (o *options) evictRequest(ctx context.Context, c *client, p *jobPlan, args []string) (*jobRequest, error) {
+func evictRequest(ctx context.Context, o *cli.Options, c *cli.Client, p *jobPlan, args []string) (*jobRequest, error) {
 	if err := p.checkEviction(true); err != nil {
 		return nil, err
 	}
 	r := &jobRequest{}
-	parent, err := o.evictParent(ctx, c, p, r, args)
+	parent, err := evictParent(ctx, o, c, p, r, args)
 	if err != nil {
 		return nil, err
 	}
 	if parent.Target == nil {
-		return nil, usagef("job %s has no target", parent.ID)
+		return nil, cli.Usagef("job %s has no target", parent.ID)
 	}
 	r.target = shape.Named{ID: parent.Target.DaemonID, Name: parent.Target.Name}
 	return r, r.setBody(p, shape.NewPreview{Operation: "evict", ParentJob: shape.UUID(parent.ID)})
 }
 
 // evictParent finds the completed job that an eviction rests on, and sets what is given up.
-func (o *options) evictParent(ctx context.Context, c *client, p *jobPlan, r *jobRequest, args []string) (parent shape.Job, err error) {
+func evictParent(ctx context.Context, o *cli.Options, c *cli.Client, p *jobPlan, r *jobRequest, args []string) (parent shape.Job, err error) {
 	read := func(arg string) error {
-		id, err := c.jobID(ctx, arg)
+		id, err := jobID(ctx, c, arg)
 		if err != nil {
 			return err
 		}
-		return c.get(ctx, apiPath("jobs", id), nil, &parent)
+		return c.Get(ctx, cli.APIPath("jobs", id), nil, &parent)
 	}
 	if len(args) == 1 {
 		if p.parent != "" {
-			return parent, usagef("--job: name the resource, too: evict SOURCE RESOURCE --job JOB")
+			return parent, cli.Usagef("--job: name the resource, too: evict SOURCE RESOURCE --job JOB")
 		}
 		if err := read(args[0]); err != nil {
 			return parent, err
 		}
 		if parent.Operation != "transfer" || parent.Source == nil {
-			return parent, usagef("job %s is not a transfer: name what to evict: evict SOURCE RESOURCE --job %s", parent.ID, shortID(parent.ID))
+			return parent, cli.Usagef("job %s is not a transfer: name what to evict: evict SOURCE RESOURCE --job %s", parent.ID, cli.ShortID(parent.ID))
 		}
 		r.source, r.resource = shape.Named{ID: parent.Source.DaemonID, Name: parent.Source.Name}, shape.Named{ID: parent.ResourceID, Name: parent.Title}
 		return parent, nil
 	}
-	if r.source, err = c.named(ctx, kindDaemon, args[0]); err != nil {
+	if r.source, err = findNamed(ctx, c, kindDaemon, args[0]); err != nil {
 		return parent, err
 	}
-	if r.resource, err = o.sourceResource(ctx, c, r.source, args[1], p); err != nil {
+	if r.resource, err = sourceResource(ctx, o, c, r.source, args[1], p); err != nil {
 		return parent, err
 	}
 	if p.parent != "" {
 		return parent, read(p.parent)
 	}
-	rows, err := c.completedTransfers(ctx, r.source)
+	rows, err := completedTransfers(ctx, c, r.source)
 	if err != nil {
 		return parent, err
 	}
@@ -258,17 +259,17 @@ func noParent(r *jobRequest, unproven string) error {
 	if unproven != "" {
 		why = fmt.Sprintf("job %s was marked as completed by a user, and its target has not reported that the copy is committed", unproven)
 	}
-	return &apiError{fault: fault.New(fault.NotFound, "%s cannot be evicted at %s: %s; a copy is evicted only when another one was verified",
-		r.resource.Name, r.source.Name, why), wireCode: string(fault.NotFound),
-		hint: fmt.Sprintf("copy it with `signalbox jobs transfer %s %s TARGET`, or adopt an existing copy with `signalbox jobs adopt MACHINE RESOURCE` and name that job with --job",
-			shellQuote(oneLine(r.source.Name)), shellQuote(oneLine(r.resource.Name)))}
+	return &cli.APIError{Fault: fault.New(fault.NotFound, "%s cannot be evicted at %s: %s; a copy is evicted only when another one was verified",
+		r.resource.Name, r.source.Name, why), WireCode: string(fault.NotFound),
+		Hint: fmt.Sprintf("copy it with `signalbox jobs transfer %s %s TARGET`, or adopt an existing copy with `signalbox jobs adopt MACHINE RESOURCE` and name that job with --job",
+			cli.ShellQuote(cli.OneLine(r.source.Name)), cli.ShellQuote(cli.OneLine(r.resource.Name)))}
 }
 
 // jobID resolves a job.
-func (c *client) jobID(ctx context.Context, arg string) (string, error) {
-	if id, ok := fullID(arg); ok {
+func jobID(ctx context.Context, c *cli.Client, arg string) (string, error) {
+	if id, ok := cli.FullID(arg); ok {
 		return id, nil
 	}
-	n, err := c.named(ctx, kindJob, arg)
+	n, err := findNamed(ctx, c, kindJob, arg)
 	return n.ID, err
 }

@@ -10,13 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newJobsRestoreCommand(opts *options) *cobra.Command {
+func newJobsRestoreCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm confirmation
+		confirm cli.Confirmation
 		reason  string
 		watch   bool
 	)
@@ -35,34 +36,34 @@ target's trash, and the source is not touched. Name the refresh by its job, or t
 		Example: `  signalbox jobs restore nas shows --watch
   signalbox jobs restore 0193a2b4c5d6 --reason 'the disk of attic failed' --yes --json`,
 		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true, Operation: "evict"}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true, Operation: "evict"}),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			c, j, err := opts.jobToRestore(ctx, args)
+			c, j, err := jobToRestore(ctx, opts, args)
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, restoreQuestion(&j.V.Job)); err != nil {
+			if err := confirm.Ask(opts, restoreQuestion(&j.V.Job)); err != nil {
 				return err
 			}
 			body := shape.JobReason{Reason: reason}
 			if !watch {
-				return opts.decideJob(ctx, c, j.V.ID, "restore", body)
+				return decideJob(ctx, opts, c, j.V.ID, "restore", body)
 			}
-			if err := c.post(ctx, apiPath("jobs", j.V.ID, "restore"), body, &j); err != nil {
+			if err := c.Post(ctx, cli.APIPath("jobs", j.V.ID, "restore"), body, &j); err != nil {
 				return err
 			}
-			if err := opts.watchJob(ctx, c, j.V.ID, "", true, contentBack); err != nil {
+			if err := watchJob(ctx, opts, c, j.V.ID, "", true, contentBack); err != nil {
 				return err
 			}
 			// The content is back, whether or not this is answered.
-			if _, ended, err := opts.theJob(ctx, j.V.ID); err == nil && restoreWarning(&ended.V) != "" {
-				opts.out.say("warning: %s", oneLine(restoreWarning(&ended.V)))
+			if _, ended, err := findJob(ctx, opts, j.V.ID); err == nil && restoreWarning(&ended.V) != "" {
+				opts.Out.Say("warning: %s", cli.OneLine(restoreWarning(&ended.V)))
 			}
 			return nil
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why; kept in the audit log")
 	cmd.Flags().BoolVar(&watch, "watch", false, "follow the job until the content is back; the exit code shows the outcome")
 	return cmd
@@ -71,28 +72,29 @@ target's trash, and the source is not touched. Name the refresh by its job, or t
 func restoreQuestion(j *shape.Job) string {
 	if j.Refresh && j.Target != nil {
 		return fmt.Sprintf("Restore %s at %s to its state before refresh %s? This also undoes later refreshes; newer versions go to the trash.",
-			j.Title, j.Target.Name, shortID(j.ID))
+			j.Title, j.Target.Name, cli.ShortID(j.ID))
 	}
 	return fmt.Sprintf("Restore %s from the trash of %s, and end the eviction?", j.Title, jobWay(j))
 }
 
 // lastRefresh finds the latest refresh of the copy of that name at a daemon.
-func (o *options) lastRefresh(ctx context.Context, c *client, daemonID, daemon, name string) (*client, record[shape.JobDetail], error) {
+func lastRefresh(ctx context.Context, o *cli.Options, c *cli.Client, daemonID, daemon,
+	name string) (*cli.Client, cli.Record[shape.JobDetail], error) {
 	const searched = 2000
-	var none record[shape.JobDetail]
+	var none cli.Record[shape.JobDetail]
 	query := bind.Values(shape.JobsQuery{Daemon: shape.UUID(daemonID)})
-	jobs, _, err := list[shape.Job](ctx, c, "/jobs", query, searched)
+	jobs, _, err := cli.List[shape.Job](ctx, c, "/jobs", query, searched)
 	if err != nil {
 		return nil, none, err
 	}
-	ids := refreshesToUndo(values(jobs), daemonID, name)
+	ids := refreshesToUndo(cli.Values(jobs), daemonID, name)
 	switch len(ids) {
 	case 0:
-		return nil, none, notFound("no open eviction of %q at %s, and no recent refresh; `signalbox jobs list` shows the jobs", name, daemon)
+		return nil, none, cli.NotFound("no open eviction of %q at %s, and no recent refresh; `signalbox jobs list` shows the jobs", name, daemon)
 	case 1:
-		return o.theJob(ctx, ids[0])
+		return findJob(ctx, o, ids[0])
 	}
-	return nil, none, ambiguous("refresh", name, ids)
+	return nil, none, cli.Ambiguous("refresh", name, ids)
 }
 
 // refreshesToUndo picks the last refresh of each copy of that name from jobs, which are newest first. It stops at an eviction of the
@@ -117,51 +119,51 @@ func refreshesToUndo(jobs []shape.Job, daemonID, name string) (ids []string) {
 
 // jobToRestore finds the job that the arguments mean. Content in the trash is in no inventory, so its name is looked for among
 // the source's open evictions, and its key or path among the copies.
-func (o *options) jobToRestore(ctx context.Context, args []string) (*client, record[shape.JobDetail], error) {
+func jobToRestore(ctx context.Context, o *cli.Options, args []string) (*cli.Client, cli.Record[shape.JobDetail], error) {
 	if len(args) == 1 {
-		return o.theJob(ctx, args[0])
+		return findJob(ctx, o, args[0])
 	}
-	var none record[shape.JobDetail]
-	c, source, err := o.archiveClient(ctx, kindDaemon, args[0])
+	var none cli.Record[shape.JobDetail]
+	c, source, err := Find(ctx, o, kindDaemon, args[0])
 	if err != nil {
 		return nil, none, err
 	}
 	query := bind.Values(shape.JobsQuery{Open: true, Operation: "evict", Daemon: shape.UUID(source.ID)})
-	open, _, err := list[shape.Job](ctx, c, "/jobs", query, math.MaxInt)
+	open, _, err := cli.List[shape.Job](ctx, c, "/jobs", query, math.MaxInt)
 	if err != nil {
 		return nil, none, err
 	}
 	name := args[1]
-	open = keep(open, len(open), func(j shape.Job) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
-	found := keep(open, len(open), func(j shape.Job) bool { return j.Title == name || j.ResourceID == name })
+	open = cli.Keep(open, len(open), func(j shape.Job) bool { return name != "" && j.Source != nil && j.Source.DaemonID == source.ID })
+	found := cli.Keep(open, len(open), func(j shape.Job) bool { return j.Title == name || j.ResourceID == name })
 	if len(found) == 0 && len(open) > 0 {
-		named, _, err := list[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: name, Daemon: shape.UUID(source.ID)}), math.MaxInt)
+		named, _, err := cli.List[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: name, Daemon: shape.UUID(source.ID)}), math.MaxInt)
 		if err != nil {
 			return nil, none, err
 		}
-		found = keep(open, len(open), func(j shape.Job) bool {
+		found = cli.Keep(open, len(open), func(j shape.Job) bool {
 			return strings.Contains(strings.ToLower(j.Title), strings.ToLower(name)) || len(name) >= 4 && strings.HasPrefix(j.ResourceID, name) ||
-				slices.ContainsFunc(named, func(c record[shape.Content]) bool { return evicts(&j, &c.V) })
+				slices.ContainsFunc(named, func(c cli.Record[shape.Content]) bool { return evicts(&j, &c.V) })
 		})
 	}
 	switch len(found) {
 	case 0:
-		return o.lastRefresh(ctx, c, source.ID, source.Name, name)
+		return lastRefresh(ctx, o, c, source.ID, source.Name, name)
 	case 1:
-		return o.theJob(ctx, found[0].V.ID)
+		return findJob(ctx, o, found[0].V.ID)
 	}
 	var candidates []string
 	qualifiers := jobQualifiers(ctx, c, found)
 	for _, j := range found {
-		candidates = append(candidates, j.V.ID+" "+oneLine(shape.Qualified(j.V.Title, qualifiers[j.V.ID])))
+		candidates = append(candidates, j.V.ID+" "+cli.OneLine(shape.Qualified(j.V.Title, qualifiers[j.V.ID])))
 	}
-	return nil, none, ambiguous("eviction", name, candidates)
+	return nil, none, cli.Ambiguous("eviction", name, candidates)
 }
 
 // evicts reports whether an eviction is about the content.
 func evicts(j *shape.Job, c *shape.Content) bool {
 	if j.Committed { // other content may have taken its place
-		return slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return text(a.JobID) == j.ID })
+		return slices.ContainsFunc(c.Absent, func(a shape.AbsentCopy) bool { return cli.Text(a.JobID) == j.ID })
 	}
 	return slices.ContainsFunc(c.Copies, sameCopy(&shape.Copy{DaemonID: j.Source.DaemonID, ResourceID: j.ResourceID}))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -127,8 +128,8 @@ func isRoutine(e *shape.JobEntry) bool {
 }
 
 // storyLine is an entry as a line of its own.
-func (o *options) storyLine(e *shape.JobEntry) string {
-	return o.out.stamp(&e.At) + "  " + pad(e.Event, 9) + "  " + oneLine(entryText(e))
+func storyLine(o *cli.Options, e *shape.JobEntry) string {
+	return o.Out.Stamp(&e.At) + "  " + cli.Pad(e.Event, 9) + "  " + cli.OneLine(entryText(e))
 }
 
 // evidenceText shows the facts of an evidence: names and values, digests cut short.

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -63,9 +64,9 @@ func keepFreeText(bytes uint64) string {
 
 // jobQualifiers tells apart, by job id, the jobs that have one title and different content: by the category or place that
 // `copies` shows, or by the resource's id if the server no longer knows the content.
-func jobQualifiers(ctx context.Context, c *client, jobs []record[shape.Job]) map[string]string {
+func jobQualifiers(ctx context.Context, c *cli.Client, jobs []cli.Record[shape.Job]) map[string]string {
 	first, asked, byResource := map[string]string{}, map[string]bool{}, map[string]string{}
-	for _, j := range values(jobs) {
+	for _, j := range cli.Values(jobs) {
 		if j.ResourceID == "" || asked[j.Title] || len(j.Undoes) > 0 { // an undo has the id of the same content at the target
 			continue
 		}
@@ -73,8 +74,8 @@ func jobQualifiers(ctx context.Context, c *client, jobs []record[shape.Job]) map
 			continue
 		}
 		asked[j.Title] = true
-		found, _, _ := list[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: j.Title}), 200) // ids do without it
-		for _, content := range values(found) {
+		found, _, _ := cli.List[shape.Content](ctx, c, "/copies", bind.Values(shape.CopiesQuery{Text: j.Title}), 200) // ids do without it
+		for _, content := range cli.Values(found) {
 			qualifier := cmp.Or(content.Qualifier, shortKey(content.Key))
 			for _, x := range content.Copies {
 				byResource[x.DaemonID+x.ResourceID] = qualifier
@@ -85,7 +86,7 @@ func jobQualifiers(ctx context.Context, c *client, jobs []record[shape.Job]) map
 		}
 	}
 	out := map[string]string{}
-	for _, j := range values(jobs) {
+	for _, j := range cli.Values(jobs) {
 		if holder := cmp.Or(j.Source, j.Target); asked[j.Title] && holder != nil {
 			out[j.ID] = cmp.Or(byResource[holder.DaemonID+j.ResourceID], truncate.FitRunes(j.ResourceID, 24))
 		}

@@ -15,10 +15,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newJobsWatchCommand(opts *options) *cobra.Command {
+func newJobsWatchCommand(opts *cli.Options) *cobra.Command {
 	var (
 		cursor string
 		follow bool
@@ -35,13 +36,13 @@ normal end, too: exit code 0, and the job continues.`,
 		Example: `  signalbox jobs watch 0193a2b4c5d6
   signalbox jobs watch 0193a2b4c5d6 --cursor 0 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.completeJobs(shape.JobsQuery{Open: true}),
+		ValidArgsFunction: completeJobs(opts, shape.JobsQuery{Open: true}),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.archiveClient(cmd.Context(), kindJob, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindJob, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.showStream(cmd.Context(), opts.watcher(cursor != ""), c, id.ID, cursor, follow, noGoal)
+			return showStream(cmd.Context(), opts, newWatcher(opts, cursor != ""), c, id.ID, cursor, follow, noGoal)
 		},
 	}
 	cmd.Flags().StringVar(&cursor, "cursor", "", "continue from this cursor; 0 starts with the job's beginning (default: from now on)")
@@ -64,23 +65,23 @@ func givenUp(j *shape.Job) string {
 }
 
 // watchJob follows a job until it has reached the goal, has ended or is held, and returns its outcome as the exit.
-func (o *options) watchJob(ctx context.Context, c *client, id, cursor string, follow bool, reached goal) error {
-	return o.showStream(ctx, o.watcher(false), c, id, cursor, follow, reached)
+func watchJob(ctx context.Context, o *cli.Options, c *cli.Client, id, cursor string, follow bool, reached goal) error {
+	return showStream(ctx, o, newWatcher(o, false), c, id, cursor, follow, reached)
 }
 
 // showStream is watchJob with a watcher of the caller's, which it closes.
-func (o *options) showStream(ctx context.Context, show watcher, c *client, id, cursor string, follow bool, reached goal) error {
+func showStream(ctx context.Context, o *cli.Options, show watcher, c *cli.Client, id, cursor string, follow bool, reached goal) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	defer show.close()
-	s := &stream{client: c, path: apiPath("jobs", id, "stream"), cursor: cursor, follow: follow, delay: o.retryDelay, notice: show.notice}
+	s := &cli.Stream{Client: c, Path: cli.APIPath("jobs", id, "stream"), Cursor: cursor, Follow: follow, Delay: o.RetryDelay, Notice: show.notice}
 	var last shape.Job
-	err := s.run(ctx, func(rec *streamRecord) error {
+	err := s.Run(ctx, func(rec *cli.StreamRecord) error {
 		if rec.Type != "job" && rec.Type != "end" {
 			return show.record(rec, nil)
 		}
 		var r shape.JobRecord
-		if err := json.Unmarshal(rec.raw, &r); err != nil {
+		if err := json.Unmarshal(rec.Raw, &r); err != nil {
 			return fmt.Errorf("read job of stream record: %w", err)
 		}
 		last = r.Job
@@ -88,20 +89,20 @@ func (o *options) showStream(ctx context.Context, show watcher, c *client, id, c
 			return err
 		}
 		if rec.Type == "end" || !rec.More && (last.Held() || !last.Ended() && reached(&last) != "") {
-			return errStop
+			return cli.ErrStop
 		}
 		return nil
 	})
 	show.close()
 	switch {
 	case err == nil && reached(&last) != "":
-		o.out.say("%s", oneLine(reached(&last)))
+		o.Out.Say("%s", cli.OneLine(reached(&last)))
 		return nil
 	case errors.Is(err, context.Canceled) && follow && last.ID != "":
-		o.out.say("job %s continues", id)
+		o.Out.Say("job %s continues", id)
 		fallthrough
-	case err == nil && !last.Ended() && !last.Held() && s.cursor != "":
-		o.out.say("cursor: %s", s.cursor)
+	case err == nil && !last.Ended() && !last.Held() && s.Cursor != "":
+		o.Out.Say("cursor: %s", s.Cursor)
 		return nil
 	case err != nil:
 		return err
@@ -113,22 +114,22 @@ func (o *options) showStream(ctx context.Context, show watcher, c *client, id, c
 func jobOutcome(j *shape.Job) error {
 	switch {
 	case j.State == "failed":
-		exit := exitf(ExitFailed, "job %s failed", j.ID)
+		exit := cli.Exitf(cli.ExitFailed, "job %s failed", j.ID)
 		if j.Error != nil {
-			exit.msg += ": " + j.Error.String()
+			exit.Msg += ": " + j.Error.String()
 		}
-		exit.hint = "`signalbox jobs show " + j.ID + "` shows its history; fix the cause, then start a new job"
+		exit.Hint = "`signalbox jobs show " + j.ID + "` shows its history; fix the cause, then start a new job"
 		return exit
 	case j.Restored():
-		return exitf(ExitFailed, "job %s was cancelled: %s", j.ID, oneLine(contentBack(j)))
+		return cli.Exitf(cli.ExitFailed, "job %s was cancelled: %s", j.ID, cli.OneLine(contentBack(j)))
 	case j.State == "cancelled":
-		return exitf(ExitFailed, "job %s was cancelled", j.ID)
+		return cli.Exitf(cli.ExitFailed, "job %s was cancelled", j.ID)
 	case j.Held():
-		exit := exitf(ExitConflict, "job %s is held for a decision", j.ID)
+		exit := cli.Exitf(cli.ExitConflict, "job %s is held for a decision", j.ID)
 		if j.Error != nil {
-			exit.msg += ": " + j.Error.String()
+			exit.Msg += ": " + j.Error.String()
 		}
-		exit.hint = "`signalbox jobs explain " + j.ID + "` says why and what to do"
+		exit.Hint = "`signalbox jobs explain " + j.ID + "` says why and what to do"
 		return exit
 	}
 	return nil
@@ -137,30 +138,32 @@ func jobOutcome(j *shape.Job) error {
 // watcher shows the records of a job's stream.
 type watcher interface {
 	// record shows one record; r is nil for a gap.
-	record(rec *streamRecord, r *shape.JobRecord) error
+	record(rec *cli.StreamRecord, r *shape.JobRecord) error
 	notice(format string, args ...any)
 	close() // may be called again
 }
 
-func (o *options) watcher(wholeStory bool) watcher {
+func newWatcher(o *cli.Options, wholeStory bool) watcher {
 	switch {
-	case o.json:
+	case o.JSON:
 		return jsonWatcher{o}
-	case o.stdio.IsTerminal:
-		return o.newLiveWatcher()
+	case o.Stdio.IsTerminal:
+		return newLiveWatcher(o)
 	}
 	return &lineWatcher{o: o, wholeStory: wholeStory}
 }
 
-type jsonWatcher struct{ o *options }
+type jsonWatcher struct{ o *cli.Options }
 
-func (w jsonWatcher) record(rec *streamRecord, _ *shape.JobRecord) error { return w.o.out.ndjson(rec) }
-func (w jsonWatcher) notice(format string, args ...any)                  { w.o.out.say(format, args...) }
-func (w jsonWatcher) close()                                             {}
+func (w jsonWatcher) record(rec *cli.StreamRecord, _ *shape.JobRecord) error {
+	return w.o.Out.NDJSON(rec)
+}
+func (w jsonWatcher) notice(format string, args ...any) { w.o.Out.Say(format, args...) }
+func (w jsonWatcher) close()                            {}
 
 // lineWatcher writes a line for each change.
 type lineWatcher struct {
-	o          *options
+	o          *cli.Options
 	wholeStory bool      // also what is routine
 	said       shape.Job // as the last line of progress had it
 	at         time.Time
@@ -169,18 +172,19 @@ type lineWatcher struct {
 // progressEvery is how often progress that is hardly any is worth a line.
 const progressEvery = 30 * time.Second
 
-func (w *lineWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
+func (w *lineWatcher) record(rec *cli.StreamRecord, r *shape.JobRecord) error {
 	if r == nil {
-		w.o.out.say("gap: %s", gapText(rec.Reason))
+		w.o.Out.Say("gap: %s", cli.GapText(rec.Reason))
 		return nil
 	}
 	if r.Entry != nil && (w.wholeStory || !isRoutine(r.Entry)) {
-		w.o.out.text("%s", w.o.storyLine(r.Entry))
+		w.o.Out.Text("%s", storyLine(w.o, r.Entry))
 	}
-	now := w.o.now()
+	now := w.o.Now()
 	if rec.Type == "end" || !rec.More && w.worthALine(&r.Job, now) {
 		w.said, w.at = r.Job, now
-		w.o.out.text("%s  %s  %s", w.o.out.stamp((*shape.Time)(&now)), pad(map[bool]string{true: "end", false: "progress"}[rec.Type == "end"], 9), oneLine(progressLine(&r.Job)))
+		w.o.Out.Text("%s  %s  %s", w.o.Out.Stamp((*shape.Time)(&now)),
+			cli.Pad(map[bool]string{true: "end", false: "progress"}[rec.Type == "end"], 9), cli.OneLine(progressLine(&r.Job)))
 	}
 	return nil
 }
@@ -188,7 +192,7 @@ func (w *lineWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
 // worthALine reports whether the job differs visibly from what was written last.
 func (w *lineWatcher) worthALine(j *shape.Job, now time.Time) bool {
 	tenths := func(j *shape.Job) int { return int(clamp(j.Progress.OverallFraction) * 10) }
-	if jobState(j) != jobState(&w.said) || text(j.Step) != text(w.said.Step) || w.at.IsZero() {
+	if jobState(j) != jobState(&w.said) || cli.Text(j.Step) != cli.Text(w.said.Step) || w.at.IsZero() {
 		return true
 	}
 	if tenths(j) != tenths(&w.said) {
@@ -197,12 +201,12 @@ func (w *lineWatcher) worthALine(j *shape.Job, now time.Time) bool {
 	return progressLine(j) != progressLine(&w.said) && now.Sub(w.at) >= progressEvery
 }
 
-func (w *lineWatcher) notice(format string, args ...any) { w.o.out.say(format, args...) }
+func (w *lineWatcher) notice(format string, args ...any) { w.o.Out.Say(format, args...) }
 func (w *lineWatcher) close()                            {}
 
 // liveWatcher draws the job in place, with the lines of its story above.
 type liveWatcher struct {
-	o     *options
+	o     *cli.Options
 	done  chan struct{}
 	ended sync.WaitGroup
 
@@ -213,8 +217,8 @@ type liveWatcher struct {
 	over  bool
 }
 
-func (o *options) newLiveWatcher() *liveWatcher {
-	w := &liveWatcher{o: o, done: make(chan struct{}), panel: panel{unicode: o.stdio.speaksUTF8()}}
+func newLiveWatcher(o *cli.Options) *liveWatcher {
+	w := &liveWatcher{o: o, done: make(chan struct{}), panel: panel{unicode: speaksUTF8(o.Stdio)}}
 	w.ended.Go(func() {
 		tick := time.NewTicker(time.Second) // for what only time changes: how long nothing has moved
 		defer tick.Stop()
@@ -234,9 +238,9 @@ func (o *options) newLiveWatcher() *liveWatcher {
 }
 
 // speaksUTF8 reports whether the terminal shows more than ASCII.
-func (s Stdio) speaksUTF8() bool {
+func speaksUTF8(s cli.Stdio) bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if v := s.env(name); v != "" {
+		if v := s.Getenv(name); v != "" {
 			v = strings.ToUpper(v)
 			return strings.Contains(v, "UTF-8") || strings.Contains(v, "UTF8")
 		}
@@ -245,7 +249,7 @@ func (s Stdio) speaksUTF8() bool {
 }
 
 // columns is the width of the terminal now.
-func (s Stdio) columns() int {
+func columns(s cli.Stdio) int {
 	if f, ok := s.Out.(*os.File); ok {
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
 			return width
@@ -257,7 +261,7 @@ func (s Stdio) columns() int {
 // clear takes what was drawn off the screen.
 func (w *liveWatcher) clear() {
 	if w.drawn > 0 {
-		fmt.Fprintf(w.o.stdio.Out, "\x1b[%dA\r\x1b[J", w.drawn)
+		fmt.Fprintf(w.o.Stdio.Out, "\x1b[%dA\r\x1b[J", w.drawn)
 		w.drawn = 0
 	}
 }
@@ -267,23 +271,23 @@ func (w *liveWatcher) draw() {
 	if w.job == nil || w.over {
 		return
 	}
-	w.panel.width = w.o.stdio.columns() - 1
-	lines := w.panel.lines(w.job, w.o.now())
-	fmt.Fprint(w.o.stdio.Out, strings.Join(lines, "\n")+"\n")
+	w.panel.width = columns(w.o.Stdio) - 1
+	lines := w.panel.lines(w.job, w.o.Now())
+	fmt.Fprint(w.o.Stdio.Out, strings.Join(lines, "\n")+"\n")
 	w.drawn = len(lines)
 }
 
-func (w *liveWatcher) record(rec *streamRecord, r *shape.JobRecord) error {
+func (w *liveWatcher) record(rec *cli.StreamRecord, r *shape.JobRecord) error {
 	if r == nil {
-		w.notice("gap: %s", gapText(rec.Reason))
+		w.notice("gap: %s", cli.GapText(rec.Reason))
 		return nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.o.out.wrote = true
+	w.o.Out.Wrote = true
 	w.clear()
 	if r.Entry != nil {
-		w.o.out.text("%s", w.o.storyLine(r.Entry))
+		w.o.Out.Text("%s", storyLine(w.o, r.Entry))
 	}
 	w.job = &r.Job
 	w.draw()
@@ -294,7 +298,7 @@ func (w *liveWatcher) notice(format string, args ...any) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.clear()
-	w.o.out.say(format, args...)
+	w.o.Out.Say(format, args...)
 	w.draw()
 }
 

@@ -13,9 +13,10 @@ import (
 
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 )
 
-func newManifestCommand(opts *options) *cobra.Command {
+func newManifestCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "manifest",
 		Short:   "Check job directories offline",
@@ -46,7 +47,7 @@ type verdictProblem struct {
 	Message string `json:"message"`
 }
 
-func newManifestVerifyCommand(opts *options) *cobra.Command {
+func newManifestVerifyCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify DIR",
 		Short: "Read a whole job directory and compare it with its manifest",
@@ -57,25 +58,25 @@ is 0 when all is right, and 1 when anything is not.`,
   signalbox manifest verify . --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.verifyManifest(cmd.Context(), args[0])
+			return verifyManifest(cmd.Context(), opts, args[0])
 		},
 	}
 }
 
-func (o *options) verifyManifest(ctx context.Context, dir string) error {
+func verifyManifest(ctx context.Context, o *cli.Options, dir string) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if info, err := os.Stat(dir); err != nil {
 		return exitOfPath(err)
 	} else if !info.IsDir() {
-		return usagef("%s is no directory", dir)
+		return cli.Usagef("%s is no directory", dir)
 	}
-	progress, finish := o.readingLine()
+	progress, finish := readingLine(o)
 	r, err := layout.Verify(ctx, dir, progress)
 	finish()
 	if err != nil {
 		if ctx.Err() != nil {
-			return exitf(ExitFailed, "interrupted; nothing was changed")
+			return cli.Exitf(cli.ExitFailed, "interrupted; nothing was changed")
 		}
 		return err
 	}
@@ -87,36 +88,36 @@ func (o *options) verifyManifest(ctx context.Context, dir string) error {
 	for _, e := range r.Extras.First {
 		v.Extras = append(v.Extras, e.Name)
 	}
-	return o.showVerdict(&v)
+	return showVerdict(o, &v)
 }
 
 // exitOfPath tells a directory that is not there from one that cannot be read.
 func exitOfPath(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
-		return exitf(ExitNotFound, "%v", err)
+		return cli.Exitf(cli.ExitNotFound, "%v", err)
 	}
 	return err
 }
 
-func (o *options) showVerdict(v *verdict) error {
-	err := o.print(newDoc("verdict", v), func() error {
-		err := o.out.facts([2]string{"job", v.JobID}, [2]string{"attempt", fmt.Sprint(v.Attempt)}, [2]string{"manifest sha256", v.ManifestSHA256},
+func showVerdict(o *cli.Options, v *verdict) error {
+	err := o.Print(cli.Doc("verdict", v), func() error {
+		err := o.Out.Facts([2]string{"job", v.JobID}, [2]string{"attempt", fmt.Sprint(v.Attempt)}, [2]string{"manifest sha256", v.ManifestSHA256},
 			[2]string{"read and right", fmt.Sprintf("%s, %s", human.Count(uint64(v.Files), "file"), sizeText(v.Bytes))})
 		if err != nil {
 			return err
 		}
 		if len(v.Problems) > 0 {
-			o.out.text("")
+			o.Out.Text("")
 			rows := make([][]string, 0, len(v.Problems))
 			for _, p := range v.Problems {
-				rows = append(rows, []string{dash(p.Path), p.Code, p.Message})
+				rows = append(rows, []string{cli.Dash(p.Path), p.Code, p.Message})
 			}
-			if err := o.out.table([]string{"PATH", "PROBLEM", "WHAT IS WRONG"}, rows); err != nil {
+			if err := o.Out.Table([]string{"PATH", "PROBLEM", "WHAT IS WRONG"}, rows); err != nil {
 				return err
 			}
 		}
 		if v.ExtraNames > 0 {
-			o.out.say("not in the manifest and ignored: %s, such as %s", human.Count(uint64(v.ExtraNames), "name"), oneLine(v.Extras[0]))
+			o.Out.Say("not in the manifest and ignored: %s, such as %s", human.Count(uint64(v.ExtraNames), "name"), cli.OneLine(v.Extras[0]))
 		}
 		return nil
 	})
@@ -124,29 +125,30 @@ func (o *options) showVerdict(v *verdict) error {
 		return err
 	}
 	if v.OK {
-		if !o.json {
-			o.out.text("the directory is what its manifest says")
+		if !o.JSON {
+			o.Out.Text("the directory is what its manifest says")
 		}
 		return nil
 	}
-	return exitf(ExitFailed, "the directory is not what its manifest says: %s", human.Count(uint64(len(v.Problems)+v.MoreProblems), "problem"))
+	return cli.Exitf(cli.ExitFailed, "the directory is not what its manifest says: %s", human.Count(uint64(len(v.Problems)+v.MoreProblems), "problem"))
 }
 
 // readingLine shows on a terminal how far the reading is; nil elsewhere.
-func (o *options) readingLine() (progress func(done, total uint64), finish func()) {
-	if !o.stdio.IsTerminal || o.json {
+func readingLine(o *cli.Options) (progress func(done, total uint64), finish func()) {
+	if !o.Stdio.IsTerminal || o.JSON {
 		return nil, func() {}
 	}
 	var last time.Time
 	shown := false
-	begun := o.now()
+	begun := o.Now()
 	progress = func(done, total uint64) {
-		now := o.now()
+		now := o.Now()
 		if now.Sub(last) < 200*time.Millisecond || total == 0 {
 			return
 		}
 		last, shown = now, true
-		line := fmt.Sprintf("[%s] %7s  %s of %s", bar(float64(done)/float64(total), 30, o.stdio.speaksUTF8()), percent(float64(done)/float64(total)), sizeText(done), sizeText(total))
+		line := fmt.Sprintf("[%s] %7s  %s of %s", bar(float64(done)/float64(total), 30, speaksUTF8(o.Stdio)),
+			percent(float64(done)/float64(total)), sizeText(done), sizeText(total))
 		if passed := now.Sub(begun).Seconds(); passed >= 1 && done > 0 {
 			rate := uint64(float64(done) / passed)
 			line += "   " + sizeText(rate) + "/s"
@@ -154,11 +156,11 @@ func (o *options) readingLine() (progress func(done, total uint64), finish func(
 				line += "   ETA " + left
 			}
 		}
-		fmt.Fprintf(o.stdio.Err, "\r\x1b[K%s", fit(line, o.stdio.columns()-1))
+		fmt.Fprintf(o.Stdio.Err, "\r\x1b[K%s", fit(line, columns(o.Stdio)-1))
 	}
 	return progress, func() {
 		if shown {
-			fmt.Fprint(o.stdio.Err, "\r\x1b[K")
+			fmt.Fprint(o.Stdio.Err, "\r\x1b[K")
 		}
 	}
 }

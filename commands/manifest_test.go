@@ -16,6 +16,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/commands/cli"
 )
 
 // jobDirectory writes a job directory with one file and returns its path.
@@ -70,40 +71,42 @@ func TestManifestVerify(t *testing.T) {
 	dir := jobDirectory(t)
 	run := func(terminal bool, args ...string) (code int, out, talk string) {
 		var o, e bytes.Buffer
-		opts := newOptions(Stdio{Out: &o, Err: &e, IsTerminal: terminal}, Assets{})
-		code = opts.execute(t.Context(), append([]string{"manifest", "verify"}, args...))
+		opts := cli.NewOptions(cli.Stdio{Out: &o, Err: &e, IsTerminal: terminal}, cli.Assets{})
+		code = execute(t.Context(), opts, append([]string{"manifest", "verify"}, args...))
 		return code, o.String(), e.String()
 	}
-	if code, out, talk := run(false, dir); code != ExitOK || !strings.Contains(out, "1 file, 17 B") || !strings.Contains(out, "is what its manifest says") || talk != "" {
+	if code, out, talk := run(false, dir); code != cli.ExitOK || !strings.Contains(out, "1 file, 17 B") || !strings.Contains(out,
+		"is what its manifest says") || talk != "" {
 		t.Errorf("good: %d %s%s", code, out, talk)
 	}
-	if code, out, _ := run(false, dir, "--json"); code != ExitOK || !strings.HasPrefix(out, `{"schema_version":1,"verdict":{"ok":true,`) ||
+	if code, out, _ := run(false, dir, "--json"); code != cli.ExitOK || !strings.HasPrefix(out, `{"schema_version":1,"verdict":{"ok":true,`) ||
 		!strings.Contains(out, `"job_id":"0190c5f0-0000-7000-8000-000000000001","attempt":3,`) || !strings.Contains(out, `"problems":[]`) {
 		t.Errorf("good: %d %s", code, out)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "stray"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, talk := run(true, dir); code != ExitOK || !strings.Contains(talk, "not in the manifest and ignored: 1 name, such as stray") {
+	if code, _, talk := run(true, dir); code != cli.ExitOK || !strings.Contains(talk, "not in the manifest and ignored: 1 name, such as stray") {
 		t.Errorf("with another name: %d %s", code, talk)
 	}
 	// One byte of the payload is another one.
 	if err := os.WriteFile(filepath.Join(dir, filepath.FromSlash(layout.PayloadName(0))), []byte("what was archiveD"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, talk := run(false, dir); code != ExitFailed || !strings.Contains(out, "integrity_failure") || !strings.Contains(talk, "is not what its manifest says: 1 problem") {
+	if code, out, talk := run(false, dir); code != cli.ExitFailed || !strings.Contains(out,
+		"integrity_failure") || !strings.Contains(talk, "is not what its manifest says: 1 problem") {
 		t.Errorf("changed: %d %s%s", code, out, talk)
 	}
-	if code, out, _ := run(false, dir, "--json"); code != ExitFailed || strings.Count(out, "\n") != 1 || !strings.Contains(out, `"ok":false`) {
+	if code, out, _ := run(false, dir, "--json"); code != cli.ExitFailed || strings.Count(out, "\n") != 1 || !strings.Contains(out, `"ok":false`) {
 		t.Errorf("changed: %d %s", code, out)
 	}
-	if code, _, _ := run(false, filepath.Join(dir, "nowhere")); code != ExitNotFound {
+	if code, _, _ := run(false, filepath.Join(dir, "nowhere")); code != cli.ExitNotFound {
 		t.Errorf("no directory: %d", code)
 	}
-	if code, _, _ := run(false, filepath.Join(dir, "manifest.json")); code != ExitUsage {
+	if code, _, _ := run(false, filepath.Join(dir, "manifest.json")); code != cli.ExitUsage {
 		t.Errorf("a file: %d", code)
 	}
-	if code, _, _ := run(false, t.TempDir()); code != ExitFailed {
+	if code, _, _ := run(false, t.TempDir()); code != cli.ExitFailed {
 		t.Errorf("an empty directory: %d", code)
 	}
 }

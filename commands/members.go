@@ -6,16 +6,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
 // membersOptions say which memberships a command is about: those of the project, or those for all projects.
 type membersOptions struct {
-	*options
+	*cli.Options
 	all bool
 }
 
-func newMembersCommand(opts *options) *cobra.Command {
+func newMembersCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "members",
 		Short: "Manage users' roles in projects",
@@ -24,7 +25,7 @@ server itself. Rooms do not depend on it. A user is named by email, name or id.`
 		Example: `  signalbox members set ben@example.com operator --project payments
   signalbox members list --all-projects`,
 	}
-	m := &membersOptions{options: opts}
+	m := &membersOptions{Options: opts}
 	cmd.AddCommand(newMembersListCommand(m), newMembersSetCommand(m), newMembersRemoveCommand(m))
 	for _, sub := range cmd.Commands() {
 		sub.Flags().BoolVar(&m.all, "all-projects", false, "in all projects instead of one")
@@ -32,19 +33,19 @@ server itself. Rooms do not depend on it. A user is named by email, name or id.`
 	return cmd
 }
 
-func (m *membersOptions) route(cmd *cobra.Command) (*client, string, error) {
-	if m.all && m.project != "" {
-		return nil, "", usagef("--all-projects excludes --project")
+func (m *membersOptions) route(cmd *cobra.Command) (*cli.Client, string, error) {
+	if m.all && m.Project != "" {
+		return nil, "", cli.Usagef("--all-projects excludes --project")
 	}
 	if m.all {
-		c := m.newClient()
+		c := m.Client()
 		return c, "/memberships", c.Err()
 	}
-	s := m.newScope(cmd.Context())
-	return s.client, s.path("memberships"), s.Err()
+	s := m.Scope(cmd.Context())
+	return s.Client, s.Path("memberships"), s.Err()
 }
 
-func memberOf(m shape.Membership) string { return cmp.Or(text(m.ProjectSlug), "all projects") }
+func memberOf(m shape.Membership) string { return cmp.Or(cli.Text(m.ProjectSlug), "all projects") }
 
 func newMembersListCommand(opts *membersOptions) *cobra.Command {
 	return &cobra.Command{
@@ -52,17 +53,17 @@ func newMembersListCommand(opts *membersOptions) *cobra.Command {
 		Short: "List who has which role",
 		Example: `  signalbox members list --project payments
   signalbox members list --all-projects --json`,
-		RunE: runList(opts.options, listing[shape.Membership]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Membership], error) {
+		RunE: cli.RunList(opts.Options, cli.Listing[shape.Membership]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Membership], error) {
 				c, path, err := opts.route(cmd)
 				if err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.Membership](cmd.Context(), c, path, nil)
+				return cli.FetchAll[shape.Membership](cmd.Context(), c, path, nil)
 			},
-			header: []string{"NAME", "EMAIL", "ROLE", "PROJECT", "DISABLED", "SINCE"},
-			row: func(m shape.Membership) []string {
-				return []string{m.Name, m.Email, m.Role, memberOf(m), yesNo(m.Disabled), opts.out.when(&m.UpdatedAt)}
+			Header: []string{"NAME", "EMAIL", "ROLE", "PROJECT", "DISABLED", "SINCE"},
+			Row: func(m shape.Membership) []string {
+				return []string{m.Name, m.Email, m.Role, memberOf(m), cli.YesNo(m.Disabled), opts.Out.When(&m.UpdatedAt)}
 			},
 		}),
 	}
@@ -79,18 +80,18 @@ func newMembersSetCommand(opts *membersOptions) *cobra.Command {
 			if len(args) == 1 {
 				return []string{"viewer", "operator", "admin", "auditor"}, cobra.ShellCompDirectiveNoFileComp
 			}
-			return firstArg(opts.completePeople())(cmd, args, prefix)
+			return cli.FirstArg(opts.CompletePeople())(cmd, args, prefix)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, path, err := opts.route(cmd)
 			if err != nil {
 				return err
 			}
-			var m record[shape.Membership]
-			if err := c.post(cmd.Context(), path, shape.NewMembership{Person: args[0], Role: args[1]}, &m); err != nil {
+			var m cli.Record[shape.Membership]
+			if err := c.Post(cmd.Context(), path, shape.NewMembership{Person: args[0], Role: args[1]}, &m); err != nil {
 				return err
 			}
-			return opts.print(newDoc("membership", m), opts.out.line("%s is %s in %s", oneLine(m.V.Email), m.V.Role, memberOf(m.V)))
+			return opts.Print(cli.Doc("membership", m), opts.Out.Line("%s is %s in %s", cli.OneLine(m.V.Email), m.V.Role, memberOf(m.V)))
 		},
 	}
 }
@@ -104,16 +105,16 @@ removes only the one for all projects. To block a user entirely, use signalbox p
 		Example: `  signalbox members remove ben@example.com --project payments
   signalbox members remove ada@example.com --all-projects --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, path, err := opts.route(cmd)
 			if err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, path+apiPath(args[0]), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, path+cli.APIPath(args[0]), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("person", args[0]).with("removed", true), opts.out.line("membership of %s removed", oneLine(args[0])))
+			return opts.Print(cli.Doc("person", args[0]).With("removed", true), opts.Out.Line("membership of %s removed", cli.OneLine(args[0])))
 		},
 	}
 }

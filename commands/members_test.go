@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -13,7 +14,7 @@ func TestMembers(t *testing.T) {
 	r := &run{dir: appliancetest.ShortDir(t)}
 	serveForTest(t, r.dir)
 	var done struct{}
-	runJSON(t, r, ExitOK, &done, "people", "create", "ben@example.com")
+	runJSON(t, r, cli.ExitOK, &done, "people", "create", "ben@example.com")
 	for _, step := range []struct {
 		args []string
 		want string
@@ -24,12 +25,12 @@ func TestMembers(t *testing.T) {
 		{[]string{"remove", "ben", "--all-projects"}, "operator in default;"},
 		{[]string{"remove", "ben@example.com"}, ""},
 	} {
-		runJSON(t, r, ExitOK, &done, append([]string{"members"}, step.args...)...)
+		runJSON(t, r, cli.ExitOK, &done, append([]string{"members"}, step.args...)...)
 		var listed struct{ Items []shape.Membership }
-		runJSON(t, r, ExitOK, &listed, "members", "list")
+		runJSON(t, r, cli.ExitOK, &listed, "members", "list")
 		got := ""
 		for _, m := range listed.Items {
-			got += m.Role + " in " + cmp.Or(text(m.ProjectSlug), "all projects") + ";"
+			got += m.Role + " in " + cmp.Or(cli.Text(m.ProjectSlug), "all projects") + ";"
 		}
 		if got != step.want {
 			t.Errorf("after %v: %q, want %q", step.args, got, step.want)

@@ -10,12 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/notifysend"
 )
 
-func newNotificationsCommand(opts *options) *cobra.Command {
+func newNotificationsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "notifications",
 		Short: "Manage notification channels, rules and deliveries",
@@ -34,9 +35,9 @@ message. A message is sent at least once, and keeps its id across attempts.`,
 	return cmd
 }
 
-func newNotificationsListCommand(opts *options) *cobra.Command {
+func newNotificationsListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f       filters
+		f       cli.Filters
 		channel string
 	)
 	cmd := &cobra.Command{
@@ -44,35 +45,35 @@ func newNotificationsListCommand(opts *options) *cobra.Command {
 		Short: "List notifications, newest first",
 		Example: `  signalbox notifications list
   signalbox notifications list --state dead --channel ops --json`,
-		RunE: runList(opts, listing[shape.Notification]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Notification], error) {
-				s := opts.newScope(cmd.Context())
-				query := shape.NotificationsQuery{State: f.state}
+		RunE: cli.RunList(opts, cli.Listing[shape.Notification]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Notification], error) {
+				s := opts.Scope(cmd.Context())
+				query := shape.NotificationsQuery{State: f.State}
 				if channel != "" {
-					c, err := s.channel(cmd.Context(), channel)
+					c, err := findChannel(cmd.Context(), s, channel)
 					if err != nil {
 						return nil, err
 					}
 					query.ChannelID = shape.UUID(c.V.ID)
 				}
-				return fetchPages[shape.Notification](cmd.Context(), s, s.path("notifications"), bind.Values(query), &f)
+				return cli.FetchPages[shape.Notification](cmd.Context(), s, s.Path("notifications"), bind.Values(query), &f)
 			},
-			header: []string{"ID", "STATE", "CHANNEL", "TRIGGER", "SUBJECT", "ATTEMPTS", "CREATED", "LAST ERROR"},
-			row: func(n shape.Notification) []string {
-				return []string{shortID(n.ID), n.State, n.ChannelName, n.Trigger, truncate.FitRunes(n.Subject, 70), itoa(n.Attempts),
-					opts.out.when(&n.CreatedAt), dash(truncate.FitRunes(text(n.LastError), 60))}
+			Header: []string{"ID", "STATE", "CHANNEL", "TRIGGER", "SUBJECT", "ATTEMPTS", "CREATED", "LAST ERROR"},
+			Row: func(n shape.Notification) []string {
+				return []string{cli.ShortID(n.ID), n.State, n.ChannelName, n.Trigger, truncate.FitRunes(n.Subject, 70), cli.Itoa(n.Attempts),
+					opts.Out.When(&n.CreatedAt), cli.Dash(truncate.FitRunes(cli.Text(n.LastError), 60))}
 			},
 		}),
 	}
-	f.addState(cmd, "pending", "delivered", "dead")
+	f.AddState(cmd, "pending", "delivered", "dead")
 	cmd.Flags().StringVar(&channel, "channel", "", "only this channel: name, id or unique id prefix")
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
 	return cmd
 }
 
-func newNotificationsShowCommand(opts *options) *cobra.Command {
+func newNotificationsShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NOTIFICATION",
 		Short: "Show one notification with its text",
@@ -81,37 +82,37 @@ func newNotificationsShowCommand(opts *options) *cobra.Command {
   signalbox notifications show 4f1c --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.notification(cmd.Context(), args[0])
+			s, id, err := resolveNotification(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var n record[shape.NotificationDetail]
-			if err := s.get(cmd.Context(), s.path("notifications", id), nil, &n); err != nil {
+			var n cli.Record[shape.NotificationDetail]
+			if err := s.Get(cmd.Context(), s.Path("notifications", id), nil, &n); err != nil {
 				return err
 			}
-			return opts.showNotification(n)
+			return showNotification(opts, n)
 		},
 	}
 }
 
-func (o *options) showNotification(n record[shape.NotificationDetail]) error {
-	return o.print(newDoc("notification", n), func() error {
+func showNotification(o *cli.Options, n cli.Record[shape.NotificationDetail]) error {
+	return o.Print(cli.Doc("notification", n), func() error {
 		v := n.V
-		err := o.out.facts([2]string{"id", v.ID}, [2]string{"state", v.State}, [2]string{"channel", v.ChannelName}, [2]string{"rule", v.RuleName},
-			[2]string{"trigger", v.Trigger}, [2]string{"subject", v.Subject}, [2]string{"occurrences", itoa(v.Collected)},
-			[2]string{"attempts", itoa(v.Attempts)}, [2]string{"next attempt", o.out.when(v.NextAttemptAt)},
-			[2]string{"last error", text(v.LastError)}, [2]string{"created", o.out.when(&v.CreatedAt)}, [2]string{"ended", o.out.when(v.EndedAt)})
+		err := o.Out.Facts([2]string{"id", v.ID}, [2]string{"state", v.State}, [2]string{"channel", v.ChannelName}, [2]string{"rule", v.RuleName},
+			[2]string{"trigger", v.Trigger}, [2]string{"subject", v.Subject}, [2]string{"occurrences", cli.Itoa(v.Collected)},
+			[2]string{"attempts", cli.Itoa(v.Attempts)}, [2]string{"next attempt", o.Out.When(v.NextAttemptAt)},
+			[2]string{"last error", cli.Text(v.LastError)}, [2]string{"created", o.Out.When(&v.CreatedAt)}, [2]string{"ended", o.Out.When(v.EndedAt)})
 		var body *struct {
 			Text string `json:"text"`
 		}
 		if err == nil && json.Unmarshal(v.Body.Raw, &body) == nil && body != nil {
-			o.out.text("\n%s", strings.TrimRight(printable(body.Text), "\n"))
+			o.Out.Text("\n%s", strings.TrimRight(cli.Printable(body.Text), "\n"))
 		}
 		return err
 	})
 }
 
-func newNotificationsRetryCommand(opts *options) *cobra.Command {
+func newNotificationsRetryCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry NOTIFICATION",
 		Short: "Send a dead notification again",
@@ -120,20 +121,20 @@ func newNotificationsRetryCommand(opts *options) *cobra.Command {
   signalbox notifications retry 4f1c --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, id, err := opts.notification(cmd.Context(), args[0])
+			s, id, err := resolveNotification(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var n record[shape.NotificationDetail]
-			if err := s.post(cmd.Context(), s.path("notifications", id, "retry"), nil, &n); err != nil {
+			var n cli.Record[shape.NotificationDetail]
+			if err := s.Post(cmd.Context(), s.Path("notifications", id, "retry"), nil, &n); err != nil {
 				return err
 			}
-			return opts.showNotification(n)
+			return showNotification(opts, n)
 		},
 	}
 }
 
-func newNotificationsTestCommand(opts *options) *cobra.Command {
+func newNotificationsTestCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "test CHANNEL",
 		Short: "Send a test message through a channel",
@@ -143,19 +144,19 @@ It exits with 1 when the message was not accepted.`,
   signalbox notifications test ops --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, c, err := opts.theChannel(cmd.Context(), args[0])
+			s, c, err := resolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var n record[shape.NotificationDetail]
-			patient := *s.client
-			patient.timeout += notifysend.MaxExtraTime // the server ends the attempt, and says why
-			if err := patient.post(cmd.Context(), s.path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
+			var n cli.Record[shape.NotificationDetail]
+			patient := *s.Client
+			patient.Timeout += notifysend.MaxExtraTime // the server ends the attempt, and says why
+			if err := patient.Post(cmd.Context(), s.Path("notifications", "channels", c.V.ID, "test"), nil, &n); err != nil {
 				return err
 			}
-			err = opts.print(newDoc("notification", n), func() error {
+			err = opts.Print(cli.Doc("notification", n), func() error {
 				if n.V.State == "delivered" {
-					opts.out.text("the message was accepted by %s", oneLine(c.V.Target))
+					opts.Out.Text("the message was accepted by %s", cli.OneLine(c.V.Target))
 				}
 				return nil
 			})
@@ -163,28 +164,28 @@ It exits with 1 when the message was not accepted.`,
 				return err
 			}
 			if n.V.State != "delivered" {
-				return exitf(ExitFailed, "the message was not accepted: %s", text(n.V.LastError))
+				return cli.Exitf(cli.ExitFailed, "the message was not accepted: %s", cli.Text(n.V.LastError))
 			}
 			return nil
 		},
 	}
 }
 
-// notification finds the id of a notification by a beginning of it, among the newest.
-func (o *options) notification(ctx context.Context, arg string) (*scope, string, error) {
-	s := o.newScope(ctx)
+// resolveNotification finds the id of a notification by a beginning of it, among the newest.
+func resolveNotification(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(ctx)
 	if err := s.Err(); err != nil {
 		return nil, "", err
 	}
-	if id, ok := fullID(arg); ok {
+	if id, ok := cli.FullID(arg); ok {
 		return s, id, nil
 	}
 	prefix := strings.ToLower(strings.ReplaceAll(arg, "-", ""))
-	if !hexPrefix.MatchString(prefix) {
-		return nil, "", usagef("%q is not an id: give a UUID or at least its first four hex digits", arg)
+	if !cli.HexPrefix.MatchString(prefix) {
+		return nil, "", cli.Usagef("%q is not an id: give a UUID or at least its first four hex digits", arg)
 	}
 	const newest = 5000
-	rows, _, err := list[shape.Notification](ctx, s, s.path("notifications"), bind.Values(shape.NotificationsQuery{}), newest)
+	rows, _, err := cli.List[shape.Notification](ctx, s, s.Path("notifications"), bind.Values(shape.NotificationsQuery{}), newest)
 	if err != nil {
 		return nil, "", err
 	}
@@ -197,44 +198,20 @@ func (o *options) notification(ctx context.Context, arg string) (*scope, string,
 	}
 	switch len(ids) {
 	case 0:
-		return nil, "", notFound("no notification %q among the newest %d", arg, newest)
+		return nil, "", cli.NotFound("no notification %q among the newest %d", arg, newest)
 	case 1:
 		return s, ids[0], nil
 	}
-	return nil, "", ambiguous("notification", arg, candidates)
-}
-
-// pick finds one of a list by its name, its id or a unique beginning of its id.
-func pick[T any](what, arg string, rows []record[T], of func(T) (id, name string)) (record[T], error) {
-	var found []record[T]
-	var candidates []string
-	prefix := strings.ToLower(strings.ReplaceAll(arg, "-", ""))
-	for _, r := range rows {
-		id, name := of(r.V)
-		if name == arg || id == strings.ToLower(arg) {
-			return r, nil
-		}
-		if hexPrefix.MatchString(prefix) && strings.HasPrefix(strings.ReplaceAll(id, "-", ""), prefix) {
-			found = append(found, r)
-			candidates = append(candidates, id+" "+name)
-		}
-	}
-	switch len(found) {
-	case 0:
-		return record[T]{}, notFound("no notification %s %q", what, arg)
-	case 1:
-		return found[0], nil
-	}
-	return record[T]{}, ambiguous("notification "+what, arg, candidates)
+	return nil, "", cli.Ambiguous("notification", arg, candidates)
 }
 
 // deleteNamed asks, deletes and tells.
-func (o *options) deleteNamed(ctx context.Context, s *scope, confirm *confirmation, what, plural, id, name, warning string) error {
-	if err := confirm.ask(o, fmt.Sprintf("Delete notification %s %s?%s", what, name, warning)); err != nil {
+func deleteNamed(ctx context.Context, o *cli.Options, s *cli.Scope, confirm *cli.Confirmation, what, plural, id, name, warning string) error {
+	if err := confirm.Ask(o, fmt.Sprintf("Delete notification %s %s?%s", what, name, warning)); err != nil {
 		return err
 	}
-	if err := s.do(ctx, http.MethodDelete, s.path("notifications", plural, id), nil, nil, nil); err != nil {
+	if err := s.Do(ctx, http.MethodDelete, s.Path("notifications", plural, id), nil, nil, nil); err != nil {
 		return err
 	}
-	return o.print(newDoc(what+"_id", id).with("deleted", true), o.out.line("notification %s %s deleted", what, oneLine(name)))
+	return o.Print(cli.Doc(what+"_id", id).With("deleted", true), o.Out.Line("notification %s %s deleted", what, cli.OneLine(name)))
 }

@@ -9,29 +9,30 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func (s *scope) channels(ctx context.Context) (rows []record[shape.MadeChannel], err error) {
-	err = s.get(ctx, s.path("notifications", "channels"), nil, &rows)
+func fetchChannels(ctx context.Context, s *cli.Scope) (rows []cli.Record[shape.MadeChannel], err error) {
+	err = s.Get(ctx, s.Path("notifications", "channels"), nil, &rows)
 	return rows, err
 }
 
-func (s *scope) channel(ctx context.Context, arg string) (record[shape.MadeChannel], error) {
-	rows, err := s.channels(ctx)
+func findChannel(ctx context.Context, s *cli.Scope, arg string) (cli.Record[shape.MadeChannel], error) {
+	rows, err := fetchChannels(ctx, s)
 	if err != nil {
-		return record[shape.MadeChannel]{}, err
+		return cli.Record[shape.MadeChannel]{}, err
 	}
-	return pick("channel", arg, rows, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
+	return cli.Pick("channel", arg, rows, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
 }
 
-func (o *options) theChannel(ctx context.Context, arg string) (*scope, record[shape.MadeChannel], error) {
-	s := o.newScope(ctx)
-	c, err := s.channel(ctx, arg)
+func resolveChannel(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, cli.Record[shape.MadeChannel], error) {
+	s := o.Scope(ctx)
+	c, err := findChannel(ctx, s, arg)
 	return s, c, err
 }
 
-func newChannelsCommand(opts *options) *cobra.Command {
+func newChannelsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "channels",
 		Short:   "Manage notification channels",
@@ -42,20 +43,20 @@ func newChannelsCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newChannelsListCommand(opts *options) *cobra.Command {
+func newChannelsListCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List channels; their settings are never shown",
 		Example: `  signalbox notifications channels list
   signalbox notifications channels list --json`,
-		RunE: runList(opts, listing[shape.MadeChannel]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.MadeChannel], error) {
-				s := opts.newScope(cmd.Context())
-				return onePage(s.channels(cmd.Context()))
+		RunE: cli.RunList(opts, cli.Listing[shape.MadeChannel]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.MadeChannel], error) {
+				s := opts.Scope(cmd.Context())
+				return cli.OnePage(fetchChannels(cmd.Context(), s))
 			},
-			header: []string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"},
-			row: func(r shape.MadeChannel) []string {
-				return []string{r.Name, r.Kind, r.Target, channelState(&r), opts.out.when(&r.CreatedAt), r.ID}
+			Header: []string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"},
+			Row: func(r shape.MadeChannel) []string {
+				return []string{r.Name, r.Kind, r.Target, channelState(&r), opts.Out.When(&r.CreatedAt), r.ID}
 			},
 		}),
 	}
@@ -76,7 +77,7 @@ func onOff(on bool) string {
 	return "off"
 }
 
-func newChannelsCreateCommand(opts *options) *cobra.Command {
+func newChannelsCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		f    channelFlags
 		kind string
@@ -101,25 +102,25 @@ With a project's first channel, the command offers one rule for everything that 
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if kind == "" {
-				return usagef("--kind: is required: %s", strings.Join(channelKinds, ", "))
+				return cli.Usagef("--kind: is required: %s", strings.Join(channelKinds, ", "))
 			}
 			settings, err := f.settings(opts, kind)
 			if err != nil {
 				return err
 			}
-			s := opts.newScope(cmd.Context())
-			var c record[shape.MadeChannel]
+			s := opts.Scope(cmd.Context())
+			var c cli.Record[shape.MadeChannel]
 			body := shape.NewChannel{Name: args[0], Kind: kind, Settings: settings, IsEnabled: new(!off)}
-			if err := s.post(cmd.Context(), s.path("notifications", "channels"), body, &c); err != nil {
+			if err := s.Post(cmd.Context(), s.Path("notifications", "channels"), body, &c); err != nil {
 				return err
 			}
-			if err := opts.showChannel(c, "created"); err != nil {
+			if err := showChannel(opts, c, "created"); err != nil {
 				return err
 			}
-			return opts.offerCatchAll(cmd, s, c.V.Channel)
+			return offerCatchAll(opts, cmd, s, c.V.Channel)
 		},
 	}
-	cmd.Flags().Var(&oneOf{into: &kind, words: channelKinds}, "kind", strings.Join(channelKinds, ", "))
+	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: channelKinds}, "kind", strings.Join(channelKinds, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(channelKinds, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	f.add(cmd)
@@ -127,22 +128,22 @@ With a project's first channel, the command offers one rule for everything that 
 }
 
 // showChannel tells of a channel that was made or changed. A minted secret alone goes to stdout.
-func (o *options) showChannel(c record[shape.MadeChannel], what string) error {
+func showChannel(o *cli.Options, c cli.Record[shape.MadeChannel], what string) error {
 	for _, w := range c.V.Warnings {
-		o.out.say("warning: %s", w)
+		o.Out.Say("warning: %s", w)
 	}
-	return o.print(newDoc("channel", c), func() error {
-		if secret := text(c.V.SigningSecret); secret != "" {
-			o.out.text("%s", secret)
-			o.out.say("channel %s (%s) %s; its signing secret is not shown again", c.V.Name, c.V.Target, what)
+	return o.Print(cli.Doc("channel", c), func() error {
+		if secret := cli.Text(c.V.SigningSecret); secret != "" {
+			o.Out.Text("%s", secret)
+			o.Out.Say("channel %s (%s) %s; its signing secret is not shown again", c.V.Name, c.V.Target, what)
 			return nil
 		}
-		o.out.text("channel %s (%s) %s", oneLine(c.V.Name), oneLine(c.V.Target), what)
+		o.Out.Text("channel %s (%s) %s", cli.OneLine(c.V.Name), cli.OneLine(c.V.Target), what)
 		return nil
 	})
 }
 
-func newChannelsUpdateCommand(opts *options) *cobra.Command {
+func newChannelsUpdateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		f    channelFlags
 		name string
@@ -158,9 +159,9 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.ChannelPatch{Name: optional.Of(name)}
 			if name == "" && !f.changed() {
-				return usagef("nothing to change: give --name or settings")
+				return cli.Usagef("nothing to change: give --name or settings")
 			}
-			s, c, err := opts.theChannel(cmd.Context(), args[0])
+			s, c, err := resolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -169,11 +170,11 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 					return err
 				}
 			}
-			var out record[shape.MadeChannel]
-			if err := s.do(cmd.Context(), http.MethodPatch, s.path("notifications", "channels", c.V.ID), nil, body, &out); err != nil {
+			var out cli.Record[shape.MadeChannel]
+			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil, body, &out); err != nil {
 				return err
 			}
-			return opts.showChannel(out, "changed")
+			return showChannel(opts, out, "changed")
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "new name")
@@ -181,7 +182,7 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 	return cmd
 }
 
-func newChannelsSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
+func newChannelsSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Command {
 	short := "Enable a channel"
 	if !on {
 		short = "Disable a channel and drop its pending notifications"
@@ -193,36 +194,36 @@ func newChannelsSwitchCommand(opts *options, verb string, on bool) *cobra.Comman
 			verb),
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, c, err := opts.theChannel(cmd.Context(), args[0])
+			s, c, err := resolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			var out record[shape.MadeChannel]
-			if err := s.do(cmd.Context(), http.MethodPatch, s.path("notifications", "channels", c.V.ID), nil,
+			var out cli.Record[shape.MadeChannel]
+			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil,
 				shape.ChannelPatch{IsEnabled: &on}, &out); err != nil {
 				return err
 			}
-			return opts.showChannel(out, enabledText(on))
+			return showChannel(opts, out, cli.EnabledText(on))
 		},
 	}
 }
 
-func newChannelsDeleteCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newChannelsDeleteCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:     "delete CHANNEL",
 		Short:   "Delete a channel with its notifications",
 		Example: "  signalbox notifications channels delete ops --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, c, err := opts.theChannel(cmd.Context(), args[0])
+			s, c, err := resolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.deleteNamed(cmd.Context(), s, &confirm, "channel", "channels", c.V.ID, c.V.Name,
+			return deleteNamed(cmd.Context(), opts, s, &confirm, "channel", "channels", c.V.ID, c.V.Name,
 				" Its sent and pending notifications are deleted too.")
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }

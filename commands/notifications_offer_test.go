@@ -6,15 +6,16 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
-	run := func(stdio Stdio, line string) string {
+	run := func(stdio cli.Stdio, line string) string {
 		var out, talk bytes.Buffer
 		stdio.Out, stdio.Err = &out, &talk
-		if code := Execute(t.Context(), strings.Fields(line), stdio, Assets{}); code != 0 {
+		if code := Execute(t.Context(), strings.Fields(line), stdio, cli.Assets{}); code != 0 {
 			t.Fatalf("%s: exit code %d: %s", line, code, &talk)
 		}
 		return talk.String()
@@ -34,16 +35,16 @@ func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
 				WHERE slug = ? AND trigger = 'needs_attention'`, project) == 1
 		}
 		create := "notifications channels create --kind room --room plaza --data-dir " + s.Config.DataDir + " --project " + project
-		talk := run(Stdio{In: strings.NewReader(c.answer), InIsTerminal: true, IsTerminal: c.terminal}, create+" ops")
+		talk := run(cli.Stdio{In: strings.NewReader(c.answer), InIsTerminal: true, IsTerminal: c.terminal}, create+" ops")
 		_, command, printed := strings.Cut(talk, "run: signalbox ")
 		if hasRule() != c.accepted || printed == c.accepted {
 			t.Fatalf("%s: has the rule: %t, after %q", project, hasRule(), talk)
 		}
-		if second := run(Stdio{}, create+" second"); second != "" {
+		if second := run(cli.Stdio{}, create+" second"); second != "" {
 			t.Errorf("%s: the second channel printed %q", project, second)
 		}
 		if printed {
-			run(Stdio{}, command)
+			run(cli.Stdio{}, command)
 		}
 		if !hasRule() {
 			t.Errorf("%s: %s created no rule", project, command)

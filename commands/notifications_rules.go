@@ -14,28 +14,29 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/trigger"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 var notificationTriggers = trigger.Names()
 
-func (s *scope) notificationRules(ctx context.Context) (rows []record[shape.Rule], err error) {
-	err = s.get(ctx, s.path("notifications", "rules"), nil, &rows)
+func notificationRules(ctx context.Context, s *cli.Scope) (rows []cli.Record[shape.Rule], err error) {
+	err = s.Get(ctx, s.Path("notifications", "rules"), nil, &rows)
 	return rows, err
 }
 
-func (o *options) theRule(ctx context.Context, arg string) (*scope, record[shape.Rule], error) {
-	s := o.newScope(ctx)
-	rows, err := s.notificationRules(ctx)
+func theRule(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, cli.Record[shape.Rule], error) {
+	s := o.Scope(ctx)
+	rows, err := notificationRules(ctx, s)
 	if err != nil {
-		return nil, record[shape.Rule]{}, err
+		return nil, cli.Record[shape.Rule]{}, err
 	}
-	r, err := pick("rule", arg, rows, func(r shape.Rule) (string, string) { return r.ID, r.Name })
+	r, err := cli.Pick("rule", arg, rows, func(r shape.Rule) (string, string) { return r.ID, r.Name })
 	return s, r, err
 }
 
-func newRulesCommand(opts *options) *cobra.Command {
+func newRulesCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "rules",
 		Short:   "Manage notification rules: which events go to which channels",
@@ -46,34 +47,34 @@ func newRulesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newRulesListCommand(opts *options) *cobra.Command {
+func newRulesListCommand(opts *cli.Options) *cobra.Command {
 	names := map[string]string{} // of channels
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List rules",
 		Example: `  signalbox notifications rules list
   signalbox notifications rules list --json`,
-		RunE: runList(opts, listing[shape.Rule]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Rule], error) {
-				s := opts.newScope(cmd.Context())
-				rows, err := s.notificationRules(cmd.Context())
-				if err != nil || opts.json {
-					return onePage(rows, err)
+		RunE: cli.RunList(opts, cli.Listing[shape.Rule]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Rule], error) {
+				s := opts.Scope(cmd.Context())
+				rows, err := notificationRules(cmd.Context(), s)
+				if err != nil || opts.JSON {
+					return cli.OnePage(rows, err)
 				}
-				channels, err := s.channels(cmd.Context())
+				channels, err := fetchChannels(cmd.Context(), s)
 				for _, c := range channels {
 					names[c.V.ID] = c.V.Name
 				}
-				return onePage(rows, err)
+				return cli.OnePage(rows, err)
 			},
-			header: []string{"NAME", "TRIGGER", "PATTERN", "GROUP", "CHANNELS", "STATE", "ID"},
-			row: func(r shape.Rule) []string {
+			Header: []string{"NAME", "TRIGGER", "PATTERN", "GROUP", "CHANNELS", "STATE", "ID"},
+			Row: func(r shape.Rule) []string {
 				to := make([]string, 0, len(r.Channels))
 				for _, id := range r.Channels {
 					to = append(to, names[id])
 				}
-				return []string{r.Name, r.Trigger, dash(text(r.Pattern)), human.Elapsed(time.Duration(r.GroupSeconds) * time.Second),
-					dash(strings.Join(to, ", ")), onOff(r.IsEnabled), r.ID}
+				return []string{r.Name, r.Trigger, cli.Dash(cli.Text(r.Pattern)), human.Elapsed(time.Duration(r.GroupSeconds) * time.Second),
+					cli.Dash(strings.Join(to, ", ")), onOff(r.IsEnabled), r.ID}
 			},
 		}),
 	}
@@ -87,34 +88,34 @@ type ruleFlags struct {
 }
 
 func (f *ruleFlags) add(cmd *cobra.Command) {
-	cmd.Flags().Var(&oneOf{into: &f.trigger, words: notificationTriggers}, "trigger", strings.Join(notificationTriggers, ", "))
+	cmd.Flags().Var(&cli.OneOf{Into: &f.trigger, Words: notificationTriggers}, "trigger", strings.Join(notificationTriggers, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("trigger", cobra.FixedCompletions(notificationTriggers, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().StringVar(&f.pattern, "pattern", "", "only matching names, with * and ?: of tasks, agents, schedules, actions, or for system_trouble "+
 		strings.Join(condition.Patterns(), ", "))
-	durationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "group repeats into one message per this interval, 10s to 24h")
+	cli.DurationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "group repeats into one message per this interval, 10s to 24h")
 	cmd.Flags().StringSliceVar(&f.channels, "channel", nil, "channel to notify: name, id or unique id prefix; repeatable")
 }
 
 // body is what was given.
-func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (*shape.NotificationRulePatch, error) {
+func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *cli.Scope) (*shape.NotificationRulePatch, error) {
 	body := &shape.NotificationRulePatch{Trigger: optional.Of(f.trigger)}
 	if cmd.Flags().Changed("pattern") {
 		body.Pattern = bind.Set(&f.pattern)
 	}
 	if cmd.Flags().Changed("group") {
 		if f.group < time.Second || f.group%time.Second != 0 {
-			return nil, usagef("--group: must be whole seconds, from 10s to 24h, got %s", human.Duration(f.group))
+			return nil, cli.Usagef("--group: must be whole seconds, from 10s to 24h, got %s", human.Duration(f.group))
 		}
 		body.GroupSeconds = new(int(f.group / time.Second))
 	}
 	if len(f.channels) > 0 {
-		all, err := s.channels(ctx)
+		all, err := fetchChannels(ctx, s)
 		if err != nil {
 			return nil, err
 		}
 		ids := make([]string, 0, len(f.channels))
 		for _, arg := range f.channels {
-			c, err := pick("channel", arg, all, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
+			c, err := cli.Pick("channel", arg, all, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
 			if err != nil {
 				return nil, err
 			}
@@ -125,31 +126,31 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *scope) (*sh
 	return body, nil
 }
 
-func (o *options) showRule(r record[shape.Rule], what string) error {
-	return o.print(newDoc("rule", r), func() error {
-		o.out.text("rule %s %s", oneLine(r.V.Name), what)
+func showRule(o *cli.Options, r cli.Record[shape.Rule], what string) error {
+	return o.Print(cli.Doc("rule", r), func() error {
+		o.Out.Text("rule %s %s", cli.OneLine(r.V.Name), what)
 		if r.V.CoversServer != nil && !*r.V.CoversServer {
-			o.out.say("beyond this project, it reports only what the owners of both the rule and its channel may read")
+			o.Out.Say("beyond this project, it reports only what the owners of both the rule and its channel may read")
 		}
 		return nil
 	})
 }
 
 // offerCatchAll follows a project's first channel, which sends nothing without a rule.
-func (o *options) offerCatchAll(cmd *cobra.Command, s *scope, c shape.Channel) error {
-	if o.json || !c.IsEnabled || !hasOnlyAChannel(cmd.Context(), s) {
+func offerCatchAll(o *cli.Options, cmd *cobra.Command, s *cli.Scope, c shape.Channel) error {
+	if o.JSON || !c.IsEnabled || !hasOnlyAChannel(cmd.Context(), s) {
 		return nil
 	}
 	const name = "attention"
-	if o.stdio.InIsTerminal && o.stdio.IsTerminal {
-		answer, err := o.newDialog().ask("Send everything that needs attention, in all projects that you can see, to "+c.Name+"?", "yes")
+	if o.Stdio.InIsTerminal && o.Stdio.IsTerminal {
+		answer, err := o.NewDialog().Ask("Send everything that needs attention, in all projects that you can see, to "+c.Name+"?", "yes")
 		if err == nil && (strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")) {
 			body := shape.NewNotificationRule{Name: name, Trigger: trigger.NeedsAttention, Channels: []shape.UUID{shape.UUID(c.ID)}}
-			var r record[shape.Rule]
-			if err := s.post(cmd.Context(), s.path("notifications", "rules"), body, &r); err != nil {
+			var r cli.Record[shape.Rule]
+			if err := s.Post(cmd.Context(), s.Path("notifications", "rules"), body, &r); err != nil {
 				return err
 			}
-			return o.showRule(r, "created")
+			return showRule(o, r, "created")
 		}
 	}
 	channel := c.Name
@@ -157,28 +158,28 @@ func (o *options) offerCatchAll(cmd *cobra.Command, s *scope, c shape.Channel) e
 		channel = c.ID
 	}
 	line := fmt.Sprintf("signalbox notifications rules create %s --trigger %s --channel %s --project %s",
-		name, trigger.NeedsAttention, shellQuote(channel), s.slug)
+		name, trigger.NeedsAttention, cli.ShellQuote(channel), s.Slug)
 	for _, target := range []string{"config", "data-dir", "server", "api-key-file", "ca-file"} {
 		f := cmd.Root().PersistentFlags().Lookup(target)
 		if f != nil && f.Changed {
-			line += " --" + target + " " + shellQuote(f.Value.String())
+			line += " --" + target + " " + cli.ShellQuote(f.Value.String())
 		}
 	}
-	o.out.say("to send it everything that needs attention, run: %s", line)
+	o.Out.Say("to send it everything that needs attention, run: %s", line)
 	return nil
 }
 
 // hasOnlyAChannel is false after an error: the channel was created, so the command must not fail.
-func hasOnlyAChannel(ctx context.Context, s *scope) bool {
-	channels, err := s.channels(ctx)
+func hasOnlyAChannel(ctx context.Context, s *cli.Scope) bool {
+	channels, err := fetchChannels(ctx, s)
 	if err != nil || len(channels) != 1 {
 		return false
 	}
-	rules, err := s.notificationRules(ctx)
+	rules, err := notificationRules(ctx, s)
 	return err == nil && len(rules) == 0
 }
 
-func newRulesCreateCommand(opts *options) *cobra.Command {
+func newRulesCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		f   ruleFlags
 		off bool
@@ -197,12 +198,12 @@ Start with the trigger needs_attention. It covers everything that needs a person
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.trigger == "" {
-				return usagef("--trigger: is required: %s", strings.Join(notificationTriggers, ", "))
+				return cli.Usagef("--trigger: is required: %s", strings.Join(notificationTriggers, ", "))
 			}
 			if len(f.channels) == 0 {
-				return usagef("--channel: is required")
+				return cli.Usagef("--channel: is required")
 			}
-			s := opts.newScope(cmd.Context())
+			s := opts.Scope(cmd.Context())
 			if err := s.Err(); err != nil {
 				return err
 			}
@@ -211,11 +212,11 @@ Start with the trigger needs_attention. It covers everything that needs a person
 				return err
 			}
 			body.Name, body.IsEnabled = &args[0], new(!off)
-			var r record[shape.Rule]
-			if err := s.post(cmd.Context(), s.path("notifications", "rules"), body.AsNew(), &r); err != nil {
+			var r cli.Record[shape.Rule]
+			if err := s.Post(cmd.Context(), s.Path("notifications", "rules"), body.AsNew(), &r); err != nil {
 				return err
 			}
-			return opts.showRule(r, "created")
+			return showRule(opts, r, "created")
 		},
 	}
 	f.add(cmd)
@@ -223,7 +224,7 @@ Start with the trigger needs_attention. It covers everything that needs a person
 	return cmd
 }
 
-func newRulesUpdateCommand(opts *options) *cobra.Command {
+func newRulesUpdateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		f    ruleFlags
 		name string
@@ -235,7 +236,7 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
   signalbox notifications rules update mail-failures --pattern '' --channel ops --channel phone`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := opts.theRule(cmd.Context(), args[0])
+			s, r, err := theRule(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
@@ -245,9 +246,9 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
 			}
 			body.Name = optional.Of(name)
 			if reflect.ValueOf(*body).IsZero() {
-				return usagef("nothing to change: give at least one flag")
+				return cli.Usagef("nothing to change: give at least one flag")
 			}
-			return opts.patchRule(cmd.Context(), s, r.V.ID, body, "changed")
+			return patchRule(cmd.Context(), opts, s, r.V.ID, body, "changed")
 		},
 	}
 	f.add(cmd)
@@ -255,15 +256,15 @@ func newRulesUpdateCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) patchRule(ctx context.Context, s *scope, id string, body *shape.NotificationRulePatch, what string) error {
-	var out record[shape.Rule]
-	if err := s.do(ctx, http.MethodPatch, s.path("notifications", "rules", id), nil, body, &out); err != nil {
+func patchRule(ctx context.Context, o *cli.Options, s *cli.Scope, id string, body *shape.NotificationRulePatch, what string) error {
+	var out cli.Record[shape.Rule]
+	if err := s.Do(ctx, http.MethodPatch, s.Path("notifications", "rules", id), nil, body, &out); err != nil {
 		return err
 	}
-	return o.showRule(out, what)
+	return showRule(o, out, what)
 }
 
-func newRulesSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
+func newRulesSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Command {
 	short := "Enable a rule"
 	if !on {
 		short = "Disable a rule and discard its unsent events"
@@ -274,30 +275,30 @@ func newRulesSwitchCommand(opts *options, verb string, on bool) *cobra.Command {
 		Example: fmt.Sprintf("  signalbox notifications rules %[1]s agents\n  signalbox notifications rules %[1]s agents --json", verb),
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := opts.theRule(cmd.Context(), args[0])
+			s, r, err := theRule(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.patchRule(cmd.Context(), s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, enabledText(on))
+			return patchRule(cmd.Context(), opts, s, r.V.ID, &shape.NotificationRulePatch{IsEnabled: &on}, cli.EnabledText(on))
 		},
 	}
 }
 
-func newRulesDeleteCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newRulesDeleteCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:     "delete RULE",
 		Short:   "Delete a rule; its notifications stay listed",
 		Example: "  signalbox notifications rules delete agents --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := opts.theRule(cmd.Context(), args[0])
+			s, r, err := theRule(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.deleteNamed(cmd.Context(), s, &confirm, "rule", "rules", r.V.ID, r.V.Name, "")
+			return deleteNamed(cmd.Context(), opts, s, &confirm, "rule", "rules", r.V.ID, r.V.Name, "")
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -15,7 +16,7 @@ import (
 // maxSendWait is the longest that the server waits for a message.
 const maxSendWait = shape.MaxWait * time.Second
 
-func newNotificationsSendCommand(opts *options) *cobra.Command {
+func newNotificationsSendCommand(opts *cli.Options) *cobra.Command {
 	var (
 		subject string
 		wait    bool
@@ -33,45 +34,45 @@ failed, and 7 that it is still pending.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if timeout < time.Second || timeout > maxSendWait {
-				return usagef("--timeout: must be 1s to 2m")
+				return cli.Usagef("--timeout: must be 1s to 2m")
 			}
 			body := shape.NewNotification{Subject: subject, Text: args[1]}
 			if args[1] == "-" {
-				if body.Text, err = opts.readText("TEXT", "-", maxTextFile); err != nil {
+				if body.Text, err = opts.ReadText("TEXT", "-", cli.MaxTextFile); err != nil {
 					return err
 				}
 			}
-			s, c, err := opts.theChannel(cmd.Context(), args[0])
+			s, c, err := resolveChannel(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			patient, query := *s.client, url.Values{}
+			patient, query := *s.Client, url.Values{}
 			if wait {
-				patient.timeout += timeout
+				patient.Timeout += timeout
 				query = bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(timeout / time.Second)})
 			}
-			var n record[shape.NotificationDetail]
-			if err := patient.do(cmd.Context(), http.MethodPost, s.path("notifications", "channels", c.V.ID, "send"), query, body, &n); err != nil {
+			var n cli.Record[shape.NotificationDetail]
+			if err := patient.Do(cmd.Context(), http.MethodPost, s.Path("notifications", "channels", c.V.ID, "send"), query, body, &n); err != nil {
 				return err
 			}
-			return opts.showSent(n, &c.V, wait)
+			return showSent(opts, n, &c.V, wait)
 		},
 	}
 	cmd.Flags().StringVar(&subject, "subject", "", "one line (default: the first line of the text)")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is delivered or has failed")
-	durationVar(cmd.Flags(), &timeout, "timeout", time.Minute, "timeout for --wait, up to 2m; then exit code 7, and the message stays queued")
+	cli.DurationVar(cmd.Flags(), &timeout, "timeout", time.Minute, "timeout for --wait, up to 2m; then exit code 7, and the message stays queued")
 	return cmd
 }
 
-func (o *options) showSent(n record[shape.NotificationDetail], channel *shape.MadeChannel, waited bool) error {
-	if err := o.print(newDoc("notification", n), o.out.line("notification %s is %s", n.V.ID, n.V.State)); err != nil {
+func showSent(o *cli.Options, n cli.Record[shape.NotificationDetail], channel *shape.MadeChannel, waited bool) error {
+	if err := o.Print(cli.Doc("notification", n), o.Out.Line("notification %s is %s", n.V.ID, n.V.State)); err != nil {
 		return err
 	}
 	switch {
 	case n.V.State == "dead":
-		return exitf(ExitFailed, "the message could not be delivered: %s", text(n.V.LastError))
+		return cli.Exitf(cli.ExitFailed, "the message could not be delivered: %s", cli.Text(n.V.LastError))
 	case n.V.State == "pending" && waited:
-		return exitf(ExitTimeout, "the message is still pending: %s", whyPending(text(n.V.LastError), channel.Failures))
+		return cli.Exitf(cli.ExitTimeout, "the message is still pending: %s", whyPending(cli.Text(n.V.LastError), channel.Failures))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 // TestNotificationsSend: a script's text reaches a service, and the exit code is the service's verdict.
@@ -31,22 +32,22 @@ func TestNotificationsSend(t *testing.T) {
 		code        int
 		says        string
 	}{
-		{"channels create ops --kind service --url-file -", "\ufeffntfy://" + ntfy.Listener.Addr().String() + "/t?scheme=http\r\n", ExitOK, "created"},
-		{"send ops - --subject Disks --wait --timeout 2m", "\ufeffvoll: é\r\n", ExitOK, "is delivered"},
-		{"send ops refused --wait --timeout 2m", "", ExitFailed, "answered 400"},
-		{"send ops unconfirmed --wait --timeout 1s", "", ExitTimeout, "still pending"},
-		{"send ops later --json", "", ExitOK, `"state":"pending"`},
-		{"send ops -", strings.Repeat("😀", 10001), ExitUsage, "1..10000 characters"},
-		{"send ops -", "\n", ExitUsage, "blank"},
-		{"send ops -", "caf\xe9", ExitUsage, "UTF-8"},
-		{"send nobody text", "", ExitNotFound, "nobody"},
-		{"channels disable ops", "", ExitOK, "disabled"},
-		{"send ops text", "", ExitConflict, "disabled"},
-		{"channels create m --kind email --host m.test --from a@m.test --to b@m.test --ehlo box", "", ExitUsage, "--ehlo: must be a full"},
+		{"channels create ops --kind service --url-file -", "\ufeffntfy://" + ntfy.Listener.Addr().String() + "/t?scheme=http\r\n", cli.ExitOK, "created"},
+		{"send ops - --subject Disks --wait --timeout 2m", "\ufeffvoll: é\r\n", cli.ExitOK, "is delivered"},
+		{"send ops refused --wait --timeout 2m", "", cli.ExitFailed, "answered 400"},
+		{"send ops unconfirmed --wait --timeout 1s", "", cli.ExitTimeout, "still pending"},
+		{"send ops later --json", "", cli.ExitOK, `"state":"pending"`},
+		{"send ops -", strings.Repeat("😀", 10001), cli.ExitUsage, "1..10000 characters"},
+		{"send ops -", "\n", cli.ExitUsage, "blank"},
+		{"send ops -", "caf\xe9", cli.ExitUsage, "UTF-8"},
+		{"send nobody text", "", cli.ExitNotFound, "nobody"},
+		{"channels disable ops", "", cli.ExitOK, "disabled"},
+		{"send ops text", "", cli.ExitConflict, "disabled"},
+		{"channels create m --kind email --host m.test --from a@m.test --to b@m.test --ehlo box", "", cli.ExitUsage, "--ehlo: must be a full"},
 	} {
 		var out strings.Builder
 		code := Execute(t.Context(), strings.Fields("notifications "+c.line),
-			Stdio{In: strings.NewReader(c.stdin), Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, Assets{})
+			cli.Stdio{In: strings.NewReader(c.stdin), Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, cli.Assets{})
 		if code != c.code || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%s: exit code %d: %s", c.line, code, &out)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"signalbox/appliance/notify"
+	"signalbox/commands/cli"
 	"signalbox/transport/notifysend"
 )
 
@@ -68,13 +69,13 @@ func (f *channelFlags) given(s notify.Field) bool {
 func (f *channelFlags) changed() bool { return slices.ContainsFunc(f.fields, f.given) }
 
 // settings returns the kind's settings, as the server takes them.
-func (f *channelFlags) settings(o *options, kind string) (_ json.RawMessage, err error) {
+func (f *channelFlags) settings(o *cli.Options, kind string) (_ json.RawMessage, err error) {
 	out := map[string]any{}
 	for _, s := range f.fields {
 		switch {
 		case !f.given(s):
 		case !slices.Contains(f.kinds[s.Name], kind):
-			o.out.say("warning: a channel of kind %s has no %s; it is ignored", kind, s.Name)
+			o.Out.Say("warning: a channel of kind %s has no %s; it is ignored", kind, s.Name)
 		case s.Type == notify.NumberField:
 			out[s.Name], err = f.set.GetInt(s.Name)
 		case s.Type == notify.ListField:
@@ -82,28 +83,28 @@ func (f *channelFlags) settings(o *options, kind string) (_ json.RawMessage, err
 		case f.set.Changed(s.Name):
 			out[s.Name], err = f.set.GetString(s.Name)
 		default:
-			out[s.Name], err = o.settingFile(s, f.set.Lookup(s.Name+"-file").Value.String())
+			out[s.Name], err = settingFile(o, s, f.set.Lookup(s.Name+"-file").Value.String())
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return marshal(out)
+	return cli.Marshal(out)
 }
 
 // settingFile reads a document whole, and of anything else the first line.
-func (o *options) settingFile(s notify.Field, path string) (string, error) {
+func settingFile(o *cli.Options, s notify.Field, path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
 	flag := "--" + s.Name + "-file"
-	content, err := o.readText(flag, path, maxSecretFile)
+	content, err := o.ReadText(flag, path, cli.MaxSecretFile)
 	if err != nil || s.Type == notify.DocumentField {
 		return content, err
 	}
 	line, _, _ := strings.Cut(content, "\n")
 	if line = strings.TrimSpace(line); line == "" {
-		return "", usagef("%s: the first line is empty", flag)
+		return "", cli.Usagef("%s: the first line is empty", flag)
 	}
 	return line, nil
 }

@@ -13,11 +13,12 @@ import (
 	"golang.org/x/term"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newPeopleCommand(opts *options) *cobra.Command {
+func newPeopleCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "people",
 		Aliases: []string{"users"},
@@ -31,29 +32,30 @@ email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
 		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
 		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts),
-		newSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com", func(cmd *cobra.Command, arg string) (*client, string, error) {
-			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, arg)
-			return c, apiPath("people", id), err
-		}))
+		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com",
+			func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
+				c, id, err := opts.Find(cmd.Context(), cli.KindPerson, arg)
+				return c, cli.APIPath("people", id), err
+			}))
 	return cmd
 }
 
-func newPeopleListCommand(opts *options) *cobra.Command {
+func newPeopleListCommand(opts *cli.Options) *cobra.Command {
 	var invited bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List users",
 		Example: `  signalbox people list
   signalbox people list --json`,
-		RunE: runList(opts, listing[shape.Person]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Person], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.Person]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Person], error) {
+				c := opts.Client()
 				query := bind.Values(shape.UsersQuery{ByRoomInvitation: invited})
-				return fetchAll[shape.Person](cmd.Context(), c, "/people", query)
+				return cli.FetchAll[shape.Person](cmd.Context(), c, "/people", query)
 			},
-			header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
-			row: func(p shape.Person) []string {
-				return []string{p.Name, p.Email, p.Role, p.Kind, personState(p), opts.out.when(&p.CreatedAt), p.ID}
+			Header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
+			Row: func(p shape.Person) []string {
+				return []string{p.Name, p.Email, p.Role, p.Kind, personState(p), opts.Out.When(&p.CreatedAt), p.ID}
 			},
 		}),
 	}
@@ -61,41 +63,41 @@ func newPeopleListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newPeopleShowCommand(opts *options) *cobra.Command {
+func newPeopleShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show PERSON",
 		Short: "Show a user",
 		Example: `  signalbox people show ben@example.com
   signalbox people show operator@localhost --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
 			if err != nil {
 				return err
 			}
-			var p record[shape.Person]
-			if err := c.get(cmd.Context(), apiPath("people", id), nil, &p); err != nil {
+			var p cli.Record[shape.Person]
+			if err := c.Get(cmd.Context(), cli.APIPath("people", id), nil, &p); err != nil {
 				return err
 			}
-			return opts.showPerson(p)
+			return showPerson(opts, p)
 		},
 	}
 }
 
-func (o *options) showPerson(p record[shape.Person]) error {
-	return o.print(newDoc("person", p), func() error {
-		return o.out.facts(
+func showPerson(o *cli.Options, p cli.Record[shape.Person]) error {
+	return o.Print(cli.Doc("person", p), func() error {
+		return o.Out.Facts(
 			[2]string{"name", p.V.Name}, [2]string{"email", p.V.Email}, [2]string{"id", p.V.ID}, [2]string{"role", p.V.Role},
-			[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.out.when(p.V.DisabledAt)},
-			[2]string{"created", o.out.when(&p.V.CreatedAt)}, [2]string{"updated", o.out.when(&p.V.UpdatedAt)})
+			[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.Out.When(p.V.DisabledAt)},
+			[2]string{"created", o.Out.When(&p.V.CreatedAt)}, [2]string{"updated", o.Out.When(&p.V.UpdatedAt)})
 	})
 }
 
 // personRoles are the roles of people (not of API keys).
 var personRoles = []string{"guest", "user", "admin"}
 
-func newPeopleCreateCommand(opts *options) *cobra.Command {
+func newPeopleCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		name, role   string
 		withPassword bool
@@ -116,66 +118,63 @@ other users of the machine could see. The admin role can manage everybody's room
 			if name == "" {
 				body.Name, _, _ = strings.Cut(args[0], "@")
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			if err := c.Err(); err != nil {
 				return err
 			}
 			if withPassword {
 				var err error
-				if body.Password, err = opts.readPassword(args[0]); err != nil {
+				if body.Password, err = readPassword(opts, args[0]); err != nil {
 					return err
 				}
 			}
-			var p record[shape.Person]
-			if err := c.post(cmd.Context(), "/people", body, &p); err != nil {
+			var p cli.Record[shape.Person]
+			if err := c.Post(cmd.Context(), "/people", body, &p); err != nil {
 				return err
 			}
-			return opts.showPerson(p)
+			return showPerson(opts, p)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name shown in rooms (default: the email's part before @)")
 	role = "user"
-	cmd.Flags().Var(&oneOf{into: &role, words: personRoles}, "role", "guest, user or admin")
+	cmd.Flags().Var(&cli.OneOf{Into: &role, Words: personRoles}, "role", "guest, user or admin")
 	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: prompt for it, or read the first line of stdin")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(personRoles, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
-// maxPasswordInput bounds what is read as a password; the server has the rule.
-const maxPasswordInput = 4096
-
-func (o *options) readPassword(whose string) (string, error) {
-	return o.readHidden("password", "Password for "+oneLine(whose)+": ", true)
+func readPassword(o *cli.Options, whose string) (string, error) {
+	return readHidden(o, "password", "Password for "+cli.OneLine(whose)+": ", true)
 }
 
 // readHidden asks on a terminal, without showing the answer, and otherwise takes the first line of stdin.
-func (o *options) readHidden(what, prompt string, twice bool) (string, error) {
-	in, ok := o.stdio.In.(*os.File)
-	if !ok || !o.stdio.InIsTerminal {
-		line, err := input.NewLines(o.stdio.In, maxPasswordInput).Next()
+func readHidden(o *cli.Options, what, prompt string, twice bool) (string, error) {
+	in, ok := o.Stdio.In.(*os.File)
+	if !ok || !o.Stdio.InIsTerminal {
+		line, err := input.NewLines(o.Stdio.In, cli.MaxPasswordInput).Next()
 		if err != nil && err != io.EOF {
-			return "", usagef("%s: stdin: %w", what, err)
+			return "", cli.Usagef("%s: stdin: %w", what, err)
 		}
 		if line == "" {
-			return "", usagef("%s: stdin is empty", what)
+			return "", cli.Usagef("%s: stdin is empty", what)
 		}
 		return line, nil
 	}
 	ask := func(prompt string) (string, error) {
-		fmt.Fprint(o.stdio.Err, prompt)
+		fmt.Fprint(o.Stdio.Err, prompt)
 		text, err := term.ReadPassword(int(in.Fd()))
-		fmt.Fprintln(o.stdio.Err)
+		fmt.Fprintln(o.Stdio.Err)
 		if errors.Is(err, io.EOF) {
-			return "", exitf(ExitFailed, "no %s given, nothing changed", what)
+			return "", cli.Exitf(cli.ExitFailed, "no %s given, nothing changed", what)
 		}
-		return string(text), cmp.Or(err, checkText(what, string(text)))
+		return string(text), cmp.Or(err, cli.CheckText(what, string(text)))
 	}
 	first, err := ask(prompt)
 	if err != nil {
 		return "", err
 	}
 	if first == "" {
-		return "", exitf(ExitFailed, "no %s given, nothing changed", what)
+		return "", cli.Exitf(cli.ExitFailed, "no %s given, nothing changed", what)
 	}
 	if !twice {
 		return first, nil
@@ -185,12 +184,12 @@ func (o *options) readHidden(what, prompt string, twice bool) (string, error) {
 		return "", err
 	}
 	if first != second {
-		return "", exitf(ExitFailed, "the %ss do not match, nothing changed", what)
+		return "", cli.Exitf(cli.ExitFailed, "the %ss do not match, nothing changed", what)
 	}
 	return first, nil
 }
 
-func newPeoplePasswordCommand(opts *options) *cobra.Command {
+func newPeoplePasswordCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "password PERSON",
 		Short: "Set a user's password and end their sessions",
@@ -199,29 +198,29 @@ It is never an argument, which other users of the machine could see.`,
 		Example: `  signalbox people password ben@example.com
   signalbox people password ben@example.com < ben.password`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
 			if err != nil {
 				return err
 			}
-			password, err := opts.readPassword(args[0])
+			password, err := readPassword(opts, args[0])
 			if err != nil {
 				return err
 			}
 			body := shape.SetUserPassword{Password: password}
-			if err := c.do(cmd.Context(), http.MethodPut, apiPath("people", id, "password"), nil, body, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodPut, cli.APIPath("people", id, "password"), nil, body, nil); err != nil {
 				return err
 			}
-			if !opts.json {
-				opts.out.text("password of %s set", oneLine(args[0]))
+			if !opts.JSON {
+				opts.Out.Text("password of %s set", cli.OneLine(args[0]))
 			}
-			return opts.reviewKeys(cmd, c, id, newDoc("person_id", id).with("password_set", true))
+			return reviewKeys(opts, cmd, c, id, cli.Doc("person_id", id).With("password_set", true))
 		},
 	}
 }
 
-func newPeopleRoleCommand(opts *options) *cobra.Command {
+func newPeopleRoleCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "role PERSON ROLE",
 		Short: "Set a user's role in rooms: guest, user or admin",
@@ -234,30 +233,30 @@ refused. A user also sees and changes public rooms, and has rooms and agents of 
 			if len(args) == 1 {
 				return personRoles, cobra.ShellCompDirectiveNoFileComp
 			}
-			return firstArg(opts.completePeople())(cmd, args, prefix)
+			return cli.FirstArg(opts.CompletePeople())(cmd, args, prefix)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodPut, "role", shape.SetUserRole{Role: args[1]})
+			return changePerson(opts, cmd, args[0], http.MethodPut, "role", shape.SetUserRole{Role: args[1]})
 		},
 	}
 }
 
 // changePerson asks for a change and shows the person.
-func (o *options) changePerson(cmd *cobra.Command, arg, method, what string, body any) error {
-	c, id, err := o.clientAnd(cmd.Context(), kindPerson, arg)
+func changePerson(o *cli.Options, cmd *cobra.Command, arg, method, what string, body any) error {
+	c, id, err := o.Find(cmd.Context(), cli.KindPerson, arg)
 	if err != nil {
 		return err
 	}
-	var p record[shape.Person]
-	if err := c.do(cmd.Context(), method, apiPath("people", id, what), nil, body, &p); err != nil {
+	var p cli.Record[shape.Person]
+	if err := c.Do(cmd.Context(), method, cli.APIPath("people", id, what), nil, body, &p); err != nil {
 		return err
 	}
-	return o.showPerson(p)
+	return showPerson(o, p)
 }
 
-func newPeopleDisableCommand(opts *options) *cobra.Command {
+func newPeopleDisableCommand(opts *cli.Options) *cobra.Command {
 	var heir string
-	var offer disableOffer
+	var offer cli.DisableOffer
 	cmd := &cobra.Command{
 		Use:   "disable PERSON",
 		Short: "Disable a user, along with their keys and agents",
@@ -267,53 +266,53 @@ are rejected until the user is enabled again. Their rooms and messages are kept.
 With --hand-over-to, the agents and registration keys keep working with the permissions of their new owner. The keys do not
 change: rotate or revoke any that the disabled user still has.
 
-` + setupsHelp,
+` + cli.SetupsHelp,
 		Example: `  signalbox people disable ben@example.com
   signalbox people disable ben@example.com --also-disable notification_channel,schedule
   signalbox people disable ben@example.com --hand-over-to operator@localhost --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var query shape.HandOverQuery
 			if cmd.Flags().Changed("hand-over-to") {
-				_, id, err := opts.clientAnd(cmd.Context(), kindPerson, heir)
+				_, id, err := opts.Find(cmd.Context(), cli.KindPerson, heir)
 				if err != nil {
 					return err
 				}
 				query.HandOverTo = shape.UUID(id)
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindPerson, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
 			if err != nil {
 				return err
 			}
-			var p record[shape.Person]
-			if err := c.do(cmd.Context(), http.MethodPost, apiPath("people", id, "disable"), bind.Values(query), nil, &p); err != nil {
+			var p cli.Record[shape.Person]
+			if err := c.Do(cmd.Context(), http.MethodPost, cli.APIPath("people", id, "disable"), bind.Values(query), nil, &p); err != nil {
 				return err
 			}
-			if !opts.json {
-				if err := opts.showPerson(p); err != nil {
+			if !opts.JSON {
+				if err := showPerson(opts, p); err != nil {
 					return err
 				}
 			}
-			return offer.run(cmd.Context(), opts, c, apiPath("people", id)).finish(opts, newDoc("person", p))
+			return offer.Run(cmd.Context(), opts, c, cli.APIPath("people", id)).Finish(opts, cli.Doc("person", p))
 		},
 	}
-	offer.add(cmd)
+	offer.Add(cmd)
 	cmd.Flags().StringVar(&heir, "hand-over-to", "", "who gets their agents and registration keys: email, name or id")
-	_ = cmd.RegisterFlagCompletionFunc("hand-over-to", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("hand-over-to", opts.CompletePeople())
 	return cmd
 }
 
-func newPeopleEnableCommand(opts *options) *cobra.Command {
+func newPeopleEnableCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "enable PERSON",
 		Short: "Enable a disabled user and their agents",
 		Example: `  signalbox people enable ben@example.com
   signalbox people enable ben@example.com --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodPost, "enable", nil)
+			return changePerson(opts, cmd, args[0], http.MethodPost, "enable", nil)
 		},
 	}
 }

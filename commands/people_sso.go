@@ -5,10 +5,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newPeopleLinkCommand(opts *options) *cobra.Command {
+func newPeopleLinkCommand(opts *cli.Options) *cobra.Command {
 	var body shape.LinkSSO
 	cmd := &cobra.Command{
 		Use:   "link PERSON",
@@ -18,20 +19,20 @@ whoever first signs in with its email address, if the provider has verified that
 		Example: `  signalbox people link ben@example.com
   signalbox people link ben@example.com --method proxy --subject ben`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodPut, "sso", body)
+			return changePerson(opts, cmd, args[0], http.MethodPut, "sso", body)
 		},
 	}
 	methods := []string{"oidc", "proxy"}
-	cmd.Flags().Var(&oneOf{into: &body.Method, words: methods}, "method", "oidc or proxy (default: oidc, unless only the proxy is configured)")
+	cmd.Flags().Var(&cli.OneOf{Into: &body.Method, Words: methods}, "method", "oidc or proxy (default: oidc, unless only the proxy is configured)")
 	cmd.Flags().StringVar(&body.Subject, "subject", "", "the user's id at the provider, or the value of the proxy's header")
 	cmd.Flags().BoolVar(&body.ResetTwoFactor, "reset-two-factor", false, "also turn off the user's two-factor authentication")
 	_ = cmd.RegisterFlagCompletionFunc("method", cobra.FixedCompletions(methods, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
-func newPeopleUnlinkCommand(opts *options) *cobra.Command {
+func newPeopleUnlinkCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "unlink PERSON",
 		Short: "Unlink a user from single sign-on",
@@ -39,9 +40,9 @@ func newPeopleUnlinkCommand(opts *options) *cobra.Command {
 		Example: `  signalbox people unlink ben@example.com
   signalbox people unlink ben@example.com --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completePeople()),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.changePerson(cmd, args[0], http.MethodDelete, "sso", nil)
+			return changePerson(opts, cmd, args[0], http.MethodDelete, "sso", nil)
 		},
 	}
 }

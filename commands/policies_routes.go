@@ -8,62 +8,63 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newPoliciesRoutesCommand(opts *options) *cobra.Command {
-	return opts.policyCommand("routes", "Create the routes that a policy lacks; exit code 1 unless all that it needs are ready", "",
-		func(ctx context.Context, c *client, name string) error {
-			routes, err := c.createPolicyRoutes(ctx, name)
+func newPoliciesRoutesCommand(opts *cli.Options) *cobra.Command {
+	return policyCommand(opts, "routes", "Create the routes that a policy lacks; exit code 1 unless all that it needs are ready", "",
+		func(ctx context.Context, c *cli.Client, name string) error {
+			routes, err := createPolicyRoutes(ctx, c, name)
 			if err != nil {
 				return err
 			}
-			ready := opts.reportPolicyRoutes(&routes.V)
-			err = opts.print(newDoc("policy_routes", routes), nil)
+			ready := reportPolicyRoutes(opts, &routes.V)
+			err = opts.Print(cli.Doc("policy_routes", routes), nil)
 			if err == nil && !ready {
-				err = exitf(ExitFailed, "policy %s lacks a working route", name)
+				err = cli.Exitf(cli.ExitFailed, "policy %s lacks a working route", name)
 			}
 			return err
 		})
 }
 
-func (c *client) createPolicyRoutes(ctx context.Context, policy string) (routes record[shape.PolicyRoutes], err error) {
+func createPolicyRoutes(ctx context.Context, c *cli.Client, policy string) (routes cli.Record[shape.PolicyRoutes], err error) {
 	patient := *c
-	patient.timeout += dryRunPatience
-	return routes, patient.post(ctx, policyPath(policy, "routes"), shape.NoFields{}, &routes)
+	patient.Timeout += dryRunPatience
+	return routes, patient.Post(ctx, policyPath(policy, "routes"), shape.NoFields{}, &routes)
 }
 
 // routePolicy gives a policy that was just saved its routes. One that does not work is reported, and the dry run shows the consequence.
-func (o *options) routePolicy(ctx context.Context, c *client, id string) error {
-	routes, err := c.createPolicyRoutes(ctx, id)
-	if api, ok := errors.AsType[*apiError](err); ok && api.status == http.StatusNotFound { // an older server
+func routePolicy(ctx context.Context, o *cli.Options, c *cli.Client, id string) error {
+	routes, err := createPolicyRoutes(ctx, c, id)
+	if api, ok := errors.AsType[*cli.APIError](err); ok && api.Status == http.StatusNotFound { // an older server
 		return nil
 	}
 	if err == nil {
-		o.reportPolicyRoutes(&routes.V)
+		reportPolicyRoutes(o, &routes.V)
 	}
 	return err
 }
 
-func (o *options) reportPolicyRoutes(v *shape.PolicyRoutes) (ready bool) {
+func reportPolicyRoutes(o *cli.Options, v *shape.PolicyRoutes) (ready bool) {
 	ready = !v.Undecided
 	for _, r := range v.Routes {
 		switch {
 		case r.Route == nil:
-			o.out.say("warning: no route from %s to %s could be created: %s; create one with `signalbox routes create %s --from %s --to %s`",
-				r.Source.Name, r.Target.Name, text(r.Error),
-				shellQuote(r.Source.Name+"-to-"+r.Target.Name), shellQuote(r.Source.Name), shellQuote(r.Target.Name))
+			o.Out.Say("warning: no route from %s to %s could be created: %s; create one with `signalbox routes create %s --from %s --to %s`",
+				r.Source.Name, r.Target.Name, cli.Text(r.Error),
+				cli.ShellQuote(r.Source.Name+"-to-"+r.Target.Name), cli.ShellQuote(r.Source.Name), cli.ShellQuote(r.Target.Name))
 		case !r.Route.Ready:
-			o.out.say("warning: route %s is not ready: %s", r.Route.Name, strings.Join(r.Route.NotReadyBecause, "; "))
+			o.Out.Say("warning: route %s is not ready: %s", r.Route.Name, strings.Join(r.Route.NotReadyBecause, "; "))
 		case r.Created:
-			o.out.say("created route %s, which is ready: %s", r.Route.Name, routeKindText(*r.Route))
+			o.Out.Say("created route %s, which is ready: %s", r.Route.Name, routeKindText(*r.Route))
 		default:
-			o.out.say("route %s is ready: %s", r.Route.Name, routeKindText(*r.Route))
+			o.Out.Say("route %s is ready: %s", r.Route.Name, routeKindText(*r.Route))
 		}
 		ready = ready && r.Route != nil && r.Route.Ready
 	}
 	if v.Undecided {
-		o.out.say("warning: several daemons could take the copies; choose with --on or --to")
+		o.Out.Say("warning: several daemons could take the copies; choose with --on or --to")
 	}
 	return ready
 }

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -32,7 +33,7 @@ type policyFlags struct {
 // oldPolicyFlags has the earlier spellings of flags, which keep working.
 var oldPolicyFlags = map[string]string{"evict": "give-up", "evict-after": "give-up-after", "evict-ratio": "give-up-ratio"}
 
-func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
+func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
 	r.given = func(flag string) bool { return f.Changed(flag) || f.Changed(oldPolicyFlags[flag]) }
 	f.StringVar(&r.from, "from", "", "the source daemon")
@@ -41,28 +42,28 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *options) {
 	f.StringArrayVar(&r.on, "on", nil, "DAEMON or DAEMON:ROOT that must have a copy; repeatable")
 	f.StringArrayVar(&r.to, "to", nil, "DAEMON or DAEMON:ROOT where further copies may go, best first (default: wherever a route leads); repeatable")
 	f.BoolVar(&r.giveUp, "evict", false, "evict the source as soon as there are enough other copies")
-	durationVar(f, &r.seeded, "evict-after", 0, "evict it only after seeding this long, such as 30d")
+	cli.DurationVar(f, &r.seeded, "evict-after", 0, "evict it only after seeding this long, such as 30d")
 	f.Float64Var(&r.ratio, "evict-ratio", 0, "evict it only at this ratio or above; with --evict-after both must hold")
-	durationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
+	cli.DurationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
 	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
 	f.StringVar(&r.refreshLimit, "refresh-limit", "", "hold refreshes that remove or replace more of a copy within a week, from 1% to 100% (default 30%)")
 	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
-	durationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
+	cli.DurationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
 	for name, old := range oldPolicyFlags {
 		alias := *f.Lookup(name)
 		alias.Name, alias.Usage = old, "same as --"+name
 		f.AddFlag(&alias)
 	}
 	for _, flag := range []string{"from", "on", "to"} {
-		_ = cmd.RegisterFlagCompletionFunc(flag, opts.completeDaemons())
+		_ = cmd.RegisterFlagCompletionFunc(flag, completeDaemons(opts))
 	}
 }
 
 // apply changes the rule by the flags that were given.
-func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRule) (err error) {
+func (r *policyFlags) apply(ctx context.Context, c *cli.Client, rule *shape.PolicyRule) (err error) {
 	exclude := rule.Select.Exclude
 	if r.given("exclude") {
 		exclude = slices.DeleteFunc(r.selection.Exclude, func(pattern string) bool { return pattern == "" })
@@ -88,7 +89,7 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 	}
 	if r.given("every") {
 		if rule.EverySeconds = int64(r.every / time.Second); r.every < time.Minute {
-			return usagef("--every: must be from 1m to 7d, got %s", human.Duration(r.every))
+			return cli.Usagef("--every: must be from 1m to 7d, got %s", human.Duration(r.every))
 		}
 	}
 	if r.given("keep-free") {
@@ -102,17 +103,17 @@ func (r *policyFlags) apply(ctx context.Context, c *client, rule *shape.PolicyRu
 		return err
 	}
 	if r.given("from") {
-		source, err := c.named(ctx, kindDaemon, r.from)
+		source, err := findNamed(ctx, c, kindDaemon, r.from)
 		if err != nil {
 			return err
 		}
 		rule.Source = shape.UUID(source.ID)
 	}
 	if r.given("on") {
-		rule.On, err = c.policyPlaces(ctx, r.on)
+		rule.On, err = policyPlaces(ctx, c, r.on)
 	}
 	if r.given("to") && err == nil {
-		rule.To, err = c.policyPlaces(ctx, r.to)
+		rule.To, err = policyPlaces(ctx, c, r.to)
 	}
 	return err
 }
@@ -130,9 +131,9 @@ func (r *policyFlags) applyRefresh(rule *shape.PolicyRule) error {
 	percent, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(r.refreshLimit, "%")))
 	switch {
 	case err != nil || percent < 1 || percent > 100:
-		return usagef("--refresh-limit: must be a whole percentage from 1%% to 100%%, got %q", r.refreshLimit)
+		return cli.Usagef("--refresh-limit: must be a whole percentage from 1%% to 100%%, got %q", r.refreshLimit)
 	case !rule.Refresh:
-		return usagef("--refresh-limit is for a policy that refreshes its copies; add --refresh")
+		return cli.Usagef("--refresh-limit is for a policy that refreshes its copies; add --refresh")
 	}
 	rule.RefreshLimitPercent = percent
 	return nil
@@ -142,13 +143,13 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 	conditions := r.given("evict-after") || r.given("evict-ratio")
 	switch {
 	case r.given("evict") && !r.giveUp && conditions:
-		return usagef("--evict=false excludes --evict-after and --evict-ratio")
+		return cli.Usagef("--evict=false excludes --evict-after and --evict-ratio")
 	case math.IsNaN(r.ratio) || math.IsInf(r.ratio, 0):
-		return usagef("--evict-ratio: must be a number")
+		return cli.Usagef("--evict-ratio: must be a number")
 	case r.seeded != 0 && r.seeded < time.Second: // it would be sent as no condition at all
-		return usagef("--evict-after: must be at least 1s, got %s", human.Duration(r.seeded))
+		return cli.Usagef("--evict-after: must be at least 1s, got %s", human.Duration(r.seeded))
 	case r.retention < 0:
-		return usagef("--retention: must be from 0s to 90d, got %s", human.Duration(r.retention))
+		return cli.Usagef("--retention: must be from 0s to 90d, got %s", human.Duration(r.retention))
 	case r.given("evict") && !r.giveUp:
 		rule.GiveUp = nil
 	case rule.GiveUp == nil && (r.giveUp || conditions):
@@ -157,7 +158,7 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 	g := rule.GiveUp
 	if g == nil {
 		if r.given("retention") || r.given("allow-library-links") {
-			return usagef("--retention and --allow-library-links are for a policy that evicts the source; add --evict")
+			return cli.Usagef("--retention and --allow-library-links are for a policy that evicts the source; add --evict")
 		}
 		return nil
 	}
@@ -178,16 +179,16 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 }
 
 // policyPlaces reads DAEMON or DAEMON:ROOT, where a daemon's whole name wins. An empty text names none, so that it empties the list.
-func (c *client) policyPlaces(ctx context.Context, args []string) (places []shape.PolicyPlace, err error) {
+func policyPlaces(ctx context.Context, c *cli.Client, args []string) (places []shape.PolicyPlace, err error) {
 	for _, arg := range args {
 		if arg == "" {
 			continue
 		}
 		root := ""
-		d, err := c.named(ctx, kindDaemon, arg)
+		d, err := findNamed(ctx, c, kindDaemon, arg)
 		if i := strings.LastIndexByte(arg, ':'); i > 0 && fault.Is(err, fault.NotFound) {
 			root = arg[i+1:]
-			d, err = c.named(ctx, kindDaemon, arg[:i])
+			d, err = findNamed(ctx, c, kindDaemon, arg[:i])
 		}
 		if err != nil {
 			return nil, err

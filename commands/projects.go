@@ -9,11 +9,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newProjectsCommand(opts *options) *cobra.Command {
+func newProjectsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "projects",
 		Short:   "Create, list, change and archive projects",
@@ -24,22 +25,22 @@ func newProjectsCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newProjectsListCommand(opts *options) *cobra.Command {
+func newProjectsListCommand(opts *cli.Options) *cobra.Command {
 	var archived bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List projects",
 		Example: `  signalbox projects list
   signalbox projects list --archived --json`,
-		RunE: runList(opts, listing[shape.Project]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Project], error) {
-				c := opts.newClient()
-				return onePage(listProjects(cmd.Context(), c, archived))
+		RunE: cli.RunList(opts, cli.Listing[shape.Project]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Project], error) {
+				c := opts.Client()
+				return cli.OnePage(cli.ListProjects(cmd.Context(), c, archived))
 			},
-			header: []string{"SLUG", "NAME", "ENVIRONMENT", "STATE", "RETENTION", "CREATED", "ID"},
-			row: func(p shape.Project) []string {
+			Header: []string{"SLUG", "NAME", "ENVIRONMENT", "STATE", "RETENTION", "CREATED", "ID"},
+			Row: func(p shape.Project) []string {
 				return []string{p.Slug, p.Name, p.Environment, projectState(p),
-					fmt.Sprintf("%dd", p.RetentionDays), opts.out.when(&p.CreatedAt), p.ID}
+					fmt.Sprintf("%dd", p.RetentionDays), opts.Out.When(&p.CreatedAt), p.ID}
 			},
 		}),
 	}
@@ -54,36 +55,36 @@ func projectState(p shape.Project) string {
 	return "archived"
 }
 
-func newProjectsShowCommand(opts *options) *cobra.Command {
+func newProjectsShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show [SLUG]",
 		Short: "Show one project",
 		Example: `  signalbox projects show
   signalbox projects show payments --json`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: firstArg(opts.completeProjects),
+		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				opts.project = args[0]
+				opts.Project = args[0]
 			}
-			s := opts.newScope(cmd.Context())
-			var p record[shape.Project]
-			if err := s.get(cmd.Context(), s.path(), nil, &p); err != nil {
+			s := opts.Scope(cmd.Context())
+			var p cli.Record[shape.Project]
+			if err := s.Get(cmd.Context(), s.Path(), nil, &p); err != nil {
 				return err
 			}
-			return opts.showProject(p)
+			return showProject(opts, p)
 		},
 	}
 }
 
-func (o *options) showProject(p record[shape.Project]) error {
-	return o.print(newDoc("project", p), func() error {
-		return o.out.facts(
+func showProject(o *cli.Options, p cli.Record[shape.Project]) error {
+	return o.Print(cli.Doc("project", p), func() error {
+		return o.Out.Facts(
 			[2]string{"slug", p.V.Slug}, [2]string{"name", p.V.Name}, [2]string{"id", p.V.ID},
-			[2]string{"description", text(p.V.Description)}, [2]string{"environment", p.V.Environment},
+			[2]string{"description", cli.Text(p.V.Description)}, [2]string{"environment", p.V.Environment},
 			[2]string{"timezone", p.V.Timezone}, [2]string{"retention", fmt.Sprintf("%d days", p.V.RetentionDays)},
-			[2]string{"state", projectState(p.V)}, [2]string{"created", o.out.when(&p.V.CreatedAt)},
-			[2]string{"updated", o.out.when(&p.V.UpdatedAt)})
+			[2]string{"state", projectState(p.V)}, [2]string{"created", o.Out.When(&p.V.CreatedAt)},
+			[2]string{"updated", o.Out.When(&p.V.UpdatedAt)})
 	})
 }
 
@@ -120,7 +121,7 @@ func (f *projectFlags) patch(cmd *cobra.Command) (p shape.ProjectPatch) {
 	return p
 }
 
-func newProjectsCreateCommand(opts *options) *cobra.Command {
+func newProjectsCreateCommand(opts *cli.Options) *cobra.Command {
 	var flags projectFlags
 	cmd := &cobra.Command{
 		Use:   "create SLUG",
@@ -133,84 +134,84 @@ func newProjectsCreateCommand(opts *options) *cobra.Command {
 			given := flags.patch(cmd)
 			body := shape.NewProject{Slug: args[0], Name: cmp.Or(flags.name, args[0]), Description: given.Description.Value,
 				Environment: flags.environment, Timezone: flags.timezone, RetentionDays: given.RetentionDays}
-			c := opts.newClient()
-			var p record[shape.Project]
-			if err := c.post(cmd.Context(), "/projects", body, &p); err != nil {
+			c := opts.Client()
+			var p cli.Record[shape.Project]
+			if err := c.Post(cmd.Context(), "/projects", body, &p); err != nil {
 				return err
 			}
-			return opts.showProject(p)
+			return showProject(opts, p)
 		},
 	}
 	flags.add(cmd)
 	return cmd
 }
 
-func newProjectsUpdateCommand(opts *options) *cobra.Command {
+func newProjectsUpdateCommand(opts *cli.Options) *cobra.Command {
 	var flags projectFlags
 	cmd := &cobra.Command{
 		Use:               "update SLUG",
 		Short:             "Change fields of a project",
 		Example:           `  signalbox projects update payments --retention-days 14 --description "Card payments"`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeProjects),
+		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := flags.patch(cmd)
 			if body == (shape.ProjectPatch{}) {
-				return usagef("nothing to change: give at least one of --name, --description, --environment, --timezone, --retention-days")
+				return cli.Usagef("nothing to change: give at least one of --name, --description, --environment, --timezone, --retention-days")
 			}
-			return opts.patchProject(cmd.Context(), args[0], body)
+			return patchProject(cmd.Context(), opts, args[0], body)
 		},
 	}
 	flags.add(cmd)
 	return cmd
 }
 
-func (o *options) patchProject(ctx context.Context, slug string, body shape.ProjectPatch) error {
-	c := o.newClient()
-	s := &scope{client: c, slug: slug}
-	var p record[shape.Project]
-	if err := s.do(ctx, http.MethodPatch, s.path(), nil, body, &p); err != nil {
+func patchProject(ctx context.Context, o *cli.Options, slug string, body shape.ProjectPatch) error {
+	c := o.Client()
+	s := &cli.Scope{Client: c, Slug: slug}
+	var p cli.Record[shape.Project]
+	if err := s.Do(ctx, http.MethodPatch, s.Path(), nil, body, &p); err != nil {
 		return err
 	}
-	return o.showProject(p)
+	return showProject(o, p)
 }
 
-func newProjectsArchiveCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newProjectsArchiveCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "archive SLUG",
 		Short: "Archive a project: its agents are refused until it is activated again",
 		Example: `  signalbox projects archive payments-old --yes
   signalbox projects activate payments-old`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeProjects),
+		ValidArgsFunction: cli.FirstArg(opts.CompleteProjects),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c := opts.newClient()
+			c := opts.Client()
 			if err := c.Err(); err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Archive project %s? Its agents are disconnected.", args[0])); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Archive project %s? Its agents are disconnected.", args[0])); err != nil {
 				return err
 			}
-			s := &scope{client: c, slug: args[0]}
-			if err := s.do(cmd.Context(), http.MethodDelete, s.path(), nil, nil, nil); err != nil {
+			s := &cli.Scope{Client: c, Slug: args[0]}
+			if err := s.Do(cmd.Context(), http.MethodDelete, s.Path(), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("slug", args[0]).with("archived", true), opts.out.line("project %s archived", args[0]))
+			return opts.Print(cli.Doc("slug", args[0]).With("archived", true), opts.Out.Line("project %s archived", args[0]))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func newProjectsActivateCommand(opts *options) *cobra.Command {
+func newProjectsActivateCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "activate SLUG",
 		Short:   "Activate an archived project again",
 		Example: "  signalbox projects activate payments-old",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.patchProject(cmd.Context(), args[0], shape.ProjectPatch{IsActive: new(true)})
+			return patchProject(cmd.Context(), opts, args[0], shape.ProjectPatch{IsActive: new(true)})
 		},
 	}
 }

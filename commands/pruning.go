@@ -6,10 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newPruningCommand(opts *options) *cobra.Command {
+func newPruningCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pruning",
 		Short: "Confirm the settings and resume paused pruning",
@@ -23,18 +24,18 @@ has confirmed them. After the date has jumped ahead by over a week, it likewise 
 		Example: "  signalbox pruning show",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, state, err := opts.readPruning(cmd.Context())
+			_, state, err := readPruning(cmd.Context(), opts)
 			if err != nil {
 				return err
 			}
-			return opts.showPruning(state)
+			return showPruning(opts, state)
 		},
 	})
 	return cmd
 }
 
-func newPruningResumeCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newPruningResumeCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Confirm the settings in effect and resume pruning",
@@ -43,41 +44,41 @@ server first. History and backups that the settings do not keep are then permane
 		Example: "  signalbox pruning resume\n  signalbox pruning resume --yes",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, state, err := opts.readPruning(cmd.Context())
+			c, state, err := readPruning(cmd.Context(), opts)
 			if err != nil {
 				return err
 			}
 			if !state.Paused {
-				return opts.showPruning(state)
+				return showPruning(opts, state)
 			}
 			for _, s := range state.Settings {
-				opts.out.say("%s = %s", oneLine(s.Key), oneLine(s.Value))
+				opts.Out.Say("%s = %s", cli.OneLine(s.Key), cli.OneLine(s.Value))
 			}
-			if err := confirm.ask(opts, "Resume pruning, and permanently delete what these settings do not keep?"); err != nil {
+			if err := confirm.Ask(opts, "Resume pruning, and permanently delete what these settings do not keep?"); err != nil {
 				return err
 			}
-			if err := c.post(cmd.Context(), "/pruning/resume", nil, &state); err != nil {
+			if err := c.Post(cmd.Context(), "/pruning/resume", nil, &state); err != nil {
 				return err
 			}
-			if opts.json {
-				return opts.showPruning(state)
+			if opts.JSON {
+				return showPruning(opts, state)
 			}
-			opts.out.text("resumed pruning")
+			opts.Out.Text("resumed pruning")
 			return nil
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func (o *options) readPruning(ctx context.Context) (c *client, state shape.Pruning, err error) {
-	c = o.newClient()
-	err = c.do(ctx, http.MethodGet, "/pruning", nil, nil, &state)
+func readPruning(ctx context.Context, o *cli.Options) (c *cli.Client, state shape.Pruning, err error) {
+	c = o.Client()
+	err = c.Do(ctx, http.MethodGet, "/pruning", nil, nil, &state)
 	return c, state, err
 }
 
-func (o *options) showPruning(state shape.Pruning) error {
-	return o.print(newDoc("pruning", state), func() error {
+func showPruning(o *cli.Options, state shape.Pruning) error {
+	return o.Print(cli.Doc("pruning", state), func() error {
 		facts := [][2]string{{"pruning", "not paused"}}
 		if state.Paused {
 			facts[0][1] = "paused"
@@ -88,6 +89,6 @@ func (o *options) showPruning(state shape.Pruning) error {
 		for _, s := range state.Settings {
 			facts = append(facts, [2]string{s.Key, s.Value})
 		}
-		return o.out.facts(facts...)
+		return o.Out.Facts(facts...)
 	})
 }

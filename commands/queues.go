@@ -3,10 +3,11 @@ package commands
 import (
 	"slices"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func (o *options) showQueues(queues []shape.Queue) error {
+func showQueues(o *cli.Options, queues []shape.Queue) error {
 	header := []string{"NAME", "ENGINE", "PENDING", "BROKER", "LAST SEEN"}
 	counted := slices.ContainsFunc(queues, func(q shape.Queue) bool { return q.CountedAt != nil })
 	if counted {
@@ -14,21 +15,21 @@ func (o *options) showQueues(queues []shape.Queue) error {
 	}
 	table, unknown := make([][]string, 0, len(queues)), false
 	for _, q := range queues {
-		pending := number(q.PendingCount)
+		pending := cli.Number(q.PendingCount)
 		if q.PendingCount == nil {
 			pending, unknown = "not reported", true
 		}
-		row := []string{q.Name, q.Engine, pending, dash(text(q.BrokerType)), o.out.when(&q.LastSeenAt)}
+		row := []string{q.Name, q.Engine, pending, cli.Dash(cli.Text(q.BrokerType)), o.Out.When(&q.LastSeenAt)}
 		if counted {
-			row = append(row, number(q.ReservedCount), number(q.ScheduledCount), number(q.ConsumerCount))
+			row = append(row, cli.Number(q.ReservedCount), cli.Number(q.ScheduledCount), cli.Number(q.ConsumerCount))
 		}
 		table = append(table, row)
 	}
-	if err := o.out.table(header, table); err != nil {
+	if err := o.Out.Table(header, table); err != nil {
 		return err
 	}
 	if unknown {
-		o.out.say("not reported: the depth is unknown, so the queue may not be empty; `signalbox brokers show` says whether its broker is read")
+		o.Out.Say("not reported: the depth is unknown, so the queue may not be empty; `signalbox brokers show` says whether its broker is read")
 	}
 	return nil
 }

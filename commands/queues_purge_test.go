@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/commands/cli"
 )
 
 // On a terminal a purge shows the measured depth with its age, asks for the name of the queue, and purges nothing for
@@ -23,24 +25,27 @@ func TestPurgeOnATerminal(t *testing.T) {
 		say    []string
 		sent   string // of the command's payload; "": nothing is issued
 	}{
-		"the name":       {measured, "mail\n", nil, ExitOK, []string{"120 tasks waiting, measured 2m", "This permanently deletes its 120 waiting tasks.", asked}, "observed_depth:120"},
-		"another name":   {measured, "mails\n", nil, ExitFailed, []string{"120 tasks wait", asked, "nothing changed"}, ""},
-		"yes":            {measured, "y\n", nil, ExitFailed, []string{asked, "nothing changed"}, ""},
-		"nothing":        {measured, "", nil, ExitFailed, []string{asked, "nothing changed"}, ""},
-		"an own depth":   {measured, "mail\n", []string{"--depth", "7"}, ExitOK, []string{"120 tasks wait", "This permanently deletes its 7 waiting tasks"}, "observed_depth:7"},
-		"force":          {measured, "mail\n", []string{"--force"}, ExitOK, []string{"120 tasks wait", "This permanently deletes every waiting task"}, "force:true"},
-		"never measured": {unknown, "mail\n", nil, ExitUsage, []string{"its depth is unknown", "--depth"}, ""},
-		"settled before": {measured, "", []string{"--yes", "--depth", "120"}, ExitOK, []string{"120 tasks wait"}, "observed_depth:120"},
+		"the name": {measured, "mail\n", nil, cli.ExitOK,
+			[]string{"120 tasks waiting, measured 2m", "This permanently deletes its 120 waiting tasks.", asked}, "observed_depth:120"},
+		"another name": {measured, "mails\n", nil, cli.ExitFailed, []string{"120 tasks wait", asked, "nothing changed"}, ""},
+		"yes":          {measured, "y\n", nil, cli.ExitFailed, []string{asked, "nothing changed"}, ""},
+		"nothing":      {measured, "", nil, cli.ExitFailed, []string{asked, "nothing changed"}, ""},
+		"an own depth": {measured, "mail\n", []string{"--depth", "7"}, cli.ExitOK,
+			[]string{"120 tasks wait", "This permanently deletes its 7 waiting tasks"}, "observed_depth:7"},
+		"force": {measured, "mail\n", []string{"--force"}, cli.ExitOK,
+			[]string{"120 tasks wait", "This permanently deletes every waiting task"}, "force:true"},
+		"never measured": {unknown, "mail\n", nil, cli.ExitUsage, []string{"its depth is unknown", "--depth"}, ""},
+		"settled before": {measured, "", []string{"--yes", "--depth", "120"}, cli.ExitOK, []string{"120 tasks wait"}, "observed_depth:120"},
 	} {
 		r := newRun(t)
 		opts, _, talk := r.options("", false)
-		if opts.execute(t.Context(), []string{"agents", "mint", "web-1"}) != ExitOK {
+		if execute(t.Context(), opts, []string{"agents", "mint", "web-1"}) != cli.ExitOK {
 			t.Fatalf("mint: %s", talk)
 		}
 		r.fake.queues, r.fake.autoResult = []object{tt.queue}, "completed"
 		r.fake.agents[0]["state"] = "online"
 		opts, out, talk := r.options(tt.answer, true)
-		if got := opts.execute(t.Context(), append([]string{"queues", "purge", "mail"}, tt.args...)); got != tt.exit {
+		if got := execute(t.Context(), opts, append([]string{"queues", "purge", "mail"}, tt.args...)); got != tt.exit {
 			t.Errorf("%s: exit code %d, want %d: %s%s", name, got, tt.exit, out, talk)
 		}
 		for _, part := range tt.say {
@@ -48,7 +53,7 @@ func TestPurgeOnATerminal(t *testing.T) {
 				t.Errorf("%s: said %q, lacks %q", name, talk, part)
 			}
 		}
-		if sure := strings.Contains(talk.String(), asked); sure != (tt.exit != ExitUsage && len(tt.args) < 3) {
+		if sure := strings.Contains(talk.String(), asked); sure != (tt.exit != cli.ExitUsage && len(tt.args) < 3) {
 			t.Errorf("%s: asked for the name: %v", name, sure)
 		}
 		sent := ""

@@ -13,13 +13,14 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newRecoverCommand(opts *options) *cobra.Command {
+func newRecoverCommand(opts *cli.Options) *cobra.Command {
 	var (
 		plan         rebuild.Options
-		confirm      confirmation
+		confirm      cli.Confirmation
 		noLitestream bool
 	)
 	cmd := &cobra.Command{
@@ -47,48 +48,41 @@ so an old server that still runs stops its uploads, schedules and policies.`,
   signalbox recover kit.age --data-dir /srv/signalbox --yes < passphrase.txt`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if opts.namesRemoteServer() {
-				return usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")
+			if opts.NamesRemoteServer() {
+				return cli.Usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")
 			}
-			if err := opts.planPlaces(&plan); err != nil {
+			if err := planPlaces(opts, &plan); err != nil {
 				return err
 			}
-			if plan.Kit, err = opts.openKit(args[0]); err != nil {
+			if plan.Kit, err = openKit(opts, args[0]); err != nil {
 				return err
 			}
 			if noLitestream {
 				plan.Litestream = ""
 			}
-			plan.Env, plan.Now = opts.stdio.Env, opts.now()
-			plan.Say = func(format string, args ...any) { opts.out.say("%s", oneLine(fmt.Sprintf(format, args...))) }
-			plan.Choose = func(all []rebuild.History) (string, error) { return opts.chooseHistory(all, plan.History, confirm.yes) }
+			plan.Env, plan.Now = opts.Stdio.Env, opts.Now()
+			plan.Say = func(format string, args ...any) { opts.Out.Say("%s", cli.OneLine(fmt.Sprintf(format, args...))) }
+			plan.Choose = func(all []rebuild.History) (string, error) {
+				return chooseHistory(opts, all, plan.History, confirm.Yes)
+			}
 			plan.Confirm = func(s rebuild.Source) error {
-				return confirm.ask(opts, fmt.Sprintf("%s Replace the server on %s with one in %s, and lose %s?",
-					recoveryVerdict(s), plan.Kit.Host, plan.DataDir, opts.lostSince(s)))
+				return confirm.Ask(opts, fmt.Sprintf("%s Replace the server on %s with one in %s, and lose %s?",
+					recoveryVerdict(s), plan.Kit.Host, plan.DataDir, lostSince(opts, s)))
 			}
 			done, err := rebuild.Run(cmd.Context(), plan)
 			if err != nil {
-				return inUse(err, "stop the server first; nothing was changed")
+				return cli.InUse(err, "stop the server first; nothing was changed")
 			}
-			return opts.showRecovered(cmd.Context(), plan, done)
+			return showRecovered(cmd.Context(), opts, plan, done)
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().StringVar(&plan.History, "history", "", "ID of the history to recover, where there are several")
 	cmd.Flags().StringVar(&plan.From, "from", "", "backup, directory of backups, or local copy of the bucket to take instead of those that the kit names")
 	cmd.Flags().BoolVar(&plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
 	cmd.Flags().BoolVar(&noLitestream, "no-litestream", false, "take a backup although the kit names a Litestream replica")
 	addLitestreamFlag(cmd, &plan.Litestream)
 	return cmd
-}
-
-// recoveredConfig is the file that recover wrote into the data directory, if no other is named.
-func (o *options) recoveredConfig() string {
-	path := filepath.Join(cmp.Or(o.dataDir, o.stdio.env("SIGNALBOX_DATA_DIR"), config.Default().DataDir), rebuild.ConfigFile)
-	if o.stdio.env("SIGNALBOX_CONFIG") != "" || !exists(path) {
-		return ""
-	}
-	return path
 }
 
 func recoveryVerdict(s rebuild.Source) string {
@@ -101,25 +95,25 @@ func recoveryVerdict(s rebuild.Source) string {
 	return fmt.Sprintf("The database is good, but %d attachments are missing or damaged.", s.MissingAttachments)
 }
 
-func (o *options) lostSince(s rebuild.Source) string {
+func lostSince(o *cli.Options, s rebuild.Source) string {
 	if s.At.IsZero() {
 		return "everything acknowledged after the copy was made"
 	}
-	return fmt.Sprintf("everything acknowledged after %s (%s ago)", s.At.UTC().Format(time.RFC3339), max(o.now().Sub(s.At), 0).Round(time.Second))
+	return fmt.Sprintf("everything acknowledged after %s (%s ago)", s.At.UTC().Format(time.RFC3339), max(o.Now().Sub(s.At), 0).Round(time.Second))
 }
 
-func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r rebuild.Result) (err error) {
-	due := o.forecast(ctx, r.Database, o.now())
+func showRecovered(ctx context.Context, o *cli.Options, plan rebuild.Options, r rebuild.Result) (err error) {
+	due := forecast(ctx, o, r.Database, o.Now())
 	var at *shape.Time
 	if !r.Source.At.IsZero() {
 		at = new(shape.Time(r.Source.At))
 	}
-	doc := newDoc("data_dir", plan.DataDir).with("config", plan.Config).with("source", r.Source.Kind).
-		with("name", r.Source.Name).with("lost_after", at).with("missing_attachments", r.MissingAttachments).
-		with("settings_from", settingsSource(r.Settings)).with("pruning_paused", r.Settings.Stale != "").
-		with("skipped", nonNil(r.Skipped)).with("kept", nonNil(r.Kept)).with("owner_recorded", r.Claimed).and(due.doc())
-	err = o.print(doc, func() error {
-		facts := [][2]string{{"recovered", plan.DataDir}, {"from", r.Source.Name}, {"configuration", plan.Config}, {"lost", o.lostSince(r.Source)}}
+	doc := cli.Doc("data_dir", plan.DataDir).With("config", plan.Config).With("source", r.Source.Kind).
+		With("name", r.Source.Name).With("lost_after", at).With("missing_attachments", r.MissingAttachments).
+		With("settings_from", settingsSource(r.Settings)).With("pruning_paused", r.Settings.Stale != "").
+		With("skipped", cli.NonNil(r.Skipped)).With("kept", cli.NonNil(r.Kept)).With("owner_recorded", r.Claimed).And(due.doc())
+	err = o.Print(doc, func() error {
+		facts := [][2]string{{"recovered", plan.DataDir}, {"from", r.Source.Name}, {"configuration", plan.Config}, {"lost", lostSince(o, r.Source)}}
 		facts = append(facts, [2]string{"settings", "from the " + settingsSource(r.Settings)})
 		if r.MissingAttachments > 0 {
 			facts = append(facts, [2]string{"attachments", fmt.Sprint(r.MissingAttachments, " missing or damaged")})
@@ -130,26 +124,26 @@ func (o *options) showRecovered(ctx context.Context, plan rebuild.Options, r reb
 		for _, path := range r.Kept {
 			facts = append(facts, [2]string{"kept", path})
 		}
-		return o.out.facts(facts...)
+		return o.Out.Facts(facts...)
 	})
-	err = cmp.Or(err, o.sayHeld(due))
-	o.out.say("keys, agents and users that were revoked or disabled since then work again: revoke or disable them once more")
+	err = cmp.Or(err, sayHeld(o, due))
+	o.Out.Say("keys, agents and users that were revoked or disabled since then work again: revoke or disable them once more")
 	if !r.Claimed {
-		o.out.say("keep the old server off: nothing tells it of this one, and both would run the schedules")
+		o.Out.Say("keep the old server off: nothing tells it of this one, and both would run the schedules")
 	}
 	if r.Settings.Stale != "" {
-		o.out.say("the settings may be stale: check retention, sign-in and allowlists in %s before you start. "+
+		o.Out.Say("the settings may be stale: check retention, sign-in and allowlists in %s before you start. "+
 			"Nothing is pruned until you confirm them with `signalbox pruning resume`", plan.Config)
 	}
-	o.sayHowToStart(plan, config.Export(r.Settings.Config))
+	sayHowToStart(o, plan, config.Export(r.Settings.Config))
 	return err
 }
 
 // sayHowToStart also reports the settings of the old machine that do not fit this one.
-func (o *options) sayHowToStart(plan rebuild.Options, settings map[string]string) {
-	sources := o.configSources(nil)
+func sayHowToStart(o *cli.Options, plan rebuild.Options, settings map[string]string) {
+	sources := o.ConfigSources(nil)
 	sources.File, sources.Flags["data_dir"], sources.Inspect = plan.Config, plan.DataDir, server.Inspect
-	start := "signalbox serve --data-dir " + shellQuote(plan.DataDir)
+	start := "signalbox serve --data-dir " + cli.ShellQuote(plan.DataDir)
 	replicated := settings["backup.litestream_replica"] != ""
 	if plan.Credential != "" {
 		sources.Env, start = []string{"SIGNALBOX_SECRET_FILE=" + plan.Credential}, "systemctl enable --now signalbox"
@@ -157,23 +151,23 @@ func (o *options) sayHowToStart(plan rebuild.Options, settings map[string]string
 			start += " signalbox-litestream"
 		}
 		if settings["backup.dir"] != "" || settings["server.tls_trust_dir"] != "" || strings.HasSuffix(settings["server.listen"], ":443") {
-			o.out.say("port 443 and directories outside %s need their lines in `systemctl edit signalbox` again", plan.DataDir)
+			o.Out.Say("port 443 and directories outside %s need their lines in `systemctl edit signalbox` again", plan.DataDir)
 		}
 	} else if plan.Config != filepath.Join(plan.DataDir, rebuild.ConfigFile) {
-		start += " --config " + shellQuote(plan.Config)
+		start += " --config " + cli.ShellQuote(plan.Config)
 	}
 	cfg, _, warnings, err := config.Load(sources)
 	for _, w := range warnings {
-		o.out.say("warning: %s", w)
+		o.Out.Say("warning: %s", w)
 	}
 	if err != nil {
-		o.out.say("warning: correct %s before you start: %v", plan.Config, err)
+		o.Out.Say("warning: correct %s before you start: %v", plan.Config, err)
 	} else if s := cfg.Secret.Secret; !s.IsZero() && s.Reveal() != settings["secret.secret"] {
-		o.out.say("warning: a variable sets another master secret than the kit's; remove it before you start")
+		o.Out.Say("warning: a variable sets another master secret than the kit's; remove it before you start")
 	}
-	o.out.say("next: point the name that clients use at this machine, and run: %s", start)
+	o.Out.Say("next: point the name that clients use at this machine, and run: %s", start)
 	if replicated && plan.Credential == "" {
-		o.out.say("then start `signalbox backups replicate` again")
+		o.Out.Say("then start `signalbox backups replicate` again")
 	}
-	o.out.say("once it runs, `signalbox backups create` shows whether backups work on this machine")
+	o.Out.Say("once it runs, `signalbox backups create` shows whether backups work on this machine")
 }

@@ -5,27 +5,28 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/recovery/rebuild"
+	"signalbox/commands/cli"
 )
 
 // planPlaces fills in where the server's files go, and the operator's access to the bucket.
-func (o *options) planPlaces(plan *rebuild.Options) (err error) {
-	dir := cmp.Or(o.dataDir, o.stdio.env("SIGNALBOX_DATA_DIR"))
-	if s := o.service(); s != nil {
+func planPlaces(o *cli.Options, plan *rebuild.Options) (err error) {
+	dir := cmp.Or(o.DataDir, o.Stdio.Getenv("SIGNALBOX_DATA_DIR"))
+	if s := o.Service(); s != nil {
 		dir = s.DataDir
 	}
-	write := cmp.Or(o.configFile, o.stdio.env("SIGNALBOX_CONFIG"))
+	write := cmp.Or(o.ConfigFile, o.Stdio.Getenv("SIGNALBOX_CONFIG"))
 	read := ""
-	if write != "" && exists(write) {
+	if write != "" && cli.Exists(write) {
 		read = write
 	}
-	plan.Overrides, err = config.ReadStorageOverrides(read, o.stdio.Env)
+	plan.Overrides, err = config.ReadStorageOverrides(read, o.Stdio.Env)
 	if err != nil {
-		return &usageError{err: err}
+		return &cli.UsageError{Err: err}
 	}
-	if dir == "" && read != "" && !o.given("data-dir") {
-		dir = readLeniently(config.LoadOptions{File: read}).DataDir
-		service := o.stdio.Installed
-		if service != nil && dir == config.Default().DataDir && !exists(dir) { // the service reads no file but its own
+	if dir == "" && read != "" && !o.Given("data-dir") {
+		dir = cli.ReadLeniently(config.LoadOptions{File: read}).DataDir
+		service := o.Stdio.Installed
+		if service != nil && dir == config.Default().DataDir && !cli.Exists(dir) { // the service reads no file but its own
 			dir, write = service.DataDir, ""
 		}
 	}

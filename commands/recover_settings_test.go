@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
 )
@@ -47,7 +48,7 @@ type spareMachine struct {
 
 func newSpareMachine(t *testing.T, env ...string) *spareMachine {
 	dir := appliancetest.ShortDir(t)
-	stdio := Stdio{Env: append(env, "SIGNALBOX_DATA_DIR="+dir)}
+	stdio := cli.Stdio{Env: append(env, "SIGNALBOX_DATA_DIR="+dir)}
 	return &spareMachine{serverShell{t: t, stdio: stdio, input: kitPassphrase}, dir, filepath.Join(dir, "recovered.toml")}
 }
 

@@ -16,10 +16,11 @@ import (
 
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/ops/recovery"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newRecoveryKitCommand(opts *options) *cobra.Command {
+func newRecoveryKitCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recovery-kit",
 		Short: "Save the secrets and settings that a new machine needs",
@@ -36,59 +37,59 @@ of stdin. Run it on the server's machine; from elsewhere, use the console's Syst
   signalbox recovery-kit save - < passphrase.txt > kit.age`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
-			return opts.saveKit(cmd.Context(), u.client, args[0])
+			return saveKit(cmd.Context(), opts, u.client, args[0])
 		},
 	}, &cobra.Command{
 		Use:     "show FILE",
 		Short:   "Check a kit's passphrase and list what it holds, without values",
 		Example: "  signalbox recovery-kit show kit.age",
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(_ *cobra.Command, args []string) error { return opts.showKit(args[0]) },
+		RunE:    func(_ *cobra.Command, args []string) error { return showKit(opts, args[0]) },
 	})
 	return cmd
 }
 
-func (o *options) saveKit(ctx context.Context, c *client, path string) error {
-	if path == "-" && (o.json || o.stdio.IsTerminal) {
-		return usagef("FILE: the kit is binary, so - needs a redirected stdout and no --json")
+func saveKit(ctx context.Context, o *cli.Options, c *cli.Client, path string) error {
+	if path == "-" && (o.JSON || o.Stdio.IsTerminal) {
+		return cli.Usagef("FILE: the kit is binary, so - needs a redirected stdout and no --json")
 	}
-	if path != "-" && exists(path) {
-		return exitf(ExitConflict, "%s exists already; name a new file", path)
+	if path != "-" && cli.Exists(path) {
+		return cli.Exitf(cli.ExitConflict, "%s exists already; name a new file", path)
 	}
-	passphrase, err := o.readHidden("passphrase", "Passphrase for the kit: ", true)
+	passphrase, err := readHidden(o, "passphrase", "Passphrase for the kit: ", true)
 	if err != nil {
 		return err
 	}
 	var kit shape.RecoveryKit
-	if err := c.do(ctx, "POST", "/recovery-kit", nil, shape.ExportRecoveryKit{Passphrase: passphrase}, &kit); err != nil {
+	if err := c.Do(ctx, "POST", "/recovery-kit", nil, shape.ExportRecoveryKit{Passphrase: passphrase}, &kit); err != nil {
 		return err
 	}
 	file, err := base64.StdEncoding.DecodeString(kit.File)
 	if err != nil {
 		return err
 	}
-	if err := o.writeKit(path, file); err != nil {
+	if err := writeKit(o, path, file); err != nil {
 		return fmt.Errorf("the kit was not saved: %w", err)
 	}
 	var status shape.RecoveryStatus
-	if err := c.do(ctx, "POST", "/recovery-kit/saved", nil, shape.SavedRecoveryKit{Digest: kit.Digest}, &status); err != nil {
+	if err := c.Do(ctx, "POST", "/recovery-kit/saved", nil, shape.SavedRecoveryKit{Digest: kit.Digest}, &status); err != nil {
 		return err
 	}
-	o.out.say("saved; move the kit off this machine, and keep its passphrase: nobody can open it without")
+	o.Out.Say("saved; move the kit off this machine, and keep its passphrase: nobody can open it without")
 	if status.LocalOnly {
-		o.out.say("the kit holds no data: %s", backupAdvice(status))
+		o.Out.Say("the kit holds no data: %s", backupAdvice(status))
 	}
-	return o.print(newDoc("path", absolute(path)).with("recovery", status), nil)
+	return o.Print(cli.Doc("path", cli.Absolute(path)).With("recovery", status), nil)
 }
 
-func (o *options) writeKit(path string, file []byte) error {
+func writeKit(o *cli.Options, path string, file []byte) error {
 	if path == "-" {
-		_, err := o.stdio.Out.Write(file)
-		if f, ok := o.stdio.Out.(*os.File); ok && err == nil {
+		_, err := o.Stdio.Out.Write(file)
+		if f, ok := o.Stdio.Out.(*os.File); ok && err == nil {
 			if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 				return f.Sync() // the server is about to stop asking for a kit
 			}
@@ -106,13 +107,13 @@ func (o *options) writeKit(path string, file []byte) error {
 	return nil
 }
 
-func (o *options) openKit(path string) (*recovery.Kit, error) {
+func openKit(o *cli.Options, path string) (*recovery.Kit, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, usagef("the kit cannot be read: %w", err)
+		return nil, cli.Usagef("the kit cannot be read: %w", err)
 	}
 	defer f.Close()
-	passphrase, err := o.readHidden("passphrase", "Passphrase of the kit: ", false)
+	passphrase, err := readHidden(o, "passphrase", "Passphrase of the kit: ", false)
 	if err != nil {
 		return nil, err
 	}
@@ -123,20 +124,20 @@ func (o *options) openKit(path string) (*recovery.Kit, error) {
 	return k, nil
 }
 
-func (o *options) showKit(path string) error {
-	k, err := o.openKit(path)
+func showKit(o *cli.Options, path string) error {
+	k, err := openKit(o, path)
 	if err != nil {
 		return err
 	}
 	settings, files := slices.Sorted(maps.Keys(k.Settings)), slices.Concat(slices.Sorted(maps.Keys(k.Data)), slices.Sorted(maps.Keys(k.Files)))
-	return o.print(newDoc("kit", k).with("settings", settings).with("files", nonNil(files)), func() error {
-		return o.out.facts([2]string{"created", o.out.when(new(shape.Time(k.CreatedAt)))}, [2]string{"host", k.Host}, [2]string{"version", k.Version},
+	return o.Print(cli.Doc("kit", k).With("settings", settings).With("files", cli.NonNil(files)), func() error {
+		return o.Out.Facts([2]string{"created", o.Out.When(new(shape.Time(k.CreatedAt)))}, [2]string{"host", k.Host}, [2]string{"version", k.Version},
 			[2]string{"settings", strings.Join(settings, ", ")}, [2]string{"files", strings.Join(files, ", ")})
 	})
 }
 
 // kitLine is "" for a server that does not report it.
-func (o *options) kitLine(s shape.RecoveryStatus) string {
+func kitLine(o *cli.Options, s shape.RecoveryStatus) string {
 	const save = "; run `signalbox recovery-kit save FILE`"
 	switch s.Kit {
 	case shape.KitMissing:
@@ -144,7 +145,7 @@ func (o *options) kitLine(s shape.RecoveryStatus) string {
 	case shape.KitOutdated:
 		return "out of date" + save
 	case shape.KitCurrent:
-		return "saved " + o.out.relative(s.KitSavedAt)
+		return "saved " + o.Out.Relative(s.KitSavedAt)
 	}
 	return ""
 }

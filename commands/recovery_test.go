@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/ops/installed"
 	"signalbox/appliance/ops/recovery/litestream"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
 )
@@ -23,21 +24,21 @@ import (
 type serverShell struct {
 	*appliancetest.Server
 	t     *testing.T
-	stdio Stdio
+	stdio cli.Stdio
 	input string
 }
 
 func newServerShell(t *testing.T, change func(*config.Config), more ...appliancetest.Option) *serverShell {
 	t.Parallel()
 	s := appliancetest.Start(t, append(more, appliancetest.WithConfig(func(c *config.Config) { c.Agent.DiskFreeWarning = 0; change(c) }))...)
-	return &serverShell{Server: s, t: t, stdio: Stdio{Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}}
+	return &serverShell{Server: s, t: t, stdio: cli.Stdio{Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}}
 }
 
 func (s *serverShell) says(line string, wants ...string) string {
 	s.t.Helper()
 	var said strings.Builder
 	s.stdio.In, s.stdio.Out, s.stdio.Err = strings.NewReader(s.input), &said, &said
-	Execute(s.t.Context(), append(strings.Fields(line), "--request-timeout", "2m"), s.stdio, Assets{})
+	Execute(s.t.Context(), append(strings.Fields(line), "--request-timeout", "2m"), s.stdio, cli.Assets{})
 	got := strings.Join(strings.Fields(said.String()), " ")
 	for _, want := range wants {
 		if !strings.Contains(got, want) {

@@ -15,21 +15,15 @@ import (
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/installed"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/api"
 	"signalbox/transport/api/shape"
 )
 
-type restoreResult struct {
-	Path          string `json:"path"`
-	Kept          any    `json:"kept"` // null when there was no database
-	SizeBytes     int64  `json:"size_bytes"`
-	SchemaVersion int    `json:"schema_version"`
-}
-
-func newRestoreCommand(opts *options) *cobra.Command {
+func newRestoreCommand(opts *cli.Options) *cobra.Command {
 	var (
-		confirm       confirmation
+		confirm       cli.Confirmation
 		beforeUpgrade bool
 	)
 	cmd := &cobra.Command{
@@ -56,21 +50,21 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case beforeUpgrade && len(args) > 0:
-				return usagef("restore takes FILE or --before-upgrade, not both")
+				return cli.Usagef("restore takes FILE or --before-upgrade, not both")
 			case !beforeUpgrade && len(args) == 0:
-				return usagef("restore needs FILE, or --before-upgrade")
+				return cli.Usagef("restore needs FILE, or --before-upgrade")
 			}
 			return cobra.MaximumNArgs(1)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if beforeUpgrade {
-				return opts.rollBack(cmd, confirm)
+				return rollBack(opts, cmd, confirm)
 			}
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
-			opts.sayNotService(u.cfg)
+			opts.SayNotService(u.cfg)
 			database, err := u.database()
 			if err != nil {
 				return err
@@ -78,86 +72,86 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 			if err := refuseDirectory(args[0]); err != nil {
 				return err
 			}
-			fit := opts.compareSecret(cmd.Context(), u, args[0])
-			if !confirm.yes {
-				if err := opts.previewHeld(cmd.Context(), args[0]); err != nil {
+			fit := compareSecret(cmd.Context(), opts, u, args[0])
+			if !confirm.Yes {
+				if err := previewHeld(cmd.Context(), opts, args[0]); err != nil {
 					return err
 				}
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Restore %s over %s?", args[0], database)); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Restore %s over %s?", args[0], database)); err != nil {
 				return err
 			}
-			r, err := store.Restore(cmd.Context(), args[0], database, opts.now())
+			r, err := store.Restore(cmd.Context(), args[0], database, opts.Now())
 			if err != nil {
-				return inUse(err, "stop the server first; nothing was changed")
+				return cli.InUse(err, "stop the server first; nothing was changed")
 			}
-			due := opts.forecast(cmd.Context(), r.Path, opts.now())
-			if err := opts.showRestored(r, due.doc(), newDoc("master_secret", fit)); err != nil {
+			due := forecast(cmd.Context(), opts, r.Path, opts.Now())
+			if err := opts.ShowRestored(r, due.doc(), cli.Doc("master_secret", fit)); err != nil {
 				return err
 			}
-			if err := opts.sayHeld(due); err != nil {
+			if err := sayHeld(opts, due); err != nil {
 				return err
 			}
 			if len(due.Due) > 0 && !due.CanHold {
-				opts.out.say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
+				opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 			}
-			opts.sayAfterRestore(u, fit != nil)
-			return opts.restoreAttachments(cmd.Context(), u, args[0])
+			sayAfterRestore(opts, u, fit != nil)
+			return restoreAttachments(cmd.Context(), opts, u, args[0])
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "roll back to the snapshot from before the last upgrade")
 	return cmd
 }
 
 // compareSecret says whether the master secret is the backup's; nil if it cannot tell. It refuses nothing: the secret may be lost,
 // or be put in place afterwards.
-func (o *options) compareSecret(ctx context.Context, u *localUpkeep, file string) *shape.MasterSecret {
+func compareSecret(ctx context.Context, o *cli.Options, u *localUpkeep, file string) *shape.MasterSecret {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	cfg, sources, place := *u.cfg, o.configSources(nil), "place"
-	service := o.restoredService(u)
+	cfg, sources, place := *u.cfg, o.ConfigSources(nil), "place"
+	service := restoredService(o, u)
 	if service != nil {
 		place = service.SecretFile
 		if err := unix.Access(place, unix.R_OK); err != nil {
-			o.out.say("the master secret was not compared with the backup: %s, which only root may read: %v", place, err)
+			o.Out.Say("the master secret was not compared with the backup: %s, which only root may read: %v", place, err)
 			return nil
 		}
-		o.asUnit(service, &sources)
+		o.AsUnit(service, &sources)
 	}
 	if all, _, _, err := config.Load(sources); err == nil { // the master secret may come from a variable
 		cfg.Secret = all.Secret
 	} else if service != nil {
-		o.out.say("the master secret was not compared with the backup: %v", err)
+		o.Out.Say("the master secret was not compared with the backup: %v", err)
 		return nil
 	}
 	s, err := server.CompareSecret(ctx, &cfg, file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		o.out.say("the master secret was not compared with the backup: this command sees none; SIGNALBOX_SECRET_FILE names one")
+		o.Out.Say("the master secret was not compared with the backup: this command sees none; SIGNALBOX_SECRET_FILE names one")
 		return nil
 	case err != nil:
-		o.out.say("the master secret was not compared with the backup: %v", err)
+		o.Out.Say("the master secret was not compared with the backup: %v", err)
 		return nil
 	case s.Matches:
-		o.out.say("the master secret matches the backup")
+		o.Out.Say("the master secret matches the backup")
 	default:
-		o.out.say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
+		o.Out.Say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
 			"that will not work: %d", s.Current, s.Expected, len(s.Lost))
-		o.out.say("put the right secret in %s before you start; if it is lost, start and run `signalbox secret accept-loss`", place)
+		o.Out.Say("put the right secret in %s before you start; if it is lost, start and run `signalbox secret accept-loss`", place)
 	}
 	fit := api.MasterSecretOf(s)
 	return &fit
 }
 
 // restoredService returns the installed service if the restore goes into its directory, and the user names no other secret.
-func (o *options) restoredService(u *localUpkeep) *installed.Service {
-	s := o.stdio.Installed
-	if s == nil || o.hasVariable("SIGNALBOX_SECRET") || !u.cfg.Secret.Secret.IsZero() {
+func restoredService(o *cli.Options, u *localUpkeep) *installed.Service {
+	s := o.Stdio.Installed
+	if s == nil || o.HasVariable("SIGNALBOX_SECRET") || !u.cfg.Secret.Secret.IsZero() {
 		return nil
 	}
-	if absolute(u.cfg.DataDir) != s.DataDir && !installed.SameFile(u.cfg.DataDir, s.DataDir) { // it may be lost
+	if cli.Absolute(u.cfg.DataDir) != s.DataDir && !installed.SameFile(u.cfg.DataDir, s.DataDir) { // it may be lost
 		return nil
 	}
 	return s
@@ -172,37 +166,26 @@ func refuseDirectory(path string) error {
 	files, err := backup.Directory{Dir: path}.List()
 	switch {
 	case err != nil:
-		return usagef(what+"; %v", path, err)
+		return cli.Usagef(what+"; %v", path, err)
 	case len(files) == 0:
-		return usagef(what+"; none in it is named signalbox-TIME.db", path)
+		return cli.Usagef(what+"; none in it is named signalbox-TIME.db", path)
 	}
-	return usagef(what+"; the newest in it is %s", path, files[0].Path)
-}
-
-func (o *options) showRestored(r store.Restored, more ...document) error {
-	result := restoreResult{Path: r.Path, Kept: orNull(r.Kept), SizeBytes: r.Bytes, SchemaVersion: r.Version}
-	return o.print(newDoc("restore", result).and(more...), func() error {
-		o.out.text("%s restored (%s, schema %d)", r.Path, bytesText(r.Bytes), r.Version)
-		if r.Kept != "" {
-			o.out.text("the previous database is %s", r.Kept)
-		}
-		return nil
-	})
+	return cli.Usagef(what+"; the newest in it is %s", path, files[0].Path)
 }
 
 // sayAfterRestore tells what a restored database still needs.
-func (o *options) sayAfterRestore(u *localUpkeep, secretCompared bool) {
-	o.out.say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
+func sayAfterRestore(o *cli.Options, u *localUpkeep, secretCompared bool) {
+	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
 	if secretCompared {
 		return
 	}
 	secret := filepath.Join(u.cfg.DataDir, server.SecretFile)
-	if s := o.restoredService(u); s != nil {
-		o.out.say("the master secret of the backup must be in %s before you start", s.SecretFile)
+	if s := restoredService(o, u); s != nil {
+		o.Out.Say("the master secret of the backup must be in %s before you start", s.SecretFile)
 	} else if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
-		o.out.say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
-			"the server does not start without it", absolute(secret))
+		o.Out.Say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
+			"the server does not start without it", cli.Absolute(secret))
 		return
 	}
-	o.out.say("start the server and run `signalbox secret check` and `signalbox audit verify`")
+	o.Out.Say("start the server and run `signalbox secret check` and `signalbox audit verify`")
 }

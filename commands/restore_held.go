@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -18,7 +19,7 @@ type dueWork struct {
 	stopped bool  // it is stopped for a version that cannot hold it
 }
 
-func (o *options) forecast(ctx context.Context, path string, now time.Time) (due dueWork) {
+func forecast(ctx context.Context, o *cli.Options, path string, now time.Time) (due dueWork) {
 	due.err = store.ReadCopy(ctx, path, func(tx store.Reader) (err error) {
 		due.Forecast, err = held.ForecastOf(tx, now)
 		return err
@@ -27,7 +28,7 @@ func (o *options) forecast(ctx context.Context, path string, now time.Time) (due
 }
 
 // field is the work in JSON; null if it is not known.
-func (w dueWork) doc() document {
+func (w dueWork) doc() cli.Document {
 	type item struct {
 		Kind    held.Kind  `json:"kind"`
 		Name    string     `json:"name"`
@@ -36,13 +37,13 @@ func (w dueWork) doc() document {
 		Outcome string     `json:"outcome"`
 	}
 	if w.err != nil {
-		return newDoc("due", nil)
+		return cli.Doc("due", nil)
 	}
 	items := []item{}
 	for _, d := range w.Due {
 		items = append(items, item{d.Kind, d.Name, d.Detail, shape.Time(d.At), w.outcome(d)})
 	}
-	return newDoc("due", items)
+	return cli.Doc("due", items)
 }
 
 func (w dueWork) outcome(d held.Due) string {
@@ -53,60 +54,60 @@ func (w dueWork) outcome(d held.Due) string {
 }
 
 // sayDue lists the work under a heading, on stderr like the other notes of a restore.
-func (o *options) sayDue(w dueWork, heading string) error {
+func sayDue(o *cli.Options, w dueWork, heading string) error {
 	var rows [][]string
 	for _, d := range w.Due {
-		rows = append(rows, []string{string(d.Kind), truncate.FitRunes(d.Name, 60), o.out.when(new(shape.Time(d.At))),
+		rows = append(rows, []string{string(d.Kind), truncate.FitRunes(d.Name, 60), o.Out.When(new(shape.Time(d.At))),
 			truncate.FitRunes(d.Detail, 120), w.outcome(d)})
 	}
-	o.out.say("%s", heading)
-	return writeTable(o.stdio.Err, []string{"KIND", "NAME", "DUE", "DETAIL", "OUTCOME"}, rows)
+	o.Out.Say("%s", heading)
+	return cli.WriteTable(o.Stdio.Err, []string{"KIND", "NAME", "DUE", "DETAIL", "OUTCOME"}, rows)
 }
 
 // sayHeld lists what the server will hold.
-func (o *options) sayHeld(w dueWork) error {
+func sayHeld(o *cli.Options, w dueWork) error {
 	const next = "after the start, see `signalbox held list`, then `signalbox held run ID` or `signalbox held skip ID`"
 	if w.err != nil {
-		o.out.say("the work that will be held cannot be listed (%s); %s", oneLine(w.err.Error()), next)
+		o.Out.Say("the work that will be held cannot be listed (%s); %s", cli.OneLine(w.err.Error()), next)
 		return nil
 	}
 	if len(w.Due) == 0 {
 		return nil
 	}
-	if err := o.sayDue(w, "This may have run since the backup. The server will hold it, and whatever else comes due before the start:"); err != nil {
+	if err := sayDue(o, w, "This may have run since the backup. The server will hold it, and whatever else comes due before the start:"); err != nil {
 		return err
 	}
-	o.out.say(next)
+	o.Out.Say(next)
 	return nil
 }
 
 // previewHeld lists what a backup has due before the user confirms. A file that cannot be read is left to the checks of the restore.
-func (o *options) previewHeld(ctx context.Context, path string) error {
+func previewHeld(ctx context.Context, o *cli.Options, path string) error {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	if due := o.forecast(ctx, path, o.now()); due.err == nil {
-		return o.sayHeld(due)
+	if due := forecast(ctx, o, path, o.Now()); due.err == nil {
+		return sayHeld(o, due)
 	}
 	return nil
 }
 
 // prepareRollback lists what is due in the snapshot. For a version that cannot hold it, the rollback stops as much as it can.
-func (o *options) prepareRollback(ctx context.Context, w *store.WayBack) (dueWork, error) {
-	due := o.forecast(ctx, w.Snapshot.Path, o.now())
+func prepareRollback(ctx context.Context, o *cli.Options, w *store.WayBack) (dueWork, error) {
+	due := forecast(ctx, o, w.Snapshot.Path, o.Now())
 	if due.err != nil {
 		return due, due.err
 	}
 	if due.CanHold {
-		return due, o.sayHeld(due)
+		return due, sayHeld(o, due)
 	}
 	due.stopped, w.Adapt = true, due.Stop
 	if len(due.Due) == 0 {
 		return due, nil
 	}
-	if err := o.sayDue(due, "This may have run since the snapshot. The old version cannot hold it for a decision, so the rollback stops what it can:"); err != nil {
+	if err := sayDue(o, due, "This may have run since the snapshot. The old version cannot hold it for a decision, so the rollback stops what it can:"); err != nil {
 		return due, err
 	}
-	o.out.say("Keep this list. What has not run yet you must start again yourself: `schedules trigger`, `policies enable`, a new command or retry.")
+	o.Out.Say("Keep this list. What has not run yet you must start again yourself: `schedules trigger`, `policies enable`, a new command or retry.")
 	return due, nil
 }

@@ -10,11 +10,12 @@ import (
 
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/room"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomAgentsCommand(opts *options) *cobra.Command {
+func newRoomAgentsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roomagents",
 		Short: "Manage room agents, their keys and who may address them",
@@ -30,7 +31,7 @@ For task queue agents, see signalbox agents.`,
 	return cmd
 }
 
-func newRoomAgentsListCommand(opts *options) *cobra.Command {
+func newRoomAgentsListCommand(opts *cli.Options) *cobra.Command {
 	var room string
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -40,88 +41,88 @@ If that is not everybody, the reason is printed on stderr: the agent is offline,
 the room, or is owner-only.`,
 		Example: `  signalbox roomagents list
   signalbox roomagents list --room plaza --json`,
-		RunE: runList(opts, listing[shape.RoomAgent]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RoomAgent], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.RoomAgent]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.RoomAgent], error) {
+				c := opts.Client()
 				var query shape.RoomAgentsQuery
 				var err error
-				if query.Room, err = c.findOptional(cmd.Context(), kindRoom, room); err != nil {
+				if query.Room, err = c.FindOptional(cmd.Context(), cli.KindRoom, room); err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.RoomAgent](cmd.Context(), c, "/room-agents", bind.Values(query))
+				return cli.FetchAll[shape.RoomAgent](cmd.Context(), c, "/room-agents", bind.Values(query))
 			},
-			show: func(agents []shape.RoomAgent) error {
+			Show: func(agents []shape.RoomAgent) error {
 				rows := make([][]string, 0, len(agents))
 				for _, a := range agents {
-					rows = append(rows, []string{a.Name, a.Status, dash(nameOf(a.Owner)), whoWord(a.Addressable), whoWord(a.ReactsTo),
-						itoa(a.Connections), a.ID})
+					rows = append(rows, []string{a.Name, a.Status, cli.Dash(nameOf(a.Owner)), whoWord(a.Addressable), whoWord(a.ReactsTo),
+						cli.Itoa(a.Connections), a.ID})
 				}
-				if err := opts.out.table([]string{"NAME", "STATUS", "OWNER", "ADDRESSABLE BY", "REACHED BY", "CONNECTIONS", "ID"}, rows); err != nil {
+				if err := opts.Out.Table([]string{"NAME", "STATUS", "OWNER", "ADDRESSABLE BY", "REACHED BY", "CONNECTIONS", "ID"}, rows); err != nil {
 					return err
 				}
 				for _, a := range agents {
-					opts.adviseDeaf(a.Name, a.Deaf)
-					opts.warnOfPolicy(a.Name, a.PolicyWarnings...)
+					adviseDeaf(opts, a.Name, a.Deaf)
+					warnOfPolicy(opts, a.Name, a.PolicyWarnings...)
 				}
 				return nil
 			},
 		}),
 	}
 	cmd.Flags().StringVar(&room, "room", "", "the agents of this room, and their status in it")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
+	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
 	return cmd
 }
 
-func newRoomAgentsShowCommand(opts *options) *cobra.Command {
+func newRoomAgentsShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show AGENT",
 		Short: "Show an agent and its status in each of its rooms",
 		Example: `  signalbox roomagents show build-bot
   signalbox roomagents show 0193 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeRoomAgents()),
+		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoomAgent, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
 			if err != nil {
 				return err
 			}
-			var a record[shape.RoomAgentDetail]
-			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
+			var a cli.Record[shape.RoomAgentDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
-			return opts.print(newDoc("room_agent", a), func() error { return opts.showRoomAgent(a.V) })
+			return opts.Print(cli.Doc("room_agent", a), func() error { return showRoomAgent(opts, a.V) })
 		},
 	}
 }
 
-func (o *options) showRoomAgent(a shape.RoomAgentDetail) error {
-	err := o.out.facts(
-		[2]string{"name", a.Name}, [2]string{"display name", text(a.DisplayName)}, [2]string{"id", a.ID},
+func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
+	err := o.Out.Facts(
+		[2]string{"name", a.Name}, [2]string{"display name", cli.Text(a.DisplayName)}, [2]string{"id", a.ID},
 		[2]string{"description", a.Description}, [2]string{"owner", nameOf(a.Owner)}, [2]string{"status", a.Status},
-		[2]string{"connections", itoa(a.Connections)}, [2]string{"addressable by", a.Addressable},
-		[2]string{"type", text(a.Type)}, [2]string{"connection model", a.ConnectionModel},
+		[2]string{"connections", cli.Itoa(a.Connections)}, [2]string{"addressable by", a.Addressable},
+		[2]string{"type", cli.Text(a.Type)}, [2]string{"connection model", a.ConnectionModel},
 		[2]string{"commands", fmt.Sprintf("reset %s, compact %s, interrupt %s", a.Commands.Reset, a.Commands.Compact, a.Commands.Interrupt)},
-		[2]string{"key set", o.out.when(&a.KeySetAt)}, [2]string{"created", o.out.when(&a.CreatedAt)})
+		[2]string{"key set", o.Out.When(&a.KeySetAt)}, [2]string{"created", o.Out.When(&a.CreatedAt)})
 	if err != nil {
 		return err
 	}
-	o.showPeerNotes(a.Notes)
+	o.ShowPeerNotes(a.Notes)
 	if len(a.Rooms) > 0 {
-		o.out.text("")
+		o.Out.Text("")
 		rows := make([][]string, 0, len(a.Rooms))
 		for _, r := range a.Rooms {
-			rows = append(rows, []string{r.Name, dash(text(r.Alias)), r.Status, yesNo(r.Listening), whoWord(r.ReactsTo), r.ID})
+			rows = append(rows, []string{r.Name, cli.Dash(cli.Text(r.Alias)), r.Status, cli.YesNo(r.Listening), whoWord(r.ReactsTo), r.ID})
 		}
-		if err := o.out.table([]string{"ROOM", "ALIAS", "STATUS", "HEARS JOINS", "REACHED BY", "ID"}, rows); err != nil {
+		if err := o.Out.Table([]string{"ROOM", "ALIAS", "STATUS", "HEARS JOINS", "REACHED BY", "ID"}, rows); err != nil {
 			return err
 		}
 	}
-	o.adviseDeaf(a.Name, a.Deaf)
-	o.warnOfPolicy(a.Name, a.PolicyWarnings...)
+	adviseDeaf(o, a.Name, a.Deaf)
+	warnOfPolicy(o, a.Name, a.PolicyWarnings...)
 	for _, r := range a.Rooms {
 		for _, d := range r.Deaf {
 			if !mentions(a.Deaf, d.Code) {
-				o.out.say("%s in %s: %s", oneLine(a.Name), oneLine(r.Name), oneLine(d.Text))
+				o.Out.Say("%s in %s: %s", cli.OneLine(a.Name), cli.OneLine(r.Name), cli.OneLine(d.Text))
 			}
 		}
 	}
@@ -137,8 +138,8 @@ func mentions(reasons []shape.DeafReason, code string) bool {
 	return false
 }
 
-func newRoomAgentsDeleteCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newRoomAgentsDeleteCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "delete AGENT",
 		Short: "Delete an agent with its key, memberships and pending events",
@@ -147,30 +148,30 @@ removed. Its messages stay in the rooms, and its name can be reused.`,
 		Example: `  signalbox roomagents delete build-bot --yes
   signalbox roomagents delete 0193 --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeRoomAgents()),
+		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoomAgent, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Delete room agent %s? This cannot be undone.", args[0])); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Delete room agent %s? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("room-agents", id), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("room-agents", id), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("room_agent_id", id).with("deleted", true), opts.out.line("room agent %s deleted", id))
+			return opts.Print(cli.Doc("room_agent_id", id).With("deleted", true), opts.Out.Line("room agent %s deleted", id))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func newRoomAgentsPolicyCommand(opts *options) *cobra.Command {
+func newRoomAgentsPolicyCommand(opts *cli.Options) *cobra.Command {
 	var (
 		open, ownerOnly bool
 		file            string
-		confirm         confirmation
+		confirm         cli.Confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "policy AGENT",
@@ -189,7 +190,7 @@ only null, which opens the agent; on a terminal you are asked first.`,
   signalbox roomagents policy build-bot --open
   signalbox roomagents policy build-bot --file policy.json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeRoomAgents()),
+		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var rules json.RawMessage
 			change := true
@@ -201,78 +202,78 @@ only null, which opens the agent; on a terminal you are asked first.`,
 			}
 			switch {
 			case ways > 1:
-				return usagef("--open, --owner-only and --file exclude each other: an agent has one policy")
+				return cli.Usagef("--open, --owner-only and --file exclude each other: an agent has one policy")
 			case open:
 				rules = json.RawMessage("null")
 			case ownerOnly:
 				rules = json.RawMessage(`{"rules":[{"users":[],"agents":[],"owner":true}]}`)
 			case file != "":
 				var err error
-				if rules, err = opts.readPolicy(file); err != nil {
+				if rules, err = readPolicy(opts, file); err != nil {
 					return err
 				}
 			default:
 				change = false
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoomAgent, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
 			if err != nil {
 				return err
 			}
 			if file != "" && strings.TrimSpace(string(rules)) == "null" {
-				opts.warnOfPolicy(args[0], room.NullPolicyWarning)
-				if err := confirm.askIfAttended(opts, file == "-" || file == "/dev/stdin", "Open "+args[0]+" to everybody?"); err != nil {
+				warnOfPolicy(opts, args[0], room.NullPolicyWarning)
+				if err := confirm.AskIfAttended(opts, file == "-" || file == "/dev/stdin", "Open "+args[0]+" to everybody?"); err != nil {
 					return err
 				}
 			}
-			path := apiPath("room-agents", id, "policy")
-			var p record[shape.AgentPolicy]
+			path := cli.APIPath("room-agents", id, "policy")
+			var p cli.Record[shape.AgentPolicy]
 			if change {
-				err = c.do(cmd.Context(), http.MethodPut, path, nil, shape.SetAgentPolicy{Policy: rules}, &p)
+				err = c.Do(cmd.Context(), http.MethodPut, path, nil, shape.SetAgentPolicy{Policy: rules}, &p)
 			} else {
-				err = c.get(cmd.Context(), path, nil, &p)
+				err = c.Get(cmd.Context(), path, nil, &p)
 			}
 			if err != nil {
 				return err
 			}
-			return opts.showAddressing(args[0], p)
+			return showAddressing(opts, args[0], p)
 		},
 	}
 	cmd.Flags().BoolVar(&open, "open", false, "let everybody address it")
 	cmd.Flags().BoolVar(&ownerOnly, "owner-only", false, "let only its owner address it")
 	cmd.Flags().StringVar(&file, "file", "", "JSON file with the rules; - is stdin")
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func (o *options) showAddressing(name string, p record[shape.AgentPolicy]) error {
-	defer o.warnOfPolicy(name, p.V.PolicyWarnings...)
-	return o.print(newDoc("policy", p), func() error {
-		o.out.text("%s is addressable by: %s", oneLine(name), p.V.Addressable)
+func showAddressing(o *cli.Options, name string, p cli.Record[shape.AgentPolicy]) error {
+	defer warnOfPolicy(o, name, p.V.PolicyWarnings...)
+	return o.Print(cli.Doc("policy", p), func() error {
+		o.Out.Text("%s is addressable by: %s", cli.OneLine(name), p.V.Addressable)
 		if p.V.OpenCommand != nil {
-			o.out.say("open it to everybody with: %s", *p.V.OpenCommand)
+			o.Out.Say("open it to everybody with: %s", *p.V.OpenCommand)
 		}
 		if p.V.Addressable == "some" || len(p.V.PolicyWarnings) > 0 {
-			o.out.text("%s", printable(string(p.V.Policy.Raw)))
+			o.Out.Text("%s", cli.Printable(string(p.V.Policy.Raw)))
 		}
 		return nil
 	})
 }
 
-func (o *options) warnOfPolicy(agent string, warnings ...string) {
+func warnOfPolicy(o *cli.Options, agent string, warnings ...string) {
 	for _, w := range warnings {
-		o.out.say("warning: %s: %s", oneLine(agent), oneLine(w))
+		o.Out.Say("warning: %s: %s", cli.OneLine(agent), cli.OneLine(w))
 	}
 }
 
 // readPolicy reads a policy by itself, or as --json prints it: two levels down under "policy".
-func (o *options) readPolicy(path string) (json.RawMessage, error) {
-	text, err := o.readText("--file", path, maxTextFile)
+func readPolicy(o *cli.Options, path string) (json.RawMessage, error) {
+	text, err := o.ReadText("--file", path, cli.MaxTextFile)
 	if err != nil {
 		return nil, err
 	}
 	policy, err := input.JSON([]byte(text))
 	if err != nil {
-		return nil, usagef("--file: %s %w", path, err)
+		return nil, cli.Usagef("--file: %s %w", path, err)
 	}
 	for range 2 {
 		var outer map[string]json.RawMessage

@@ -6,11 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomGrantsCommand(opts *options) *cobra.Command {
+func newRoomGrantsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grants",
 		Short: "Let agents read a project or the archive in named rooms",
@@ -25,13 +26,13 @@ func newRoomGrantsCommand(opts *options) *cobra.Command {
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.deleteListed(cmd.Context(), "room-grants", "grant", args[0], "revoked")
+			return opts.DeleteListed(cmd.Context(), "room-grants", "grant", args[0], "revoked")
 		},
 	})
 	return cmd
 }
 
-func newRoomGrantsAddCommand(opts *options) *cobra.Command {
+func newRoomGrantsAddCommand(opts *cli.Options) *cobra.Command {
 	var rooms []string
 	var archive bool
 	cmd := &cobra.Command{
@@ -42,79 +43,79 @@ Members of those rooms can learn whatever the agent can read, including task arg
 		Example: `  signalbox roomagents grants add build-bot --project default --room ops
   signalbox roomagents grants add build-bot --archive --room ops --room media`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeRoomAgents()),
+		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch named := cmd.Flags().Changed("project"); {
 			case len(rooms) == 0:
-				return usagef("--room: name at least one room in which the grant works")
+				return cli.Usagef("--room: name at least one room in which the grant works")
 			case named && archive:
-				return usagef("--archive excludes --project")
-			case named && opts.project == "": // an unset variable must not grant the default project
-				return usagef("--project: must not be empty")
+				return cli.Usagef("--archive excludes --project")
+			case named && opts.Project == "": // an unset variable must not grant the default project
+				return cli.Usagef("--project: must not be empty")
 			}
-			return opts.addGrants(cmd.Context(), args[0], rooms, archive)
+			return addGrants(cmd.Context(), opts, args[0], rooms, archive)
 		},
 	}
 	cmd.Flags().StringArrayVar(&rooms, "room", nil, "a room in which the grant works (repeatable)")
 	cmd.Flags().BoolVar(&archive, "archive", false, "grant the archive instead of a project")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
+	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
 	return cmd
 }
 
-func (o *options) addGrants(ctx context.Context, agent string, rooms []string, archive bool) error {
-	c, id, err := o.clientAnd(ctx, kindRoomAgent, agent)
+func addGrants(ctx context.Context, o *cli.Options, agent string, rooms []string, archive bool) error {
+	c, id, err := o.Find(ctx, cli.KindRoomAgent, agent)
 	if err != nil {
 		return err
 	}
-	ids, err := c.findAll(ctx, kindRoom, rooms)
+	ids, err := c.FindAll(ctx, cli.KindRoom, rooms)
 	if err != nil {
 		return err
 	}
 	body := shape.NewRoomGrants{AgentID: shape.UUID(id), RoomIDs: shape.UUIDs(ids), Archive: archive}
 	if !archive {
-		s := o.newScope(ctx)
+		s := o.Scope(ctx)
 		if err := s.Err(); err != nil {
 			return err
 		}
-		body.Project = s.slug
+		body.Project = s.Slug
 	}
-	var grants []record[shape.RoomGrant]
-	if err := c.post(ctx, "/room-grants", body, &grants); err != nil {
+	var grants []cli.Record[shape.RoomGrant]
+	if err := c.Post(ctx, "/room-grants", body, &grants); err != nil {
 		return err
 	}
-	return o.print(newDoc("grants", grants), func() error {
+	return o.Print(cli.Doc("grants", grants), func() error {
 		for _, g := range grants {
-			o.out.text("%s can read %s in %s (grant %s)", g.V.Agent.Name, g.V.Target(), oneLine(g.V.RoomName()), g.V.ID)
+			o.Out.Text("%s can read %s in %s (grant %s)", g.V.Agent.Name, g.V.Target(), cli.OneLine(g.V.RoomName()), g.V.ID)
 		}
-		o.out.say("Members of these rooms can learn whatever the agent can read. A connected MCP host must reconnect to see new tools.")
+		o.Out.Say("Members of these rooms can learn whatever the agent can read. A connected MCP host must reconnect to see new tools.")
 		return nil
 	})
 }
 
-func newRoomGrantsListCommand(opts *options) *cobra.Command {
+func newRoomGrantsListCommand(opts *cli.Options) *cobra.Command {
 	var agent string
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the grants of everything that you administer",
 		Example: `  signalbox roomagents grants list
   signalbox roomagents grants list --agent build-bot --json`,
-		RunE: runList(opts, listing[shape.RoomGrant]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RoomGrant], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.RoomGrant]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.RoomGrant], error) {
+				c := opts.Client()
 				var query shape.RoomGrantsQuery
 				var err error
-				if query.Agent, err = c.findOptional(cmd.Context(), kindRoomAgent, agent); err != nil {
+				if query.Agent, err = c.FindOptional(cmd.Context(), cli.KindRoomAgent, agent); err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.RoomGrant](cmd.Context(), c, "/room-grants", bind.Values(query))
+				return cli.FetchAll[shape.RoomGrant](cmd.Context(), c, "/room-grants", bind.Values(query))
 			},
-			header: []string{"AGENT", "READS", "ROOM", "BY", "ID"},
-			row: func(g shape.RoomGrant) []string {
-				return []string{g.Agent.Name, g.Target(), g.RoomName(), cmp.Or(text(g.CreatedByName), g.CreatedBy), g.ID}
+			Header: []string{"AGENT", "READS", "ROOM", "BY", "ID"},
+			Row: func(g shape.RoomGrant) []string {
+				return []string{g.Agent.Name, g.Target(), g.RoomName(), cmp.Or(cli.Text(g.CreatedByName), g.CreatedBy), g.ID}
 			},
 		}),
 	}
 	cmd.Flags().StringVar(&agent, "agent", "", "only the grants of this agent")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
 	return cmd
 }

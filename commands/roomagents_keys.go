@@ -9,11 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomAgentsKeysCommand(opts *options) *cobra.Command {
+func newRoomAgentsKeysCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
 		Short: "Manage keys that register agents",
@@ -27,7 +28,7 @@ with a bootstrap key belong to a built-in user who cannot sign in. Revoking a ke
 	return cmd
 }
 
-func newRegistrationKeysMintCommand(opts *options) *cobra.Command {
+func newRegistrationKeysMintCommand(opts *cli.Options) *cobra.Command {
 	var (
 		person, out string
 		bootstrap   bool
@@ -44,9 +45,9 @@ read; everything else goes to stderr.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if bootstrap && person != "" {
-				return usagef("--bootstrap and --person exclude each other: a bootstrap key belongs to no user")
+				return cli.Usagef("--bootstrap and --person exclude each other: a bootstrap key belongs to no user")
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			body := shape.NewRegistrationKey{Kind: "registration"}
 			if bootstrap {
 				body.Kind = "bootstrap"
@@ -55,21 +56,21 @@ read; everything else goes to stderr.`,
 				body.Label = args[0]
 			}
 			var err error
-			if body.PersonID, err = c.findOptional(cmd.Context(), kindPerson, person); err != nil {
+			if body.PersonID, err = c.FindOptional(cmd.Context(), cli.KindPerson, person); err != nil {
 				return err
 			}
-			return opts.mintRegistrationKey(cmd.Context(), c, body, out)
+			return mintRegistrationKey(cmd.Context(), opts, c, body, out)
 		},
 	}
 	cmd.Flags().StringVar(&person, "person", "", "owner of the agents it registers: email, name or id (default: the operator user)")
 	cmd.Flags().BoolVar(&bootstrap, "bootstrap", false, "create a server-wide key whose agents belong to a built-in user")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the key, readable by its owner only; never overwrites")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return cmd
 }
 
 // mintRegistrationKey asks for a key and shows it once: on stdout, or in the new file. The file is made first.
-func (o *options) mintRegistrationKey(ctx context.Context, c *client, body shape.NewRegistrationKey, out string) (err error) {
+func mintRegistrationKey(ctx context.Context, o *cli.Options, c *cli.Client, body shape.NewRegistrationKey, out string) (err error) {
 	file, _, err := (&keyOut{path: out}).create("", false)
 	if err != nil {
 		return err
@@ -81,8 +82,8 @@ func (o *options) mintRegistrationKey(ctx context.Context, c *client, body shape
 			}
 		}()
 	}
-	var k record[shape.MintedRegistrationKey]
-	if err := c.post(ctx, "/registration-keys", body, &k); err != nil {
+	var k cli.Record[shape.MintedRegistrationKey]
+	if err := c.Post(ctx, "/registration-keys", body, &k); err != nil {
 		return err
 	}
 	if file != nil {
@@ -91,34 +92,35 @@ func (o *options) mintRegistrationKey(ctx context.Context, c *client, body shape
 			return fmt.Errorf("write registration key %s: %w", k.V.ID, err)
 		}
 	}
-	doc, shown := newDoc("registration_key", k), k.V.Key
+	doc, shown := cli.Doc("registration_key", k), k.V.Key
 	if file != nil {
-		doc, shown = newDoc("registration_key", k.V.RegistrationKey).with("path", out), out
+		doc, shown = cli.Doc("registration_key", k.V.RegistrationKey).With("path", out), out
 	}
-	return o.print(doc, func() error {
-		o.out.text("%s", shown)
-		o.out.say("%s key %s (%s) created for %s; it is not shown again", k.V.Kind, shortID(k.V.ID), oneLine(k.V.Label), oneLine(nameOf(k.V.Person)))
+	return o.Print(doc, func() error {
+		o.Out.Text("%s", shown)
+		o.Out.Say("%s key %s (%s) created for %s; it is not shown again", k.V.Kind, cli.ShortID(k.V.ID), cli.OneLine(k.V.Label),
+			cli.OneLine(nameOf(k.V.Person)))
 		return nil
 	})
 }
 
-func newRegistrationKeysListCommand(opts *options) *cobra.Command {
+func newRegistrationKeysListCommand(opts *cli.Options) *cobra.Command {
 	var revoked bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List registration keys",
 		Example: `  signalbox roomagents keys list
   signalbox roomagents keys list --revoked --json`,
-		RunE: runList(opts, listing[shape.RegistrationKey]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.RegistrationKey], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.RegistrationKey]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.RegistrationKey], error) {
+				c := opts.Client()
 				query := bind.Values(shape.RegistrationKeysQuery{IncludeRevoked: revoked})
-				return fetchAll[shape.RegistrationKey](cmd.Context(), c, "/registration-keys", query)
+				return cli.FetchAll[shape.RegistrationKey](cmd.Context(), c, "/registration-keys", query)
 			},
-			header: []string{"LABEL", "KIND", "FOR", "CREATED", "REVOKED", "ID"},
-			row: func(k shape.RegistrationKey) []string {
-				return []string{dash(k.Label), k.Kind, dash(nameOf(k.Person)), opts.out.when(&k.CreatedAt),
-					opts.out.when(k.RevokedAt), k.ID}
+			Header: []string{"LABEL", "KIND", "FOR", "CREATED", "REVOKED", "ID"},
+			Row: func(k shape.RegistrationKey) []string {
+				return []string{cli.Dash(k.Label), k.Kind, cli.Dash(nameOf(k.Person)), opts.Out.When(&k.CreatedAt),
+					opts.Out.When(k.RevokedAt), k.ID}
 			},
 		}),
 	}
@@ -126,9 +128,9 @@ func newRegistrationKeysListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
-	var confirm confirmation
-	var offer disableOffer
+func newRegistrationKeysRevokeCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	var offer cli.DisableOffer
 	cmd := &cobra.Command{
 		Use:   "revoke KEY",
 		Short: "Revoke a registration key permanently; its agents keep working",
@@ -136,24 +138,25 @@ func newRegistrationKeysRevokeCommand(opts *options) *cobra.Command {
   signalbox roomagents keys revoke 0193 --yes --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRegistrationKey, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRegistrationKey, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Revoke registration key %s? This cannot be undone.", args[0])); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Revoke registration key %s? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("registration-keys", id), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("registration-keys", id), nil, nil, nil); err != nil {
 				return err
 			}
-			if !opts.json {
-				opts.out.text("registration key %s revoked", id)
+			if !opts.JSON {
+				opts.Out.Text("registration key %s revoked", id)
 			}
-			offer.noAsk = confirm.yes
-			return offer.run(cmd.Context(), opts, c, apiPath("registration-keys", id)).finish(opts, newDoc("registration_key_id", id).with("revoked", true))
+			offer.NoAsk = confirm.Yes
+			return offer.Run(cmd.Context(), opts, c, cli.APIPath("registration-keys", id)).Finish(opts,
+				cli.Doc("registration_key_id", id).With("revoked", true))
 		},
 	}
-	confirm.add(cmd)
-	offer.add(cmd)
+	confirm.Add(cmd)
+	offer.Add(cmd)
 	return cmd
 }

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -30,28 +31,28 @@ type keyOut struct {
 
 func (k *keyOut) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&k.endpoint, "endpoint", "", "address the agent will use, when it differs from what this command sees")
-	cmd.Flags().StringVar(&k.format, "format", formatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
+	cmd.Flags().StringVar(&k.format, "format", cli.FormatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
 	cmd.Flags().StringVar(&k.path, "out", "", "new file for the environment, readable by its owner only; never overwrites")
 	cmd.Flags().BoolVar(&k.write, "write", false, "write "+agentsDir+"/NAME.json, where the stdio runtime finds it")
 	cmd.Flags().StringVar(&k.dir, "dir", ".", "with --write: the directory that the runtime works in")
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{formatShell, formatEnv}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{cli.FormatShell, cli.FormatEnv}, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.MarkFlagDirname("dir")
 	cmd.MarkFlagsMutuallyExclusive("out", "write")
 }
 
 func (k *keyOut) check() error {
 	if k.endpoint != "" {
-		if _, err := parseServer(k.endpoint); err != nil {
-			return usagef("--endpoint: %w", err)
+		if _, err := cli.ParseServer(k.endpoint); err != nil {
+			return cli.Usagef("--endpoint: %w", err)
 		}
 	}
-	if k.format != formatShell && k.format != formatEnv {
-		return usagef("--format: must be shell or env, got %q", k.format)
+	if k.format != cli.FormatShell && k.format != cli.FormatEnv {
+		return cli.Usagef("--format: must be shell or env, got %q", k.format)
 	}
 	return nil
 }
 
-func newRoomAgentsRegisterCommand(opts *options) *cobra.Command {
+func newRoomAgentsRegisterCommand(opts *cli.Options) *cobra.Command {
 	var (
 		out                                   keyOut
 		description, display, model, kind, by string
@@ -78,57 +79,57 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 				return err
 			}
 			if kind != "" && cmd.Flags().Changed("model") {
-				return usagef("--type and --model exclude each other: a known type has its model")
+				return cli.Usagef("--type and --model exclude each other: a known type has its model")
 			}
-			c := opts.newClient()
+			c := opts.Client()
 			body := shape.NewRoomAgent{Name: args[0], Description: description, Type: kind, DisplayName: optional.Of(display),
 				Open: open, Overwrite: overwrite}
 			if kind == "" {
 				body.ConnectionModel = model
 			}
 			var err error
-			if body.OwnerID, err = c.findOptional(cmd.Context(), kindPerson, by); err != nil {
+			if body.OwnerID, err = c.FindOptional(cmd.Context(), cli.KindPerson, by); err != nil {
 				return err
 			}
-			return opts.showKeyOnce(cmd.Context(), c, args[0], out, overwrite, func(into *registeredAgent) error {
-				return nameTaken(c.post(cmd.Context(), "/room-agents", body, into), args[0], overwrite)
+			return showKeyOnce(cmd.Context(), opts, c, args[0], out, overwrite, func(into *registeredAgent) error {
+				return nameTaken(c.Post(cmd.Context(), "/room-agents", body, into), args[0], overwrite)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&description, "description", "", "what the agent does, shown to others in its rooms")
 	cmd.Flags().StringVar(&display, "display-name", "", "name to show beside NAME")
 	model = models[0]
-	cmd.Flags().Var(&oneOf{into: &model, words: models}, "model", "how it is connected: "+strings.Join(models, ", "))
-	cmd.Flags().Var(&oneOf{into: &kind, words: kinds}, "type", "known type, which sets the profile: "+strings.Join(kinds, ", "))
+	cmd.Flags().Var(&cli.OneOf{Into: &model, Words: models}, "model", "how it is connected: "+strings.Join(models, ", "))
+	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: kinds}, "type", "known type, which sets the profile: "+strings.Join(kinds, ", "))
 	cmd.Flags().StringVar(&by, "owner", "", "user who owns it: email, name or id (default: the operator user)")
 	cmd.Flags().BoolVar(&open, "open", false, "let everybody address it")
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "give an agent of this name a new key and this profile")
 	out.add(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("model", cobra.FixedCompletions(models, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("owner", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("owner", opts.CompletePeople())
 	return cmd
 }
 
 // nameTaken adds the next step to a registration that the name refuses.
 func nameTaken(err error, name string, overwrite bool) error {
-	var api *apiError
+	var api *cli.APIError
 	if !fault.Is(err, fault.Conflict) || !errors.As(err, &api) {
 		return err
 	}
-	api.hint = "give it a new key with `signalbox roomagents rotate " + oneLine(name) + "`"
+	api.Hint = "give it a new key with `signalbox roomagents rotate " + cli.OneLine(name) + "`"
 	if overwrite {
-		api.hint += "; --overwrite is for an agent of the same owner"
+		api.Hint += "; --overwrite is for an agent of the same owner"
 	} else {
-		api.hint += ", or a new key and this profile with --overwrite"
+		api.Hint += ", or a new key and this profile with --overwrite"
 	}
 	return err
 }
 
-func newRoomAgentsRotateCommand(opts *options) *cobra.Command {
+func newRoomAgentsRotateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		out     keyOut
-		confirm confirmation
+		confirm cli.Confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "rotate AGENT",
@@ -138,35 +139,36 @@ event streams and long polls end. An open WebSocket stays until it ends or is ev
 		Example: `  signalbox roomagents rotate build-bot --yes
   signalbox roomagents rotate build-bot --yes --write`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: firstArg(opts.completeRoomAgents()),
+		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := out.check(); err != nil {
 				return err
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoomAgent, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoomAgent, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Give room agent %s a new key? The old key stops working immediately.", args[0])); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Give room agent %s a new key? The old key stops working immediately.", args[0])); err != nil {
 				return err
 			}
-			var a record[shape.RoomAgentDetail]
-			if err := c.get(cmd.Context(), apiPath("room-agents", id), nil, &a); err != nil {
+			var a cli.Record[shape.RoomAgentDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("room-agents", id), nil, &a); err != nil {
 				return err
 			}
-			return opts.showKeyOnce(cmd.Context(), c, a.V.Name, out, true, func(into *registeredAgent) error {
-				return c.do(cmd.Context(), http.MethodPost, apiPath("room-agents", id, "rotate"), nil, nil, into)
+			return showKeyOnce(cmd.Context(), opts, c, a.V.Name, out, true, func(into *registeredAgent) error {
+				return c.Do(cmd.Context(), http.MethodPost, cli.APIPath("room-agents", id, "rotate"), nil, nil, into)
 			})
 		},
 	}
 	out.add(cmd)
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
 // showKeyOnce asks for a key and puts it where it was wanted. The place is made first: what is shown once must have one.
 // replace allows an agent's file of before to be replaced.
-func (o *options) showKeyOnce(ctx context.Context, c *client, name string, to keyOut, replace bool, ask func(*registeredAgent) error) (err error) {
+func showKeyOnce(ctx context.Context, o *cli.Options, c *cli.Client, name string, to keyOut, replace bool,
+	ask func(*registeredAgent) error) (err error) {
 	file, final, err := to.create(name, replace)
 	if err != nil {
 		return err
@@ -187,9 +189,9 @@ func (o *options) showKeyOnce(ctx context.Context, c *client, name string, to ke
 	}
 	endpoint := to.endpoint
 	if endpoint == "" {
-		endpoint = o.findBrainURL(c)
+		endpoint = o.FindBrainURL(c)
 	}
-	env := envList{{"SWITCH_API_ENDPOINT", endpoint}, {"SWITCH_API_TOKEN", r.APIKey}, {"SWITCH_AGENT_ID", r.Agent.V.ID}}
+	env := cli.EnvList{{"SWITCH_API_ENDPOINT", endpoint}, {"SWITCH_API_TOKEN", r.APIKey}, {"SWITCH_AGENT_ID", r.Agent.V.ID}}
 	if endpoint == "" {
 		env[0][1] = "https://REPLACE-WITH-THIS-SERVER"
 	}
@@ -197,17 +199,17 @@ func (o *options) showKeyOnce(ctx context.Context, c *client, name string, to ke
 		if err := errors.Join(to.writeTo(file, r.Agent.V, env), file.Sync()); err != nil {
 			return fmt.Errorf("write the key of room agent %s: %w", r.Agent.V.ID, err)
 		}
-		err = o.print(newDoc("room_agent", r.Agent).with("path", final), o.out.line("%s", final))
+		err = o.Print(cli.Doc("room_agent", r.Agent).With("path", final), o.Out.Line("%s", final))
 	} else {
-		err = o.print(newDoc("room_agent", r.Agent).with("api_key", r.APIKey).with("env", env), func() error {
-			o.out.wrote = true
-			return to.writeEnv(o.stdio.Out, env)
+		err = o.Print(cli.Doc("room_agent", r.Agent).With("api_key", r.APIKey).With("env", env), func() error {
+			o.Out.Wrote = true
+			return to.writeEnv(o.Stdio.Out, env)
 		})
 	}
 	if err != nil {
 		return fmt.Errorf("write result: %w", err)
 	}
-	o.adviseRegistered(r.Agent.V, endpoint, to.write)
+	adviseRegistered(o, r.Agent.V, endpoint, to.write)
 	return nil
 }
 
@@ -219,11 +221,11 @@ func (k *keyOut) create(name string, replace bool) (file *os.File, final string,
 		final = k.path
 	case k.write:
 		if strings.ContainsAny(name, `/\`) || name == "" || name[0] == '.' {
-			return nil, "", usagef("--write: %q cannot be a file's name", name)
+			return nil, "", cli.Usagef("--write: %q cannot be a file's name", name)
 		}
 		dir := filepath.Join(k.dir, filepath.FromSlash(agentsDir))
 		if err = os.MkdirAll(dir, 0o700); err != nil {
-			return nil, "", usagef("--write: %w", err)
+			return nil, "", cli.Usagef("--write: %w", err)
 		}
 		final = filepath.Join(dir, name+".json")
 		if replace {
@@ -235,15 +237,15 @@ func (k *keyOut) create(name string, replace bool) (file *os.File, final string,
 		return nil, "", nil
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return nil, "", exitf(ExitConflict, "%s exists already; it was left as it is, and no key was created", final)
+		return nil, "", cli.Exitf(cli.ExitConflict, "%s exists already; it was left as it is, and no key was created", final)
 	}
 	if err != nil {
-		return nil, "", usagef("create the key file: %w", err)
+		return nil, "", cli.Usagef("create the key file: %w", err)
 	}
 	return file, final, nil
 }
 
-func (k *keyOut) writeTo(w io.Writer, a shape.RoomAgentDetail, env envList) error {
+func (k *keyOut) writeTo(w io.Writer, a shape.RoomAgentDetail, env cli.EnvList) error {
 	if !k.write {
 		return k.writeEnv(w, env)
 	}
@@ -255,35 +257,35 @@ func (k *keyOut) writeTo(w io.Writer, a shape.RoomAgentDetail, env envList) erro
 	return err
 }
 
-func (k *keyOut) writeEnv(w io.Writer, env envList) error {
+func (k *keyOut) writeEnv(w io.Writer, env cli.EnvList) error {
 	prefix := ""
-	if k.format == formatShell {
+	if k.format == cli.FormatShell {
 		prefix = "export "
 	}
 	var b strings.Builder
 	for _, pair := range env {
-		fmt.Fprintf(&b, "%s%s=%s\n", prefix, pair[0], shellQuote(pair[1]))
+		fmt.Fprintf(&b, "%s%s=%s\n", prefix, pair[0], cli.ShellQuote(pair[1]))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
 // adviseRegistered says what is worth knowing about a key that was just made, and about an agent that seems deaf.
-func (o *options) adviseRegistered(a shape.RoomAgentDetail, endpoint string, written bool) {
-	o.out.say("room agent %s has a new key; it is not shown again", oneLine(a.Name))
+func adviseRegistered(o *cli.Options, a shape.RoomAgentDetail, endpoint string, written bool) {
+	o.Out.Say("room agent %s has a new key; it is not shown again", cli.OneLine(a.Name))
 	if written {
-		o.out.say("the file holds the key: keep %s out of version control", agentsDir)
+		o.Out.Say("the file holds the key: keep %s out of version control", agentsDir)
 	}
 	if endpoint == "" {
-		o.out.say("set SWITCH_API_ENDPOINT to the address the agent reaches this server at")
+		o.Out.Say("set SWITCH_API_ENDPOINT to the address the agent reaches this server at")
 	}
 	if a.OpenCommand != nil {
-		o.out.say("it is owner-only: only %s can address it; open it to everybody with: %s", oneLine(nameOf(a.Owner)), *a.OpenCommand)
+		o.Out.Say("it is owner-only: only %s can address it; open it to everybody with: %s", cli.OneLine(nameOf(a.Owner)), *a.OpenCommand)
 	}
 }
 
 // registeredAgent keeps the bytes of its agent for --json.
 type registeredAgent struct {
 	shape.RegisteredAgent
-	Agent record[shape.RoomAgentDetail] `json:"agent"`
+	Agent cli.Record[shape.RoomAgentDetail] `json:"agent"`
 }

@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room/timeline"
+	"signalbox/commands/cli"
 	"signalbox/transport/roomrunner"
 	"signalbox/transport/sim/roomclient"
 )
@@ -32,7 +33,7 @@ type runnerFlags struct {
 	pass           []string
 }
 
-func newRoomAgentsRunCommand(opts *options) *cobra.Command {
+func newRoomAgentsRunCommand(opts *cli.Options) *cobra.Command {
 	var r runnerFlags
 	cmd := &cobra.Command{
 		Use:   "run COMMAND [ARGS...]",
@@ -66,33 +67,33 @@ for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
 	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread has one at a time")
 	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user posts there")
-	durationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")
-	durationVar(f, &r.MaxAge, "max-age", 24*time.Hour, "a message that has waited longer gets a notice instead of a run")
+	cli.DurationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")
+	cli.DurationVar(f, &r.MaxAge, "max-age", 24*time.Hour, "a message that has waited longer gets a notice instead of a run")
 	return cmd
 }
 
 func (r *runnerFlags) check() error {
 	switch {
 	case r.input != "text" && r.input != "json":
-		return usagef("--input: must be text or json")
+		return cli.Usagef("--input: must be text or json")
 	case r.Concurrency < 1 || r.Concurrency > timeline.MaxRunning:
-		return usagef("--concurrency: must be from 1 to %d", timeline.MaxRunning)
+		return cli.Usagef("--concurrency: must be from 1 to %d", timeline.MaxRunning)
 	case r.MaxTurns < 1:
-		return usagef("--max-turns: must be at least 1")
+		return cli.Usagef("--max-turns: must be at least 1")
 	case r.Timeout <= 0:
-		return usagef("--timeout: must be positive")
+		return cli.Usagef("--timeout: must be positive")
 	case r.MaxAge < time.Second:
-		return usagef("--max-age: must be at least 1s")
+		return cli.Usagef("--max-age: must be at least 1s")
 	}
 	if _, err := exec.LookPath(r.Command[0]); err != nil {
-		return usagef("COMMAND: %w", err)
+		return cli.Usagef("COMMAND: %w", err)
 	}
 	return nil
 }
 
 // complete fills in the options that come from the environment and the global flags.
-func (r *runnerFlags) complete(opts *options) (err error) {
-	world := opts.stdio
+func (r *runnerFlags) complete(opts *cli.Options) (err error) {
+	world := opts.Stdio
 	if r.envFile != "" {
 		fromFile, err := readEnvFile(r.envFile)
 		if err != nil {
@@ -100,32 +101,32 @@ func (r *runnerFlags) complete(opts *options) (err error) {
 		}
 		world.Env = slices.Concat(world.Env, fromFile)
 	}
-	if r.Client, err = opts.roomAgentClient(world); err != nil {
+	if r.Client, err = newAgentClient(opts, world); err != nil {
 		return err
 	}
 	for _, name := range slices.Concat(inheritedByRuns, r.pass) {
-		switch value := world.env(name); {
+		switch value := world.Getenv(name); {
 		case strings.Contains(name, "="):
-			return usagef("--env: takes a name; set its value in the environment or in --env-file")
+			return cli.Usagef("--env: takes a name; set its value in the environment or in --env-file")
 		case name == "SWITCH_API_TOKEN":
-			return usagef("--env: the agent's key is never passed on; the command gets ROOM_TOKEN")
+			return cli.Usagef("--env: the agent's key is never passed on; the command gets ROOM_TOKEN")
 		case value != "":
 			r.Env = append(r.Env, name+"="+value)
 		case slices.Contains(r.pass, name):
-			return usagef("--env: %s is not set", name)
+			return cli.Usagef("--env: %s is not set", name)
 		}
 	}
-	log := zerolog.SyncWriter(opts.stdio.Err)
-	if !opts.json {
+	log := zerolog.SyncWriter(opts.Stdio.Err)
+	if !opts.JSON {
 		log = zerolog.ConsoleWriter{Out: log, NoColor: true, TimeFormat: time.RFC3339}
 	}
 	r.Log = zerolog.New(log).With().Timestamp().Logger()
-	r.JSON, r.RequestTimeout, r.Version = r.input == "json", cmp.Or(opts.requestTimeout, time.Minute), opts.assets.Version
+	r.JSON, r.RequestTimeout, r.Version = r.input == "json", cmp.Or(opts.RequestTimeout, time.Minute), opts.Assets.Version
 	return nil
 }
 
 func readEnvFile(path string) ([]string, error) {
-	text, err := readTextFile("--env-file", path, 1<<20)
+	text, err := cli.ReadTextFile("--env-file", path, 1<<20)
 	if err != nil {
 		return nil, err
 	}
@@ -140,12 +141,12 @@ func parseEnvFile(text string) (env []string, err error) {
 		}
 		name, value, found := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		if !found || name == "" || strings.ContainsAny(name, " \t") {
-			return nil, usagef("--env-file: line %d must be NAME=value", i+1)
+			return nil, cli.Usagef("--env-file: line %d must be NAME=value", i+1)
 		}
 		if value != "" && (value[0] == '"' || value[0] == '\'') {
 			quoted, rest, closed := strings.Cut(value[1:], value[:1])
 			if !closed || rest != "" {
-				return nil, usagef("--env-file: line %d must end with its closing quote", i+1)
+				return nil, cli.Usagef("--env-file: line %d must end with its closing quote", i+1)
 			}
 			value = quoted
 		}
@@ -154,33 +155,33 @@ func parseEnvFile(text string) (env []string, err error) {
 	return env, nil
 }
 
-func (o *options) roomAgentClient(world Stdio) (c roomclient.Config, err error) {
+func newAgentClient(o *cli.Options, world cli.Stdio) (c roomclient.Config, err error) {
 	for _, name := range []string{"SWITCH_API_ENDPOINT", "SWITCH_API_TOKEN", "SWITCH_AGENT_ID"} {
-		if world.env(name) == "" {
-			return c, usagef("%s is not set; pass the file from `signalbox roomagents register NAME --out FILE` as --env-file", name)
+		if world.Getenv(name) == "" {
+			return c, cli.Usagef("%s is not set; pass the file from `signalbox roomagents register NAME --out FILE` as --env-file", name)
 		}
 	}
-	base, err := parseServer(world.env("SWITCH_API_ENDPOINT"))
+	base, err := cli.ParseServer(world.Getenv("SWITCH_API_ENDPOINT"))
 	if err != nil {
-		return c, usagef("SWITCH_API_ENDPOINT: %w", err)
+		return c, cli.Usagef("SWITCH_API_ENDPOINT: %w", err)
 	}
-	if c.AgentID, err = uuid.Parse(world.env("SWITCH_AGENT_ID")); err != nil {
-		return c, usagef("SWITCH_AGENT_ID: must be a UUID")
+	if c.AgentID, err = uuid.Parse(world.Getenv("SWITCH_AGENT_ID")); err != nil {
+		return c, cli.Usagef("SWITCH_AGENT_ID: must be a UUID")
 	}
-	key, err := cleanAPIKey("SWITCH_API_TOKEN", world.env("SWITCH_API_TOKEN"))
+	key, err := cli.CleanAPIKey("SWITCH_API_TOKEN", world.Getenv("SWITCH_API_TOKEN"))
 	if err != nil {
 		return c, err
 	}
 	c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-	if caFile := cmp.Or(o.caFile, world.env("SIGNALBOX_CA_FILE")); caFile != "" {
-		if c.TLS.RootCAs, err = readAuthorities(caFile); err != nil {
+	if caFile := cmp.Or(o.CAFile, world.Getenv("SIGNALBOX_CA_FILE")); caFile != "" {
+		if c.TLS.RootCAs, err = cli.ReadAuthorities(caFile); err != nil {
 			return c, err
 		}
 	}
 	if base.Scheme == "http" && !loopback.Is(base.Hostname()) {
-		o.out.say("warning: sending the agent's key to %s without TLS", base.Host)
+		o.Out.Say("warning: sending the agent's key to %s without TLS", base.Host)
 	}
 	c.Endpoint, c.Token = strings.TrimRight(base.String(), "/"), secret.NewText(key)
-	c.HTTP = &http.Client{CheckRedirect: refuseRedirect, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS}}
+	c.HTTP = &http.Client{CheckRedirect: cli.RefuseRedirect, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: c.TLS}}
 	return c, nil
 }

@@ -7,11 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsCommand(opts *options) *cobra.Command {
+func newRoomsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rooms",
 		Short: "Manage rooms and their members, and post and read messages",
@@ -33,7 +34,7 @@ rooms say --as EMAIL posts as another user.`,
 	return cmd
 }
 
-func newRoomsListCommand(opts *options) *cobra.Command {
+func newRoomsListCommand(opts *cli.Options) *cobra.Command {
 	var archived bool
 	var person string
 	cmd := &cobra.Command{
@@ -41,26 +42,26 @@ func newRoomsListCommand(opts *options) *cobra.Command {
 		Short: "List rooms",
 		Example: `  signalbox rooms list
   signalbox rooms list --archived --json`,
-		RunE: runList(opts, listing[shape.Room]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Room], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.Room]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Room], error) {
+				c := opts.Client()
 				query := shape.RoomsQuery{IncludeArchived: archived}
 				var err error
-				if query.Person, err = c.findOptional(cmd.Context(), kindPerson, person); err != nil {
+				if query.Person, err = c.FindOptional(cmd.Context(), cli.KindPerson, person); err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.Room](cmd.Context(), c, "/rooms", bind.Values(query))
+				return cli.FetchAll[shape.Room](cmd.Context(), c, "/rooms", bind.Values(query))
 			},
-			header: []string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"},
-			row: func(r shape.Room) []string {
-				return []string{r.Name, roomState(r), r.ChannelType, visibility(r), itoa(r.Head),
-					opts.out.when(&r.CreatedAt), r.ID}
+			Header: []string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"},
+			Row: func(r shape.Room) []string {
+				return []string{r.Name, roomState(r), r.ChannelType, visibility(r), cli.Itoa(r.Head),
+					opts.Out.When(&r.CreatedAt), r.ID}
 			},
 		}),
 	}
 	cmd.Flags().BoolVar(&archived, "archived", false, "include archived rooms")
 	cmd.Flags().StringVar(&person, "person", "", "only the rooms that this user is in: email, name or id")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return cmd
 }
 
@@ -75,69 +76,69 @@ func visibility(r shape.Room) string {
 	return "all"
 }
 
-func newRoomsShowCommand(opts *options) *cobra.Command {
+func newRoomsShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show ROOM",
 		Short: "Show a room with its members, roles, links and instructions",
 		Example: `  signalbox rooms show plaza
   signalbox rooms show 0193 --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.RoomDetail]
-			if err := c.get(cmd.Context(), apiPath("rooms", id), nil, &r); err != nil {
+			var r cli.Record[shape.RoomDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("rooms", id), nil, &r); err != nil {
 				return err
 			}
-			return opts.showRoom(r)
+			return showRoom(opts, r)
 		},
 	}
 }
 
-func (o *options) showRoom(r record[shape.RoomDetail]) error {
-	return o.print(newDoc("room", r), func() error {
+func showRoom(o *cli.Options, r cli.Record[shape.RoomDetail]) error {
+	return o.Print(cli.Doc("room", r), func() error {
 		turnLimit := "none"
 		if r.V.TurnLimit > 0 {
 			turnLimit = fmt.Sprint(r.V.TurnLimit)
 		}
-		err := o.out.facts(
+		err := o.Out.Facts(
 			[2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"description", r.V.Description},
 			[2]string{"state", roomState(r.V.Room)}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V.Room)},
-			[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", itoa(r.V.Head)},
-			[2]string{"turn limit", turnLimit}, [2]string{"created", o.out.when(&r.V.CreatedAt)})
+			[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", cli.Itoa(r.V.Head)},
+			[2]string{"turn limit", turnLimit}, [2]string{"created", o.Out.When(&r.V.CreatedAt)})
 		if err != nil {
 			return err
 		}
-		if err := o.showMembers(r.V.Members); err != nil {
+		if err := showMembers(o, r.V.Members); err != nil {
 			return err
 		}
 		if len(r.V.People) > 0 {
-			o.out.text("")
+			o.Out.Text("")
 			rows := make([][]string, 0, len(r.V.People))
 			for _, p := range r.V.People {
-				rows = append(rows, []string{p.Name, p.Email, yesNo(p.Manager), o.out.when(&p.JoinedAt), yesNo(p.Guest)})
+				rows = append(rows, []string{p.Name, p.Email, cli.YesNo(p.Manager), o.Out.When(&p.JoinedAt), cli.YesNo(p.Guest)})
 			}
-			if err := o.out.table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
+			if err := o.Out.Table([]string{"PERSON", "EMAIL", "MANAGER", "JOINED", "GUEST"}, rows); err != nil {
 				return err
 			}
 		}
 		if len(r.V.Roles) > 0 {
-			o.out.text("")
-			if err := o.showRoles(r.V.Roles); err != nil {
+			o.Out.Text("")
+			if err := showRoles(o, r.V.Roles); err != nil {
 				return err
 			}
 		}
 		if len(r.V.Links) > 0 {
-			o.out.text("")
-			if err := o.showLinks(r.V.Links); err != nil {
+			o.Out.Text("")
+			if err := showLinks(o, r.V.Links); err != nil {
 				return err
 			}
 		}
 		if r.V.Instructions != "" {
-			o.out.text("\nInstructions:\n%s", printable(r.V.Instructions))
+			o.Out.Text("\nInstructions:\n%s", cli.Printable(r.V.Instructions))
 		}
 		return nil
 	})
@@ -155,29 +156,29 @@ func whoWord(who string) string {
 	return who
 }
 
-func (o *options) showMembers(members []shape.Member) error {
+func showMembers(o *cli.Options, members []shape.Member) error {
 	if len(members) == 0 {
 		return nil
 	}
-	o.out.text("")
+	o.Out.Text("")
 	rows := make([][]string, 0, len(members))
 	for _, m := range members {
-		rows = append(rows, []string{m.Name, dash(text(m.Alias)), m.Status, whoWord(m.ReactsTo), dash(text(m.Role)), yesNo(m.Listening),
-			o.out.when(&m.JoinedAt)})
+		rows = append(rows, []string{m.Name, cli.Dash(cli.Text(m.Alias)), m.Status, whoWord(m.ReactsTo), cli.Dash(cli.Text(m.Role)), cli.YesNo(m.Listening),
+			o.Out.When(&m.JoinedAt)})
 	}
-	if err := o.out.table([]string{"AGENT", "ALIAS", "STATUS", "REACHED BY", "ROLE", "HEARS JOINS", "JOINED"}, rows); err != nil {
+	if err := o.Out.Table([]string{"AGENT", "ALIAS", "STATUS", "REACHED BY", "ROLE", "HEARS JOINS", "JOINED"}, rows); err != nil {
 		return err
 	}
 	for _, m := range members {
-		o.adviseDeaf(m.Name, m.Deaf)
+		adviseDeaf(o, m.Name, m.Deaf)
 	}
 	return nil
 }
 
 // adviseDeaf says on stderr why an agent would not react.
-func (o *options) adviseDeaf(name string, reasons []shape.DeafReason) {
+func adviseDeaf(o *cli.Options, name string, reasons []shape.DeafReason) {
 	for _, r := range reasons {
-		o.out.say("%s: %s", oneLine(name), oneLine(r.Text))
+		o.Out.Say("%s: %s", cli.OneLine(name), cli.OneLine(r.Text))
 	}
 }
 
@@ -202,21 +203,23 @@ func (f *roomFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.description, "description", "", "what the room is for")
 	cmd.Flags().StringVar(&f.instructions, "instructions", "", "instructions sent to agents when they connect to the room; @FILE reads a file")
 	cmd.Flags().StringVar(&f.group, "group", "", "name or id of an existing group; agents create groups with create_room_group; \"\": none")
-	cmd.Flags().Var(&oneOf{into: &f.read, words: visibilities}, "read", "who may read: public or private (the owner and admins); a new room is public")
-	cmd.Flags().Var(&oneOf{into: &f.write, words: visibilities}, "write", "who may change it and invite, not who may post: public or private; a new room is public")
+	cmd.Flags().Var(&cli.OneOf{Into: &f.read, Words: visibilities}, "read",
+		"who may read: public or private (the owner and admins); a new room is public")
+	cmd.Flags().Var(&cli.OneOf{Into: &f.write, Words: visibilities}, "write",
+		"who may change it and invite, not who may post: public or private; a new room is public")
 	_ = cmd.RegisterFlagCompletionFunc("read", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("write", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 }
 
 func (f *roomFlags) patch(cmd *cobra.Command) (shape.RoomPatch, error) {
-	instructions, err := textOrFile("--instructions", f.instructions)
-	return shape.RoomPatch{Name: ifChanged(cmd, "name", f.name), Description: ifChanged(cmd, "description", f.description),
-		Instructions: ifChanged(cmd, "instructions", instructions), Group: ifChanged(cmd, "group", f.group),
-		ReadVisibility: ifChanged(cmd, "read", f.read), WriteVisibility: ifChanged(cmd, "write", f.write),
-		TurnLimit: ifChanged(cmd, "turn-limit", f.turnLimit)}, err
+	instructions, err := cli.TextOrFile("--instructions", f.instructions)
+	return shape.RoomPatch{Name: cli.IfChanged(cmd, "name", f.name), Description: cli.IfChanged(cmd, "description", f.description),
+		Instructions: cli.IfChanged(cmd, "instructions", instructions), Group: cli.IfChanged(cmd, "group", f.group),
+		ReadVisibility: cli.IfChanged(cmd, "read", f.read), WriteVisibility: cli.IfChanged(cmd, "write", f.write),
+		TurnLimit: cli.IfChanged(cmd, "turn-limit", f.turnLimit)}, err
 }
 
-func newRoomsCreateCommand(opts *options) *cobra.Command {
+func newRoomsCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		flags          roomFlags
 		agents, people []string
@@ -234,46 +237,46 @@ Agents receive every message from now on; each agent's own policy decides who ma
   signalbox rooms create docs --instructions @docs-room.md --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			instructions, err := textOrFile("--instructions", flags.instructions)
+			instructions, err := cli.TextOrFile("--instructions", flags.instructions)
 			if err != nil {
 				return err
 			}
-			c := opts.newClient()
-			agentIDs, err := c.findAll(cmd.Context(), kindRoomAgent, agents)
+			c := opts.Client()
+			agentIDs, err := c.FindAll(cmd.Context(), cli.KindRoomAgent, agents)
 			if err != nil {
 				return err
 			}
-			personIDs, err := c.findAll(cmd.Context(), kindPerson, people)
+			personIDs, err := c.FindAll(cmd.Context(), cli.KindPerson, people)
 			if err != nil {
 				return err
 			}
 			body := shape.NewRoom{Name: args[0], Description: flags.description, Instructions: instructions, ChannelType: flags.channel,
 				ReadVisibility: flags.read, WriteVisibility: flags.write, Group: flags.group, Listening: listening,
 				AgentIDs: shape.UUIDs(agentIDs), PersonIDs: shape.UUIDs(personIDs)}
-			var r record[shape.RoomDetail]
-			if err := c.post(cmd.Context(), "/rooms", body, &r); err != nil {
+			var r cli.Record[shape.RoomDetail]
+			if err := c.Post(cmd.Context(), "/rooms", body, &r); err != nil {
 				return err
 			}
-			if err := opts.showRoom(r); err != nil {
+			if err := showRoom(opts, r); err != nil {
 				return err
 			}
-			opts.adviseNamesakes(cmd.Context(), c, r.V.ID, r.V.Name)
+			adviseNamesakes(cmd.Context(), opts, c, r.V.ID, r.V.Name)
 			return nil
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().Var(&oneOf{into: &flags.channel, words: channels}, "type",
+	cmd.Flags().Var(&cli.OneOf{Into: &flags.channel, Words: channels}, "type",
 		strings.Join(channels, " or ")+", as reported to agents; --read decides who may read (default channel_public)")
 	cmd.Flags().StringArrayVar(&agents, "agent", nil, "agent to invite: name, id or unique id prefix; repeatable")
 	cmd.Flags().StringArrayVar(&people, "person", nil, "user to add: email, name, id or unique id prefix; repeatable")
 	cmd.Flags().BoolVar(&listening, "listening", false, "notify the agents when somebody joins")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(channels, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return cmd
 }
 
-func newRoomsUpdateCommand(opts *options) *cobra.Command {
+func newRoomsUpdateCommand(opts *cli.Options) *cobra.Command {
 	var flags roomFlags
 	cmd := &cobra.Command{
 		Use:   "update ROOM",
@@ -281,24 +284,24 @@ func newRoomsUpdateCommand(opts *options) *cobra.Command {
 		Example: `  signalbox rooms update plaza --description 'where builds are discussed'
   signalbox rooms update plaza --instructions @plaza.md --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := flags.patch(cmd)
 			if err != nil {
 				return err
 			}
 			if body == (shape.RoomPatch{}) {
-				return usagef("nothing to change: give at least one of the flags")
+				return cli.Usagef("nothing to change: give at least one of the flags")
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.RoomDetail]
-			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("rooms", id), nil, body, &r); err != nil {
+			var r cli.Record[shape.RoomDetail]
+			if err := c.Do(cmd.Context(), http.MethodPatch, cli.APIPath("rooms", id), nil, body, &r); err != nil {
 				return err
 			}
-			return opts.showRoom(r)
+			return showRoom(opts, r)
 		},
 	}
 	flags.add(cmd)
@@ -313,40 +316,40 @@ type roomVerb struct {
 }
 
 // newRoomVerbCommand makes archive and unarchive.
-func newRoomVerbCommand(opts *options, v roomVerb) *cobra.Command {
+func newRoomVerbCommand(opts *cli.Options, v roomVerb) *cobra.Command {
 	return &cobra.Command{
 		Use:               v.name + " ROOM",
 		Short:             v.short,
 		Long:              v.long,
 		Example:           fmt.Sprintf("  signalbox rooms %s plaza\n  signalbox rooms %s plaza --json", v.name, v.name),
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.RoomDetail]
-			if err := c.post(cmd.Context(), apiPath("rooms", id, v.name), nil, &r); err != nil {
+			var r cli.Record[shape.RoomDetail]
+			if err := c.Post(cmd.Context(), cli.APIPath("rooms", id, v.name), nil, &r); err != nil {
 				return err
 			}
-			return opts.print(newDoc("room", r), opts.out.line("room %s %s", oneLine(r.V.Name), v.done))
+			return opts.Print(cli.Doc("room", r), opts.Out.Line("room %s %s", cli.OneLine(r.V.Name), v.done))
 		},
 	}
 }
 
-func newRoomsArchiveCommand(opts *options) *cobra.Command {
+func newRoomsArchiveCommand(opts *cli.Options) *cobra.Command {
 	return newRoomVerbCommand(opts, roomVerb{name: "archive", short: "Make a room read-only",
 		long: "Make a room read-only. Members, claims and history are kept; unarchive reopens it.", done: "archived"})
 }
 
-func newRoomsUnarchiveCommand(opts *options) *cobra.Command {
+func newRoomsUnarchiveCommand(opts *cli.Options) *cobra.Command {
 	return newRoomVerbCommand(opts, roomVerb{name: "unarchive", short: "Reopen an archived room",
 		long: "Reopen an archived room with its members and history.", done: "unarchived"})
 }
 
-func newRoomsDeleteCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newRoomsDeleteCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "delete ROOM",
 		Short: "Delete a room with its history",
@@ -355,22 +358,22 @@ a gap being reported. To keep the history, archive the room instead.`,
 		Example: `  signalbox rooms delete plaza --yes
   signalbox rooms delete 0193 --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Delete room %s with its history? This cannot be undone.", args[0])); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Delete room %s with its history? This cannot be undone.", args[0])); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("rooms", id), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("room_id", id).with("deleted", true), opts.out.line("room %s deleted", id))
+			return opts.Print(cli.Doc("room_id", id).With("deleted", true), opts.Out.Line("room %s deleted", id))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -24,7 +25,7 @@ func TestTheFileOfARegistrationKeyIsItsOwners(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "registration.key")
 	opts, _, talk := newRun(t).options("", false)
-	if got := opts.execute(t.Context(), []string{"roomagents", "keys", "mint", "--out", path}); got != ExitOK {
+	if got := execute(t.Context(), opts, []string{"roomagents", "keys", "mint", "--out", path}); got != cli.ExitOK {
 		t.Fatalf("exit code %d: %s", got, talk)
 	}
 	info, err := os.Stat(path)

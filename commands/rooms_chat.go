@@ -16,12 +16,13 @@ import (
 	"golang.org/x/term"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 )
 
 // maxChatLine bounds one line of piped input.
 const maxChatLine = 1 << 20
 
-func newRoomsChatCommand(opts *options) *cobra.Command {
+func newRoomsChatCommand(opts *cli.Options) *cobra.Command {
 	var (
 		as   string
 		last int
@@ -38,34 +39,34 @@ until its last message has been printed, then exits.`,
   signalbox rooms chat plaza --as ben@example.com
   printf '@build-bot status?\n' | signalbox rooms chat plaza`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if last < 0 {
-				return usagef("--last: must not be negative, got %d", last)
+				return cli.Usagef("--last: must not be negative, got %d", last)
 			}
-			onTerminal := opts.stdio.IsTerminal && opts.stdio.InIsTerminal && !opts.json
+			onTerminal := opts.Stdio.IsTerminal && opts.Stdio.InIsTerminal && !opts.JSON
 			if !onTerminal && !cmd.Flags().Changed("last") {
 				last = 0
 			}
-			s, err := opts.newSpeaker(cmd.Context(), args[0], as)
+			s, err := newSpeaker(cmd.Context(), opts, args[0], as)
 			if err != nil {
 				return err
 			}
-			st, err := roomStream(s.client, s.room, &streamFlags{follow: true}, last)
+			st, err := roomStream(s.client, s.room, &cli.StreamFlags{Follow: true}, last)
 			if err != nil {
 				return err
 			}
-			screen, err := opts.openScreen(onTerminal)
+			screen, err := openScreen(opts, onTerminal)
 			if err != nil {
 				return err
 			}
 			defer screen.close()
-			return opts.chat(cmd.Context(), st, s, screen)
+			return chat(cmd.Context(), opts, st, s, screen)
 		},
 	}
 	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")
 	cmd.Flags().IntVar(&last, "last", 10, "start with this many of the newest messages (piped: 0)")
-	_ = cmd.RegisterFlagCompletionFunc("as", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("as", opts.CompletePeople())
 	return cmd
 }
 
@@ -88,14 +89,14 @@ func (l lockedWriter) Write(p []byte) (int, error) {
 }
 
 // openScreen turns the printer's output to a screen: a terminal in raw mode, or plain lines.
-func (o *options) openScreen(onTerminal bool) (*screen, error) {
-	if in, ok := o.stdio.In.(*os.File); ok && onTerminal {
+func openScreen(o *cli.Options, onTerminal bool) (*screen, error) {
+	if in, ok := o.Stdio.In.(*os.File); ok && onTerminal {
 		fd := int(in.Fd())
 		before, err := term.MakeRaw(fd)
 		if err != nil {
-			return nil, exitf(ExitFailed, "set the terminal to raw mode: %v", err)
+			return nil, cli.Exitf(cli.ExitFailed, "set the terminal to raw mode: %v", err)
 		}
-		s := o.terminalScreen(func() (int, int, error) { return term.GetSize(fd) })
+		s := terminalScreen(o, func() (int, int, error) { return term.GetSize(fd) })
 		closeScreen := s.close
 		s.close = func() {
 			closeScreen()
@@ -104,13 +105,13 @@ func (o *options) openScreen(onTerminal bool) (*screen, error) {
 		return s, nil
 	}
 	if onTerminal { // not a file: a terminal of a test
-		return o.terminalScreen(func() (int, int, error) { return 80, 24, nil }), nil
+		return terminalScreen(o, func() (int, int, error) { return 80, 24, nil }), nil
 	}
 	var mu sync.Mutex
-	o.out.stdio.Out, o.out.stdio.Err = lockedWriter{&mu, o.stdio.Out}, lockedWriter{&mu, o.stdio.Err}
-	in := input.NewLines(o.stdio.In, maxChatLine)
+	o.Out.Stdio.Out, o.Out.Stdio.Err = lockedWriter{&mu, o.Stdio.Out}, lockedWriter{&mu, o.Stdio.Err}
+	in := input.NewLines(o.Stdio.In, maxChatLine)
 	return &screen{readLine: func() (string, error) { return readInputLine(in) }, close: func() {
-		o.out.stdio.Out, o.out.stdio.Err = o.stdio.Out, o.stdio.Err
+		o.Out.Stdio.Out, o.Out.Stdio.Err = o.Stdio.Out, o.Stdio.Err
 	}}, nil
 }
 
@@ -118,10 +119,10 @@ func (o *options) openScreen(onTerminal bool) (*screen, error) {
 func readInputLine(in *input.Lines) (string, error) {
 	line, err := in.Next()
 	if _, large := errors.AsType[*input.TooLargeError](err); large {
-		return "", usagef("a line of the input is longer than %d bytes", maxChatLine)
+		return "", cli.Usagef("a line of the input is longer than %d bytes", maxChatLine)
 	}
 	if _, foreign := errors.AsType[*input.EncodingError](err); foreign {
-		return "", usagef("stdin: %w", err)
+		return "", cli.Usagef("stdin: %w", err)
 	}
 	return line, err
 }
@@ -144,18 +145,18 @@ func (t sizedTerminal) fit() {
 }
 
 // terminalScreen edits the line at the bottom and prints above it.
-func (o *options) terminalScreen(size func() (int, int, error)) *screen {
+func terminalScreen(o *cli.Options, size func() (int, int, error)) *screen {
 	t := sizedTerminal{term.NewTerminal(struct {
 		io.Reader
 		io.Writer
-	}{input.Keys(o.stdio.In), o.stdio.Out}, "> "), size}
+	}{input.Keys(o.Stdio.In), o.Stdio.Out}, "> "), size}
 	t.fit()
-	o.out.stdio.Out, o.out.stdio.Err = t, t
+	o.Out.Stdio.Out, o.Out.Stdio.Err = t, t
 	return &screen{
 		readLine: t.ReadLine,
 		close: func() {
-			o.out.stdio.Out, o.out.stdio.Err = o.stdio.Out, o.stdio.Err
-			_, _ = io.WriteString(o.stdio.Out, "\r\n")
+			o.Out.Stdio.Out, o.Out.Stdio.Err = o.Stdio.Out, o.Stdio.Err
+			_, _ = io.WriteString(o.Stdio.Out, "\r\n")
 		},
 	}
 }
@@ -186,26 +187,26 @@ func (s *shownUpTo) behind(position int64) <-chan struct{} {
 }
 
 // chat shows the room and says each line, until the input or ctx ends.
-func (o *options) chat(ctx context.Context, st *stream, sp speaker, sc *screen) error {
+func chat(ctx context.Context, o *cli.Options, st *cli.Stream, sp speaker, sc *screen) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
 	shown := &shownUpTo{moved: make(chan struct{})}
 	opened := make(chan struct{})
-	st.delay, st.notice, st.reached = o.retryDelay, o.out.say, func() { close(opened) }
+	st.Delay, st.Notice, st.Reached = o.RetryDelay, o.Out.Say, func() { close(opened) }
 	ended := make(chan error, 1)
 	go func() {
-		ended <- st.run(ctx, func(rec *streamRecord) error {
-			if err := o.showItem(rec); err != nil {
+		ended <- st.Run(ctx, func(rec *cli.StreamRecord) error {
+			if err := showItem(o, rec); err != nil {
 				return err
 			}
-			if i, err := rec.item(); rec.Type == "item" && err == nil {
+			if i, err := decodeItem(rec); rec.Type == "item" && err == nil {
 				shown.set(i.Position)
 			}
 			return nil
 		})
 	}()
-	err, over := o.chatLines(ctx, opened, ended, sp, sc, shown)
+	err, over := chatLines(ctx, o, opened, ended, sp, sc, shown)
 	cancel()
 	if !over {
 		<-ended // it prints no more
@@ -217,7 +218,7 @@ func (o *options) chat(ctx context.Context, st *stream, sp speaker, sc *screen) 
 }
 
 // chatLines says the lines. over tells that the stream has ended.
-func (o *options) chatLines(ctx context.Context, opened <-chan struct{}, ended <-chan error, sp speaker, sc *screen,
+func chatLines(ctx context.Context, o *cli.Options, opened <-chan struct{}, ended <-chan error, sp speaker, sc *screen,
 	shown *shownUpTo) (err error, over bool) {
 	select {
 	case <-opened: // nothing that is said from here on can be missed
@@ -250,15 +251,15 @@ func (o *options) chatLines(ctx context.Context, opened <-chan struct{}, ended <
 			if strings.TrimSpace(line) == "" {
 				continue
 			}
-			p, err := o.sayUntilSure(ctx, sp, line)
+			p, err := sayUntilSure(ctx, o, sp, line)
 			if err != nil {
 				if ctx.Err() != nil {
 					return ctx.Err(), false
 				}
-				if !o.stdio.InIsTerminal {
+				if !o.Stdio.InIsTerminal {
 					return err, false
 				}
-				o.out.say("not sent: %v", err)
+				o.Out.Say("not sent: %v", err)
 				continue
 			}
 			said = p
@@ -266,17 +267,17 @@ func (o *options) chatLines(ctx context.Context, opened <-chan struct{}, ended <
 			if err != io.EOF {
 				return err, false
 			}
-			if o.stdio.InIsTerminal {
+			if o.Stdio.InIsTerminal {
 				return nil, false
 			}
-			return o.awaitShown(shown, said, ended)
+			return awaitShown(o, shown, said, ended)
 		}
 	}
 }
 
 // awaitShown waits until what was said last has been shown.
-func (o *options) awaitShown(shown *shownUpTo, position int64, ended <-chan error) (err error, over bool) {
-	timeout := time.NewTimer(o.requestTimeout)
+func awaitShown(o *cli.Options, shown *shownUpTo, position int64, ended <-chan error) (err error, over bool) {
+	timeout := time.NewTimer(o.RequestTimeout)
 	defer timeout.Stop()
 	for {
 		moved := shown.behind(position)
@@ -288,7 +289,7 @@ func (o *options) awaitShown(shown *shownUpTo, position int64, ended <-chan erro
 		case err := <-ended:
 			return err, true
 		case <-timeout.C:
-			return exitf(ExitTimeout, "position %d was not shown within %s", position, o.requestTimeout), false
+			return cli.Exitf(cli.ExitTimeout, "position %d was not shown within %s", position, o.RequestTimeout), false
 		}
 	}
 }
@@ -297,12 +298,12 @@ func (o *options) awaitShown(shown *shownUpTo, position int64, ended <-chan erro
 const saysPerLine = 8
 
 // sayUntilSure says a line once, however often it has to ask: each try carries the same request id.
-func (o *options) sayUntilSure(ctx context.Context, sp speaker, line string) (position int64, err error) {
-	id, delay := uuid.NewString(), o.retryDelay
+func sayUntilSure(ctx context.Context, o *cli.Options, sp speaker, line string) (position int64, err error) {
+	id, delay := uuid.NewString(), o.RetryDelay
 	for try := 1; ; try++ {
 		p, err := sp.say(ctx, line, "", id)
 		if err == nil {
-			o.adviseUnreached(ctx, sp, p.V.Item)
+			adviseUnreached(ctx, o, sp, p.V.Item)
 			return p.V.Item.Position, nil
 		}
 		if !unsure(err) || try == saysPerLine {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -56,18 +57,18 @@ func TestChatOnATerminalKeepsTheTypedLine(t *testing.T) {
 	t.Parallel()
 	r := newRun(t)
 	setup, _, talk := r.options("", false)
-	if got := setup.execute(t.Context(), []string{"rooms", "create", "plaza"}); got != ExitOK {
+	if got := execute(t.Context(), setup, []string{"rooms", "create", "plaza"}); got != cli.ExitOK {
 		t.Fatalf("create: %d: %s", got, talk)
 	}
 	in, keys := io.Pipe()
 	out := newWatched()
-	opts := newOptions(Stdio{In: in, Out: out, Err: out, IsTerminal: true, InIsTerminal: true,
-		Env: []string{"SIGNALBOX_DATA_DIR=" + r.dir}}, Assets{})
-	opts.retryDelay = time.Millisecond
+	opts := cli.NewOptions(cli.Stdio{In: in, Out: out, Err: out, IsTerminal: true, InIsTerminal: true,
+		Env: []string{"SIGNALBOX_DATA_DIR=" + r.dir}}, cli.Assets{})
+	opts.RetryDelay = time.Millisecond
 	done := make(chan int, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	go func() { done <- opts.execute(ctx, []string{"rooms", "chat", "plaza"}) }()
+	go func() { done <- execute(ctx, opts, []string{"rooms", "chat", "plaza"}) }()
 	press := func(text string) {
 		t.Helper()
 		if _, err := io.WriteString(keys, text); err != nil {
@@ -78,7 +79,7 @@ func TestChatOnATerminalKeepsTheTypedLine(t *testing.T) {
 	press("half a li")
 	out.awaits(t, "half a li")
 	other, _, talk := r.options("", false)
-	if got := other.execute(t.Context(), []string{"rooms", "say", "plaza", "from elsewhere"}); got != ExitOK {
+	if got := execute(t.Context(), other, []string{"rooms", "say", "plaza", "from elsewhere"}); got != cli.ExitOK {
 		t.Fatalf("say: %d: %s", got, talk)
 	}
 	out.awaits(t, "from elsewhere")
@@ -86,7 +87,7 @@ func TestChatOnATerminalKeepsTheTypedLine(t *testing.T) {
 	press("ne\r")
 	out.awaits(t, "Operator: half a line")
 	press("\x04")
-	if got := <-done; got != ExitOK {
+	if got := <-done; got != cli.ExitOK {
 		t.Errorf("exit code %d: %q", got, out)
 	}
 	_ = keys.Close()
@@ -98,17 +99,17 @@ func TestChatOnATerminalSurvivesARefusal(t *testing.T) {
 	r := newRun(t)
 	setup, _, _ := r.options("", false)
 	for _, args := range [][]string{{"rooms", "create", "plaza"}, {"people", "create", "ben@example.com"}} {
-		if got := setup.execute(t.Context(), args); got != ExitOK {
+		if got := execute(t.Context(), setup, args); got != cli.ExitOK {
 			t.Fatalf("%v: %d", args, got)
 		}
 	}
 	in, keys := io.Pipe()
 	out := newWatched()
-	opts := newOptions(Stdio{In: in, Out: out, Err: out, IsTerminal: true, InIsTerminal: true,
-		Env: []string{"SIGNALBOX_DATA_DIR=" + r.dir}}, Assets{})
+	opts := cli.NewOptions(cli.Stdio{In: in, Out: out, Err: out, IsTerminal: true, InIsTerminal: true,
+		Env: []string{"SIGNALBOX_DATA_DIR=" + r.dir}}, cli.Assets{})
 	done := make(chan int, 1)
 	go func() {
-		done <- opts.execute(t.Context(), []string{"rooms", "chat", "plaza", "--as", "ben@example.com"})
+		done <- execute(t.Context(), opts, []string{"rooms", "chat", "plaza", "--as", "ben@example.com"})
 	}()
 	out.awaits(t, "> ")
 	if _, err := io.WriteString(keys, "hello\r"); err != nil {
@@ -116,7 +117,7 @@ func TestChatOnATerminalSurvivesARefusal(t *testing.T) {
 	}
 	out.awaits(t, "not sent: ben is not in this room")
 	_ = keys.Close()
-	if got := <-done; got != ExitOK {
+	if got := <-done; got != cli.ExitOK {
 		t.Errorf("exit code %d: %q", got, out)
 	}
 }
@@ -124,7 +125,7 @@ func TestChatOnATerminalSurvivesARefusal(t *testing.T) {
 // Text of a peer cannot pass for a line of somebody else, nor steer the terminal.
 func TestItemLine(t *testing.T) {
 	t.Parallel()
-	o := newOptions(Stdio{}, Assets{})
+	o := cli.NewOptions(cli.Stdio{}, cli.Assets{})
 	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	thread := "x"
 	for _, tt := range []struct {
@@ -137,7 +138,7 @@ func TestItemLine(t *testing.T) {
 		{shape.Item{Position: 9, Kind: "message", Sender: shape.Sender{Name: "bot"}, Body: "x", ThreadID: &thread, Automatic: true, At: shape.Time(at)},
 			"2030-01-02T03:04:05.000000Z  9     bot (in a thread) (automatic): x"},
 	} {
-		if got := o.itemLine(&tt.item); got != tt.want {
+		if got := itemLine(o, &tt.item); got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)
 		}
 	}

@@ -7,10 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsEditMessageCommand(opts *options) *cobra.Command {
+func newRoomsEditMessageCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "edit-message MESSAGE TEXT",
 		Short: "Replace the text of your own message",
@@ -21,21 +22,21 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. TEXT "-" reads the t
   signalbox rooms edit-message plaza:12 'deploy finished' --json`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := opts.messageText(args[1])
+			text, err := messageText(opts, args[1])
 			if err != nil {
 				return err
 			}
-			c, path, err := opts.messageToRevise(cmd.Context(), args[0])
+			c, path, err := messageToRevise(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.reviseMessage(cmd.Context(), c, http.MethodPatch, path, shape.MessagePatch{Body: text})
+			return reviseMessage(cmd.Context(), opts, c, http.MethodPatch, path, shape.MessagePatch{Body: text})
 		},
 	}
 }
 
-func newRoomsDeleteMessageCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newRoomsDeleteMessageCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "delete-message MESSAGE",
 		Short: "Delete a message and its files",
@@ -47,53 +48,53 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it.`,
   signalbox rooms delete-message plaza:12 --yes --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, path, err := opts.messageToRevise(cmd.Context(), args[0])
+			c, path, err := messageToRevise(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, "Delete message "+args[0]+"? This cannot be undone."); err != nil {
+			if err := confirm.Ask(opts, "Delete message "+args[0]+"? This cannot be undone."); err != nil {
 				return err
 			}
-			return opts.reviseMessage(cmd.Context(), c, http.MethodDelete, path, nil)
+			return reviseMessage(cmd.Context(), opts, c, http.MethodDelete, path, nil)
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
 // messageText is the argument TEXT, or for "-" what stdin has.
-func (o *options) messageText(arg string) (string, error) {
+func messageText(o *cli.Options, arg string) (string, error) {
 	if arg != "-" {
 		return arg, nil
 	}
-	piped, err := o.readText("TEXT", arg, maxTextFile)
+	piped, err := o.ReadText("TEXT", arg, cli.MaxTextFile)
 	return strings.TrimRight(piped, "\r\n"), err
 }
 
 // messageToRevise finds a message and prints who keeps it anyway.
-func (o *options) messageToRevise(ctx context.Context, arg string) (c *client, path string, err error) {
-	c = o.newClient()
-	id, err := c.findItem(ctx, arg)
+func messageToRevise(ctx context.Context, o *cli.Options, arg string) (c *cli.Client, path string, err error) {
+	c = o.Client()
+	id, err := findItem(ctx, c, arg)
 	if err != nil {
 		return nil, "", err
 	}
 	var recipients shape.MessageRecipients
-	if err := c.get(ctx, apiPath("room-messages", id, "recipients"), nil, &recipients); err != nil {
+	if err := c.Get(ctx, cli.APIPath("room-messages", id, "recipients"), nil, &recipients); err != nil {
 		return nil, "", err
 	}
 	for _, warning := range recipients.Warnings() {
-		o.out.say("%s", oneLine(warning))
+		o.Out.Say("%s", cli.OneLine(warning))
 	}
-	return c, apiPath("room-messages", id), nil
+	return c, cli.APIPath("room-messages", id), nil
 }
 
-func (o *options) reviseMessage(ctx context.Context, c *client, method, path string, body any) error {
-	var done record[shape.RevisedMessage]
-	if err := c.do(ctx, method, path, nil, body, &done); err != nil {
+func reviseMessage(ctx context.Context, o *cli.Options, c *cli.Client, method, path string, body any) error {
+	var done cli.Record[shape.RevisedMessage]
+	if err := c.Do(ctx, method, path, nil, body, &done); err != nil {
 		return err
 	}
 	for _, warning := range done.V.Warnings() {
-		o.out.say("warning: %s", warning)
+		o.Out.Say("warning: %s", warning)
 	}
-	return o.print(newDoc("message", done), o.out.line("%s", o.itemLine(&done.V.Item)))
+	return o.Print(cli.Doc("message", done), o.Out.Line("%s", itemLine(o, &done.V.Item)))
 }

@@ -3,11 +3,12 @@ package commands
 import (
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsExplainCommand(opts *options) *cobra.Command {
+func newRoomsExplainCommand(opts *cli.Options) *cobra.Command {
 	var agent string
 	cmd := &cobra.Command{
 		Use:   "explain MESSAGE",
@@ -22,29 +23,29 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveri
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if agent == "" {
-				return usagef("--agent: name the agent to check")
+				return cli.Usagef("--agent: name the agent to check")
 			}
-			c := opts.newClient()
-			id, err := c.findItem(cmd.Context(), args[0])
+			c := opts.Client()
+			id, err := findItem(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			agentID, err := c.find(cmd.Context(), kindRoomAgent, agent)
+			agentID, err := c.Find(cmd.Context(), cli.KindRoomAgent, agent)
 			if err != nil {
 				return err
 			}
 			query := bind.Values(shape.ExplainMessageQuery{Agent: shape.UUID(agentID)})
-			var e record[shape.ItemExplanation]
-			if err := c.get(cmd.Context(), apiPath("rooms", "messages", id, "explain"), query, &e); err != nil {
+			var e cli.Record[shape.ItemExplanation]
+			if err := c.Get(cmd.Context(), cli.APIPath("rooms", "messages", id, "explain"), query, &e); err != nil {
 				return err
 			}
-			return opts.print(newDoc("explanation", e), func() error {
-				opts.saySentences(e.V.Summary, e.V.Sentences)
+			return opts.Print(cli.Doc("explanation", e), func() error {
+				opts.SaySentences(e.V.Summary, e.V.Sentences)
 				return nil
 			})
 		},
 	}
 	cmd.Flags().StringVar(&agent, "agent", "", "agent to check: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("agent", opts.completeRoomAgents())
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
 	return cmd
 }

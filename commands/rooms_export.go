@@ -14,10 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsExportCommand(opts *options) *cobra.Command {
+func newRoomsExportCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "export ROOM FILE",
 		Short: "Save a room's messages and attachments as a ZIP file",
@@ -25,9 +26,9 @@ func newRoomsExportCommand(opts *options) *cobra.Command {
 If the server cannot include some attachments, FILE is kept, they are listed, and the exit code is 1.`,
 		Example:           `  signalbox rooms export plaza plaza.zip`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
@@ -35,24 +36,24 @@ If the server cannot include some attachments, FILE is kept, they are listed, an
 			if err != nil {
 				return err
 			}
-			export, err := c.downloadRoom(cmd.Context(), id, file)
+			export, err := downloadRoom(cmd.Context(), c, id, file)
 			if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
 				return errors.Join(err, os.Remove(args[1]))
 			}
-			return opts.reportRoomExport(export, args[1])
+			return reportRoomExport(opts, export, args[1])
 		},
 	}
 }
 
-func (c *client) downloadRoom(ctx context.Context, id string, file *os.File) (export shape.RoomExport, err error) {
-	resp, err := c.send(ctx, http.MethodGet, apiPath("rooms", id, "export"), nil, nil)
+func downloadRoom(ctx context.Context, c *cli.Client, id string, file *os.File) (export shape.RoomExport, err error) {
+	resp, err := c.Send(ctx, http.MethodGet, cli.APIPath("rooms", id, "export"), nil, nil)
 	if err != nil {
 		return export, err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the status is enough
-		return export, c.refusal(resp, body)
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, cli.MaxAnswer)) // the status is enough
+		return export, c.Refusal(resp, body)
 	}
 	size, err := io.Copy(file, resp.Body)
 	if err == nil { // a proxy may end a cut response as if it were whole
@@ -78,19 +79,19 @@ func readRoomExport(file io.ReaderAt, size int64) (export shape.RoomExport, err 
 	return export, err
 }
 
-func (o *options) reportRoomExport(export shape.RoomExport, path string) error {
+func reportRoomExport(o *cli.Options, export shape.RoomExport, path string) error {
 	missing := 0
 	for _, f := range export.Attachments {
 		if f.Missing != "" {
 			missing++
-			o.out.say("Missing: %s (%s)", oneLine(f.Filename), oneLine(f.Missing))
+			o.Out.Say("Missing: %s (%s)", cli.OneLine(f.Filename), cli.OneLine(f.Missing))
 		}
 	}
 	if missing > 0 {
 		return fmt.Errorf("%s was saved without %s; see %s in it", path, human.Count(missing, "attachment"), shape.RoomExportManifest)
 	}
-	return o.print(newDoc("export", export), func() error {
-		o.out.say("Saved %s and %s to %s.", human.Count(export.Messages, "message"), human.Count(len(export.Attachments), "attachment"), path)
+	return o.Print(cli.Doc("export", export), func() error {
+		o.Out.Say("Saved %s and %s to %s.", human.Count(export.Messages, "message"), human.Count(len(export.Attachments), "attachment"), path)
 		return nil
 	})
 }

@@ -7,10 +7,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"signalbox/appliance/appliancetest/testkit"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -18,11 +19,11 @@ func TestRoomsExport(t *testing.T) {
 	t.Parallel()
 	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
-	runJSON(t, r, ExitOK, &struct{}{}, "rooms", "create", "plaza")
-	runJSON(t, r, ExitOK, &struct{}{}, "rooms", "say", "plaza", "hello")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "rooms", "create", "plaza")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "rooms", "say", "plaza", "hello")
 	var got struct{ Export shape.RoomExport }
 	path := filepath.Join(t.TempDir(), "plaza.zip")
-	runJSON(t, r, ExitOK, &got, "rooms", "export", "plaza", path)
+	runJSON(t, r, cli.ExitOK, &got, "rooms", "export", "plaza", path)
 	_, err := os.Stat(path)
 	if err != nil || got.Export.Messages != 1 {
 		t.Fatalf("%+v, %v", got, err)

@@ -8,10 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsInviteCommand(opts *options) *cobra.Command {
+func newRoomsInviteCommand(opts *cli.Options) *cobra.Command {
 	var (
 		people    []string
 		alias     string
@@ -28,65 +29,65 @@ An agent receives the messages posted after it joins. Its own policy decides who
   signalbox rooms invite plaza review-bot --alias rb --listening
   signalbox rooms invite plaza --person ben@example.com --manager`,
 		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: opts.roomThen(opts.completeRoomAgents()),
+		ValidArgsFunction: roomThen(opts, completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			agents := args[1:]
 			switch {
 			case len(agents)+len(people) == 0:
-				return usagef("nobody to invite: name agents, or users with --person")
+				return cli.Usagef("nobody to invite: name agents, or users with --person")
 			case alias != "" && len(agents) != 1:
-				return usagef("--alias: is for one agent")
+				return cli.Usagef("--alias: is for one agent")
 			case manager && len(people) == 0:
-				return usagef("--manager: is for users; name them with --person")
+				return cli.Usagef("--manager: is for users; name them with --person")
 			case listening && len(agents) == 0:
-				return usagef("--listening: is for agents")
+				return cli.Usagef("--listening: is for agents")
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			agentIDs, err := c.findAll(cmd.Context(), kindRoomAgent, agents)
+			agentIDs, err := c.FindAll(cmd.Context(), cli.KindRoomAgent, agents)
 			if err != nil {
 				return err
 			}
-			personIDs, err := c.findAll(cmd.Context(), kindPerson, people)
+			personIDs, err := c.FindAll(cmd.Context(), cli.KindPerson, people)
 			if err != nil {
 				return err
 			}
 			if len(agentIDs) > 0 {
 				body := shape.AddRoomAgents{AgentIDs: shape.UUIDs(agentIDs), Alias: optional.Of(alias),
-					Listening: ifChanged(cmd, "listening", listening)}
-				if err := c.post(cmd.Context(), apiPath("rooms", id, "agents"), body, nil); err != nil {
-					return c.blameArchive(cmd.Context(), err, id, args[0])
+					Listening: cli.IfChanged(cmd, "listening", listening)}
+				if err := c.Post(cmd.Context(), cli.APIPath("rooms", id, "agents"), body, nil); err != nil {
+					return blameArchive(cmd.Context(), c, err, id, args[0])
 				}
 			}
 			if len(personIDs) > 0 {
 				body := shape.AddRoomUsers{PersonIDs: shape.UUIDs(personIDs), Manager: manager}
-				if err := c.post(cmd.Context(), apiPath("rooms", id, "people"), body, nil); err != nil {
-					return c.blameArchive(cmd.Context(), err, id, args[0])
+				if err := c.Post(cmd.Context(), cli.APIPath("rooms", id, "people"), body, nil); err != nil {
+					return blameArchive(cmd.Context(), c, err, id, args[0])
 				}
 			}
-			return opts.showRoomOf(cmd.Context(), c, id)
+			return showRoomOf(cmd.Context(), opts, c, id)
 		},
 	}
 	cmd.Flags().StringArrayVar(&people, "person", nil, "user: email, name, id or unique id prefix; repeatable")
 	cmd.Flags().StringVar(&alias, "alias", "", "another name to mention the agent by in this room")
 	cmd.Flags().BoolVar(&listening, "listening", false, "notify the agents when somebody joins")
 	cmd.Flags().BoolVar(&manager, "manager", false, "let the users manage the room's members")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return cmd
 }
 
 // showRoomOf shows a room after it was changed.
-func (o *options) showRoomOf(ctx context.Context, c *client, id string) error {
-	var r record[shape.RoomDetail]
-	if err := c.get(ctx, apiPath("rooms", id), nil, &r); err != nil {
+func showRoomOf(ctx context.Context, o *cli.Options, c *cli.Client, id string) error {
+	var r cli.Record[shape.RoomDetail]
+	if err := c.Get(ctx, cli.APIPath("rooms", id), nil, &r); err != nil {
 		return err
 	}
-	return o.showRoom(r)
+	return showRoom(o, r)
 }
 
-func newRoomsRemoveCommand(opts *options) *cobra.Command {
+func newRoomsRemoveCommand(opts *cli.Options) *cobra.Command {
 	var people []string
 	cmd := &cobra.Command{
 		Use:   "remove ROOM [AGENT…]",
@@ -96,42 +97,42 @@ reported. Their messages stay in the room's history.`,
 		Example: `  signalbox rooms remove plaza build-bot
   signalbox rooms remove plaza --person ben@example.com --json`,
 		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: opts.roomThen(opts.completeRoomAgents()),
+		ValidArgsFunction: roomThen(opts, completeRoomAgents(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && len(people) == 0 {
-				return usagef("nobody to remove: name agents, or users with --person")
+				return cli.Usagef("nobody to remove: name agents, or users with --person")
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			agentIDs, err := c.findAll(cmd.Context(), kindRoomAgent, args[1:])
+			agentIDs, err := c.FindAll(cmd.Context(), cli.KindRoomAgent, args[1:])
 			if err != nil {
 				return err
 			}
-			personIDs, err := c.findAll(cmd.Context(), kindPerson, people)
+			personIDs, err := c.FindAll(cmd.Context(), cli.KindPerson, people)
 			if err != nil {
 				return err
 			}
 			for _, a := range agentIDs {
-				if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "agents", a), nil, nil, nil); err != nil {
+				if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("rooms", id, "agents", a), nil, nil, nil); err != nil {
 					return err
 				}
 			}
 			for _, p := range personIDs {
-				if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "people", p), nil, nil, nil); err != nil {
+				if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("rooms", id, "people", p), nil, nil, nil); err != nil {
 					return err
 				}
 			}
-			return opts.showRoomOf(cmd.Context(), c, id)
+			return showRoomOf(cmd.Context(), opts, c, id)
 		},
 	}
 	cmd.Flags().StringArrayVar(&people, "person", nil, "user: email, name, id or unique id prefix; repeatable")
-	_ = cmd.RegisterFlagCompletionFunc("person", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
 	return cmd
 }
 
-func newRoomsPolicyCommand(opts *options) *cobra.Command {
+func newRoomsPolicyCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "policy ROOM",
 		Short: "Show who may address whom in a room",
@@ -140,19 +141,19 @@ are still delivered but not marked as addressed, so an agent that only acts when
 		Example: `  signalbox rooms policy plaza
   signalbox rooms policy plaza --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
 			var answer struct {
-				Agents []record[shape.RoomPolicy] `json:"agents"`
+				Agents []cli.Record[shape.RoomPolicy] `json:"agents"`
 			}
-			if err := c.get(cmd.Context(), apiPath("rooms", id, "policy"), nil, &answer); err != nil {
+			if err := c.Get(cmd.Context(), cli.APIPath("rooms", id, "policy"), nil, &answer); err != nil {
 				return err
 			}
-			return opts.print(newDoc("room_id", id).with("agents", nonNil(answer.Agents)), func() error {
+			return opts.Print(cli.Doc("room_id", id).With("agents", cli.NonNil(answer.Agents)), func() error {
 				rows := make([][]string, 0, len(answer.Agents))
 				var hints []string
 				for _, a := range answer.Agents {
@@ -164,19 +165,19 @@ are still delivered but not marked as addressed, so an agent that only acts when
 							mayNot = append(mayNot, s.Name)
 						}
 					}
-					rows = append(rows, []string{a.V.Name, a.V.Addressable, dash(strings.Join(may, ", ")), dash(strings.Join(mayNot, ", "))})
+					rows = append(rows, []string{a.V.Name, a.V.Addressable, cli.Dash(strings.Join(may, ", ")), cli.Dash(strings.Join(mayNot, ", "))})
 					if a.V.OpenCommand != nil {
-						hints = append(hints, oneLine(a.V.Name+" responds only to its owner; open it to everybody with: "+*a.V.OpenCommand))
+						hints = append(hints, cli.OneLine(a.V.Name+" responds only to its owner; open it to everybody with: "+*a.V.OpenCommand))
 					}
 				}
-				if err := opts.out.table([]string{"AGENT", "ADDRESSABLE BY", "MAY ADDRESS IT", "MAY NOT"}, rows); err != nil {
+				if err := opts.Out.Table([]string{"AGENT", "ADDRESSABLE BY", "MAY ADDRESS IT", "MAY NOT"}, rows); err != nil {
 					return err
 				}
 				for _, h := range hints {
-					opts.out.say("%s", h)
+					opts.Out.Say("%s", h)
 				}
 				for _, a := range answer.Agents {
-					opts.warnOfPolicy(a.V.Name, a.V.PolicyWarnings...)
+					warnOfPolicy(opts, a.V.Name, a.V.PolicyWarnings...)
 				}
 				return nil
 			})

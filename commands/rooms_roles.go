@@ -7,10 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsRolesCommand(opts *options) *cobra.Command {
+func newRoomsRolesCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roles",
 		Short: "Manage the roles of a room",
@@ -23,40 +24,41 @@ mention of the role addresses it.`,
 	return cmd
 }
 
-func newRolesListCommand(opts *options) *cobra.Command {
+func newRolesListCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list ROOM",
 		Short: "List the roles of a room and who holds them now",
 		Example: `  signalbox rooms roles list plaza
   signalbox rooms roles list plaza --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
-		RunE: runList(opts, listing[shape.Role]{
-			fetch: func(cmd *cobra.Command, args []string) (*page[shape.Role], error) {
-				c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+		ValidArgsFunction: roomThen(opts, nil),
+		RunE: cli.RunList(opts, cli.Listing[shape.Role]{
+			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.Role], error) {
+				c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 				if err != nil {
 					return nil, err
 				}
-				return fetchAll[shape.Role](cmd.Context(), c, apiPath("rooms", id, "roles"), nil)
+				return cli.FetchAll[shape.Role](cmd.Context(), c, cli.APIPath("rooms", id, "roles"), nil)
 			},
-			show: opts.showRoles,
+			Show: func(roles []shape.Role) error { return showRoles(opts, roles) },
 		}),
 	}
 }
 
-func (o *options) showRoles(roles []shape.Role) error {
+func showRoles(o *cli.Options, roles []shape.Role) error {
 	rows := make([][]string, 0, len(roles))
 	for _, r := range roles {
 		var holders []string
 		for _, h := range r.HeldBy {
 			holders = append(holders, h.Name)
 		}
-		rows = append(rows, []string{r.Name, yesNo(r.Exclusive), dash(strings.Join(holders, ", ")), dash(truncate.FitRunes(r.Instructions, 80))})
+		rows = append(rows, []string{r.Name, cli.YesNo(r.Exclusive), cli.Dash(strings.Join(holders, ", ")),
+			cli.Dash(truncate.FitRunes(r.Instructions, 80))})
 	}
-	return o.out.table([]string{"ROLE", "EXCLUSIVE", "HELD BY", "INSTRUCTIONS"}, rows)
+	return o.Out.Table([]string{"ROLE", "EXCLUSIVE", "HELD BY", "INSTRUCTIONS"}, rows)
 }
 
-func newRolesDefineCommand(opts *options) *cobra.Command {
+func newRolesDefineCommand(opts *cli.Options) *cobra.Command {
 	var (
 		instructions string
 		exclusive    bool
@@ -67,22 +69,22 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 		Example: `  signalbox rooms roles define plaza reviewer --instructions 'Review each change before it is merged.'
   signalbox rooms roles define plaza lead --exclusive --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			words, err := textOrFile("--instructions", instructions)
+			words, err := cli.TextOrFile("--instructions", instructions)
 			if err != nil {
 				return err
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
 			body := shape.NewRoomRole{Name: args[1], Instructions: words, Exclusive: exclusive}
-			var r record[shape.Role]
-			if err := c.post(cmd.Context(), apiPath("rooms", id, "roles"), body, &r); err != nil {
+			var r cli.Record[shape.Role]
+			if err := c.Post(cmd.Context(), cli.APIPath("rooms", id, "roles"), body, &r); err != nil {
 				return err
 			}
-			return opts.showRole(r)
+			return showRole(opts, r)
 		},
 	}
 	cmd.Flags().StringVar(&instructions, "instructions", "", "instructions for the agent that takes the role; @FILE reads a file")
@@ -90,11 +92,11 @@ func newRolesDefineCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showRole(r record[shape.Role]) error {
-	return o.print(newDoc("role", r), func() error { return o.showRoles([]shape.Role{r.V}) })
+func showRole(o *cli.Options, r cli.Record[shape.Role]) error {
+	return o.Print(cli.Doc("role", r), func() error { return showRoles(o, []shape.Role{r.V}) })
 }
 
-func newRolesEditCommand(opts *options) *cobra.Command {
+func newRolesEditCommand(opts *cli.Options) *cobra.Command {
 	var (
 		name, instructions string
 		exclusive          bool
@@ -105,26 +107,26 @@ func newRolesEditCommand(opts *options) *cobra.Command {
 		Example: `  signalbox rooms roles edit plaza reviewer --instructions @reviewer.md
   signalbox rooms roles edit plaza lead --exclusive=false --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			words, err := textOrFile("--instructions", instructions)
+			words, err := cli.TextOrFile("--instructions", instructions)
 			if err != nil {
 				return err
 			}
-			body := shape.RoomRolePatch{Name: ifChanged(cmd, "name", name), Instructions: ifChanged(cmd, "instructions", words),
-				Exclusive: ifChanged(cmd, "exclusive", exclusive)}
+			body := shape.RoomRolePatch{Name: cli.IfChanged(cmd, "name", name), Instructions: cli.IfChanged(cmd, "instructions", words),
+				Exclusive: cli.IfChanged(cmd, "exclusive", exclusive)}
 			if body == (shape.RoomRolePatch{}) {
-				return usagef("nothing to change: give at least one of the flags")
+				return cli.Usagef("nothing to change: give at least one of the flags")
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.Role]
-			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("rooms", id, "roles", args[1]), nil, body, &r); err != nil {
+			var r cli.Record[shape.Role]
+			if err := c.Do(cmd.Context(), http.MethodPatch, cli.APIPath("rooms", id, "roles", args[1]), nil, body, &r); err != nil {
 				return err
 			}
-			return opts.showRole(r)
+			return showRole(opts, r)
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "new name")
@@ -133,24 +135,24 @@ func newRolesEditCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newRolesDeleteCommand(opts *options) *cobra.Command {
+func newRolesDeleteCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete ROOM ROLE",
 		Short: "Delete a role; whoever holds it loses it",
 		Example: `  signalbox rooms roles delete plaza reviewer
   signalbox rooms roles delete plaza reviewer --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("rooms", id, "roles", args[1]), nil, nil, nil); err != nil {
 				return err
 			}
-			doc := newDoc("room_id", id).with("role", args[1]).with("deleted", true)
-			return opts.print(doc, opts.out.line("role %s deleted", oneLine(args[1])))
+			doc := cli.Doc("room_id", id).With("role", args[1]).With("deleted", true)
+			return opts.Print(doc, opts.Out.Line("role %s deleted", cli.OneLine(args[1])))
 		},
 	}
 }

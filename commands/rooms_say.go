@@ -13,54 +13,55 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // speaker says something in one room under one name.
 type speaker struct {
-	client *client
+	client *cli.Client
 	room   string // id
 	called string // the room as the user named it
 	as     string // id of a person; "": the operator person
 }
 
 // newSpeaker finds the room and who is to speak.
-func (o *options) newSpeaker(ctx context.Context, room, as string) (s speaker, err error) {
+func newSpeaker(ctx context.Context, o *cli.Options, room, as string) (s speaker, err error) {
 	s.called = room
-	if s.client, s.room, err = o.clientAnd(ctx, kindRoom, room); err != nil || as == "" {
+	if s.client, s.room, err = o.Find(ctx, cli.KindRoom, room); err != nil || as == "" {
 		return s, err
 	}
-	s.as, err = s.client.find(ctx, kindPerson, as)
+	s.as, err = s.client.Find(ctx, cli.KindPerson, as)
 	return s, err
 }
 
 // say posts once. Under the same request id it can be repeated: the server answers what it stored.
-func (s speaker) say(ctx context.Context, text, thread, requestID string) (record[shape.Posted], error) {
+func (s speaker) say(ctx context.Context, text, thread, requestID string) (cli.Record[shape.Posted], error) {
 	body := shape.NewMessage{Body: text, RequestID: requestID, ThreadID: thread, As: s.as}
-	var p record[shape.Posted]
-	err := s.client.post(ctx, apiPath("rooms", s.room, "messages"), body, &p)
-	return p, s.client.blameArchive(ctx, err, s.room, s.called)
+	var p cli.Record[shape.Posted]
+	err := s.client.Post(ctx, cli.APIPath("rooms", s.room, "messages"), body, &p)
+	return p, blameArchive(ctx, s.client, err, s.room, s.called)
 }
 
 // blameArchive words the refusal of an archived room: named as the user named it, with the next step.
-func (c *client) blameArchive(ctx context.Context, err error, id, called string) error {
+func blameArchive(ctx context.Context, c *cli.Client, err error, id, called string) error {
 	var room shape.Room
-	var refused *apiError
-	if fault.Is(err, fault.Conflict) && errors.As(err, &refused) && c.get(ctx, apiPath("rooms", id), nil, &room) == nil && room.ArchivedAt != nil {
-		refused.fault.Msg = "room " + oneLine(called) + " is archived"
-		refused.hint = "open it again with `signalbox rooms unarchive " + shellQuote(oneLine(called)) + "`"
+	var refused *cli.APIError
+	if fault.Is(err, fault.Conflict) && errors.As(err, &refused) && c.Get(ctx, cli.APIPath("rooms", id), nil, &room) == nil && room.ArchivedAt != nil {
+		refused.Fault.Msg = "room " + cli.OneLine(called) + " is archived"
+		refused.Hint = "open it again with `signalbox rooms unarchive " + cli.ShellQuote(cli.OneLine(called)) + "`"
 	}
 	return err
 }
 
 // unsure reports whether a post may have been stored though no answer says so.
 func unsure(err error) bool {
-	var unreachable *unreachableError
+	var unreachable *cli.UnreachableError
 	return errors.As(err, &unreachable) || fault.Is(err, fault.OutcomeUnknown) || fault.Is(err, fault.Unavailable)
 }
 
-func newRoomsSayCommand(opts *options) *cobra.Command {
+func newRoomsSayCommand(opts *cli.Options) *cobra.Command {
 	var as, thread, requestID string
 	cmd := &cobra.Command{
 		Use:   "say ROOM TEXT",
@@ -74,37 +75,37 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
   signalbox rooms say plaza '!reset @build-bot' --as ben@example.com
   signalbox rooms say plaza 'thanks' --thread plaza:12 --json`,
 		Args:              cobra.ExactArgs(2),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := opts.messageText(args[1])
+			text, err := messageText(opts, args[1])
 			if err != nil {
 				return err
 			}
 			if strings.TrimSpace(text) == "" {
-				return usagef("TEXT: is empty")
+				return cli.Usagef("TEXT: is empty")
 			}
 			if requestID == "" {
 				requestID = uuid.NewString()
 			}
-			s, err := opts.newSpeaker(cmd.Context(), args[0], as)
+			s, err := newSpeaker(cmd.Context(), opts, args[0], as)
 			if err != nil {
 				return err
 			}
 			if thread != "" {
-				if thread, err = s.client.findItem(cmd.Context(), thread); err != nil {
+				if thread, err = findItem(cmd.Context(), s.client, thread); err != nil {
 					return err
 				}
 			}
 			p, err := s.say(cmd.Context(), text, thread, requestID)
 			if err != nil {
 				if unsure(err) {
-					opts.out.say("retry with --request-id %s to avoid a duplicate", requestID)
+					opts.Out.Say("retry with --request-id %s to avoid a duplicate", requestID)
 				}
 				return err
 			}
-			return opts.print(newDoc("posted", p), func() error {
-				opts.showPosted(args[0], p.V)
-				opts.adviseAddressed(cmd.Context(), s, p.V)
+			return opts.Print(cli.Doc("posted", p), func() error {
+				showPosted(opts, args[0], p.V)
+				adviseAddressed(cmd.Context(), opts, s, p.V)
 				return nil
 			})
 		},
@@ -112,54 +113,54 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 	cmd.Flags().StringVar(&as, "as", "", "user to post as: email, name or id (admins only; default: the operator user)")
 	cmd.Flags().StringVar(&thread, "thread", "", "reply in the thread of this message: id, or ROOM:POSITION")
 	cmd.Flags().StringVar(&requestID, "request-id", "", "idempotency key, 1 to 200 characters (default: a new one)")
-	_ = cmd.RegisterFlagCompletionFunc("as", opts.completePeople())
+	_ = cmd.RegisterFlagCompletionFunc("as", opts.CompletePeople())
 	return cmd
 }
 
 // showPosted says where it stands, who it was addressed to, and what the server answered.
-func (o *options) showPosted(room string, p shape.Posted) {
+func showPosted(o *cli.Options, room string, p shape.Posted) {
 	repeated := ""
 	if p.Repeated {
 		repeated = "  (already stored)"
 	}
-	o.out.text("%s:%d  %s%s", oneLine(room), p.Item.Position, p.Item.ID, repeated)
+	o.Out.Text("%s:%d  %s%s", cli.OneLine(room), p.Item.Position, p.Item.ID, repeated)
 	for _, s := range p.Statuses {
-		o.out.text("addressed %s: %s", oneLine(s.Name), heardText(s))
+		o.Out.Text("addressed %s: %s", cli.OneLine(s.Name), heardText(s))
 	}
 	for i := range p.Answers {
-		o.out.text("%s", o.itemLine(&p.Answers[i]))
+		o.Out.Text("%s", itemLine(o, &p.Answers[i]))
 	}
 }
 
 var itemPlace = regexp.MustCompile(`^(.+):([0-9]{1,18})$`)
 
 // findItem resolves a message: its id, or ROOM:POSITION as rooms tail shows it.
-func (c *client) findItem(ctx context.Context, arg string) (string, error) {
+func findItem(ctx context.Context, c *cli.Client, arg string) (string, error) {
 	if err := c.Err(); err != nil {
 		return "", err
 	}
-	if id, ok := fullID(arg); ok {
+	if id, ok := cli.FullID(arg); ok {
 		return id, nil
 	}
 	place := itemPlace.FindStringSubmatch(arg)
 	if place == nil {
-		return "", usagef("%q is not a message: give its id, or ROOM:POSITION as rooms tail shows it", arg)
+		return "", cli.Usagef("%q is not a message: give its id, or ROOM:POSITION as rooms tail shows it", arg)
 	}
-	room, err := c.find(ctx, kindRoom, place[1])
+	room, err := c.Find(ctx, cli.KindRoom, place[1])
 	if err != nil {
 		return "", err
 	}
 	position, err := strconv.ParseInt(place[2], 10, 64)
 	if err != nil || position < 1 {
-		return "", notFound("no message %s: positions start at 1", arg)
+		return "", cli.NotFound("no message %s: positions start at 1", arg)
 	}
 	var p shape.ItemPage
 	query := bind.Values(shape.MessagesQuery{After: new(position - 1), Limit: 1})
-	if err := c.get(ctx, apiPath("rooms", room, "messages"), query, &p); err != nil {
+	if err := c.Get(ctx, cli.APIPath("rooms", room, "messages"), query, &p); err != nil {
 		return "", err
 	}
 	if len(p.Items) == 0 || p.Items[0].Position != position {
-		return "", notFound("no message %s: the newest is %d", arg, p.Head)
+		return "", cli.NotFound("no message %s: the newest is %d", arg, p.Head)
 	}
 	return p.Items[0].ID, nil
 }
@@ -168,7 +169,7 @@ func (c *client) findItem(ctx context.Context, arg string) (string, error) {
 // the same when one of its connections covers the room.
 func heardText(s shape.AddressedAgent) string {
 	if s.Status != string(room.StatusNoSession) || s.Covering == 0 {
-		return oneLine(s.Status)
+		return cli.OneLine(s.Status)
 	}
 	if s.Covering == 1 {
 		return "listening on 1 connection"

@@ -5,12 +5,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsSearchCommand(opts *options) *cobra.Command {
-	var f filters
+func newRoomsSearchCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
 	var room string
 	cmd := &cobra.Command{
 		Use:   "search WORD...",
@@ -19,26 +20,26 @@ func newRoomsSearchCommand(opts *options) *cobra.Command {
 		Example: `  signalbox rooms search deploy failed
   signalbox rooms search timeout --room plaza --json`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: runList(opts, listing[shape.MessageHit]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, args []string) (*page[shape.MessageHit], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.MessageHit]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, args []string) (*cli.Page[shape.MessageHit], error) {
+				c := opts.Client()
 				query := shape.MessageSearchQuery{Q: strings.Join(args, " ")}
 				var err error
-				if query.Room, err = c.findOptional(cmd.Context(), kindRoom, room); err != nil {
+				if query.Room, err = c.FindOptional(cmd.Context(), cli.KindRoom, room); err != nil {
 					return nil, err
 				}
-				return fetchPages[shape.MessageHit](cmd.Context(), c, "/room-messages", bind.Values(query), &f)
+				return cli.FetchPages[shape.MessageHit](cmd.Context(), c, "/room-messages", bind.Values(query), &f)
 			},
-			header: []string{"MESSAGE", "POSTED", "SENDER", "TEXT"},
-			row: func(h shape.MessageHit) []string {
-				return []string{h.Room.Name + ":" + itoa(h.Position), opts.out.when(&h.At), h.SenderName, h.Excerpt}
+			Header: []string{"MESSAGE", "POSTED", "SENDER", "TEXT"},
+			Row: func(h shape.MessageHit) []string {
+				return []string{h.Room.Name + ":" + cli.Itoa(h.Position), opts.Out.When(&h.At), h.SenderName, h.Excerpt}
 			},
 		}),
 	}
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue from this cursor of an earlier search")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier search")
 	cmd.Flags().StringVar(&room, "room", "", "only this room: name, id or unique id prefix")
-	_ = cmd.RegisterFlagCompletionFunc("room", opts.completeRooms())
+	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
 	return cmd
 }

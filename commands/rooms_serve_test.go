@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/roomclient"
 )
@@ -28,14 +29,14 @@ func connectRoomAgent(t *testing.T, r *run, name, room string) *roomAgentClient 
 	var made struct {
 		Env map[string]string `json:"env"`
 	}
-	runJSON(t, r, ExitOK, &made, "roomagents", "register", name)
-	runJSON(t, r, ExitOK, &struct{}{}, "rooms", "invite", room, name)
+	runJSON(t, r, cli.ExitOK, &made, "roomagents", "register", name)
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "rooms", "invite", room, name)
 	var shown struct {
 		Room struct {
 			ID string `json:"id"`
 		} `json:"room"`
 	}
-	runJSON(t, r, ExitOK, &shown, "rooms", "show", room)
+	runJSON(t, r, cli.ExitOK, &shown, "rooms", "show", room)
 	a := &roomAgentClient{id: uuid.NewString(), heard: make(chan string, 16), config: roomclient.Config{
 		Endpoint: made.Env["SWITCH_API_ENDPOINT"], Token: secret.NewText(made.Env["SWITCH_API_TOKEN"]),
 		AgentID: uuid.MustParse(made.Env["SWITCH_AGENT_ID"])}}
@@ -105,8 +106,8 @@ func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 	t.Parallel()
 	r := &run{dir: appliancetest.ShortDir(t)}
 	r.url = serveForTest(t, r.dir)
-	runJSON(t, r, ExitOK, &struct{}{}, "people", "create", "ben@example.com", "--name", "Ben")
-	runJSON(t, r, ExitOK, &struct{}{}, "rooms", "create", "plaza", "--person", "ben@example.com")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "people", "create", "ben@example.com", "--name", "Ben")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "rooms", "create", "plaza", "--person", "ben@example.com")
 	bot := connectRoomAgent(t, r, "build-bot", "plaza")
 
 	var posted struct {
@@ -124,7 +125,7 @@ func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 			} `json:"answers"`
 		} `json:"posted"`
 	}
-	runJSON(t, r, ExitOK, &posted, "rooms", "say", "plaza", "@build-bot status?")
+	runJSON(t, r, cli.ExitOK, &posted, "rooms", "say", "plaza", "@build-bot status?")
 	asked := posted.Posted.Item.ID
 	if s := posted.Posted.Statuses; len(s) != 1 || s[0].Status != "live" {
 		t.Errorf("statuses %+v", s)
@@ -132,7 +133,7 @@ func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 	bot.hears(t, "message: @build-bot status?")
 
 	opts, out, talk := r.options("", false) // its answer, from what was said on
-	if got := opts.execute(t.Context(), []string{"rooms", "tail", "plaza", "--cursor", "0", "--limit", "3"}); got != ExitOK ||
+	if got := execute(t.Context(), opts, []string{"rooms", "tail", "plaza", "--cursor", "0", "--limit", "3"}); got != cli.ExitOK ||
 		!strings.Contains(out.String(), "build-bot: building") || !strings.Contains(out.String(), "Operator: @build-bot status?") {
 		t.Errorf("tail: exit code %d: %s%s", got, out, talk)
 	}
@@ -149,22 +150,22 @@ func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 			} `json:"addressed"`
 		} `json:"explanation"`
 	}
-	runJSON(t, r, ExitOK, &explained, "rooms", "explain", asked, "--agent", "build-bot")
+	runJSON(t, r, cli.ExitOK, &explained, "rooms", "explain", asked, "--agent", "build-bot")
 	if e := explained.Explanation; e.Code != "delivered" || len(e.Deliveries) != 1 || e.Deliveries[0].ConnectionID != bot.id || e.Addressed.Rule != "name" {
 		t.Errorf("explained as %+v", e)
 	}
 
-	runJSON(t, r, ExitOK, &posted, "rooms", "say", "plaza", "@build-bot and mine?", "--as", "ben@example.com")
+	runJSON(t, r, cli.ExitOK, &posted, "rooms", "say", "plaza", "@build-bot and mine?", "--as", "ben@example.com")
 	bot.hears(t, "message: @build-bot and mine?")
 	if a := posted.Posted.Answers; len(a) != 1 || !a[0].Automatic {
 		t.Errorf("answers to who may not direct the agent: %+v", a)
 	}
-	runJSON(t, r, ExitOK, &explained, "rooms", "explain", posted.Posted.Item.ID, "--agent", "build-bot")
+	runJSON(t, r, cli.ExitOK, &explained, "rooms", "explain", posted.Posted.Item.ID, "--agent", "build-bot")
 	if e := explained.Explanation; e.Code != "delivered" || e.Addressed.Value || !strings.Contains(e.Addressed.Text, "roomagents policy build-bot --open") {
 		t.Errorf("explained as %+v", e)
 	}
-	runJSON(t, r, ExitOK, &struct{}{}, "roomagents", "policy", "build-bot", "--open")
-	runJSON(t, r, ExitOK, &posted, "rooms", "say", "plaza", "@build-bot and now?", "--as", "ben@example.com")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "roomagents", "policy", "build-bot", "--open")
+	runJSON(t, r, cli.ExitOK, &posted, "rooms", "say", "plaza", "@build-bot and now?", "--as", "ben@example.com")
 	if s := posted.Posted.Statuses; len(s) != 1 || s[0].Status != "live" {
 		t.Errorf("statuses of an open agent %+v", s)
 	}
@@ -178,15 +179,15 @@ func TestRoomFromTheCommandLineToAnAgentAndBack(t *testing.T) {
 			Client       string        `json:"client"`
 		} `json:"items"`
 	}
-	runJSON(t, r, ExitOK, &conns, "connections", "list", "--agent", "build-bot")
+	runJSON(t, r, cli.ExitOK, &conns, "connections", "list", "--agent", "build-bot")
 	if len(conns.Items) != 1 || conns.Items[0].ConnectionID != bot.id || conns.Items[0].Transport != "websocket" ||
 		len(conns.Items[0].Claims) != 1 || conns.Items[0].Claims[0].Name != "plaza" || conns.Items[0].Client != roomclient.Artifact {
 		t.Errorf("connections %+v", conns.Items)
 	}
 	opts, out, talk = r.options("", false)
-	if got := opts.execute(t.Context(), []string{"status"}); got != ExitOK || !strings.Contains(out.String(), "1 over websocket, 0 detached") ||
+	if got := execute(t.Context(), opts, []string{"status"}); got != cli.ExitOK || !strings.Contains(out.String(), "1 over websocket, 0 detached") ||
 		!strings.Contains(out.String(), "\ntask agents: ") || !strings.Contains(out.String(), "\ntask sessions: ") {
 		t.Errorf("status: exit code %d: %s%s", got, out, talk)
 	}
-	runJSON(t, r, ExitOK, &struct{}{}, "connections", "evict", bot.id[:8], "--yes")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "connections", "evict", bot.id[:8], "--yes")
 }

@@ -7,12 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-// item decodes the room item that a record carries.
-func (r *streamRecord) item() (shape.Item, error) {
+// decodeItem decodes the room item that a record carries.
+func decodeItem(r *cli.StreamRecord) (shape.Item, error) {
 	var i shape.Item
 	if err := json.Unmarshal(r.Item, &i); err != nil {
 		return i, fmt.Errorf("read item of stream record: %w", err)
@@ -21,9 +22,9 @@ func (r *streamRecord) item() (shape.Item, error) {
 }
 
 // itemLine is an item as people read it: time, position, who, what.
-func (o *options) itemLine(i *shape.Item) string {
-	line := o.out.stamp(&i.At) + "  " + pad(itoa(i.Position), 4) + "  "
-	who := oneLine(i.Sender.Name)
+func itemLine(o *cli.Options, i *shape.Item) string {
+	line := o.Out.Stamp(&i.At) + "  " + cli.Pad(cli.Itoa(i.Position), 4) + "  "
+	who := cli.OneLine(i.Sender.Name)
 	if i.Kind == "room_join" {
 		return line + "* " + who + " joined"
 	}
@@ -37,41 +38,41 @@ func (o *options) itemLine(i *shape.Item) string {
 		who += " (edited)"
 	}
 	// Lines after the first are set off, so that no body can pass for the lines of others.
-	body := strings.ReplaceAll(printable(i.Body), "\n", "\n    | ")
+	body := strings.ReplaceAll(cli.Printable(i.Body), "\n", "\n    | ")
 	var attachments []struct {
 		Filename string `json:"filename"`
 		Size     int64  `json:"size"`
 	}
 	_ = json.Unmarshal(i.Attachments, &attachments) // an item may have none
 	for _, a := range attachments {
-		body += fmt.Sprintf(" [%s, %s]", oneLine(a.Filename), bytesText(a.Size))
+		body += fmt.Sprintf(" [%s, %s]", cli.OneLine(a.Filename), cli.BytesText(a.Size))
 	}
 	return line + who + ": " + strings.TrimSpace(body)
 }
 
-func newRoomsTailCommand(opts *options) *cobra.Command {
+func newRoomsTailCommand(opts *cli.Options) *cobra.Command {
 	var (
-		w    streamFlags
+		w    cli.StreamFlags
 		last int
 	)
 	cmd := &cobra.Command{
 		Use:   "tail ROOM",
 		Short: "Follow a room's messages",
 		Long: `Follow a room's messages in order. The number after the time is the message's position; other commands accept it as
-ROOM:POSITION.` + streamLong,
+ROOM:POSITION.` + cli.StreamHelp,
 		Example: `  signalbox rooms tail plaza
   signalbox rooms tail plaza --last 20
   signalbox rooms tail plaza --cursor 0 --follow=false --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: opts.roomThen(nil),
+		ValidArgsFunction: roomThen(opts, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if last < 0 {
-				return usagef("--last: must not be negative, got %d", last)
+				return cli.Usagef("--last: must not be negative, got %d", last)
 			}
-			if last > 0 && w.cursor != "" {
-				return usagef("--last and --cursor exclude each other: both say where to begin")
+			if last > 0 && w.Cursor != "" {
+				return cli.Usagef("--last and --cursor exclude each other: both say where to begin")
 			}
-			c, id, err := opts.clientAnd(cmd.Context(), kindRoom, args[0])
+			c, id, err := opts.Find(cmd.Context(), cli.KindRoom, args[0])
 			if err != nil {
 				return err
 			}
@@ -79,41 +80,41 @@ ROOM:POSITION.` + streamLong,
 			if err != nil {
 				return err
 			}
-			return opts.follow(cmd.Context(), st, w.limit, opts.showItem)
+			return opts.Follow(cmd.Context(), st, w.Limit, func(rec *cli.StreamRecord) error { return showItem(opts, rec) })
 		},
 	}
-	w.add(cmd)
+	w.Add(cmd)
 	cmd.Flags().IntVar(&last, "last", 0, "start with this many of the newest messages")
 	return cmd
 }
 
 // roomStream is the stream of a room's log.
-func roomStream(c *client, room string, w *streamFlags, last int) (*stream, error) {
-	if w.limit < 0 {
-		return nil, usagef("--limit: must not be negative, got %d", w.limit)
+func roomStream(c *cli.Client, room string, w *cli.StreamFlags, last int) (*cli.Stream, error) {
+	if w.Limit < 0 {
+		return nil, cli.Usagef("--limit: must not be negative, got %d", w.Limit)
 	}
-	s := &stream{client: c, path: apiPath("rooms", room, "messages", "stream"), cursor: w.cursor, follow: w.follow}
+	s := &cli.Stream{Client: c, Path: cli.APIPath("rooms", room, "messages", "stream"), Cursor: w.Cursor, Follow: w.Follow}
 	switch {
 	case last > 0:
-		s.query = bind.Values(shape.MessageStreamQuery{Last: int64(last)})
-	case s.cursor == "" && !s.follow:
-		s.cursor = "0"
+		s.Query = bind.Values(shape.MessageStreamQuery{Last: int64(last)})
+	case s.Cursor == "" && !s.Follow:
+		s.Cursor = "0"
 	}
 	return s, nil
 }
 
-func (o *options) showItem(rec *streamRecord) error {
-	if o.json {
-		return o.out.ndjson(rec)
+func showItem(o *cli.Options, rec *cli.StreamRecord) error {
+	if o.JSON {
+		return o.Out.NDJSON(rec)
 	}
 	if rec.Type == "gap" {
-		o.out.say("gap: %s", gapText(rec.Reason))
+		o.Out.Say("gap: %s", cli.GapText(rec.Reason))
 		return nil
 	}
-	i, err := rec.item()
+	i, err := decodeItem(rec)
 	if err != nil {
 		return err
 	}
-	o.out.text("%s", o.itemLine(&i))
+	o.Out.Text("%s", itemLine(o, &i))
 	return nil
 }

@@ -7,12 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
 func executeWithoutEnv(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	var out, errs strings.Builder
-	code = Execute(t.Context(), args, Stdio{Out: &out, Err: &errs}, Assets{})
+	code = Execute(t.Context(), args, cli.Stdio{Out: &out, Err: &errs}, cli.Assets{})
 	return code, out.String(), errs.String()
 }
 
@@ -25,7 +26,7 @@ func TestRootHelpGroupsAllCommands(t *testing.T) {
 		t.Errorf("help:\n%s", help)
 	}
 	for _, args := range [][]string{{"help", "exit-codes"}, {"exit-codes"}} {
-		if code, topic, _ := executeWithoutEnv(t, args...); code != ExitOK || strings.TrimSpace(topic) != exitCodesHelp {
+		if code, topic, _ := executeWithoutEnv(t, args...); code != cli.ExitOK || strings.TrimSpace(topic) != cli.ExitCodesHelp {
 			t.Errorf("%v: exit code %d:\n%s", args, code, topic)
 		}
 	}
@@ -39,7 +40,7 @@ func TestFamiliarWordsSuggestACommand(t *testing.T) {
 		"torrents": "inventory", "cron": "schedules", "webhook": "notifications channels", "rollback": "upgrade rollback",
 	} {
 		for _, args := range [][]string{{word}, {word, "a", "--yes"}, {word, "--help"}, {"help", word}} {
-			if code, _, stderr := executeWithoutEnv(t, args...); code != ExitUsage || !strings.Contains(stderr, "did you mean "+want+"?") {
+			if code, _, stderr := executeWithoutEnv(t, args...); code != cli.ExitUsage || !strings.Contains(stderr, "did you mean "+want+"?") {
 				t.Errorf("%s: exit code %d: %s", args, code, stderr)
 			}
 		}
@@ -53,7 +54,7 @@ func TestIgnoredFieldsAreReportedOnce(t *testing.T) {
 	t.Parallel()
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(shape.IgnoredFieldsHeader, "timezone")
-		if r.URL.Path == apiPrefix+"/projects" {
+		if r.URL.Path == cli.APIPrefix+"/projects" {
 			_, _ = w.Write([]byte(`[{"slug":"default"}]`))
 		} else {
 			_, _ = w.Write([]byte(`{"slug":"default"}`))
@@ -61,7 +62,7 @@ func TestIgnoredFieldsAreReportedOnce(t *testing.T) {
 	}))
 	defer older.Close()
 	code, stdout, stderr := executeWithoutEnv(t, "projects", "show", "--server", older.URL, "--json") // two requests
-	if code != ExitOK || strings.Count(stderr, "warning: the server ignored timezone") != 1 || strings.Contains(stdout, "warning") {
+	if code != cli.ExitOK || strings.Count(stderr, "warning: the server ignored timezone") != 1 || strings.Contains(stdout, "warning") {
 		t.Errorf("exit code %d\nstdout: %s\nstderr: %s", code, stdout, stderr)
 	}
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newRoutesCommand(opts *options) *cobra.Command {
+func newRoutesCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "routes",
 		Short: "Manage the routes that transfer files between daemons",
@@ -37,25 +38,25 @@ func notReady(r *shape.RouteDetail, code int) error {
 	if r.Ready {
 		return nil
 	}
-	exit := exitf(code, "route %s is not ready (%s)", r.Name, r.State)
+	exit := cli.Exitf(code, "route %s is not ready (%s)", r.Name, r.State)
 	if len(r.NotReadyBecause) > 0 {
-		exit.msg += ":\n  " + strings.Join(r.NotReadyBecause, "\n  ")
+		exit.Msg += ":\n  " + strings.Join(r.NotReadyBecause, "\n  ")
 	}
-	exit.hint = "`signalbox routes show " + shellQuote(r.Name) + "` shows what each side reported; `signalbox routes test " + shellQuote(r.Name) + "` tries again"
+	exit.Hint = "`signalbox routes show " + cli.ShellQuote(r.Name) + "` shows what each side reported; `signalbox routes test " + cli.ShellQuote(r.Name) + "` tries again"
 	return exit
 }
 
 // learnRoots brings control's list of a daemon's roots up to date: the root of a new route may be new itself. Of a daemon
 // that does not answer soon the last list must do, or none if the root is named.
-func (o *options) learnRoots(ctx context.Context, c *client, daemon shape.Named, root string, wait time.Duration) error {
-	if _, err := o.storage(ctx, c, daemon, &freshness{refresh: true, wait: 10 * time.Second}); err == nil || root != "" {
+func learnRoots(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, root string, wait time.Duration) error {
+	if _, err := fetchStorage(ctx, o, c, daemon, &freshness{refresh: true, wait: 10 * time.Second}); err == nil || root != "" {
 		return nil
 	}
-	_, err := o.storage(ctx, c, daemon, &freshness{wait: max(wait, time.Minute)})
+	_, err := fetchStorage(ctx, o, c, daemon, &freshness{wait: max(wait, time.Minute)})
 	return err
 }
 
-func newRoutesCreateCommand(opts *options) *cobra.Command {
+func newRoutesCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
 		from, to, sourceRoot, targetRoot, marker, kind string
 		ssh                                            sshFlags
@@ -78,7 +79,7 @@ daemon has only one, it need not be named. The route is created either way; the 
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" || to == "" {
-				return usagef("--from and --to: name the source and target daemons")
+				return cli.Usagef("--from and --to: name the source and target daemons")
 			}
 			limited, err := limits.body(cmd)
 			if err != nil {
@@ -89,37 +90,37 @@ daemon has only one, it need not be named. The route is created either way; the 
 				return err
 			}
 			ctx := cmd.Context()
-			c, source, err := opts.archiveClient(ctx, kindDaemon, from)
+			c, source, err := Find(ctx, opts, kindDaemon, from)
 			if err != nil {
 				return err
 			}
-			target, err := c.named(ctx, kindDaemon, to)
+			target, err := findNamed(ctx, c, kindDaemon, to)
 			if err != nil {
 				return err
 			}
-			if err := opts.learnRoots(ctx, c, source, sourceRoot, wait); err != nil {
+			if err := learnRoots(ctx, opts, c, source, sourceRoot, wait); err != nil {
 				return err
 			}
-			if err := opts.learnRoots(ctx, c, target, targetRoot, wait); err != nil {
+			if err := learnRoots(ctx, opts, c, target, targetRoot, wait); err != nil {
 				return err
 			}
 			body := shape.NewRoute{Name: args[0], Source: shape.UUID(source.ID), Target: shape.UUID(target.ID),
 				SourceRoot: sourceRoot, TargetRoot: targetRoot, SharedMarker: marker, SSH: login, RouteLimits: limited,
 				Kind: shape.RouteKind(strings.ReplaceAll(kind, "-", "_"))}
-			var r record[shape.RouteDetail]
-			if err := c.post(ctx, "/routes", body, &r); err != nil {
+			var r cli.Record[shape.RouteDetail]
+			if err := c.Post(ctx, "/routes", body, &r); err != nil {
 				return err
 			}
-			opts.warn(r.V.Warnings)
+			opts.Warn(r.V.Warnings)
 			if wait > 0 {
-				if r, err = opts.awaitRoute(ctx, c, http.MethodGet, apiPath("routes", r.V.ID), wait); err != nil {
+				if r, err = awaitRoute(ctx, opts, c, http.MethodGet, cli.APIPath("routes", r.V.ID), wait); err != nil {
 					return err
 				}
 			}
-			if err := opts.showRoute(r); err != nil || wait <= 0 {
+			if err := showRoute(opts, r); err != nil || wait <= 0 {
 				return err
 			}
-			return notReady(&r.V, ExitDegraded)
+			return notReady(&r.V, cli.ExitDegraded)
 		},
 	}
 	cmd.Flags().StringVar(&from, "from", "", "daemon that has the files: name, id or unique id prefix")
@@ -130,40 +131,41 @@ daemon has only one, it need not be named. The route is created either way; the 
 	cmd.Flags().StringVar(&kind, "kind", "", "automatic, shared_directory, direct, rsync_ssh or relayed (default: automatic; with --marker, shared_directory)")
 	limits.add(cmd)
 	ssh.add(cmd)
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m; 0: do not wait")
+	cli.DurationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m; 0: do not wait")
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"automatic", "shared_directory", "direct", "rsync_ssh", "relayed"},
 		cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("from", opts.completeDaemons())
-	_ = cmd.RegisterFlagCompletionFunc("to", opts.completeDaemons())
+	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
+	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
 	return cmd
 }
 
 // awaitRoute asks for a route and lets the server wait for the verdict of its probe.
-func (o *options) awaitRoute(ctx context.Context, c *client, method, path string, wait time.Duration) (r record[shape.RouteDetail], err error) {
+func awaitRoute(ctx context.Context, o *cli.Options, c *cli.Client, method, path string,
+	wait time.Duration) (r cli.Record[shape.RouteDetail], err error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
 	patient := *c
-	patient.timeout = max(c.timeout, time.Duration(seconds)*time.Second+c.timeout/2)
-	if o.stdio.IsTerminal {
-		o.out.say("waiting for the result, up to %ds", seconds)
+	patient.Timeout = max(c.Timeout, time.Duration(seconds)*time.Second+c.Timeout/2)
+	if o.Stdio.IsTerminal {
+		o.Out.Say("waiting for the result, up to %ds", seconds)
 	}
-	return r, patient.do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), nil, &r)
+	return r, patient.Do(ctx, method, path, bind.Values(shape.WaitQuery{Wait: shape.WaitSeconds(seconds)}), nil, &r)
 }
 
-func newRoutesListCommand(opts *options) *cobra.Command {
+func newRoutesListCommand(opts *cli.Options) *cobra.Command {
 	var removed bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List routes",
 		Example: `  signalbox routes list
   signalbox routes list --removed --json`,
-		RunE: runList(opts, listing[shape.Route]{
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Route], error) {
-				c := opts.newClient()
+		RunE: cli.RunList(opts, cli.Listing[shape.Route]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Route], error) {
+				c := opts.Client()
 				query := bind.Values(shape.RoutesQuery{IncludeRemoved: removed})
-				return fetchAll[shape.Route](cmd.Context(), c, "/routes", query)
+				return cli.FetchAll[shape.Route](cmd.Context(), c, "/routes", query)
 			},
-			header: []string{"NAME", "STATE", "WAY", "KIND", "ID", "NOT READY BECAUSE"},
-			row: func(r shape.Route) []string {
+			Header: []string{"NAME", "STATE", "WAY", "KIND", "ID", "NOT READY BECAUSE"},
+			Row: func(r shape.Route) []string {
 				why := ""
 				if len(r.NotReadyBecause) > 0 {
 					why = r.NotReadyBecause[0]
@@ -176,65 +178,66 @@ func newRoutesListCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newRoutesShowCommand(opts *options) *cobra.Command {
+func newRoutesShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show ROUTE",
 		Short: "Show one route: both sides, what they reported, and what keeps it from being ready",
 		Example: `  signalbox routes show nas-to-attic
   signalbox routes show 5d0c --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindRoute, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.RouteDetail]
-			if err := c.get(cmd.Context(), apiPath("routes", id.ID), nil, &r); err != nil {
+			var r cli.Record[shape.RouteDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("routes", id.ID), nil, &r); err != nil {
 				return err
 			}
-			return opts.showRoute(r)
+			return showRoute(opts, r)
 		},
 	}
 }
 
-func (o *options) showRoute(r record[shape.RouteDetail]) error {
-	return o.print(newDoc("route", r), func() error {
-		err := o.out.facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", routeKindText(r.V.Route)}, [2]string{"state", r.V.State},
+func showRoute(o *cli.Options, r cli.Record[shape.RouteDetail]) error {
+	return o.Print(cli.Doc("route", r), func() error {
+		err := o.Out.Facts([2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"kind", routeKindText(r.V.Route)}, [2]string{"state", r.V.State},
 			[2]string{"ssh", sshText(r.V.SSH)},
-			[2]string{"bandwidth", bandwidthText(r.V.Bandwidth)}, [2]string{"hours", o.hoursText(r.V.Route)},
+			[2]string{"bandwidth", bandwidthText(r.V.Bandwidth)}, [2]string{"hours", hoursText(o, r.V.Route)},
 			[2]string{"source listens at", strings.Join(r.V.Source.Addresses, ", ")}, [2]string{"target listens at", strings.Join(r.V.Target.Addresses, ", ")},
-			[2]string{"marker", text(r.V.SharedMarker)}, [2]string{"created", o.out.when(&r.V.CreatedAt)}, [2]string{"removed", o.out.when(r.V.RemovedAt)})
+			[2]string{"marker", cli.Text(r.V.SharedMarker)}, [2]string{"created", o.Out.When(&r.V.CreatedAt)}, [2]string{"removed", o.Out.When(r.V.RemovedAt)})
 		if err != nil {
 			return err
 		}
 		for _, why := range r.V.NotReadyBecause {
-			o.out.text("not ready: %s", oneLine(why))
+			o.Out.Text("not ready: %s", cli.OneLine(why))
 		}
-		if err := o.showWays(r.V.Route); err != nil {
+		if err := showWays(o, r.V.Route); err != nil {
 			return err
 		}
-		o.out.text("")
+		o.Out.Text("")
 		rows := [][]string{}
 		for i, s := range []shape.RouteSide{r.V.Source, r.V.Target} {
-			state := dash(s.State)
+			state := cli.Dash(s.State)
 			if s.Quarantined {
 				state += ", in quarantine"
 			}
-			rows = append(rows, []string{[]string{"source", "target"}[i], s.Daemon, onlineText(s.Online), s.RootID, state, o.out.when(s.UpdatedAt), dash(s.Error.String())})
+			rows = append(rows, []string{[]string{"source", "target"}[i], s.Daemon, onlineText(s.Online), s.RootID, state,
+				o.Out.When(s.UpdatedAt), cli.Dash(s.Error.String())})
 		}
-		if err := o.out.table([]string{"SIDE", "DAEMON", "DAEMON IS", "ROOT", "REPORTS", "LAST", "ERROR"}, rows); err != nil {
+		if err := o.Out.Table([]string{"SIDE", "DAEMON", "DAEMON IS", "ROOT", "REPORTS", "LAST", "ERROR"}, rows); err != nil {
 			return err
 		}
 		if len(r.V.Updates) == 0 {
 			return nil
 		}
-		o.out.text("")
+		o.Out.Text("")
 		rows = rows[:0]
 		for _, u := range r.V.Updates {
-			rows = append(rows, []string{o.out.when(&u.At), u.Side, fmt.Sprint(u.Sequence), u.State, dash(u.Error.String())})
+			rows = append(rows, []string{o.Out.When(&u.At), u.Side, fmt.Sprint(u.Sequence), u.State, cli.Dash(u.Error.String())})
 		}
-		return o.out.table([]string{"REPORT", "SIDE", "NUMBER", "STATE", "ERROR"}, rows)
+		return o.Out.Table([]string{"REPORT", "SIDE", "NUMBER", "STATE", "ERROR"}, rows)
 	})
 }
 
@@ -245,7 +248,7 @@ func onlineText(b bool) string {
 	return "offline"
 }
 
-func newRoutesTestCommand(opts *options) *cobra.Command {
+func newRoutesTestCommand(opts *cli.Options) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "test ROUTE",
@@ -255,32 +258,32 @@ func newRoutesTestCommand(opts *options) *cobra.Command {
 		Example: `  signalbox routes test nas-to-attic
   signalbox routes test nas-to-attic --wait 2m --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindRoute, args[0])
 			if err != nil {
 				return err
 			}
-			r, err := opts.awaitRoute(cmd.Context(), c, http.MethodPost, apiPath("routes", id.ID, "test"), wait)
+			r, err := awaitRoute(cmd.Context(), opts, c, http.MethodPost, cli.APIPath("routes", id.ID, "test"), wait)
 			if err != nil {
 				return err
 			}
-			if err := opts.showRoute(r); err != nil {
+			if err := showRoute(opts, r); err != nil {
 				return err
 			}
-			code := ExitFailed
+			code := cli.ExitFailed
 			if r.V.State == "probing" || r.V.State == "provisioning" {
-				code = ExitTimeout
+				code = cli.ExitTimeout
 			}
 			return notReady(&r.V, code)
 		},
 	}
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m")
+	cli.DurationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait for the result, up to 2m")
 	return cmd
 }
 
-func newRoutesRemoveCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newRoutesRemoveCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "remove ROUTE",
 		Short: "Remove a route that no active job uses",
@@ -289,32 +292,32 @@ it; no content is touched.`,
 		Example: `  signalbox routes remove nas-to-attic --yes
   signalbox routes remove 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindRoute, args[0])
 			if err != nil {
 				return err
 			}
-			if err := confirm.ask(opts, fmt.Sprintf("Remove route %s?", id.Name)); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Remove route %s?", id.Name)); err != nil {
 				return err
 			}
-			if err := c.do(cmd.Context(), http.MethodDelete, apiPath("routes", id.ID), nil, nil, nil); err != nil {
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("routes", id.ID), nil, nil, nil); err != nil {
 				return err
 			}
-			return opts.print(newDoc("route_id", id.ID).with("removed", true), opts.out.line("route %s removed", oneLine(id.Name)))
+			return opts.Print(cli.Doc("route_id", id.ID).With("removed", true), opts.Out.Line("route %s removed", cli.OneLine(id.Name)))
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
 // theRoute resolves --route. Without it, the only route between the daemons is meant.
-func (c *client) theRoute(ctx context.Context, arg string, source, target shape.Named) (shape.Named, error) {
+func theRoute(ctx context.Context, c *cli.Client, arg string, source, target shape.Named) (shape.Named, error) {
 	if arg != "" {
-		return c.named(ctx, kindRoute, arg)
+		return findNamed(ctx, c, kindRoute, arg)
 	}
 	var rows []shape.Route
-	if err := c.get(ctx, "/routes", nil, &rows); err != nil {
+	if err := c.Get(ctx, "/routes", nil, &rows); err != nil {
 		return shape.Named{}, err
 	}
 	var found []shape.Named
@@ -322,20 +325,21 @@ func (c *client) theRoute(ctx context.Context, arg string, source, target shape.
 	for _, r := range rows {
 		if r.Source.DaemonID == source.ID && r.Target.DaemonID == target.ID {
 			found = append(found, shape.Named{ID: r.ID, Name: r.Name})
-			names = append(names, oneLine(r.Name)+" ("+r.State+")")
+			names = append(names, cli.OneLine(r.Name)+" ("+r.State+")")
 		}
 	}
 	switch len(found) {
 	case 0:
-		err := notFound("there is no route from %s to %s", source.Name, target.Name)
-		var api *apiError
+		err := cli.NotFound("there is no route from %s to %s", source.Name, target.Name)
+		var api *cli.APIError
 		if errors.As(err, &api) {
-			api.hint = "create one: `signalbox routes create " + shellQuote(source.Name+"-to-"+target.Name) +
-				" --from " + shellQuote(source.Name) + " --to " + shellQuote(target.Name) + "`"
+			api.Hint = "create one: `signalbox routes create " + cli.ShellQuote(source.Name+"-to-"+target.Name) +
+				" --from " + cli.ShellQuote(source.Name) + " --to " + cli.ShellQuote(target.Name) + "`"
 		}
 		return shape.Named{}, err
 	case 1:
 		return found[0], nil
 	}
-	return shape.Named{}, usagef("--route: there are %d routes from %s to %s, name one of\n  %s", len(found), source.Name, target.Name, strings.Join(names, "\n  "))
+	return shape.Named{}, cli.Usagef("--route: there are %d routes from %s to %s, name one of\n  %s", len(found), source.Name,
+		target.Name, strings.Join(names, "\n  "))
 }

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -29,12 +30,12 @@ func (s *sshFlags) login() (*shape.NewSSHLogin, error) {
 	}
 	at := strings.LastIndexByte(s.address, '@')
 	if at < 0 {
-		return nil, usagef("--ssh: must be USER@HOST[:PORT], such as me@seedbox.example.org:2222")
+		return nil, cli.Usagef("--ssh: must be USER@HOST[:PORT], such as me@seedbox.example.org:2222")
 	}
 	l := &shape.NewSSHLogin{User: s.address[:at], Host: s.address[at+1:], Port: 22, Key: s.key}
 	if host, port, err := net.SplitHostPort(l.Host); err == nil {
 		if l.Port, err = strconv.Atoi(port); err != nil || l.Port < 1 || l.Port > 65535 {
-			return nil, usagef("--ssh: the port must be 1 to 65535, got %q; a path belongs in the target's [[ssh_key]]", port)
+			return nil, cli.Usagef("--ssh: the port must be 1 to 65535, got %q; a path belongs in the target's [[ssh_key]]", port)
 		}
 		l.Host = host
 	} else if inner, ok := strings.CutPrefix(l.Host, "["); ok {
@@ -49,7 +50,7 @@ func (s *sshFlags) login() (*shape.NewSSHLogin, error) {
 func readHostKey(arg string) (string, error) {
 	const where = "the source has it in /etc/ssh/ssh_host_ed25519_key.pub"
 	if arg == "" {
-		return "", usagef("--ssh-host-key is required with --ssh; %s", where)
+		return "", cli.Usagef("--ssh-host-key is required with --ssh; %s", where)
 	}
 	if key := bestHostKey(arg); key != "" {
 		return key, nil
@@ -58,7 +59,7 @@ func readHostKey(arg string) (string, error) {
 	if key := bestHostKey(text); err == nil && key != "" {
 		return key, nil
 	}
-	return "", usagef("--ssh-host-key: is neither a whole public key nor a readable file with one; %s", where)
+	return "", cli.Usagef("--ssh-host-key: is neither a whole public key nor a readable file with one; %s", where)
 }
 
 // bestHostKey finds a key among other words, such as a host's name before it and a comment after it.

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/term"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -28,21 +29,21 @@ func (l *routeLimits) body(cmd *cobra.Command) (body shape.RouteLimits, err erro
 		var rate int64
 		if l.bandwidth != "none" {
 			if rate, err = input.Rate(l.bandwidth); err != nil {
-				return body, usagef("--bandwidth: %v", err)
+				return body, cli.Usagef("--bandwidth: %v", err)
 			}
 		}
 		body.Bandwidth = bind.Set(&rate)
 	}
 	if cmd.Flags().Changed("hours") {
 		if _, err := hours.Parse(l.hours); err != nil {
-			return body, usagef("--hours: %v", err)
+			return body, cli.Usagef("--hours: %v", err)
 		}
 		body.Hours = bind.Set(&l.hours)
 	}
 	return body, nil
 }
 
-func newRoutesSetCommand(opts *options) *cobra.Command {
+func newRoutesSetCommand(opts *cli.Options) *cobra.Command {
 	var limits routeLimits
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -52,41 +53,41 @@ func newRoutesSetCommand(opts *options) *cobra.Command {
 		Example: `  signalbox routes set nas-to-attic --bandwidth 5MB --hours 22:00-06:00
   signalbox routes set nas-to-attic --bandwidth none --hours always --json`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeEach(opts.completeRoutes()),
+		ValidArgsFunction: completeEach(completeRoutes(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := limits.body(cmd)
 			if err != nil {
 				return err
 			}
 			if body == (shape.RouteLimits{}) {
-				return usagef("--bandwidth or --hours: say what to change")
+				return cli.Usagef("--bandwidth or --hours: say what to change")
 			}
-			c, id, err := opts.archiveClient(cmd.Context(), kindRoute, args[0])
+			c, id, err := Find(cmd.Context(), opts, kindRoute, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.RouteDetail]
-			if err := c.do(cmd.Context(), http.MethodPatch, apiPath("routes", id.ID), nil, body, &r); err != nil {
+			var r cli.Record[shape.RouteDetail]
+			if err := c.Do(cmd.Context(), http.MethodPatch, cli.APIPath("routes", id.ID), nil, body, &r); err != nil {
 				return err
 			}
-			opts.warn(r.V.Warnings)
+			opts.Warn(r.V.Warnings)
 			if wait > 0 {
-				if r, err = opts.awaitRoute(cmd.Context(), c, http.MethodGet, apiPath("routes", id.ID), wait); err != nil {
+				if r, err = awaitRoute(cmd.Context(), opts, c, http.MethodGet, cli.APIPath("routes", id.ID), wait); err != nil {
 					return err
 				}
 			}
-			return opts.showRoute(r)
+			return showRoute(opts, r)
 		},
 	}
 	limits.add(cmd)
-	durationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait until both daemons have the change, up to 2m; 0: do not wait")
+	cli.DurationVar(cmd.Flags(), &wait, "wait", 30*time.Second, "how long to wait until both daemons have the change, up to 2m; 0: do not wait")
 	return cmd
 }
 
 // routeKindText is the kind, after the way in use where the route has a choice.
 func routeKindText(r shape.Route) string {
 	for _, w := range r.Ways {
-		if w.Way == text(r.Way) && len(r.Ways) > 1 {
+		if w.Way == cli.Text(r.Way) && len(r.Ways) > 1 {
 			if r.Kind == "automatic" {
 				return w.Name + " (automatic)"
 			}
@@ -103,11 +104,11 @@ func bandwidthText(b *uint64) string {
 	return human.Size(*b) + "/s"
 }
 
-func (o *options) hoursText(r shape.Route) string {
+func hoursText(o *cli.Options, r shape.Route) string {
 	if r.OpensAt != nil {
-		return text(r.Hours) + "; closed, opens " + o.out.relative(r.OpensAt)
+		return cli.Text(r.Hours) + "; closed, opens " + o.Out.Relative(r.OpensAt)
 	}
-	return text(r.Hours)
+	return cli.Text(r.Hours)
 }
 
 // whyNot puts the names of the daemons into a reason. It is the target's, which knows the source only by its ID.
@@ -121,9 +122,9 @@ func whyNot(r shape.Route, reason string) string {
 }
 
 // showWays tells what the probe found of each way.
-func (o *options) showWays(r shape.Route) error {
+func showWays(o *cli.Options, r shape.Route) error {
 	if r.FallenBack != nil {
-		o.out.text("fallen back %s", oneLine(*r.FallenBack))
+		o.Out.Text("fallen back %s", cli.OneLine(*r.FallenBack))
 	}
 	if len(r.Ways) == 0 {
 		return nil
@@ -131,13 +132,13 @@ func (o *options) showWays(r shape.Route) error {
 	var rows [][]string
 	for _, w := range r.Ways {
 		works := "no"
-		if w.Works && w.Way == text(r.Way) {
+		if w.Works && w.Way == cli.Text(r.Way) {
 			works = "yes, in use"
 		} else if w.Works {
 			works = "yes"
 		}
-		rows = append(rows, []string{w.Name, works, dash(whyNot(r, text(w.Reason)))})
+		rows = append(rows, []string{w.Name, works, cli.Dash(whyNot(r, cli.Text(w.Reason)))})
 	}
-	o.out.text("")
-	return o.out.table([]string{o.archiveLabel("WAY"), "WORKS", "WHY NOT"}, rows)
+	o.Out.Text("")
+	return o.Out.Table([]string{archiveLabel(o, "WAY"), "WORKS", "WHY NOT"}, rows)
 }

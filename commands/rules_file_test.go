@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/commands/cli"
 )
 
 // commandsOnNewServer starts a server. Its result runs a command that must succeed, and returns its stdout.
@@ -17,8 +18,8 @@ func commandsOnNewServer(t *testing.T) func(line, stdin string) string {
 	return func(line, stdin string) string {
 		t.Helper()
 		var out, errs strings.Builder
-		stdio := Stdio{In: strings.NewReader(stdin), Out: &out, Err: &errs, Env: []string{"SIGNALBOX_DATA_DIR=" + data}}
-		if code := Execute(t.Context(), strings.Fields(line), stdio, Assets{}); code != ExitOK {
+		stdio := cli.Stdio{In: strings.NewReader(stdin), Out: &out, Err: &errs, Env: []string{"SIGNALBOX_DATA_DIR=" + data}}
+		if code := Execute(t.Context(), strings.Fields(line), stdio, cli.Assets{}); code != cli.ExitOK {
 			t.Fatalf("%s: exit code %d: %.500s", line, code, &errs)
 		}
 		return out.String()

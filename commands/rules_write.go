@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/trigger"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -39,7 +40,7 @@ func addDefinitionFlags(cmd *cobra.Command, without ...string) definitionFlags {
 			if f.Name == "trigger" {
 				words = trigger.Names()
 			}
-			fs.Var(&oneOf{into: value, words: words}, name, help)
+			fs.Var(&cli.OneOf{Into: value, Words: words}, name, help)
 			_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 			flags[f.Name] = valueAt(value)
 		case f.Kind == rule.Number:
@@ -68,19 +69,19 @@ func (flags definitionFlags) given(cmd *cobra.Command) (body shape.AutomationPat
 	return body
 }
 
-func (o *options) saveAutomation(ctx context.Context, s *scope, method, path string, body any, did string) error {
-	var r record[shape.AutomationRule]
-	if err := s.do(ctx, method, path, nil, body, &r); err != nil {
+func saveAutomation(ctx context.Context, o *cli.Options, s *cli.Scope, method, path string, body any, did string) error {
+	var r cli.Record[shape.AutomationRule]
+	if err := s.Do(ctx, method, path, nil, body, &r); err != nil {
 		return err
 	}
-	o.warn(r.V.Warnings)
+	o.Warn(r.V.Warnings)
 	if r.V.State == "stopped" {
-		o.warn([]string{"its circuit breaker has stopped it: `signalbox rules reset " + shortID(r.V.ID) + "` lets it act again"})
+		o.Warn([]string{"its circuit breaker has stopped it: `signalbox rules reset " + cli.ShortID(r.V.ID) + "` lets it act again"})
 	}
-	return o.print(newDoc("rule", r), o.out.line("automation rule %s %s\n%s", oneLine(r.V.Definition.Name), did, oneLine(r.V.Sentence)))
+	return o.Print(cli.Doc("rule", r), o.Out.Line("automation rule %s %s\n%s", cli.OneLine(r.V.Definition.Name), did, cli.OneLine(r.V.Sentence)))
 }
 
-func newAutomationCreateCommand(opts *options) *cobra.Command {
+func newAutomationCreateCommand(opts *cli.Options) *cobra.Command {
 	var dry, off bool
 	cmd := &cobra.Command{
 		Use:   "create NAME",
@@ -102,17 +103,17 @@ The action notify is stored and exported as tell; both are accepted.`,
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what it would have done in the last week")
 	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		s := opts.newScope(cmd.Context())
+		s := opts.Scope(cmd.Context())
 		body := flags.given(cmd).AsNew()
 		if body.Name, body.IsEnabled = args[0], bind.Set(new(!off)); dry {
-			return opts.dryRunAutomation(cmd.Context(), s, body)
+			return dryRunAutomation(cmd.Context(), opts, s, body)
 		}
-		return opts.saveAutomation(cmd.Context(), s, http.MethodPost, s.path("rules"), body, "created")
+		return saveAutomation(cmd.Context(), opts, s, http.MethodPost, s.Path("rules"), body, "created")
 	}
 	return cmd
 }
 
-func newAutomationUpdateCommand(opts *options) *cobra.Command {
+func newAutomationUpdateCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "update RULE",
 		Short:   "Update an automation rule",
@@ -124,18 +125,18 @@ func newAutomationUpdateCommand(opts *options) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		body := flags.given(cmd)
 		if body == (shape.AutomationPatch{}) {
-			return usagef("nothing to change: give at least one flag")
+			return cli.Usagef("nothing to change: give at least one flag")
 		}
-		s, r, err := opts.automationRule(cmd.Context(), args[0])
+		s, r, err := findRule(cmd.Context(), opts, args[0])
 		if err != nil {
 			return err
 		}
-		return opts.saveAutomation(cmd.Context(), s, http.MethodPatch, s.path("rules", r.V.ID), body, "changed")
+		return saveAutomation(cmd.Context(), opts, s, http.MethodPatch, s.Path("rules", r.V.ID), body, "changed")
 	}
 	return cmd
 }
 
-func newAutomationDryRunCommand(opts *options) *cobra.Command {
+func newAutomationDryRunCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:     "dry-run RULE",
 		Short:   "Show what an automation rule would have done in the last week",
@@ -143,33 +144,33 @@ func newAutomationDryRunCommand(opts *options) *cobra.Command {
 		Example: "  signalbox rules dry-run smtp\n  signalbox rules dry-run smtp --json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, r, err := opts.automationRule(cmd.Context(), args[0])
+			s, r, err := findRule(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
-			return opts.dryRunAutomation(cmd.Context(), s, r.V.Definition)
+			return dryRunAutomation(cmd.Context(), opts, s, r.V.Definition)
 		},
 	}
 }
 
-func (o *options) dryRunAutomation(ctx context.Context, s *scope, definition any) error {
-	var d record[shape.RuleDryRun]
-	if err := s.post(ctx, s.path("rules")+":dry-run", definition, &d); err != nil {
+func dryRunAutomation(ctx context.Context, o *cli.Options, s *cli.Scope, definition any) error {
+	var d cli.Record[shape.RuleDryRun]
+	if err := s.Post(ctx, s.Path("rules")+":dry-run", definition, &d); err != nil {
 		return err
 	}
-	return o.print(newDoc("dry_run", d), func() error {
-		o.out.text("%s\n%s", oneLine(d.V.Sentence), d.V.Summary)
+	return o.Print(cli.Doc("dry_run", d), func() error {
+		o.Out.Text("%s\n%s", cli.OneLine(d.V.Sentence), d.V.Summary)
 		if len(d.V.Examples) > 0 {
 			var rows [][]string
 			for _, e := range d.V.Examples {
-				rows = append(rows, []string{o.out.when(&e.At), e.Reason})
+				rows = append(rows, []string{o.Out.When(&e.At), e.Reason})
 			}
-			o.out.text("")
-			if err := o.out.table([]string{"WHEN", "BECAUSE"}, rows); err != nil {
+			o.Out.Text("")
+			if err := o.Out.Table([]string{"WHEN", "BECAUSE"}, rows); err != nil {
 				return err
 			}
 		}
-		o.showNotes(d.V.Notes)
+		showNotes(o, d.V.Notes)
 		return nil
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -37,8 +38,8 @@ var printedOnly = []string{"id", "project_id", "last_run_at", "next_run_at", "to
 	"last_task_state", "last_task_lost", "expected_by", "overdue_since"}
 
 // readSchedules reads a file of schedules, or stdin for "-".
-func (o *options) readSchedules(path string) (*scheduleFile, error) {
-	text, err := o.readText("FILE", path, maxScheduleFile)
+func readSchedules(o *cli.Options, path string) (*scheduleFile, error) {
+	text, err := o.ReadText("FILE", path, maxScheduleFile)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +49,7 @@ func (o *options) readSchedules(path string) (*scheduleFile, error) {
 		err = f.unpack(data)
 	}
 	if err != nil {
-		return nil, usagef("%s: %w", path, err)
+		return nil, cli.Usagef("%s: %w", path, err)
 	}
 	return f, nil
 }
@@ -100,9 +101,9 @@ func stringIn(value json.RawMessage) (text string) {
 // request is the body that imports the file.
 func (f *scheduleFile) request(flags *importFlags) (*shape.RawScheduleImport, error) {
 	if flags.prune && f.partial {
-		return nil, usagef("--prune: %s may hold only some of its source's schedules; list them all, with a higher --limit", f.path)
+		return nil, cli.Usagef("--prune: %s may hold only some of its source's schedules; list them all, with a higher --limit", f.path)
 	}
-	list, err := marshal(f.schedules)
+	list, err := cli.Marshal(f.schedules)
 	if err != nil {
 		return nil, err
 	}
@@ -122,9 +123,9 @@ func (f *scheduleFile) request(flags *importFlags) (*shape.RawScheduleImport, er
 	case own && len(sources) == 1:
 		body.Source = stringIn(f.schedules[0]["source"])
 	case own:
-		return nil, usagef("--prune: works on one source, and %s holds schedules of %d", f.path, len(sources))
+		return nil, cli.Usagef("--prune: works on one source, and %s holds schedules of %d", f.path, len(sources))
 	case f.path == "-":
-		return nil, usagef("--source is required: neither a file nor its content names one")
+		return nil, cli.Usagef("--source is required: neither a file nor its content names one")
 	default:
 		body.Source = filepath.Base(f.path)
 	}
@@ -155,7 +156,7 @@ func jsonOrTOML(path, text string) ([]byte, error) {
 	if _, err := keepFloats("", table); err != nil {
 		return nil, err
 	}
-	return marshal(table)
+	return cli.Marshal(table)
 }
 
 // keepFloats spells the floats in a TOML value so that they stay floats: encoding/json writes 2.0 as 2, which a Python task

@@ -6,11 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newSchedulesPreviewCommand(opts *options) *cobra.Command {
+func newSchedulesPreviewCommand(opts *cli.Options) *cobra.Command {
 	var flags scheduleFlags
 	var limit int
 	cmd := &cobra.Command{
@@ -23,21 +24,21 @@ func newSchedulesPreviewCommand(opts *options) *cobra.Command {
 			t := flags.body(cmd)
 			query := shape.SchedulePreviewQuery{Kind: t.Kind, Expression: t.Expression, Timezone: t.Timezone, DayRule: t.DayRule, Limit: &limit}
 			if len(args) == 0 && t.Kind == nil {
-				return usagef("give a schedule, --cron, --every or --at")
+				return cli.Usagef("give a schedule, --cron, --every or --at")
 			}
-			s := opts.newScope(cmd.Context())
+			s := opts.Scope(cmd.Context())
 			if len(args) > 0 {
-				id, err := s.resolve(cmd.Context(), "schedule", args[0])
+				id, err := s.Resolve(cmd.Context(), "schedule", args[0])
 				if err != nil {
 					return err
 				}
 				query.ScheduleID = shape.UUID(id)
 			}
-			var p record[shape.SchedulePreview]
-			if err := s.get(cmd.Context(), s.path("schedules:preview"), bind.Values(query), &p); err != nil {
+			var p cli.Record[shape.SchedulePreview]
+			if err := s.Get(cmd.Context(), s.Path("schedules:preview"), bind.Values(query), &p); err != nil {
 				return err
 			}
-			return opts.showNextRuns(p)
+			return showNextRuns(opts, p)
 		},
 	}
 	flags.addTiming(cmd)
@@ -45,17 +46,17 @@ func newSchedulesPreviewCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showNextRuns(p record[shape.SchedulePreview]) error {
-	return o.print(newDoc("preview", p), func() error {
+func showNextRuns(o *cli.Options, p cli.Record[shape.SchedulePreview]) error {
+	return o.Print(cli.Doc("preview", p), func() error {
 		zone, err := input.Zone(p.V.Timezone)
 		if err != nil { // only the server's machine knows it
 			zone = time.UTC
 		}
 		for _, at := range p.V.Runs {
-			o.out.text("%s", at.Std().In(zone).Format("Mon "+time.RFC3339))
+			o.Out.Text("%s", at.Std().In(zone).Format("Mon "+time.RFC3339))
 		}
 		for _, note := range p.V.Notes {
-			o.out.say("%s", printable(note))
+			o.Out.Say("%s", cli.Printable(note))
 		}
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -18,21 +19,21 @@ import (
 // scheduleFlags are the settable fields of a schedule; only flags that were given are sent.
 type scheduleFlags struct {
 	engine, task, cron, every, at, timezone, dayRule, queue, priority, catchUp, source, externalID string
-	args, kwargs                                                                                   jsonFlag
+	args, kwargs                                                                                   cli.JSONFlag
 }
 
 func (f *scheduleFlags) add(cmd *cobra.Command) {
-	f.args.kind, f.kwargs.kind = '[', '{'
+	f.args.Kind, f.kwargs.Kind = '[', '{'
 	fl := cmd.Flags()
 	fl.StringVar(&f.engine, "engine", "", "engine that runs the task, such as celery")
 	fl.StringVar(&f.task, "task", "", "name of the task")
 	f.addTiming(cmd)
 	fl.StringVar(&f.queue, "queue", "", "queue to submit to (default: the task's own)")
-	fl.Var(&oneOf{into: &f.priority, words: []string{"critical", "high", "normal", "low"}}, "priority",
+	fl.Var(&cli.OneOf{Into: &f.priority, Words: []string{"critical", "high", "normal", "low"}}, "priority",
 		"a label that agents do not read: critical, high, normal (default) or low")
 	fl.Var(&f.args, "args", `positional arguments, a JSON list such as [1,"a"]`)
 	fl.Var(&f.kwargs, "kwargs", `keyword arguments, a JSON object such as {"full":true}`)
-	fl.Var(&oneOf{into: &f.catchUp, words: []string{"skip", "fire_one_missed", "fire_all_missed"}}, "catch-up",
+	fl.Var(&cli.OneOf{Into: &f.catchUp, Words: []string{"skip", "fire_one_missed", "fire_all_missed"}}, "catch-up",
 		"how to handle missed slots: skip, fire_one_missed (default) or fire_all_missed")
 	fl.StringVar(&f.source, "source", "", "where the schedule comes from (default dashboard)")
 	fl.StringVar(&f.externalID, "external-id", "", "its id in another scheduler, such as dcb:17 for celery-beat")
@@ -44,7 +45,7 @@ func (f *scheduleFlags) addTiming(cmd *cobra.Command) {
 	fl.StringVar(&f.every, "every", "", `interval: 30s, 5m, 1h30m, 2d, or "every 15 minutes"`)
 	fl.StringVar(&f.at, "at", "", "run once, at an ISO 8601 time such as 2027-06-01T08:00:00+02:00")
 	fl.StringVar(&f.timezone, "timezone", "", "IANA time zone of --cron and of --at without an offset (default UTC)")
-	fl.Var(&oneOf{into: &f.dayRule, words: []string{"either", "both"}}, "day-rule",
+	fl.Var(&cli.OneOf{Into: &f.dayRule, Words: []string{"either", "both"}}, "day-rule",
 		"where --cron restricts day of month and day of week: either matches, as in crontab (default), or both, as in Celery")
 	cmd.MarkFlagsMutuallyExclusive("cron", "every", "at")
 }
@@ -61,7 +62,7 @@ func (f *scheduleFlags) body(cmd *cobra.Command) (p shape.SchedulePatch) {
 	}
 	p.Engine, p.TaskName = given("engine", f.engine), given("task", f.task)
 	p.ScheduleOptions = shape.ScheduleOptions{Timezone: given("timezone", f.timezone), Queue: nullable("queue", f.queue),
-		Priority: given("priority", f.priority), Args: f.args.raw, Kwargs: f.kwargs.raw, Source: given("source", f.source),
+		Priority: given("priority", f.priority), Args: f.args.Raw, Kwargs: f.kwargs.Raw, Source: given("source", f.source),
 		CatchUp: given("catch-up", f.catchUp), DayRule: given("day-rule", f.dayRule), ExternalID: nullable("external-id", f.externalID)}
 	for flag, timing := range map[string][2]string{"cron": {"cron", f.cron}, "every": {"interval", f.every}, "at": {"clocked", f.at}} {
 		if cmd.Flags().Changed(flag) {
@@ -71,7 +72,7 @@ func (f *scheduleFlags) body(cmd *cobra.Command) (p shape.SchedulePatch) {
 	return p
 }
 
-func newSchedulesCreateCommand(opts *options) *cobra.Command {
+func newSchedulesCreateCommand(opts *cli.Options) *cobra.Command {
 	var flags scheduleFlags
 	var scheduler string
 	var disabled bool
@@ -87,20 +88,20 @@ func newSchedulesCreateCommand(opts *options) *cobra.Command {
 			body.Name = &args[0]
 			switch {
 			case body.Engine == nil:
-				return usagef("--engine is required")
+				return cli.Usagef("--engine is required")
 			case body.TaskName == nil:
-				return usagef("--task is required")
+				return cli.Usagef("--task is required")
 			case body.Kind == nil:
-				return usagef("--cron, --every or --at is required")
+				return cli.Usagef("--cron, --every or --at is required")
 			case disabled:
 				body.IsEnabled = new(false)
 			}
-			s := opts.newScope(cmd.Context())
-			var r record[shape.WrittenSchedule]
-			if err := s.post(cmd.Context(), s.path("schedules"), body, &r); err != nil {
+			s := opts.Scope(cmd.Context())
+			var r cli.Record[shape.WrittenSchedule]
+			if err := s.Post(cmd.Context(), s.Path("schedules"), body, &r); err != nil {
 				return err
 			}
-			return opts.showChanged(r)
+			return showChanged(opts, r)
 		},
 	}
 	flags.add(cmd)
@@ -109,7 +110,7 @@ func newSchedulesCreateCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newSchedulesUpdateCommand(opts *options) *cobra.Command {
+func newSchedulesUpdateCommand(opts *cli.Options) *cobra.Command {
 	var flags scheduleFlags
 	var name string
 	cmd := &cobra.Command{
@@ -122,17 +123,17 @@ func newSchedulesUpdateCommand(opts *options) *cobra.Command {
 			body := flags.body(cmd)
 			body.Name = optional.Of(name)
 			if reflect.ValueOf(body).IsZero() {
-				return usagef("nothing to change: give at least one flag")
+				return cli.Usagef("nothing to change: give at least one flag")
 			}
-			s, id, err := opts.resolveSchedule(cmd, args[0])
+			s, id, err := resolveSchedule(opts, cmd, args[0])
 			if err != nil {
 				return err
 			}
-			var r record[shape.WrittenSchedule]
-			if err := s.do(cmd.Context(), http.MethodPatch, s.path("schedules", id), nil, body, &r); err != nil {
+			var r cli.Record[shape.WrittenSchedule]
+			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("schedules", id), nil, body, &r); err != nil {
 				return err
 			}
-			return opts.showChanged(r)
+			return showChanged(opts, r)
 		},
 	}
 	flags.add(cmd)
@@ -144,7 +145,7 @@ func newSchedulesUpdateCommand(opts *options) *cobra.Command {
 type importFlags struct {
 	source       string
 	prune, adopt bool
-	confirm      confirmation // of import alone
+	confirm      cli.Confirmation // of import alone
 }
 
 func (f *importFlags) add(cmd *cobra.Command) {
@@ -157,7 +158,7 @@ const importHelp = `FILE is TOML or JSON, - is the standard input. It holds a li
 expression and any optional fields. Omitted fields get their defaults, but is_enabled keeps its current value. It may name
 its source. The output of "schedules list --json" or "schedules show --json" is accepted too, and so is a bare JSON list.`
 
-func newSchedulesDiffCommand(opts *options) *cobra.Command {
+func newSchedulesDiffCommand(opts *cli.Options) *cobra.Command {
 	var flags importFlags
 	cmd := &cobra.Command{
 		Use:   "diff FILE",
@@ -167,14 +168,14 @@ func newSchedulesDiffCommand(opts *options) *cobra.Command {
   signalbox schedules diff schedules.toml --prune --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.importSchedules(cmd, args[0], ":diff", &flags)
+			return importSchedules(opts, cmd, args[0], ":diff", &flags)
 		},
 	}
 	flags.add(cmd)
 	return cmd
 }
 
-func newSchedulesImportCommand(opts *options) *cobra.Command {
+func newSchedulesImportCommand(opts *cli.Options) *cobra.Command {
 	var flags importFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE",
@@ -186,26 +187,26 @@ func newSchedulesImportCommand(opts *options) *cobra.Command {
   signalbox schedules import empty.toml --source git --prune --yes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return opts.importSchedules(cmd, args[0], ":import", &flags)
+			return importSchedules(opts, cmd, args[0], ":import", &flags)
 		},
 	}
 	flags.add(cmd)
-	flags.confirm.add(cmd)
+	flags.confirm.Add(cmd)
 	return cmd
 }
 
 // unconfirmed tells how many schedules an import would delete, when the server wants to be told that number.
 func unconfirmed(err error) (n int, asked bool) {
-	var refused *apiError
-	if !errors.As(err, &refused) || refused.fault.Details["field"] != "confirm_count" {
+	var refused *cli.APIError
+	if !errors.As(err, &refused) || refused.Fault.Details["field"] != "confirm_count" {
 		return 0, false
 	}
-	count, ok := refused.fault.Details["count"].(float64)
+	count, ok := refused.Fault.Details["count"].(float64)
 	return int(count), ok
 }
 
-func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *importFlags) error {
-	file, err := o.readSchedules(path)
+func importSchedules(o *cli.Options, cmd *cobra.Command, path, verb string, flags *importFlags) error {
+	file, err := readSchedules(o, path)
 	if err != nil {
 		return err
 	}
@@ -213,27 +214,27 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 	if err != nil {
 		return err
 	}
-	s := o.newScope(cmd.Context())
+	s := o.Scope(cmd.Context())
 	var done struct {
 		shape.Import
-		Changes []record[shape.ImportChange] `json:"changes"`
+		Changes []cli.Record[shape.ImportChange] `json:"changes"`
 	}
-	err = s.post(cmd.Context(), s.path("schedules")+verb, body, &done)
+	err = s.Post(cmd.Context(), s.Path("schedules")+verb, body, &done)
 	if n, asked := unconfirmed(err); asked {
 		question := fmt.Sprintf("Delete %s, more than half of the source %v?", human.Plural(n, "schedule", "schedules"), body.Source)
-		if err := flags.confirm.ask(o, question); err != nil {
+		if err := flags.confirm.Ask(o, question); err != nil {
 			return err
 		}
 		body.ConfirmCount = &n
-		err = s.post(cmd.Context(), s.path("schedules")+verb, body, &done)
+		err = s.Post(cmd.Context(), s.Path("schedules")+verb, body, &done)
 	}
 	if err != nil {
 		return err
 	}
-	o.warn(done.Warnings)
-	doc := newDoc("changes", nonNil(done.Changes)).with("warnings", nonNil(done.Warnings)).
-		with("notes", nonNil(done.Notes))
-	return o.print(doc, func() error {
+	o.Warn(done.Warnings)
+	doc := cli.Doc("changes", cli.NonNil(done.Changes)).With("warnings", cli.NonNil(done.Warnings)).
+		With("notes", cli.NonNil(done.Notes))
+	return o.Print(doc, func() error {
 		table, unchanged := [][]string{}, 0
 		for _, c := range done.Changes {
 			if c.V.Action == "unchanged" {
@@ -243,15 +244,15 @@ func (o *options) importSchedules(cmd *cobra.Command, path, verb string, flags *
 			table = append(table, []string{c.V.Action, c.V.Name, strings.Join(c.V.Fields, ", ")})
 		}
 		if len(table) > 0 {
-			if err := o.out.table([]string{"CHANGE", "NAME", "FIELDS"}, table); err != nil {
+			if err := o.Out.Table([]string{"CHANGE", "NAME", "FIELDS"}, table); err != nil {
 				return err
 			}
 		}
-		o.out.text("%d different, %d unchanged", len(table), unchanged)
+		o.Out.Text("%d different, %d unchanged", len(table), unchanged)
 		if verb == ":import" && len(table) > 0 {
-			o.out.say("the changes were applied")
+			o.Out.Say("the changes were applied")
 		}
-		o.showNotes(done.Notes)
+		showNotes(o, done.Notes)
 		return nil
 	})
 }

@@ -13,13 +13,13 @@ import (
 	"testing/iotest"
 	"time"
 
-	"signalbox/appliance/appliancetest"
-
 	"github.com/google/uuid"
 	"github.com/rogpeppe/go-internal/testscript"
 	"go.uber.org/goleak"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/commands/cli"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -100,7 +100,7 @@ type scriptCommand = func(ts *testscript.TestScript, neg bool, args []string)
 // scriptCommands are the commands of every script.
 func scriptCommands() map[string]scriptCommand {
 	return map[string]scriptCommand{
-		"signalbox": func(ts *testscript.TestScript, _ bool, args []string) { scriptExit(ts, ExitOK, args) },
+		"signalbox": func(ts *testscript.TestScript, _ bool, args []string) { scriptExit(ts, cli.ExitOK, args) },
 		"exits": func(ts *testscript.TestScript, _ bool, args []string) {
 			code, err := strconv.Atoi(args[0])
 			ts.Check(err)
@@ -146,7 +146,7 @@ func scriptRunTo(ts *testscript.TestScript, args []string, stdout, stderr io.Wri
 	if last := len(args) - 1; last >= 0 && strings.HasPrefix(args[last], "<") { // the last argument may name the input
 		in, args = ts.ReadFile(args[last][1:]), args[:last]
 	}
-	stdio := Stdio{In: strings.NewReader(in), Out: &out, Err: &talk, Env: env}
+	stdio := cli.Stdio{In: strings.NewReader(in), Out: &out, Err: &talk, Env: env}
 	if typed := ts.Getenv("TYPED"); typed != "" { // answers at a terminal, where nothing can be read ahead
 		stdio.In, stdio.InIsTerminal = iotest.OneByteReader(strings.NewReader(strings.ReplaceAll(typed, ",", "\n"))), true
 	}
@@ -158,11 +158,11 @@ func scriptRunTo(ts *testscript.TestScript, args []string, stdout, stderr io.Wri
 			return io.NopCloser(strings.NewReader(typed)), nil
 		}
 	}
-	opts := newOptions(stdio, Assets{Version: "1.2.3", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
-	opts.retryDelay = time.Millisecond
+	opts := cli.NewOptions(stdio, cli.Assets{Version: "1.2.3", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
+	opts.RetryDelay = time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	got := opts.execute(ctx, args)
+	got := execute(ctx, opts, args)
 	_, _ = stdout.Write(out.Bytes())
 	_, _ = stderr.Write(talk.Bytes())
 	return got

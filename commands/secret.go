@@ -3,10 +3,11 @@ package commands
 import (
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newSecretCommand(opts *options) *cobra.Command {
+func newSecretCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "secret",
 		Short:   "Check the master secret, or accept its loss",
@@ -16,7 +17,7 @@ func newSecretCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newSecretCheckCommand(opts *options) *cobra.Command {
+func newSecretCheckCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
 		Short: "Compare the master secret with the database; exit code 1 if it does not match",
@@ -25,22 +26,22 @@ that depend on a secret which the server does not have. For a stopped server, us
 		Example: `  signalbox secret check
   signalbox secret check --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.askSecret(cmd, "/secret/check")
+			s, err := askSecret(opts, cmd, "/secret/check")
 			if err != nil {
 				return err
 			}
-			if err := opts.showSecret(s, "the master secret matches the database"); err != nil || s.Matches {
+			if err := showSecret(opts, s, "the master secret matches the database"); err != nil || s.Matches {
 				return err
 			}
-			e := exitf(ExitFailed, "the master secret does not match the database")
-			e.hint = "put the right secret back and restart; if it is lost, run `signalbox secret accept-loss`"
+			e := cli.Exitf(cli.ExitFailed, "the master secret does not match the database")
+			e.Hint = "put the right secret back and restart; if it is lost, run `signalbox secret accept-loss`"
 			return e
 		},
 	}
 }
 
-func newSecretAcceptLossCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newSecretAcceptLossCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "accept-loss",
 		Short: "Go on without a lost master secret, and list what must be created again",
@@ -50,48 +51,48 @@ cannot be verified without it.`,
 		Example: `  signalbox secret accept-loss
   signalbox secret accept-loss --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := opts.askSecret(cmd, "/secret/check")
+			s, err := askSecret(opts, cmd, "/secret/check")
 			if err != nil {
 				return err
 			}
-			if !s.Matches && !confirm.yes {
+			if !s.Matches && !confirm.Yes {
 				for _, row := range lostRows(s) {
-					opts.out.say("lost: %s %s (project: %s)", row[0], oneLine(row[2]), row[1])
+					opts.Out.Say("lost: %s %s (project: %s)", row[0], cli.OneLine(row[2]), row[1])
 				}
-				if err := confirm.ask(opts, "Accept the loss of the master secret?"); err != nil {
+				if err := confirm.Ask(opts, "Accept the loss of the master secret?"); err != nil {
 					return err
 				}
 			}
-			if s, err = opts.askSecret(cmd, "/secret/accept-loss"); err != nil {
+			if s, err = askSecret(opts, cmd, "/secret/accept-loss"); err != nil {
 				return err
 			}
-			opts.out.say("loss accepted: save a new recovery kit, and make a new backup; `signalbox secret check` lists what is left to do")
-			return opts.showSecret(s, "the database now expects the current master secret")
+			opts.Out.Say("loss accepted: save a new recovery kit, and make a new backup; `signalbox secret check` lists what is left to do")
+			return showSecret(opts, s, "the database now expects the current master secret")
 		},
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func (o *options) askSecret(cmd *cobra.Command, path string) (s shape.MasterSecret, err error) {
-	u, err := o.newUpkeep(cmd)
+func askSecret(o *cli.Options, cmd *cobra.Command, path string) (s shape.MasterSecret, err error) {
+	u, err := newUpkeep(o, cmd)
 	if err == nil {
-		err = u.client.post(cmd.Context(), path, nil, &s)
+		err = u.client.Post(cmd.Context(), path, nil, &s)
 	}
 	return s, err
 }
 
-func (o *options) showSecret(s shape.MasterSecret, ifMatches string) error {
-	return o.print(newDoc("master_secret", s), func() error {
+func showSecret(o *cli.Options, s shape.MasterSecret, ifMatches string) error {
+	return o.Print(cli.Doc("master_secret", s), func() error {
 		if s.Matches {
-			o.out.text("%s (fingerprint %s)", ifMatches, oneLine(s.Fingerprint))
+			o.Out.Text("%s (fingerprint %s)", ifMatches, cli.OneLine(s.Fingerprint))
 		} else {
-			o.out.text("the master secret has fingerprint %s; the database expects %s", oneLine(s.Fingerprint), oneLine(s.DatabaseFingerprint))
+			o.Out.Text("the master secret has fingerprint %s; the database expects %s", cli.OneLine(s.Fingerprint), cli.OneLine(s.DatabaseFingerprint))
 		}
 		if len(s.Lost) == 0 {
 			return nil
 		}
-		return o.out.table([]string{"LOST", "PROJECT", "NAME", "WHAT TO DO"}, lostRows(s))
+		return o.Out.Table([]string{"LOST", "PROJECT", "NAME", "WHAT TO DO"}, lostRows(s))
 	})
 }
 

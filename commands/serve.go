@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"syscall"
 
@@ -14,13 +13,14 @@ import (
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/certs"
 )
 
-func newServeCommand(opts *options) *cobra.Command {
+func newServeCommand(opts *cli.Options) *cobra.Command {
 	var (
-		settings settingFlags
+		settings cli.SettingFlags
 		restored bool
 	)
 	cmd := &cobra.Command{
@@ -43,26 +43,26 @@ database by itself. It cannot notice a snapshot of the whole directory or machin
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), opts, &settings, restored) },
 	}
-	settings.add(cmd)
+	addSettingFlags(&settings, cmd)
 	cmd.Flags().BoolVar(&restored, "restored", false, "the whole data directory was restored from a snapshot: hold what may have run since")
 	return cmd
 }
 
-func runServe(ctx context.Context, opts *options, settings *settingFlags, restored bool) error {
-	cfg, _, warnings, err := opts.loadConfig(settings)
+func runServe(ctx context.Context, opts *cli.Options, settings *cli.SettingFlags, restored bool) error {
+	cfg, _, warnings, err := opts.LoadConfig(settings)
 	if err != nil {
-		return &usageError{err: err}
+		return &cli.UsageError{Err: err}
 	}
-	log, level := server.NewLogger(opts.stdio.Err, cfg.Log, opts.stdio.IsTerminal)
+	log, level := server.NewLogger(opts.Stdio.Err, cfg.Log, opts.Stdio.IsTerminal)
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
 	}
-	version := readVersion(opts.assets.Version).Version
+	version := cli.ReadVersion(opts.Assets.Version).Version
 	greeting := readGreeting(cfg.DataDir)
 	started := putOffCollection()
 	defer started()
-	a, err := server.New(ctx, server.Options{Config: cfg, Schema: opts.assets.Schema, Version: version, Log: log,
-		LogLevel: level, Getenv: opts.stdio.env, Restored: restored})
+	a, err := server.New(ctx, server.Options{Config: cfg, Schema: opts.Assets.Schema, Version: version, Log: log,
+		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: restored})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
 		return explainStart(err, cfg)
@@ -70,11 +70,11 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags, restor
 		return errors.Join(explainStart(err, cfg), greeting.keepForLater())
 	}
 	defer a.Close() // Run has closed it already, unless it panicked
-	ctx, stop := handleSignals(ctx, log, func() { reload(opts, settings, a, log) })
+	ctx, stop := cli.HandleSignals(ctx, log, func() { reload(opts, settings, a, log) })
 	defer stop()
 	err = a.Run(ctx, func() {
 		log.Info().Str("version", version).Str("data_dir", cfg.DataDir).Interface("addresses", a.Addresses()).Msg("ready")
-		opts.welcome(ctx, cfg, a, greeting)
+		welcome(ctx, opts, cfg, a, greeting)
 		started()
 	})
 	return errors.Join(err, greeting.keepForLater())
@@ -84,52 +84,20 @@ func runServe(ctx context.Context, opts *options, settings *settingFlags, restor
 func explainStart(err error, cfg *config.Config) error {
 	switch {
 	case store.InUse(err):
-		return &exitError{code: ExitConflict, msg: err.Error(),
-			hint: "one server runs on a data directory; stop that process, or name another directory with --data-dir"}
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(),
+			Hint: "one server runs on a data directory; stop that process, or name another directory with --data-dir"}
 	case errors.Is(err, syscall.EADDRINUSE):
-		return &exitError{code: ExitConflict, msg: err.Error(), hint: "choose another address with --listen"}
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(), Hint: "choose another address with --listen"}
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
 		if owner := server.JudgeOwner(cfg); owner.Remedy != "" {
-			return &exitError{code: exitCode(err), msg: err.Error(), hint: owner.String()}
+			return &cli.ExitError{Code: cli.ExitCode(err), Msg: err.Error(), Hint: owner.String()}
 		}
 	}
 	return err
 }
 
-// handleSignals ends the returned context at the first SIGTERM or SIGINT and the process at the second. SIGHUP calls
-// reload.
-func handleSignals(ctx context.Context, log zerolog.Logger, reload func()) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for sig := range signals {
-			switch {
-			case sig == syscall.SIGHUP:
-				reload()
-			case ctx.Err() == nil:
-				log.Info().Stringer("signal", sig).Msg("stopping; send the signal again to exit immediately")
-				cancel()
-			default:
-				// The orderly way is taken already and somebody does not want to wait: die by the signal itself, which
-				// is what the service manager expects to see. Everything acknowledged is on disk.
-				signal.Reset(sig)
-				_ = syscall.Kill(os.Getpid(), sig.(syscall.Signal))
-			}
-		}
-	}()
-	return ctx, func() {
-		signal.Stop(signals)
-		close(signals)
-		<-done
-		cancel()
-	}
-}
-
-func reload(opts *options, settings *settingFlags, a *server.Appliance, log zerolog.Logger) {
-	next, _, warnings, err := opts.loadConfig(settings)
+func reload(opts *cli.Options, settings *cli.SettingFlags, a *server.Appliance, log zerolog.Logger) {
+	next, _, warnings, err := opts.LoadConfig(settings)
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
 	}
@@ -146,16 +114,16 @@ func reload(opts *options, settings *settingFlags, a *server.Appliance, log zero
 
 // welcome tells, at a first start, what was made and what to do next. The admin key is shown this once, to a terminal
 // only; it stays in its file. Later starts tell a terminal the address.
-func (o *options) welcome(ctx context.Context, cfg *config.Config, a *server.Appliance, g *greeting) {
+func welcome(ctx context.Context, o *cli.Options, cfg *config.Config, a *server.Appliance, g *greeting) {
 	first := a.FirstRun()
 	url := a.Addresses()[server.AddressURL]
-	say := func(format string, args ...any) { fmt.Fprintf(o.stdio.Out, format+"\n", args...) }
-	program, dir := programName(), o.dataDirFlag(cfg.DataDir)
+	say := func(format string, args ...any) { fmt.Fprintf(o.Stdio.Out, format+"\n", args...) }
+	program, dir := cli.ProgramName(), o.DataDirFlag(cfg.DataDir)
 	key, due := g.take(first.AdminKey)
 	if first.Project == "" && !due {
-		if o.stdio.IsTerminal {
+		if o.Stdio.IsTerminal {
 			say("Signalbox is ready at %s", url)
-			o.offerConsole(ctx, a, program+" console link"+dir)
+			offerConsole(ctx, o, a, program+" console link"+dir)
 		}
 		return
 	}
@@ -167,17 +135,17 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *server.App
 	keyFile := filepath.Join(cfg.DataDir, server.AdminKeyFile)
 	switch {
 	case !due:
-	case o.stdio.IsTerminal:
+	case o.Stdio.IsTerminal:
 		say("First admin API key (shown once, kept in %s):", keyFile)
 		say("  %s", key.Reveal())
 	default: // what is not a terminal is a log, and a log keeps no secrets
 		say("First admin API key: in %s", keyFile)
 	}
 	if dir != "" {
-		keyFile = absolute(keyFile) // the other terminal may stand elsewhere
+		keyFile = cli.Absolute(keyFile) // the other terminal may stand elsewhere
 	}
 	say("")
-	o.offerConsole(ctx, a, program+" console link"+dir)
+	offerConsole(ctx, o, a, program+" console link"+dir)
 	say("")
 	say("Next, in another terminal:")
 	say("  %s agents create my-agent%s      # prints the settings that a worker connects with", program, dir)
@@ -188,15 +156,8 @@ func (o *options) welcome(ctx context.Context, cfg *config.Config, a *server.App
 	say("  %s status%s", program, dir)
 	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
 	if a.Authority().Serves(url) {
-		trust = "--cacert " + shellQuote(certs.Place{DataDir: filepath.Dir(keyFile)}.Path(certs.CAFile)) + " "
+		trust = "--cacert " + cli.ShellQuote(certs.Place{DataDir: filepath.Dir(keyFile)}.Path(certs.CAFile)) + " "
 	}
-	say("  curl %s-H \"Authorization: Bearer $(cat %s)\" %s/api/v1/projects", trust, shellQuote(keyFile), target)
+	say("  curl %s-H \"Authorization: Bearer $(cat %s)\" %s/api/v1/projects", trust, cli.ShellQuote(keyFile), target)
 	say("")
-}
-
-func programName() string {
-	if len(os.Args) > 0 && os.Args[0] != "" {
-		return os.Args[0]
-	}
-	return "signalbox"
 }

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 )
 
 // greetingFile in the data directory says that the first admin key was made by a start that never became ready, so that
@@ -26,12 +27,7 @@ type greeting struct {
 
 // readGreeting looks at the data directory before a start, which makes the key.
 func readGreeting(dir string) *greeting {
-	return &greeting{dir: dir, hadIt: exists(filepath.Join(dir, server.AdminKeyFile)), due: exists(filepath.Join(dir, greetingFile))}
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
+	return &greeting{dir: dir, hadIt: cli.Exists(filepath.Join(dir, server.AdminKeyFile)), due: cli.Exists(filepath.Join(dir, greetingFile))}
 }
 
 // take returns the key to be shown, of this start or of an earlier one that never became ready.
@@ -53,7 +49,7 @@ func (g *greeting) take(made secret.Text) (key secret.Text, due bool) {
 
 // keepForLater leaves the mark when this start made the key and ended before it could be shown.
 func (g *greeting) keepForLater() error {
-	if g.told || g.hadIt || g.due || !exists(filepath.Join(g.dir, server.AdminKeyFile)) {
+	if g.told || g.hadIt || g.due || !cli.Exists(filepath.Join(g.dir, server.AdminKeyFile)) {
 		return nil
 	}
 	f, err := os.OpenFile(filepath.Join(g.dir, greetingFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
 )
 
 // curlTarget returns the base URL by which curl reaches the server on this machine, and the options that it needs, with a
@@ -27,7 +28,7 @@ func curlTarget(base, certFile string, roots *x509.CertPool) (options, target st
 		return "", base
 	}
 	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: others}); err != nil {
-		options = "--cacert " + shellQuote(certFile) + " "
+		options = "--cacert " + cli.ShellQuote(certFile) + " "
 	}
 	if name := certName(leaf); leaf.VerifyHostname(u.Hostname()) != nil && name != "" {
 		named := net.JoinHostPort(name, u.Port())

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
+	"signalbox/commands/cli"
 )
 
 // serveOnce runs serve on a terminal and ends it when it is ready. It returns what it wrote.
@@ -29,9 +30,9 @@ func serveOnce(t *testing.T, data string, args ...string) (code int, out, talk s
 	var errs bytes.Buffer
 	done := make(chan int, 1)
 	go func() {
-		opts := newOptions(Stdio{In: strings.NewReader(""), Out: writer, Err: &errs, IsTerminal: true,
-			Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, Assets{Schema: string(schema), Version: "1.2.3"})
-		code := opts.execute(ctx, append([]string{"serve", "--log-level", "warn"}, args...))
+		opts := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), Out: writer, Err: &errs, IsTerminal: true,
+			Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, cli.Assets{Schema: string(schema), Version: "1.2.3"})
+		code := execute(ctx, opts, append([]string{"serve", "--log-level", "warn"}, args...))
 		_ = writer.Close()
 		done <- code
 	}()
@@ -57,7 +58,7 @@ func TestFirstKeyIsToldAtTheFirstReadyStart(t *testing.T) {
 	data := appliancetest.ShortDir(t)
 	for range 2 {
 		code, out, talk := serveOnce(t, data, "--listen", taken.Addr().String())
-		if code != ExitConflict || !strings.Contains(talk, "hint: choose another address with --listen") || out != "" {
+		if code != cli.ExitConflict || !strings.Contains(talk, "hint: choose another address with --listen") || out != "" {
 			t.Fatalf("on a port in use: exit code %d: %s%s", code, out, talk)
 		}
 	}
@@ -66,11 +67,11 @@ func TestFirstKeyIsToldAtTheFirstReadyStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, out, talk := serveOnce(t, data, "--listen", "127.0.0.1:0")
-	if code != ExitOK || !strings.Contains(out, "  "+string(key)) || !strings.Contains(out, "Next, in another terminal:") {
+	if code != cli.ExitOK || !strings.Contains(out, "  "+string(key)) || !strings.Contains(out, "Next, in another terminal:") {
 		t.Errorf("the first ready start: exit code %d: %s%s", code, out, talk)
 	}
 	code, out, talk = serveOnce(t, data, "--listen", "127.0.0.1:0")
-	if code != ExitOK || !strings.HasPrefix(out, "Signalbox is ready at http://127.0.0.1:") || strings.Contains(out, "z4k_") {
+	if code != cli.ExitOK || !strings.HasPrefix(out, "Signalbox is ready at http://127.0.0.1:") || strings.Contains(out, "z4k_") {
 		t.Errorf("a later start: exit code %d: %s%s", code, out, talk)
 	}
 	for _, want := range []string{"/console/in#", "ssh -L ", "console link --data-dir "} { // the console has no admin yet
@@ -85,7 +86,7 @@ func TestSecondServerOnADataDirectoryIsRefused(t *testing.T) {
 	data := appliancetest.ShortDir(t)
 	serveForTest(t, data)
 	code, _, talk := serveOnce(t, data, "--listen", "127.0.0.1:0")
-	if code != ExitConflict || !strings.Contains(talk, "in use by process ") || !strings.Contains(talk, "--data-dir") {
+	if code != cli.ExitConflict || !strings.Contains(talk, "in use by process ") || !strings.Contains(talk, "--data-dir") {
 		t.Errorf("exit code %d: %s", code, talk)
 	}
 	if _, err := os.Lstat(filepath.Join(data, "greeting.due")); err == nil {
@@ -95,7 +96,7 @@ func TestSecondServerOnADataDirectoryIsRefused(t *testing.T) {
 
 func TestSwitchSettingsNeedNoValue(t *testing.T) {
 	t.Parallel()
-	root := newRootCommand(newOptions(Stdio{}, Assets{}))
+	root := newRootCommand(cli.NewOptions(cli.Stdio{}, cli.Assets{}))
 	serve, _, err := root.Find([]string{"serve"})
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +126,7 @@ func TestMintedFileIsItsOwnersAlone(t *testing.T) {
 	if info, err := f.Stat(); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
-	if _, err := createPrivate(path); exitCode(err) != ExitConflict {
+	if _, err := createPrivate(path); cli.ExitCode(err) != cli.ExitConflict {
 		t.Errorf("made again: %v", err)
 	}
 }
@@ -134,7 +135,7 @@ func TestMintedFileIsItsOwnersAlone(t *testing.T) {
 func TestEnvFilesHoldNoQuotes(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
-	if err := writeEnvironment(&b, formatEnv, envList{{"A", "x=1"}, {"B", "it's"}}); err != nil {
+	if err := writeEnvironment(&b, cli.FormatEnv, cli.EnvList{{"A", "x=1"}, {"B", "it's"}}); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(b.String(), "\n")
@@ -147,7 +148,7 @@ func TestALogGetsNoConsoleLink(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	s := appliancetest.Start(t)
-	newOptions(Stdio{Out: &out}, Assets{}).offerConsole(t.Context(), s.Appliance(), "signalbox console link")
+	offerConsole(t.Context(), cli.NewOptions(cli.Stdio{Out: &out}, cli.Assets{}), s.Appliance(), "signalbox console link")
 	if got := out.String(); !strings.Contains(got, "run: signalbox console link") || s.Count("SELECT count(*) FROM sign_in_links") != 0 {
 		t.Errorf("told %s", got)
 	}
@@ -157,11 +158,11 @@ func TestTunnelNamesNoContainer(t *testing.T) {
 	t.Parallel()
 	const link, tunnel = "https://localhost:7700/console/in#code", "ssh -L 7700:localhost:7700 "
 	host, err := os.Hostname()
-	if got := tunnelTo(link, false); err != nil || got != tunnel+shellQuote(host) {
+	if got := tunnelTo(link, false); err != nil || got != tunnel+cli.ShellQuote(host) {
 		t.Errorf("on a machine: %s, %v", got, err)
 	}
-	o := newOptions(Stdio{Env: []string{"KUBERNETES_SERVICE_HOST=192.0.2.1"}}, Assets{})
-	if got := tunnelTo(link, o.inContainer()); !strings.HasPrefix(got, tunnel+"HOST  # ") {
+	o := cli.NewOptions(cli.Stdio{Env: []string{"KUBERNETES_SERVICE_HOST=192.0.2.1"}}, cli.Assets{})
+	if got := tunnelTo(link, runsInContainer(o)); !strings.HasPrefix(got, tunnel+"HOST  # ") {
 		t.Errorf("in a container: %s", got)
 	}
 }

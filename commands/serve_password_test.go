@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 // The servers of most tests hash cheaply, so none of them would notice if serve did.
@@ -14,7 +15,7 @@ func TestServeHashesPasswordsAtTheirFullCost(t *testing.T) {
 	t.Parallel()
 	data := appliancetest.ShortDir(t)
 	serveForTest(t, data)
-	typist{t, data, []string{"SIGNALBOX_DATA_DIR=" + data}}.run("people create a@example.com --password", "long enough word\n", ExitOK)
+	typist{t, data, []string{"SIGNALBOX_DATA_DIR=" + data}}.run("people create a@example.com --password", "long enough word\n", cli.ExitOK)
 	var stored string
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(data, "signalbox.db")+"?mode=ro&_pragma=busy_timeout(5000)")
 	if err != nil {

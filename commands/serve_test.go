@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
+	"signalbox/commands/cli"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
@@ -32,15 +33,15 @@ func serveForTest(t testing.TB, data string) (url string) {
 	var talk bytes.Buffer
 	done := make(chan int, 1)
 	go func() {
-		opts := newOptions(Stdio{In: strings.NewReader(""), Out: in, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + data}},
-			Assets{Schema: string(schema), Version: "1.2.3"})
-		code := opts.execute(ctx, []string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"})
+		opts := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), Out: in, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + data}},
+			cli.Assets{Schema: string(schema), Version: "1.2.3"})
+		code := execute(ctx, opts, []string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"})
 		_ = in.Close()
 		done <- code
 	}()
 	t.Cleanup(func() {
 		cancel()
-		if code := <-done; code != ExitOK {
+		if code := <-done; code != cli.ExitOK {
 			t.Errorf("serve ended with exit code %d: %s", code, &talk)
 		}
 	})
@@ -59,7 +60,7 @@ func serveForTest(t testing.TB, data string) (url string) {
 func runJSON(t testing.TB, r *run, code int, doc any, args ...string) {
 	t.Helper()
 	opts, out, talk := r.options("", false)
-	if got := opts.execute(t.Context(), append(args, "--json")); got != code {
+	if got := execute(t.Context(), opts, append(args, "--json")); got != code {
 		t.Fatalf("%v: exit code %d, want %d: %s%s", args, got, code, out, talk)
 	}
 	if err := json.Unmarshal(out.Bytes(), doc); err != nil {
@@ -82,12 +83,12 @@ func TestCommandReachesAConnectedAgentAndItsResultIsShown(t *testing.T) {
 		} `json:"command"`
 		TimedOut bool `json:"timed_out"`
 	}
-	runJSON(t, r, ExitOK, &watched, "commands", "issue", "cancel-task", "--agent", "web-1", "--engine", "celery", "--task-id", "t1",
+	runJSON(t, r, cli.ExitOK, &watched, "commands", "issue", "cancel-task", "--agent", "web-1", "--engine", "celery", "--task-id", "t1",
 		"--yes", "--wait", "--timeout", "2m")
 	if watched.Command.Status != "completed" || string(watched.Command.Result) != `{"echo":"cancel_task"}` || watched.TimedOut {
 		t.Errorf("command ended as %+v", watched.Command)
 	}
-	runJSON(t, r, ExitFailed, &watched, "commands", "issue", "restart-worker", "--worker", "w1", "--yes", "--wait", "--timeout", "2m")
+	runJSON(t, r, cli.ExitFailed, &watched, "commands", "issue", "restart-worker", "--worker", "w1", "--yes", "--wait", "--timeout", "2m")
 	if watched.Command.Status != "failed" {
 		t.Errorf("command ended as %+v", watched.Command)
 	}
@@ -99,17 +100,18 @@ func TestCommandReachesAConnectedAgentAndItsResultIsShown(t *testing.T) {
 			Kind string `json:"kind"`
 		} `json:"event"`
 	}
-	runJSON(t, r, ExitOK, &tail, "events", "tail", "--follow=false", "--kind", "task.received")
+	runJSON(t, r, cli.ExitOK, &tail, "events", "tail", "--follow=false", "--kind", "task.received")
 	if tail.Event.Kind != "task.received" {
 		t.Errorf("tail shows %+v", tail)
 	}
 	tail.Event.Kind = ""
-	runJSON(t, r, ExitOK, &tail, "events", "tail", "--follow=false", "--since", "1h")
+	runJSON(t, r, cli.ExitOK, &tail, "events", "tail", "--follow=false", "--since", "1h")
 	if tail.Event.Kind != "task.received" {
 		t.Errorf("tail of the last hour shows %+v", tail)
 	}
 	opts, out, talk := r.options("", false)
-	if got := opts.execute(t.Context(), []string{"events", "tail", "--follow=false", "--json", "--since", time.Now().Add(time.Hour).Format(time.RFC3339)}); got != ExitOK || out.Len() > 0 {
+	if got := execute(t.Context(), opts, []string{"events", "tail", "--follow=false", "--json", "--since",
+		time.Now().Add(time.Hour).Format(time.RFC3339)}); got != cli.ExitOK || out.Len() > 0 {
 		t.Errorf("tail of the future: exit code %d: %s%s", got, out, talk)
 	}
 	var shown struct {
@@ -119,7 +121,7 @@ func TestCommandReachesAConnectedAgentAndItsResultIsShown(t *testing.T) {
 		} `json:"task"`
 		Events []json.RawMessage `json:"events"`
 	}
-	runJSON(t, r, ExitOK, &shown, "tasks", "show", "celery:t1")
+	runJSON(t, r, cli.ExitOK, &shown, "tasks", "show", "celery:t1")
 	if shown.Task.Name != "app.add" || shown.Task.State != "received" || len(shown.Events) != 1 {
 		t.Errorf("task is shown as %+v", shown)
 	}
@@ -128,7 +130,7 @@ func TestCommandReachesAConnectedAgentAndItsResultIsShown(t *testing.T) {
 			State string `json:"state"`
 		} `json:"items"`
 	}
-	runJSON(t, r, ExitOK, &agents, "agents", "list", "--state", "online")
+	runJSON(t, r, cli.ExitOK, &agents, "agents", "list", "--state", "online")
 	if len(agents.Items) != 1 {
 		t.Errorf("%d agents are online, want 1", len(agents.Items))
 	}
@@ -141,8 +143,8 @@ func TestAgentSecretIsThatOfTheMint(t *testing.T) {
 	var minted, shown struct {
 		HMACSecret string `json:"hmac_secret"`
 	}
-	runJSON(t, r, ExitOK, &minted, "agents", "mint", "web-1")
-	runJSON(t, r, ExitOK, &shown, "agents", "secret", "web-1")
+	runJSON(t, r, cli.ExitOK, &minted, "agents", "mint", "web-1")
+	runJSON(t, r, cli.ExitOK, &shown, "agents", "secret", "web-1")
 	if len(shown.HMACSecret) != 44 || shown.HMACSecret != minted.HMACSecret {
 		t.Error("another secret is shown than was minted")
 	}
@@ -151,14 +153,14 @@ func TestAgentSecretIsThatOfTheMint(t *testing.T) {
 			Action string `json:"action"`
 		} `json:"items"`
 	}
-	runJSON(t, r, ExitOK, &audit, "audit", "list", "--limit", "1")
+	runJSON(t, r, cli.ExitOK, &audit, "audit", "list", "--limit", "1")
 	if len(audit.Items) != 1 || audit.Items[0].Action != "agent.secret.shown" {
 		t.Errorf("the latest audit row is %+v", audit.Items)
 	}
-	runJSON(t, r, ExitOK, &struct{}{}, "agents", "revoke", "web-1", "--yes")
+	runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "revoke", "web-1", "--yes")
 	opts, _, _ := r.options("", false)
-	if got := opts.execute(t.Context(), []string{"agents", "secret", "web-1"}); got != ExitNotFound {
-		t.Errorf("of a revoked agent: exit code %d, want %d", got, ExitNotFound)
+	if got := execute(t.Context(), opts, []string{"agents", "secret", "web-1"}); got != cli.ExitNotFound {
+		t.Errorf("of a revoked agent: exit code %d, want %d", got, cli.ExitNotFound)
 	}
 }
 
@@ -175,7 +177,7 @@ func connectAgent(t testing.TB, r *run, name string) *testAgent {
 		Token      string `json:"token"`
 		HMACSecret string `json:"hmac_secret"`
 	}
-	runJSON(t, r, ExitOK, &m, "agents", "mint", name)
+	runJSON(t, r, cli.ExitOK, &m, "agents", "mint", name)
 	key, err := agentclient.DecodeSecret(m.HMACSecret)
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/maker"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -18,19 +19,10 @@ func TestEveryKindOfSetupHasACommandThatEndsIt(t *testing.T) {
 		maker.Broker: "remove", maker.Route: "remove", maker.RoomAgent: "rotate", maker.RoomGrant: "revoke"}
 	for _, kind := range maker.Kinds() {
 		for action := range strings.FieldsSeq(cmp.Or(actions[kind], "disable")) {
-			line := endCommand(shape.Setup{Kind: string(kind), Action: action, ID: uuid.NewString()})
+			line := cli.EndCommand(shape.Setup{Kind: string(kind), Action: action, ID: uuid.NewString()})
 			if err := parseOnly(strings.Fields(line)[1:]); err != nil {
 				t.Errorf("%s: %s: %v", kind, line, err)
 			}
-		}
-	}
-}
-
-func TestEveryKindOfSetupHasACommandGroup(t *testing.T) {
-	t.Parallel()
-	for _, kind := range maker.Kinds() {
-		if setupGroups[kind] == "" {
-			t.Errorf("%s has no command group", kind)
 		}
 	}
 }

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/kit/human"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
 
-func newStatusCommand(opts *options) *cobra.Command {
+func newStatusCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the server's status; exit code 8 when it is degraded",
@@ -25,52 +25,52 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c := opts.newClient()
-			var s record[shape.Status]
-			if err := c.get(cmd.Context(), "/status", nil, &s); err != nil {
+			c := opts.Client()
+			var s cli.Record[shape.Status]
+			if err := c.Get(cmd.Context(), "/status", nil, &s); err != nil {
 				return err
 			}
 			first, err := heldOfStatus(cmd.Context(), c, s.V)
 			if err != nil {
 				return err
 			}
-			doc := newDoc("status", s)
+			doc := cli.Doc("status", s)
 			if first.Total > 0 {
-				doc = doc.with("held", first)
+				doc = doc.With("held", first)
 			}
-			err = opts.print(doc, func() error { return errors.Join(opts.showStatus(s.V), opts.showStatusHeld(first)) })
+			err = opts.Print(doc, func() error { return errors.Join(showStatus(opts, s.V), showStatusHeld(opts, first)) })
 			if err != nil {
 				return err
 			}
 			if len(s.V.Degraded) > 0 {
-				return exitf(ExitDegraded, "degraded: %s", oneLine(strings.Join(s.V.Degraded, "; ")))
+				return cli.Exitf(cli.ExitDegraded, "degraded: %s", cli.OneLine(strings.Join(s.V.Degraded, "; ")))
 			}
 			return nil
 		},
 	}
 }
 
-func (o *options) showStatus(s shape.Status) error {
+func showStatus(o *cli.Options, s shape.Status) error {
 	space, forecast, history := diskFacts(s)
-	backups := o.backupLine(s.Backup)
+	backups := backupLine(o, s.Backup)
 	if s.Offsite != nil && s.Offsite.Stopped {
 		backups = "stopped"
 	}
-	err := o.out.facts(
-		[2]string{"version", s.Version}, [2]string{"started", o.out.when(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
-		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, bytesText(s.Store.SizeBytes),
-			bytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
+	err := o.Out.Facts(
+		[2]string{"version", s.Version}, [2]string{"started", o.Out.When(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
+		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, cli.BytesText(s.Store.SizeBytes),
+			cli.BytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
 		space, forecast, history,
-		[2]string{"certificate", o.certificateFacts(s.Certificates)},
-		[2]string{"backups", backups}, [2]string{"off-site", o.offsiteLine(s.Offsite)},
+		[2]string{"certificate", certificateFacts(o, s.Certificates)},
+		[2]string{"backups", backups}, [2]string{"off-site", offsiteLine(o, s.Offsite)},
 		[2]string{"replica", replicaLine(s.Recovery)},
-		[2]string{"backup disk", backupAdvice(s.Recovery)}, [2]string{"recovery kit", o.kitLine(s.Recovery)},
+		[2]string{"backup disk", backupAdvice(s.Recovery)}, [2]string{"recovery kit", kitLine(o, s.Recovery)},
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},
 		[2]string{"rooms", roomFigures(s)}, [2]string{"room agents", roomLines(s)})
 	outages, failures := shape.SplitConcerns(s.Attention)
-	return errors.Join(err, o.showHealth(s.Projects), o.showOutages(s, outages), o.showFailing(s.Failures, failures))
+	return errors.Join(err, showHealth(o, s.Projects), showOutages(o, s, outages), showFailing(o, s.Failures, failures))
 }
 
 // roomFigures are the rooms and what their files take; "" of a server that does not tell it.
@@ -78,7 +78,7 @@ func roomFigures(s shape.Status) string {
 	if s.Rooms == nil {
 		return ""
 	}
-	return fmt.Sprintf("%d, files of %s", s.Rooms.Rooms, bytesText(s.Rooms.MediaBytes))
+	return fmt.Sprintf("%d, files of %s", s.Rooms.Rooms, cli.BytesText(s.Rooms.MediaBytes))
 }
 
 // roomLines are the room agents and their connections; "" of a server that does not tell them.
@@ -89,15 +89,13 @@ func roomLines(s shape.Status) string {
 	parts := []string{fmt.Sprintf("%d of %d connected", s.Rooms.Agents.Connected, s.Rooms.Agents.Total)}
 	for _, over := range slices.Sorted(maps.Keys(s.Rooms.Attached)) {
 		if n := s.Rooms.Attached[over]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d over %s", n, oneLine(over)))
+			parts = append(parts, fmt.Sprintf("%d over %s", n, cli.OneLine(over)))
 		}
 	}
 	return strings.Join(append(parts, fmt.Sprintf("%d detached", s.Rooms.Detached)), ", ")
 }
 
-func bytesText(n int64) string { return human.SizeUpTo(n, 1<<30) }
-
-func newHealthcheckCommand(opts *options) *cobra.Command {
+func newHealthcheckCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "healthcheck",
 		Short: "Check whether the server is ready; for container health checks",
@@ -109,22 +107,22 @@ Exit code 0 when ready, 8 when it responds but is not ready, 6 when it is unreac
   signalbox healthcheck --server http://127.0.0.1:7700 --request-timeout 3s
   HEALTHCHECK CMD ["signalbox", "healthcheck", "--data-dir", "/data"]`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			answer, err := opts.askReady(cmd)
-			var unready *apiError
+			answer, err := askReady(opts, cmd)
+			var unready *cli.APIError
 			if err != nil && !errors.As(err, &unready) {
 				return err
 			}
 			status, reason := answer.Status, ""
 			if unready != nil {
-				status, reason = "unready", unready.fault.Msg
+				status, reason = "unready", unready.Fault.Msg
 			}
-			doc := newDoc("status", status).with("reason", orNull(reason))
-			err = opts.print(doc, opts.out.line("%s", oneLine(strings.TrimSpace(status+" "+reason))))
+			doc := cli.Doc("status", status).With("reason", cli.OrNull(reason))
+			err = opts.Print(doc, opts.Out.Line("%s", cli.OneLine(strings.TrimSpace(status+" "+reason))))
 			if err != nil {
 				return err
 			}
 			if unready != nil {
-				return exitf(ExitDegraded, "not ready: %s", oneLine(reason))
+				return cli.Exitf(cli.ExitDegraded, "not ready: %s", cli.OneLine(reason))
 			}
 			return nil
 		},
@@ -138,28 +136,28 @@ type readyAnswer struct {
 
 // askReady tries the socket first and then the TCP address: a container's check may run as a user that may not open the
 // socket.
-func (o *options) askReady(cmd *cobra.Command) (readyAnswer, error) {
+func askReady(o *cli.Options, cmd *cobra.Command) (readyAnswer, error) {
 	var answer readyAnswer
-	c := o.newClient()
-	c.token = "" // readiness is public, and a rejected key is no news about it
-	err := c.get(cmd.Context(), "/health/ready", nil, &answer)
-	var unreachable *unreachableError
-	if !errors.As(err, &unreachable) || strings.HasPrefix(c.target, "http") {
+	c := o.Client()
+	c.Token = "" // readiness is public, and a rejected key is no news about it
+	err := c.Get(cmd.Context(), "/health/ready", nil, &answer)
+	var unreachable *cli.UnreachableError
+	if !errors.As(err, &unreachable) || strings.HasPrefix(c.Target, "http") {
 		return answer, err
 	}
-	address, addressErr := o.readAddress()
+	address, addressErr := o.ReadAddress()
 	if addressErr != nil {
 		return answer, err
 	}
-	if cfg, err := o.localConfig(); err == nil && o.caFile == "" && o.stdio.env("SIGNALBOX_CA_FILE") == "" {
-		if bundle := server.AuthorityPlace(cfg).Path(certs.BundleFile); exists(bundle) {
-			o.caFile = bundle
+	if cfg, err := o.LocalConfig(); err == nil && o.CAFile == "" && o.Stdio.Getenv("SIGNALBOX_CA_FILE") == "" {
+		if bundle := server.AuthorityPlace(cfg).Path(certs.BundleFile); cli.Exists(bundle) {
+			o.CAFile = bundle
 		}
 	}
-	remote, remoteErr := o.newRemoteClient("addresses.json", address)
+	remote, remoteErr := o.RemoteClient("addresses.json", address)
 	if remoteErr != nil {
 		return answer, remoteErr
 	}
-	remote.token = ""
-	return answer, remote.get(cmd.Context(), "/health/ready", nil, &answer)
+	remote.Token = ""
+	return answer, remote.Get(cmd.Context(), "/health/ready", nil, &answer)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -11,15 +12,15 @@ import (
 const shownFailures = 5
 
 // statusTable prints a table after an empty line, unless it has no rows.
-func (o *options) statusTable(rows [][]string, header ...string) error {
+func statusTable(o *cli.Options, rows [][]string, header ...string) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	o.out.text("")
-	return o.out.table(header, rows)
+	o.Out.Text("")
+	return o.Out.Table(header, rows)
 }
 
-func (o *options) showHealth(projects []shape.ProjectSummary) error {
+func showHealth(o *cli.Options, projects []shape.ProjectSummary) error {
 	var rows [][]string
 	for _, p := range projects {
 		if !p.InUse {
@@ -48,35 +49,35 @@ func (o *options) showHealth(projects []shape.ProjectSummary) error {
 				rate = shape.Percent(*t.FailureRate())
 			}
 		}
-		rows = append(rows, []string{p.Slug, dash(workers), dash(queues), dash(waiting), dash(finished), dash(rate)})
+		rows = append(rows, []string{p.Slug, cli.Dash(workers), cli.Dash(queues), cli.Dash(waiting), cli.Dash(finished), cli.Dash(rate)})
 	}
-	return o.statusTable(rows, "PROJECT", "WORKERS", "QUEUES", "WAITING", "FINISHED (1H)", "FAILURE RATE")
+	return statusTable(o, rows, "PROJECT", "WORKERS", "QUEUES", "WAITING", "FINISHED (1H)", "FAILURE RATE")
 }
 
-func (o *options) showOutages(s shape.Status, outages []shape.Concern) error {
+func showOutages(o *cli.Options, s shape.Status, outages []shape.Concern) error {
 	var rows [][]string
 	shown := map[string]bool{}
 	for _, c := range outages {
 		// The concerns about one job have the same next step, and the gravest comes first.
-		if text(c.Of) == "job" && shown[c.Next] {
+		if cli.Text(c.Of) == "job" && shown[c.Next] {
 			continue
 		}
 		shown[c.Next] = true
-		rows = append(rows, []string{c.Title, dash(text(c.Name)), dash(o.out.when(c.Since)), c.Next})
+		rows = append(rows, []string{c.Title, cli.Dash(cli.Text(c.Name)), cli.Dash(o.Out.When(c.Since)), c.Next})
 	}
 	// An older server does not count failure groups, and does not say which part it has cut.
 	if s.MoreOutages || s.MoreAttention && s.Failures.Failing == 0 {
 		rows = append(rows, []string{"and more", "-", "-", "signalbox workers; signalbox jobs list"})
 	}
-	return o.statusTable(rows, "NEEDS ATTENTION", "NAME", "SINCE", "NEXT")
+	return statusTable(o, rows, "NEEDS ATTENTION", "NAME", "SINCE", "NEXT")
 }
 
-func (o *options) showFailing(all shape.OpenFailures, failing []shape.Concern) error {
+func showFailing(o *cli.Options, all shape.OpenFailures, failing []shape.Concern) error {
 	var rows [][]string
 	add := func(groups []shape.Concern, total int, one, many string) {
 		groups = groups[:min(len(groups), shownFailures)]
 		for _, c := range groups {
-			rows = append(rows, []string{c.Title, fmt.Sprint(c.Weight), fmt.Sprint(c.Count), dash(o.out.when(c.LastAt)), c.Next})
+			rows = append(rows, []string{c.Title, fmt.Sprint(c.Weight), fmt.Sprint(c.Count), cli.Dash(o.Out.When(c.LastAt)), c.Next})
 		}
 		if total > len(groups) {
 			rows = append(rows, []string{human.Plural(total-len(groups), one, many), "-", "-", "-", "signalbox failures list"})
@@ -84,5 +85,5 @@ func (o *options) showFailing(all shape.OpenFailures, failing []shape.Concern) e
 	}
 	add(failing, max(all.Failing, len(failing)), "more group is failing", "more groups are failing")
 	add(all.JustRecovered, all.Recovered, "other open group has recovered", "other open groups have recovered")
-	return o.statusTable(rows, "FAILURE GROUP", "LAST 24H", "TOTAL", "LAST FAILED", "NEXT")
+	return statusTable(o, rows, "FAILURE GROUP", "LAST 24H", "TOTAL", "LAST FAILED", "NEXT")
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"signalbox/commands/cli"
 )
 
 func TestStatusListsWhatNeedsAttention(t *testing.T) {
@@ -17,9 +19,9 @@ func TestStatusListsWhatNeedsAttention(t *testing.T) {
 	}))
 	defer server.Close()
 	var out strings.Builder
-	code := Execute(t.Context(), []string{"status", "--server", server.URL}, Stdio{Out: &out, Err: &out}, Assets{})
+	code := Execute(t.Context(), []string{"status", "--server", server.URL}, cli.Stdio{Out: &out, Err: &out}, cli.Assets{})
 	want := regexp.MustCompile(`NEEDS ATTENTION.*\narchive daemon 3f2b is offline +nas +- +signalbox daemons show 3f2b\nand more`)
-	if code != ExitOK || !want.MatchString(out.String()) {
+	if code != cli.ExitOK || !want.MatchString(out.String()) {
 		t.Errorf("exit code %d:\n%s", code, &out)
 	}
 }
@@ -34,10 +36,10 @@ func TestStatusHasHealthThenOutagesThenFiveGroups(t *testing.T) {
 	}))
 	defer server.Close()
 	var out strings.Builder
-	code := Execute(t.Context(), []string{"status", "--server", server.URL}, Stdio{Out: &out, Err: &out}, Assets{})
+	code := Execute(t.Context(), []string{"status", "--server", server.URL}, cli.Stdio{Out: &out, Err: &out}, cli.Assets{})
 	want := regexp.MustCompile(`PROJECT.*\nshop +3 online, 1 offline +2, 1 without a worker +at least 7 +200 +2.5%\n\nNEEDS ATTENTION.*\nqueue mail.*\n\n` +
 		`FAILURE GROUP.*\n(a fails +3 +9 .*\n){5}25 more groups are failing.*\nb has recovered.*\n$`)
-	if code != ExitOK || !want.MatchString(out.String()) {
+	if code != cli.ExitOK || !want.MatchString(out.String()) {
 		t.Errorf("exit code %d:\n%s", code, &out)
 	}
 }

@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 // TestPublicSurface guards the promise that commands and flags go on working, with their other names and their defaults.
 func TestPublicSurface(t *testing.T) {
 	t.Parallel()
-	appliancetest.Surface(t, "flags", surfaceOf(newRootCommand(newOptions(Stdio{}, Assets{}))))
+	appliancetest.Surface(t, "flags", surfaceOf(newRootCommand(cli.NewOptions(cli.Stdio{}, cli.Assets{}))))
 }
 
 func surfaceOf(cmd *cobra.Command) []string {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -43,8 +44,8 @@ func TestLostAndExpiredTasksSaySo(t *testing.T) {
 		{"commands list --json", "acks_late"},
 	} {
 		var out, talk bytes.Buffer
-		stdio := Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
-		if code := Execute(t.Context(), strings.Fields(c.line), stdio, Assets{}); code != 0 || strings.Count(out.String(), c.once) != 1 {
+		stdio := cli.Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
+		if code := Execute(t.Context(), strings.Fields(c.line), stdio, cli.Assets{}); code != 0 || strings.Count(out.String(), c.once) != 1 {
 			t.Errorf("%s: exit code %d, want %q in\n%s%s", c.line, code, c.once, &out, &talk)
 		}
 	}

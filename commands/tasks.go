@@ -9,11 +9,12 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newTasksCommand(opts *options) *cobra.Command {
+func newTasksCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tasks",
 		Short:   "List, show, run, retry and cancel tasks",
@@ -39,35 +40,35 @@ func (t taskRef) split() taskRef {
 }
 
 func (t taskRef) String() string {
-	return oneLine(strings.TrimPrefix(t.engine+":"+t.taskID, ":"))
+	return cli.OneLine(strings.TrimPrefix(t.engine+":"+t.taskID, ":"))
 }
 
 // findTask reads a task by an id of any form.
-func (s *scope) findTask(ctx context.Context, given taskRef) (t record[shape.Task], err error) {
+func findTask(ctx context.Context, s *cli.Scope, given taskRef) (t cli.Record[shape.Task], err error) {
 	if err := s.Err(); err != nil {
 		return t, err
 	}
 	task := given.split()
 	switch {
 	case given.taskID == "":
-		return t, usagef("task: id is empty")
+		return t, cli.Usagef("task: id is empty")
 	case given.engine != "":
-		err = s.get(ctx, s.path("tasks", given.engine, given.taskID), nil, &t)
+		err = s.Get(ctx, s.Path("tasks", given.engine, given.taskID), nil, &t)
 	case task.engine != "":
-		if err = s.get(ctx, s.path("tasks", task.engine, task.taskID), nil, &t); !fault.Is(err, fault.NotFound) {
+		if err = s.Get(ctx, s.Path("tasks", task.engine, task.taskID), nil, &t); !fault.Is(err, fault.NotFound) {
 			break
 		}
 		fallthrough // the colon may be part of a bare id
 	default:
-		err = s.get(ctx, s.path("tasks", given.taskID), nil, &t)
+		err = s.Get(ctx, s.Path("tasks", given.taskID), nil, &t)
 	}
-	if fault.Is(err, fault.NotFound) && !isUnknownProject(err) {
-		err = notFound("no task %s in project %s; use the full task id, or try %q", task, s.slug, "tasks list --search "+oneLine(task.taskID))
+	if fault.Is(err, fault.NotFound) && !cli.IsUnknownProject(err) {
+		err = cli.NotFound("no task %s in project %s; use the full task id, or try %q", task, s.Slug, "tasks list --search "+cli.OneLine(task.taskID))
 	}
 	return t, err
 }
 
-func newTasksShowCommand(opts *options) *cobra.Command {
+func newTasksShowCommand(opts *cli.Options) *cobra.Command {
 	var (
 		engine string
 		events int
@@ -81,25 +82,25 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if events < 0 || events > 5000 {
-				return usagef("--events: must be between 0 and 5000, got %d", events)
+				return cli.Usagef("--events: must be between 0 and 5000, got %d", events)
 			}
-			s := opts.newScope(cmd.Context())
-			t, err := s.findTask(cmd.Context(), taskRef{engine, args[0]})
+			s := opts.Scope(cmd.Context())
+			t, err := findTask(cmd.Context(), s, taskRef{engine, args[0]})
 			if err != nil {
 				return err
 			}
 			query := bind.Values(shape.EventFilter{Engine: t.V.Engine, TaskID: t.V.TaskID})
-			rows, older, err := list[shape.Event](cmd.Context(), s, s.path("events"), query, events)
+			rows, older, err := cli.List[shape.Event](cmd.Context(), s, s.Path("events"), query, events)
 			if err != nil {
 				return err
 			}
-			related := s.related(cmd.Context(), taskRef{t.V.Engine, t.V.TaskID})
+			related := fetchRelated(cmd.Context(), s, taskRef{t.V.Engine, t.V.TaskID})
 			if older != nil {
-				defer opts.out.say("there are older events; raise --events")
+				defer opts.Out.Say("there are older events; raise --events")
 			}
-			doc := newDoc("task", t).with("events", rows).with("attempts", append([]shape.TaskAttempt{}, related.Attempts...)).
-				with("attempts_ambiguous", related.AttemptsAmbiguous)
-			return opts.print(doc, func() error { return opts.showTask(t.V, related, rows) })
+			doc := cli.Doc("task", t).With("events", rows).With("attempts", append([]shape.TaskAttempt{}, related.Attempts...)).
+				With("attempts_ambiguous", related.AttemptsAmbiguous)
+			return opts.Print(doc, func() error { return showTask(opts, t.V, related, rows) })
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
@@ -107,13 +108,13 @@ func newTasksShowCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func (o *options) showTask(t shape.Task, related shape.TaskRelated, events []record[shape.Event]) error {
-	runtime := o.taskRuntime(t)
+func showTask(o *cli.Options, t shape.Task, related shape.TaskRelated, events []cli.Record[shape.Event]) error {
+	runtime := taskRuntime(o, t)
 	if t.RuntimeMS != nil {
-		runtime = itoa(*t.RuntimeMS) + " ms"
+		runtime = cli.Itoa(*t.RuntimeMS) + " ms"
 	}
 	state, tags, retryOf := taskState(t), "", ""
-	if text := jsonText(t.Tags); text != "[]" {
+	if text := cli.JSONText(t.Tags); text != "[]" {
 		tags = text
 	}
 	if r := related.RetryOf; r != nil && r.RuleName != "" {
@@ -121,29 +122,29 @@ func (o *options) showTask(t shape.Task, related shape.TaskRelated, events []rec
 	} else if r != nil {
 		retryOf = r.TaskID + " by " + r.IssuedByName
 	}
-	err := o.out.facts(
+	err := o.Out.Facts(
 		[2]string{"task", t.Engine + ":" + t.TaskID}, [2]string{"name", t.Name}, [2]string{"state", state},
 		[2]string{"tags", tags}, [2]string{"retry of", retryOf},
-		[2]string{"queue", text(t.Queue)}, [2]string{"priority", t.Priority}, [2]string{"worker", text(t.WorkerName)},
-		[2]string{"args", jsonText(t.Args)}, [2]string{"kwargs", jsonText(t.Kwargs)}, [2]string{"result", jsonText(t.Result)},
-		[2]string{"retries", itoa(t.RetryCount)}, [2]string{"parent", text(t.ParentTaskID)}, [2]string{"root", text(t.RootTaskID)},
-		[2]string{"received", o.out.when(t.ReceivedAt)}, [2]string{"started", o.out.when(t.StartedAt)},
-		[2]string{"finished", o.out.when(t.FinishedAt)}, [2]string{"runtime", runtime},
-		[2]string{"exception", text(t.Exception)}, [2]string{"cause", task.Diagnosis(text(t.Exception), text(t.Traceback))})
+		[2]string{"queue", cli.Text(t.Queue)}, [2]string{"priority", t.Priority}, [2]string{"worker", cli.Text(t.WorkerName)},
+		[2]string{"args", cli.JSONText(t.Args)}, [2]string{"kwargs", cli.JSONText(t.Kwargs)}, [2]string{"result", cli.JSONText(t.Result)},
+		[2]string{"retries", cli.Itoa(t.RetryCount)}, [2]string{"parent", cli.Text(t.ParentTaskID)}, [2]string{"root", cli.Text(t.RootTaskID)},
+		[2]string{"received", o.Out.When(t.ReceivedAt)}, [2]string{"started", o.Out.When(t.StartedAt)},
+		[2]string{"finished", o.Out.When(t.FinishedAt)}, [2]string{"runtime", runtime},
+		[2]string{"exception", cli.Text(t.Exception)}, [2]string{"cause", task.Diagnosis(cli.Text(t.Exception), cli.Text(t.Traceback))})
 	if err != nil {
 		return err
 	}
-	if tb := text(t.Traceback); tb != "" {
-		o.out.text("\n%s", printable(tb))
+	if tb := cli.Text(t.Traceback); tb != "" {
+		o.Out.Text("\n%s", cli.Printable(tb))
 	}
-	if err := o.showAttempts(&related); err != nil || len(events) == 0 {
+	if err := showAttempts(o, &related); err != nil || len(events) == 0 {
 		return err
 	}
-	o.out.text("\nEvents:")
-	return o.eventTable(values(events))
+	o.Out.Text("\nEvents:")
+	return eventTable(o, cli.Values(events))
 }
 
-func newTasksTreeCommand(opts *options) *cobra.Command {
+func newTasksTreeCommand(opts *cli.Options) *cobra.Command {
 	var engine string
 	cmd := &cobra.Command{
 		Use:   "tree TASK",
@@ -152,17 +153,17 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
   signalbox tasks tree celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.newScope(cmd.Context())
-			task, err := s.findTask(cmd.Context(), taskRef{engine, args[0]})
+			s := opts.Scope(cmd.Context())
+			task, err := findTask(cmd.Context(), s, taskRef{engine, args[0]})
 			if err != nil {
 				return err
 			}
-			var t record[shape.TaskTree]
-			if err := s.get(cmd.Context(), s.path("tasks", task.V.Engine, task.V.TaskID, "tree"), nil, &t); err != nil {
+			var t cli.Record[shape.TaskTree]
+			if err := s.Get(cmd.Context(), s.Path("tasks", task.V.Engine, task.V.TaskID, "tree"), nil, &t); err != nil {
 				return err
 			}
-			return opts.print(newDoc("tree", t), func() error {
-				opts.showTree(t.V)
+			return opts.Print(cli.Doc("tree", t), func() error {
+				showTree(opts, t.V)
 				return nil
 			})
 		},
@@ -173,7 +174,7 @@ func newTasksTreeCommand(opts *options) *cobra.Command {
 
 // showTree prints nodes below their parents. A node whose parent is not among them, or that sits in a ring, stands at the
 // left; each is printed once.
-func (o *options) showTree(t shape.TaskTree) {
+func showTree(o *cli.Options, t shape.TaskTree) {
 	known := make(map[string]bool, len(t.Nodes))
 	for _, n := range t.Nodes {
 		known[n.TaskID] = true
@@ -181,7 +182,7 @@ func (o *options) showTree(t shape.TaskTree) {
 	children := map[string][]shape.TaskNode{}
 	var roots []shape.TaskNode
 	for _, n := range t.Nodes {
-		parent := text(n.ParentTaskID)
+		parent := cli.Text(n.ParentTaskID)
 		if parent == "" || parent == n.TaskID || !known[parent] {
 			roots = append(roots, n)
 			continue
@@ -197,12 +198,12 @@ func (o *options) showTree(t shape.TaskTree) {
 		printed[n.TaskID] = true
 		times := ""
 		if n.WaitMS != nil {
-			times = "  waited " + itoa(*n.WaitMS) + " ms"
+			times = "  waited " + cli.Itoa(*n.WaitMS) + " ms"
 		}
 		if n.RuntimeMS != nil {
-			times += "  ran " + itoa(*n.RuntimeMS) + " ms"
+			times += "  ran " + cli.Itoa(*n.RuntimeMS) + " ms"
 		}
-		o.out.text("%s%s  %s  %s%s", strings.Repeat("  ", depth), oneLine(n.TaskID), oneLine(n.Name), oneLine(n.State), times)
+		o.Out.Text("%s%s  %s  %s%s", strings.Repeat("  ", depth), cli.OneLine(n.TaskID), cli.OneLine(n.Name), cli.OneLine(n.State), times)
 		for _, child := range children[n.TaskID] {
 			walk(child, depth+1)
 		}
@@ -214,6 +215,6 @@ func (o *options) showTree(t shape.TaskTree) {
 		walk(n, 0)
 	}
 	if t.Truncated {
-		o.out.say("the tree is truncated to %d tasks", t.NodeCount)
+		o.Out.Say("the tree is truncated to %d tasks", t.NodeCount)
 	}
 }

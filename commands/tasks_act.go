@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -29,26 +30,26 @@ the agent that last reported the task or, if that one is offline, to the only el
 The exit code is 0 when every command was issued, with --wait when every one completed; 1 when one failed; 7 when one did
 not end in time; 8 when an agent is offline and its commands stay pending.`
 
-func newTasksRetryCommand(opts *options) *cobra.Command {
+func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 	b := taskBatch{action: "retry_task", things: "tasks", done: "retried"}
 	var retry retryFlags
-	var confirm confirmation
-	b.check = func(ctx context.Context, s *scope, tasks []taskOutcome) error {
+	var confirm cli.Confirmation
+	b.check = func(ctx context.Context, s *cli.Scope, tasks []taskOutcome) error {
 		if slices.ContainsFunc(tasks, func(t taskOutcome) bool { return t.lost }) {
-			opts.out.say("warning: %s", task.LostRetryWarning)
+			opts.Out.Say("warning: %s", task.LostRetryWarning)
 		}
 		refs := make([]taskRef, len(tasks))
 		for i, t := range tasks {
 			refs[i] = taskRef{t.Engine, t.TaskID}
 		}
-		again, steps := s.warnBeforeRetry(ctx, opts, refs...)
+		again, steps := warnBeforeRetry(ctx, s, opts, refs...)
 		switch {
-		case again+steps == 0 || !opts.stdio.InIsTerminal:
+		case again+steps == 0 || !opts.Stdio.InIsTerminal:
 			return nil
 		case again == 0:
-			return confirm.ask(opts, fmt.Sprintf("Run %s alone?", human.Plural(steps, "step", "steps")))
+			return confirm.Ask(opts, fmt.Sprintf("Run %s alone?", human.Plural(steps, "step", "steps")))
 		}
-		return confirm.ask(opts, fmt.Sprintf("Run %s once more?", human.Plural(again, "retried task", "retried tasks")))
+		return confirm.Ask(opts, fmt.Sprintf("Run %s once more?", human.Plural(again, "retried task", "retried tasks")))
 	}
 	cmd := &cobra.Command{
 		Use:   "retry TASK...",
@@ -68,55 +69,55 @@ func newTasksRetryCommand(opts *options) *cobra.Command {
 	}
 	b.add(cmd, opts)
 	retry.add(cmd)
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-// related reads what other records say about a task, for remarks. A caller who may not read tasks goes without.
-func (s *scope) related(ctx context.Context, task taskRef) (related shape.TaskRelated) {
-	_ = s.get(ctx, s.path("tasks", task.engine, task.taskID, "related"), nil, &related)
+// fetchRelated reads what other records say about a task, for remarks. A caller who may not read tasks goes without.
+func fetchRelated(ctx context.Context, s *cli.Scope, task taskRef) (related shape.TaskRelated) {
+	_ = s.Get(ctx, s.Path("tasks", task.engine, task.taskID, "related"), nil, &related)
 	return related
 }
 
 // warnBeforeRetry says what a retry of the tasks would run twice or leave undone, and counts those that got a warning.
-func (s *scope) warnBeforeRetry(ctx context.Context, o *options, refs ...taskRef) (again, steps int) {
+func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, refs ...taskRef) (again, steps int) {
 	caveat := ""
 	for _, ref := range refs {
-		related := s.related(ctx, ref)
-		if o.warnIfRetried(ref, related.Retries) {
+		related := fetchRelated(ctx, s, ref)
+		if warnIfRetried(o, ref, related.Retries) {
 			again++
 		}
 		if related.IsStep {
 			steps++
-			o.out.say("warning: %s is a step of a workflow, and %s", oneLine(ref.String()), task.StepRunsAlone)
+			o.Out.Say("warning: %s is a step of a workflow, and %s", cli.OneLine(ref.String()), task.StepRunsAlone)
 		}
 		caveat = cmp.Or(caveat, task.RetryCaveat(ref.engine))
 	}
 	if steps == 0 && caveat != "" {
-		o.out.say("note: %s", caveat)
+		o.Out.Say("note: %s", caveat)
 	}
 	return again, steps
 }
 
 // warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
 // failure that the task has now.
-func (o *options) warnIfRetried(task taskRef, retries []*shape.TaskRetry) bool {
+func warnIfRetried(o *cli.Options, task taskRef, retries []*shape.TaskRetry) bool {
 	for _, r := range retries {
-		if made := text(r.NewTaskID); made != "" && made != task.taskID {
-			o.out.say("warning: %s was retried already, as %s; this runs it once more", oneLine(task.String()), oneLine(made))
+		if made := cli.Text(r.NewTaskID); made != "" && made != task.taskID {
+			o.Out.Say("warning: %s was retried already, as %s; this runs it once more", cli.OneLine(task.String()), cli.OneLine(made))
 			return true
 		}
 		if !command.Status(r.Status).Terminal() {
-			o.out.say("warning: a retry of %s is in progress; with this one it runs twice", oneLine(task.String()))
+			o.Out.Say("warning: a retry of %s is in progress; with this one it runs twice", cli.OneLine(task.String()))
 			return true
 		}
 	}
 	return false
 }
 
-func newTasksCancelCommand(opts *options) *cobra.Command {
+func newTasksCancelCommand(opts *cli.Options) *cobra.Command {
 	b := taskBatch{action: "cancel_task", things: "tasks", done: "cancelled"}
-	var confirm confirmation
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "cancel TASK...",
 		Short: "Cancel queued or running tasks",
@@ -125,14 +126,14 @@ func newTasksCancelCommand(opts *options) *cobra.Command {
   signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := confirm.ask(opts, fmt.Sprintf("Cancel %s?", human.Plural(len(args), "task", "tasks"))); err != nil {
+			if err := confirm.Ask(opts, fmt.Sprintf("Cancel %s?", human.Plural(len(args), "task", "tasks"))); err != nil {
 				return err
 			}
 			return b.run(cmd, opts, args)
 		},
 	}
 	b.add(cmd, opts)
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
@@ -144,29 +145,29 @@ type taskBatch struct {
 	engine       string           // of bare ids
 	retry        *shape.RetryTask // the options of retry_task; nil for other actions
 	// check, if set, may stop the batch once its tasks are known.
-	check func(context.Context, *scope, []taskOutcome) error
+	check func(context.Context, *cli.Scope, []taskOutcome) error
 }
 
 // taskOutcome is what became of one task of a batch.
 type taskOutcome struct {
-	Engine  string                 `json:"engine"`
-	TaskID  string                 `json:"task_id"`
-	Command *record[shape.Command] `json:"command"`
-	Error   *string                `json:"error"`
+	Engine  string                     `json:"engine"`
+	TaskID  string                     `json:"task_id"`
+	Command *cli.Record[shape.Command] `json:"command"`
+	Error   *string                    `json:"error"`
 	agentID string
 	lost    bool
 }
 
-func (b *taskBatch) add(cmd *cobra.Command, opts *options) {
+func (b *taskBatch) add(cmd *cobra.Command, opts *cli.Options) {
 	b.issueFlags.add(cmd, opts, "an eligible one")
 	cmd.Flags().StringVar(&b.engine, "engine", "", "engine of bare task ids that are unknown here, or not unique")
 }
 
-func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
+func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error {
 	if err := b.settle(cmd, 0); err != nil {
 		return err
 	}
-	s := o.newScope(cmd.Context())
+	s := o.Scope(cmd.Context())
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -188,7 +189,7 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 		if b.retry != nil {
 			b.retry.TaskCommand, req.body = *task, b.retry
 		}
-		c, away, err := s.postCommand(ctx, t.agentID, req, b.issueFlags)
+		c, away, err := postCommand(ctx, s, t.agentID, req, b.issueFlags)
 		switch {
 		case err == nil:
 			out[i].Command, offline = &c, offline || away
@@ -203,32 +204,32 @@ func (b *taskBatch) run(cmd *cobra.Command, o *options, args []string) error {
 		waitCtx, cancel := context.WithTimeout(ctx, b.timeout)
 		defer cancel()
 		for _, t := range out {
-			if err := o.awaitCommand(waitCtx, s, t.Command); err != nil && waitCtx.Err() == nil {
+			if err := awaitCommand(waitCtx, o, s, t.Command); err != nil && waitCtx.Err() == nil {
 				return err
 			}
 		}
 	}
-	if err := o.showOutcomes(out); err != nil {
+	if err := showOutcomes(o, out); err != nil {
 		return err
 	}
 	return b.exit(out, offline)
 }
 
 // plan settles every task and its agent first, so that a mistyped id leaves nothing half done.
-func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []string) (out []taskOutcome, err error) {
+func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args []string) (out []taskOutcome, err error) {
 	var named string
-	var agents []record[shape.Agent]
+	var agents []cli.Record[shape.Agent]
 	if b.agent != "" {
-		named, err = s.resolve(ctx, "agent", b.agent)
+		named, err = s.Resolve(ctx, "agent", b.agent)
 	} else {
-		err = s.get(ctx, s.path("agents"), nil, &agents)
+		err = s.Get(ctx, s.Path("agents"), nil, &agents)
 	}
 	if err != nil {
 		return nil, err
 	}
 	seen := map[taskRef]bool{}
 	for _, arg := range args {
-		task, lost, err := s.targetTask(ctx, o, taskRef{b.engine, arg})
+		task, lost, err := targetTask(ctx, s, o, taskRef{b.engine, arg})
 		if err != nil {
 			return nil, err
 		}
@@ -238,7 +239,7 @@ func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []strin
 		seen[task] = true
 		t := taskOutcome{Engine: task.engine, TaskID: task.taskID, agentID: named, lost: lost}
 		if named == "" {
-			if t.agentID, err = s.agentFor(ctx, agents, task, b.action); err != nil {
+			if t.agentID, err = agentFor(ctx, s, agents, task, b.action); err != nil {
 				return nil, err
 			}
 		}
@@ -249,20 +250,20 @@ func (b *taskBatch) plan(ctx context.Context, o *options, s *scope, args []strin
 
 // targetTask identifies the task of a command. One that no event told of may still wait in its queue, so it passes with a
 // notice as long as its engine is given. So does any task for a key that may issue commands but not read tasks.
-func (s *scope) targetTask(ctx context.Context, o *options, given taskRef) (task taskRef, lost bool, err error) {
-	found, err := s.findTask(ctx, given)
+func targetTask(ctx context.Context, s *cli.Scope, o *cli.Options, given taskRef) (task taskRef, lost bool, err error) {
+	found, err := findTask(ctx, s, given)
 	if err == nil {
 		return taskRef{found.V.Engine, found.V.TaskID}, found.V.LostAt != nil || found.V.Orphaned, nil
 	}
 	task = given.split()
 	switch {
-	case task.engine == "" || isUnknownProject(err):
+	case task.engine == "" || cli.IsUnknownProject(err):
 		return task, false, err
 	case fault.Is(err, fault.NotFound):
-		if whole, ok := s.wholeID(ctx, task); ok {
-			return task, false, notFound("no task %s: use the full task id, as in %s", task, whole)
+		if whole, ok := wholeID(ctx, s, task); ok {
+			return task, false, cli.NotFound("no task %s: use the full task id, as in %s", task, whole)
 		}
-		o.out.say("no task %s is known here; sent as it is", task)
+		o.Out.Say("no task %s is known here; sent as it is", task)
 	case !fault.Is(err, fault.Forbidden):
 		return task, false, err
 	}
@@ -270,13 +271,13 @@ func (s *scope) targetTask(ctx context.Context, o *options, given taskRef) (task
 }
 
 // wholeID finds a task whose UUID begins as the given id does. Celery would report success for revoking the shortened one.
-func (s *scope) wholeID(ctx context.Context, short taskRef) (taskRef, bool) {
-	if _, whole := fullID(short.taskID); whole || !hexPrefix.MatchString(strings.ReplaceAll(short.taskID, "-", "")) {
+func wholeID(ctx context.Context, s *cli.Scope, short taskRef) (taskRef, bool) {
+	if _, whole := cli.FullID(short.taskID); whole || !cli.HexPrefix.MatchString(strings.ReplaceAll(short.taskID, "-", "")) {
 		return taskRef{}, false
 	}
-	tasks, _, _ := list[shape.Task](ctx, s, s.path("tasks"), bind.Values(shape.TaskFilter{Search: short.taskID}), 20) // no answer, no hint
+	tasks, _, _ := cli.List[shape.Task](ctx, s, s.Path("tasks"), bind.Values(shape.TaskFilter{Search: short.taskID}), 20) // no answer, no hint
 	for _, t := range tasks {
-		if _, isUUID := fullID(t.V.TaskID); isUUID && t.V.Engine == short.engine && strings.HasPrefix(t.V.TaskID, short.taskID) {
+		if _, isUUID := cli.FullID(t.V.TaskID); isUUID && t.V.Engine == short.engine && strings.HasPrefix(t.V.TaskID, short.taskID) {
 			return taskRef{t.V.Engine, t.V.TaskID}, true
 		}
 	}
@@ -284,18 +285,18 @@ func (s *scope) wholeID(ctx context.Context, short taskRef) (taskRef, bool) {
 }
 
 // agentFor chooses an agent. Those of a project may use different brokers, so one that told of the task comes first.
-func (s *scope) agentFor(ctx context.Context, agents []record[shape.Agent], task taskRef, action string) (string, error) {
+func agentFor(ctx context.Context, s *cli.Scope, agents []cli.Record[shape.Agent], task taskRef, action string) (string, error) {
 	if len(agents) == 1 {
 		return agents[0].V.ID, nil
 	}
-	events, _, err := list[shape.Event](ctx, s, s.path("events"), bind.Values(shape.EventFilter{Engine: task.engine, TaskID: task.taskID}), 1)
+	events, _, err := cli.List[shape.Event](ctx, s, s.Path("events"), bind.Values(shape.EventFilter{Engine: task.engine, TaskID: task.taskID}), 1)
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return "", err
 	}
 	online := func(a shape.Agent) bool { return a.State == "online" }
-	witness := keep(agents, 1, func(a shape.Agent) bool { return len(events) > 0 && a.ID == events[0].V.AgentID })
-	able := keep(agents, len(agents), func(a shape.Agent) bool { return slices.Contains(a.Capabilities[task.engine], action) })
-	for _, choice := range [][]record[shape.Agent]{keep(witness, 1, online), keep(able, len(able), online), witness, able} {
+	witness := cli.Keep(agents, 1, func(a shape.Agent) bool { return len(events) > 0 && a.ID == events[0].V.AgentID })
+	able := cli.Keep(agents, len(agents), func(a shape.Agent) bool { return slices.Contains(a.Capabilities[task.engine], action) })
+	for _, choice := range [][]cli.Record[shape.Agent]{cli.Keep(witness, 1, online), cli.Keep(able, len(able), online), witness, able} {
 		if len(choice) == 1 {
 			return choice[0].V.ID, nil
 		}
@@ -303,32 +304,32 @@ func (s *scope) agentFor(ctx context.Context, agents []record[shape.Agent], task
 			break
 		}
 	}
-	return s.theAgent(ctx, "")
+	return theAgent(ctx, s, "")
 }
 
-func (o *options) showOutcomes(out []taskOutcome) error {
-	return o.print(newDoc("items", out), func() error {
+func showOutcomes(o *cli.Options, out []taskOutcome) error {
+	return o.Print(cli.Doc("items", out), func() error {
 		rows := make([][]string, 0, len(out))
 		for _, t := range out {
 			saidBeforeRetry := task.RetryCaveat(t.Engine)
 			task := taskRef{t.Engine, t.TaskID}.String()
 			if t.Command == nil {
-				rows = append(rows, []string{task, "not issued", "-", text(t.Error)})
+				rows = append(rows, []string{task, "not issued", "-", cli.Text(t.Error)})
 				continue
 			}
 			c := t.Command.V
-			rows = append(rows, []string{task, c.Status, c.ID, text(c.Error)})
+			rows = append(rows, []string{task, c.Status, c.ID, cli.Text(c.Error)})
 			var result struct {
 				NewTaskID string `json:"new_task_id"`
 			}
 			if json.Unmarshal(c.Result, &result) == nil && result.NewTaskID != "" {
-				o.out.say("%s is queued again as %s", task, oneLine(taskRef{t.Engine, result.NewTaskID}.String()))
+				o.Out.Say("%s is queued again as %s", task, cli.OneLine(taskRef{t.Engine, result.NewTaskID}.String()))
 			}
 			if c.Caveat != "" && c.Caveat != saidBeforeRetry {
-				o.out.say("%s: %s", task, oneLine(c.Caveat))
+				o.Out.Say("%s: %s", task, cli.OneLine(c.Caveat))
 			}
 		}
-		return o.out.table([]string{"TASK", "STATE", "COMMAND", "ERROR"}, rows)
+		return o.Out.Table([]string{"TASK", "STATE", "COMMAND", "ERROR"}, rows)
 	})
 }
 
@@ -345,13 +346,13 @@ func (b *taskBatch) exit(out []taskOutcome, offline bool) error {
 	}
 	switch {
 	case failed > 0:
-		return exitf(ExitFailed, "%d of %d %s were not %s", failed, len(out), b.things, b.done)
+		return cli.Exitf(cli.ExitFailed, "%d of %d %s were not %s", failed, len(out), b.things, b.done)
 	case b.wait && open > 0 && offline:
-		return exitf(ExitTimeout, "the agent was offline: timed out waiting for %d of %d %s", open, len(out), b.things)
+		return cli.Exitf(cli.ExitTimeout, "the agent was offline: timed out waiting for %d of %d %s", open, len(out), b.things)
 	case b.wait && open > 0:
-		return exitf(ExitTimeout, "timed out waiting for %d of %d %s", open, len(out), b.things)
+		return cli.Exitf(cli.ExitTimeout, "timed out waiting for %d of %d %s", open, len(out), b.things)
 	case offline && open > 0:
-		return exitf(ExitDegraded, "the agent is offline: the commands stay pending")
+		return cli.Exitf(cli.ExitDegraded, "the agent is offline: the commands stay pending")
 	}
 	return nil
 }

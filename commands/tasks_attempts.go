@@ -1,25 +1,29 @@
 package commands
 
-import "signalbox/transport/api/shape"
+import (
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
 
-func (o *options) showAttempts(r *shape.TaskRelated) error {
+func showAttempts(o *cli.Options, r *shape.TaskRelated) error {
 	if len(r.Attempts) == 0 {
 		return nil
 	}
-	o.out.text("\nAttempts:")
+	o.Out.Text("\nAttempts:")
 	rows := make([][]string, len(r.Attempts))
 	for i, a := range r.Attempts {
 		runtime := ""
 		if a.RuntimeMS != nil {
-			runtime = itoa(*a.RuntimeMS) + " ms"
+			runtime = cli.Itoa(*a.RuntimeMS) + " ms"
 		}
-		rows[i] = []string{itoa(a.Number), a.State, dash(text(a.WorkerName)), o.out.when(a.StartedAt), o.out.when(a.FinishedAt), dash(runtime)}
+		rows[i] = []string{cli.Itoa(a.Number), a.State, cli.Dash(cli.Text(a.WorkerName)), o.Out.When(a.StartedAt), o.Out.When(a.FinishedAt),
+			cli.Dash(runtime)}
 	}
-	if err := o.out.table([]string{"ATTEMPT", "STATE", "WORKER", "STARTED", "FINISHED", "RUNTIME"}, rows); err != nil {
+	if err := o.Out.Table([]string{"ATTEMPT", "STATE", "WORKER", "STARTED", "FINISHED", "RUNTIME"}, rows); err != nil {
 		return err
 	}
 	if note := r.AttemptsNote(); note != "" {
-		o.out.text("%s", note)
+		o.Out.Text("%s", note)
 	}
 	return nil
 }

@@ -3,10 +3,11 @@ package commands
 import (
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-func newTasksExplainCommand(opts *options) *cobra.Command {
+func newTasksExplainCommand(opts *cli.Options) *cobra.Command {
 	var engine string
 	cmd := &cobra.Command{
 		Use:   "explain TASK",
@@ -19,34 +20,34 @@ not due, or a retry is pending. Signalbox cannot see the broker and relies on wh
   signalbox tasks explain celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s := opts.newScope(cmd.Context())
-			t, err := s.findTask(cmd.Context(), taskRef{engine, args[0]})
+			s := opts.Scope(cmd.Context())
+			t, err := findTask(cmd.Context(), s, taskRef{engine, args[0]})
 			if err != nil {
 				return err
 			}
-			var e record[shape.TaskExplanation]
-			if err := s.get(cmd.Context(), s.path("tasks", t.V.Engine, t.V.TaskID, "explain"), nil, &e); err != nil {
+			var e cli.Record[shape.TaskExplanation]
+			if err := s.Get(cmd.Context(), s.Path("tasks", t.V.Engine, t.V.TaskID, "explain"), nil, &e); err != nil {
 				return err
 			}
-			return opts.print(newDoc("explanation", e), func() error { return opts.showTaskExplanation(e.V) })
+			return opts.Print(cli.Doc("explanation", e), func() error { return showTaskExplanation(opts, e.V) })
 		},
 	}
 	cmd.Flags().StringVar(&engine, "engine", "", "engine of a bare task id that is not unique")
 	return cmd
 }
 
-func (o *options) showTaskExplanation(e shape.TaskExplanation) error {
-	o.saySentences(e.Summary, e.Sentences)
+func showTaskExplanation(o *cli.Options, e shape.TaskExplanation) error {
+	o.SaySentences(e.Summary, e.Sentences)
 	if e.Advice != nil {
-		o.out.text("\nWhat you can do: %s", oneLine(*e.Advice))
+		o.Out.Text("\nWhat you can do: %s", cli.OneLine(*e.Advice))
 	}
 	if len(e.Candidates) == 0 {
 		return nil
 	}
-	o.out.text("\nCandidates:")
+	o.Out.Text("\nCandidates:")
 	var rows [][]string
 	for _, c := range e.Candidates {
-		rows = append(rows, []string{c.Worker, yesNo(c.Eligible), c.Reason})
+		rows = append(rows, []string{c.Worker, cli.YesNo(c.Eligible), c.Reason})
 	}
-	return o.out.table([]string{"WORKER", "ELIGIBLE", "REASON"}, rows)
+	return o.Out.Table([]string{"WORKER", "ELIGIBLE", "REASON"}, rows)
 }

@@ -13,20 +13,21 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // taskFilters are the flags that choose the tasks to list, count or export.
 type taskFilters struct {
-	filters
+	cli.Filters
 	text               shape.TaskFilter // those that are sent as typed
 	until, group, sort string
 }
 
 func (f *taskFilters) add(cmd *cobra.Command) {
-	f.addState(cmd, task.FilterStates()...)
-	f.addSince(cmd)
+	f.AddState(cmd, task.FilterStates()...)
+	f.AddSince(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
 	fs.StringVar(&f.text.Search, "search", "", "only tasks whose id or name contains this")
@@ -39,29 +40,30 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 }
 
 func (f *taskFilters) addSort(cmd *cobra.Command) {
-	cmd.Flags().Var(&oneOf{into: &f.sort, words: []string{"newest", "slowest"}}, "sort", "newest or slowest first; slowest covers 24h unless --since is given")
+	cmd.Flags().Var(&cli.OneOf{Into: &f.sort, Words: []string{"newest", "slowest"}}, "sort",
+		"newest or slowest first; slowest covers 24h unless --since is given")
 }
 
-func (f *taskFilters) query(ctx context.Context, o *options) (s *scope, q shape.TasksQuery, err error) {
-	if f.sort == "slowest" && f.since == "" {
+func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, q shape.TasksQuery, err error) {
+	if f.sort == "slowest" && f.Since == "" {
 		if f.until != "" {
-			return nil, q, usagef("--sort slowest: with --until, give --since too")
+			return nil, q, cli.Usagef("--sort slowest: with --until, give --since too")
 		}
-		f.since = "24h"
+		f.Since = "24h"
 	}
-	since, badSince := f.sinceTime(o.now())
-	until, badUntil := timeBound("--until", f.until, o.now())
+	since, badSince := f.SinceTime(o.Now())
+	until, badUntil := cli.TimeBound("--until", f.until, o.Now())
 	if err := cmp.Or(badSince, badUntil); err != nil {
 		return nil, q, err
 	}
-	s = o.newScope(ctx)
+	s = o.Scope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
-	q.State, q.Since, q.Until = f.state, shape.Timestamp(since), shape.Timestamp(until)
-	q.Failure, err = s.resolveFlag(ctx, "failure", f.group)
+	q.State, q.Since, q.Until = f.State, shape.Timestamp(since), shape.Timestamp(until)
+	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
 	return s, q, err
 }
 
-func newTasksListCommand(opts *options) *cobra.Command {
+func newTasksListCommand(opts *cli.Options) *cobra.Command {
 	var f taskFilters
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -70,27 +72,27 @@ func newTasksListCommand(opts *options) *cobra.Command {
   signalbox tasks list --containing order-4711
   signalbox tasks list --sort slowest --since 6h
   signalbox tasks list --queue mail --limit 500 --json`,
-		RunE: runList(opts, listing[shape.Task]{
-			filters: &f.filters,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Task], error) {
+		RunE: cli.RunList(opts, cli.Listing[shape.Task]{
+			Filters: &f.Filters,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Task], error) {
 				s, q, err := f.query(cmd.Context(), opts)
 				if err != nil {
 					return nil, err
 				}
-				return searchPages[shape.Task](cmd.Context(), opts, s, s.path("tasks"), bind.Values(q), &f.filters)
+				return cli.SearchPages[shape.Task](cmd.Context(), opts, s, s.Path("tasks"), bind.Values(q), &f.Filters)
 			},
-			header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED", "RUNTIME", "ARGUMENTS"},
-			row: func(t shape.Task) []string {
-				return []string{t.Engine + ":" + t.TaskID, t.Name, taskState(t), dash(text(t.Queue)), dash(text(t.WorkerName)),
-					opts.out.when(t.ReceivedAt), opts.out.when(t.FinishedAt), dash(opts.taskRuntime(t)), dash(taskArguments(t))}
+			Header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED", "RUNTIME", "ARGUMENTS"},
+			Row: func(t shape.Task) []string {
+				return []string{t.Engine + ":" + t.TaskID, t.Name, taskState(t), cli.Dash(cli.Text(t.Queue)), cli.Dash(cli.Text(t.WorkerName)),
+					opts.Out.When(t.ReceivedAt), opts.Out.When(t.FinishedAt), cli.Dash(taskRuntime(opts, t)), cli.Dash(taskArguments(t))}
 			},
 		}),
 	}
 	f.add(cmd)
 	f.addSort(cmd)
-	f.addLimit(cmd)
-	f.addCursor(cmd, "next_cursor of an earlier page")
-	f.addPartial(cmd)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
+	f.AddPartial(cmd)
 	return cmd
 }
 
@@ -111,13 +113,13 @@ func taskState(t shape.Task) string {
 }
 
 // taskRuntime is how long the task ran, or has been running.
-func (o *options) taskRuntime(t shape.Task) string {
+func taskRuntime(o *cli.Options, t shape.Task) string {
 	switch {
 	case t.RuntimeMS != nil:
 		return human.DecimalSpan(float64(*t.RuntimeMS) / 1000)
 	case t.StartedAt == nil || t.LostAt != nil || t.Orphaned:
 	case t.State == task.Started:
-		return human.Span(max(0, o.now().Sub(t.StartedAt.Std())).Truncate(time.Second)) + " so far"
+		return human.Span(max(0, o.Now().Sub(t.StartedAt.Std())).Truncate(time.Second)) + " so far"
 	case t.FinishedAt != nil && !t.FinishedAt.Std().Before(t.StartedAt.Std()):
 		return human.DecimalSpan(t.FinishedAt.Std().Sub(t.StartedAt.Std()).Seconds())
 	}
@@ -125,7 +127,7 @@ func (o *options) taskRuntime(t shape.Task) string {
 }
 
 func taskArguments(t shape.Task) (line string) {
-	for _, part := range []string{jsonText(t.Args), jsonText(t.Kwargs)} {
+	for _, part := range []string{cli.JSONText(t.Args), cli.JSONText(t.Kwargs)} {
 		if part != "" && part != "[]" && part != "{}" {
 			line += " " + part
 		}
@@ -133,7 +135,7 @@ func taskArguments(t shape.Task) (line string) {
 	return truncate.Excerpt(line[min(1, len(line)):], 40)
 }
 
-func newTasksCountCommand(opts *options) *cobra.Command {
+func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 	var f taskFilters
 	cmd := &cobra.Command{
 		Use:     "count",
@@ -150,25 +152,25 @@ func newTasksCountCommand(opts *options) *cobra.Command {
 			// In parts, so that no request runs out of time.
 			for next := (shape.TaskCountsQuery{TaskFilter: q.TaskFilter, Partial: true}); ; {
 				var part shape.TaskCounts
-				if err := s.get(cmd.Context(), s.path("task-counts"), bind.Values(next), &part); err != nil {
+				if err := s.Get(cmd.Context(), s.Path("task-counts"), bind.Values(next), &part); err != nil {
 					return err
 				}
 				total += part.Total
 				for state, n := range part.States {
 					states[state] += n
 				}
-				if next.Cursor = text(part.NextCursor); next.Cursor == "" {
+				if next.Cursor = cli.Text(part.NextCursor); next.Cursor == "" {
 					break
 				}
 			}
-			return opts.print(newDoc("total", total).with("states", states), func() error {
+			return opts.Print(cli.Doc("total", total).With("states", states), func() error {
 				var rows [][]string
 				for _, state := range task.FilterStates() {
 					if states[state] > 0 {
-						rows = append(rows, []string{state, itoa(states[state])})
+						rows = append(rows, []string{state, cli.Itoa(states[state])})
 					}
 				}
-				return opts.out.table([]string{"STATE", "TASKS"}, append(rows, []string{"total", itoa(total)}))
+				return opts.Out.Table([]string{"STATE", "TASKS"}, append(rows, []string{"total", cli.Itoa(total)}))
 			})
 		},
 	}
@@ -176,7 +178,7 @@ func newTasksCountCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newTasksExportCommand(opts *options) *cobra.Command {
+func newTasksExportCommand(opts *cli.Options) *cobra.Command {
 	var f taskFilters
 	export := shape.ExportQuery{Format: "csv"}
 	cmd := &cobra.Command{
@@ -187,26 +189,26 @@ func newTasksExportCommand(opts *options) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
-			case opts.json:
-				return usagef("--json: use --format json, which writes an array of tasks")
-			case opts.stdio.IsTerminal: // tasks hold any text, control characters included
-				return usagef("redirect the output to a file or a pipe, as in > tasks.%s", export.Format)
+			case opts.JSON:
+				return cli.Usagef("--json: use --format json, which writes an array of tasks")
+			case opts.Stdio.IsTerminal: // tasks hold any text, control characters included
+				return cli.Usagef("redirect the output to a file or a pipe, as in > tasks.%s", export.Format)
 			}
 			s, q, err := f.query(cmd.Context(), opts)
 			if err != nil {
 				return err
 			}
 			q.ExportQuery = export
-			resp, err := s.send(cmd.Context(), http.MethodGet, s.path("tasks"), bind.Values(q), nil)
+			resp, err := s.Send(cmd.Context(), http.MethodGet, s.Path("tasks"), bind.Values(q), nil)
 			if err != nil {
 				return err
 			}
 			defer resp.Body.Close()
 			if resp.StatusCode != http.StatusOK {
-				body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the status is the news
-				return s.refusal(resp, body)
+				body, _ := io.ReadAll(io.LimitReader(resp.Body, cli.MaxAnswer)) // the status is the news
+				return s.Refusal(resp, body)
 			}
-			if _, err := io.Copy(opts.stdio.Out, resp.Body); err != nil {
+			if _, err := io.Copy(opts.Stdio.Out, resp.Body); err != nil {
 				return fmt.Errorf("the export is incomplete: %w", err)
 			}
 			return nil
@@ -214,7 +216,7 @@ func newTasksExportCommand(opts *options) *cobra.Command {
 	}
 	f.add(cmd)
 	f.addSort(cmd)
-	cmd.Flags().Var(&oneOf{into: &export.Format, words: []string{"csv", "json", "xlsx"}}, "format", "csv, json or xlsx")
+	cmd.Flags().Var(&cli.OneOf{Into: &export.Format, Words: []string{"csv", "json", "xlsx"}}, "format", "csv, json or xlsx")
 	cmd.Flags().StringVar(&export.Fields, "fields", "", "columns, separated by commas (default: all but lost_at, lost_reason, worker_offline, orphaned and expired)")
 	cmd.Flags().BoolVar(&export.BOM, "bom", false, "begin a CSV file with a byte order mark, which Excel needs to read UTF-8")
 	return cmd

@@ -16,10 +16,11 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/transport/certs"
 )
 
-func newTLSInitCommand(opts *options) *cobra.Command {
+func newTLSInitCommand(opts *cli.Options) *cobra.Command {
 	var names []string
 	var replace bool
 	cmd := &cobra.Command{
@@ -35,10 +36,10 @@ using it until its restart.`,
 		RunE: func(*cobra.Command, []string) (err error) {
 			for i, name := range names {
 				if names[i], err = config.ParseTLSName(name); err != nil {
-					return usagef("--name: %w", err)
+					return cli.Usagef("--name: %w", err)
 				}
 			}
-			return opts.initTLS(names, replace)
+			return initTLS(opts, names, replace)
 		},
 	}
 	cmd.Flags().StringSliceVar(&names, "name", nil, "host name or address that clients use; may be repeated (default: server.tls_names)")
@@ -46,52 +47,52 @@ using it until its restart.`,
 	return cmd
 }
 
-func (o *options) initTLS(names []string, replace bool) error {
-	if o.server != "" || o.stdio.env("SIGNALBOX_SERVER") != "" {
-		return usagef("tls init writes into the data directory: run it on the server, without --server or SIGNALBOX_SERVER")
+func initTLS(o *cli.Options, names []string, replace bool) error {
+	if o.Server != "" || o.Stdio.Getenv("SIGNALBOX_SERVER") != "" {
+		return cli.Usagef("tls init writes into the data directory: run it on the server, without --server or SIGNALBOX_SERVER")
 	}
-	wanted := &settingFlags{given: map[string]string{"server.tls": config.TLSInternal, "server.tls_cert_file": "", "server.tls_key_file": ""}}
+	wanted := &cli.SettingFlags{Given: map[string]string{"server.tls": config.TLSInternal, "server.tls_cert_file": "", "server.tls_key_file": ""}}
 	if len(names) > 0 {
-		wanted.given["server.tls_names"] = strings.Join(names, ",")
+		wanted.Given["server.tls_names"] = strings.Join(names, ",")
 	}
-	cfg, _, _, err := o.loadConfig(wanted)
+	cfg, _, _, err := o.LoadConfig(wanted)
 	if err != nil {
-		return &usageError{err: err}
+		return &cli.UsageError{Err: err}
 	}
-	o.sayNotService(cfg)
+	o.SayNotService(cfg)
 	if err := ownDataDir(cfg.DataDir); err != nil {
 		return err
 	}
 	place, s := server.AuthorityPlace(cfg), &cfg.Server
 	var a *certs.Authority
 	if replace {
-		a, err = place.Replace(o.now())
+		a, err = place.Replace(o.Now())
 	} else {
-		a, err = place.Open(o.now(), false)
+		a, err = place.Open(o.Now(), false)
 	}
 	if err != nil {
 		return err
 	}
 	if a.Made {
-		o.out.say("Created a new CA. Back up %s: without it, every client needs another.", place.Path(certs.KeyFile))
+		o.Out.Say("Created a new CA. Back up %s: without it, every client needs another.", place.Path(certs.KeyFile))
 	} else {
-		o.out.say("Kept the CA in %s.", place.Path(certs.KeyFile))
+		o.Out.Say("Kept the CA in %s.", place.Path(certs.KeyFile))
 	}
-	if present, _, _, err := o.loadConfig(nil); err != nil || !present.Server.OwnAuthority() || !slices.Equal(present.Server.TLSNames, s.TLSNames) {
-		o.adviseTLSSettings(s)
+	if present, _, _, err := o.LoadConfig(nil); err != nil || !present.Server.OwnAuthority() || !slices.Equal(present.Server.TLSNames, s.TLSNames) {
+		adviseTLSSettings(o, s)
 	} else if replace {
-		o.out.say("Give it to every client, then restart the server.")
+		o.Out.Say("Give it to every client, then restart the server.")
 	}
 	hostname, _ := os.Hostname()
 	own, err := certs.NewOwn(place, a, s.OwnNames(hostname), clock.System(), zerolog.Nop())
 	if err != nil {
 		return err
 	}
-	return o.printTLS(server.ShowCertificates(own.States()), server.DescribeAuthority(s, a, own.Names, s.OwnURL(hostname, s.Listen)))
+	return printTLS(o, server.ShowCertificates(own.States()), server.DescribeAuthority(s, a, own.Names, s.OwnURL(hostname, s.Listen)))
 }
 
 // adviseTLSSettings also opens a listener on loopback in s, as the advice does.
-func (o *options) adviseTLSSettings(s *config.Server) {
+func adviseTLSSettings(o *cli.Options, s *config.Server) {
 	if host, port, _ := net.SplitHostPort(s.Listen); loopback.Is(host) {
 		s.Listen = net.JoinHostPort("0.0.0.0", port)
 	}
@@ -99,7 +100,7 @@ func (o *options) adviseTLSSettings(s *config.Server) {
 	if len(s.TLSNames) > 0 {
 		names = `  tls_names = ["` + strings.Join(s.TLSNames, `", "`) + "\"]\n"
 	}
-	o.out.say("Put this into the server's configuration, in place of any TLS files, and restart it:\n\n  [server]\n  listen = %q\n  tls = %q\n%s",
+	o.Out.Say("Put this into the server's configuration, in place of any TLS files, and restart it:\n\n  [server]\n  listen = %q\n  tls = %q\n%s",
 		s.Listen, config.TLSInternal, names)
 }
 
@@ -114,8 +115,8 @@ func ownDataDir(dir string) error {
 	}
 	owner := info.Sys().(*syscall.Stat_t).Uid
 	if volume := owner == 0 && unix.Access(dir, unix.W_OK) == nil; !volume && int(owner) != os.Geteuid() {
-		return &exitError{code: ExitUsage, msg: fmt.Sprintf("%s belongs to user %d, who could not read a key of yours", dir, owner),
-			hint: fmt.Sprintf("run it as the server's user: sudo -u '#%d' signalbox tls init …", owner)}
+		return &cli.ExitError{Code: cli.ExitUsage, Msg: fmt.Sprintf("%s belongs to user %d, who could not read a key of yours", dir, owner),
+			Hint: fmt.Sprintf("run it as the server's user: sudo -u '#%d' signalbox tls init …", owner)}
 	}
 	return nil
 }

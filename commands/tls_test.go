@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store/storetest"
 	"signalbox/transport/api/shape"
 )
@@ -25,7 +26,7 @@ func tlsSays(t *testing.T, dir string, code int, line string, texts ...string) s
 	if !strings.Contains(line, "--server") {
 		line += " --data-dir " + dir
 	}
-	got := Execute(t.Context(), strings.Fields(line), Stdio{In: strings.NewReader(""), Out: &out, Err: &talk}, Assets{})
+	got := Execute(t.Context(), strings.Fields(line), cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &talk}, cli.Assets{})
 	all := out.String() + talk.String()
 	if got != code {
 		t.Fatalf("%s: exit code %d, want %d: %s", line, got, code, all)
@@ -43,20 +44,20 @@ func withOwnAuthority(c *config.Config) { c.Server.TLSMode = config.TLSInternal 
 func TestTLSInitPreparesAServer(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(appliancetest.ShortDir(t), "data")
-	tlsSays(t, dir, ExitNotFound, "tls ca", "signalbox tls init")
-	tlsSays(t, dir, ExitUsage, "tls init --name https://nas", "--name: ")
-	tlsSays(t, dir, ExitUsage, "tls init --server https://127.0.0.1:1", "run it on the server")
-	if exists(dir) {
+	tlsSays(t, dir, cli.ExitNotFound, "tls ca", "signalbox tls init")
+	tlsSays(t, dir, cli.ExitUsage, "tls init --name https://nas", "--name: ")
+	tlsSays(t, dir, cli.ExitUsage, "tls init --server https://127.0.0.1:1", "run it on the server")
+	if cli.Exists(dir) {
 		t.Fatal("a refused command made the data directory")
 	}
-	tlsSays(t, dir, ExitOK, "tls init --name NAS.lan --name 192.0.2.10", "Created a new CA", `tls_names = ["nas.lan", "192.0.2.10"]`,
+	tlsSays(t, dir, cli.ExitOK, "tls init --name NAS.lan --name 192.0.2.10", "Created a new CA", `tls_names = ["nas.lan", "192.0.2.10"]`,
 		"SSL_CERT_FILE=", "--control wss://nas.lan:7700/daemon/v2 --ca-file", "https://nas.lan:7700/console/")
-	ca := tlsSays(t, dir, ExitOK, "tls ca")
-	tlsSays(t, dir, ExitOK, "tls init", "Kept the CA")
-	tlsSays(t, dir, ExitOK, "tls bundle", ca)
-	tlsSays(t, dir, ExitOK, "tls", "is not running", "SSL_CERT_FILE=")
-	tlsSays(t, dir, ExitOK, "tls init --replace", "Created a new CA")
-	if tlsSays(t, dir, ExitOK, "tls ca") == ca {
+	ca := tlsSays(t, dir, cli.ExitOK, "tls ca")
+	tlsSays(t, dir, cli.ExitOK, "tls init", "Kept the CA")
+	tlsSays(t, dir, cli.ExitOK, "tls bundle", ca)
+	tlsSays(t, dir, cli.ExitOK, "tls", "is not running", "SSL_CERT_FILE=")
+	tlsSays(t, dir, cli.ExitOK, "tls init --replace", "Created a new CA")
+	if tlsSays(t, dir, cli.ExitOK, "tls ca") == ca {
 		t.Error("--replace kept the authority")
 	}
 }
@@ -67,16 +68,16 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 	s := appliancetest.Start(t, appliancetest.WithConfig(withOwnAuthority),
 		appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSTrustDir = trust }))
 	dir, ca := s.Config.DataDir, filepath.Join(trust, "ca.pem")
-	tlsSays(t, dir, ExitOK, "agents mint web-1", "Z4J_BRAIN_URL="+s.URL(), "tls bundle --data-dir "+dir, trust+"/bundle.pem")
-	tlsSays(t, dir, ExitOK, "console link", s.URL()+"/console", "A browser warns")
-	tlsSays(t, dir, ExitOK, "status", "(internal) has 89d left")
-	tlsSays(t, dir, ExitOK, "tls", s.Appliance().Authority().SHA256, "--brain-url "+s.URL())
+	tlsSays(t, dir, cli.ExitOK, "agents mint web-1", "Z4J_BRAIN_URL="+s.URL(), "tls bundle --data-dir "+dir, trust+"/bundle.pem")
+	tlsSays(t, dir, cli.ExitOK, "console link", s.URL()+"/console", "A browser warns")
+	tlsSays(t, dir, cli.ExitOK, "status", "(internal) has 89d left")
+	tlsSays(t, dir, cli.ExitOK, "tls", s.Appliance().Authority().SHA256, "--brain-url "+s.URL())
 	remote := "tls ca --server " + s.URL() + " --api-key-file " + filepath.Join(dir, server.AdminKeyFile)
-	tlsSays(t, dir, ExitUnreachable, remote, "signalbox tls ca")
-	tlsSays(t, dir, ExitOK, remote+" --ca-file "+ca, s.Appliance().Authority().PEM)
+	tlsSays(t, dir, cli.ExitUnreachable, remote, "signalbox tls ca")
+	tlsSays(t, dir, cli.ExitOK, remote+" --ca-file "+ca, s.Appliance().Authority().PEM)
 	needs.Linux(t)
 	file := filepath.Join(t.TempDir(), "nas.toml")
-	tlsSays(t, dir, ExitOK, "daemon init --config "+file+" --control wss://nas/daemon/v2 --name nas --role target --content "+t.TempDir()+
+	tlsSays(t, dir, cli.ExitOK, "daemon init --config "+file+" --control wss://nas/daemon/v2 --name nas --role target --content "+t.TempDir()+
 		" --receive "+t.TempDir()+" --ca-file "+ca)
 	if text, _ := os.ReadFile(file); !strings.Contains(string(text), "ca_file = "+strconv.Quote(ca)) {
 		t.Errorf("the daemon's configuration lacks the authority:\n%s", text)
@@ -84,7 +85,7 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 	if err := os.Remove(s.Config.AdminSocketPath()); err != nil {
 		t.Fatal(err)
 	}
-	tlsSays(t, dir, ExitOK, "healthcheck")
+	tlsSays(t, dir, cli.ExitOK, "healthcheck")
 
 	// As after a restore on a new machine, only the database knows that there was an authority.
 	s.Stop()
@@ -96,18 +97,18 @@ func TestCommandsFitTheOwnAuthority(t *testing.T) {
 		!strings.Contains(err.Error(), "tls init --replace") {
 		t.Fatalf("start without the authority: %v", err)
 	}
-	tlsSays(t, dir, ExitOK, "tls init --replace")
+	tlsSays(t, dir, cli.ExitOK, "tls init --replace")
 	s.Restart()
 }
 
 func TestAnOverdueCertificateNeedsAPerson(t *testing.T) {
 	t.Parallel()
 	made := appliancetest.ShortDir(t)
-	tlsSays(t, made, ExitOK, "tls init --name nas.lan")
+	tlsSays(t, made, cli.ExitOK, "tls init --name nas.lan")
 	pair := filepath.Join(made, "tls", "server.key")
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now().Add((75*24-1)*time.Hour)),
 		appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSCertFile, c.Server.TLSKeyFile = pair, pair }))
-	tlsSays(t, s.Config.DataDir, ExitOK, "status", "a TLS certificate is missing or about to expire", "nas.lan expires in 15 days")
+	tlsSays(t, s.Config.DataDir, cli.ExitOK, "status", "a TLS certificate is missing or about to expire", "nas.lan expires in 15 days")
 	var status shape.Status
 	s.Do("GET", "/status", nil, http.StatusOK, &status)
 	got := s.Metric(`signalbox_tls_certificate_expiry_timestamp_seconds{name="nas.lan",source="files"}`)

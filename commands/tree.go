@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"signalbox/commands/cli"
 )
 
 // The headings under which the root's help lists its commands.
@@ -20,7 +22,7 @@ const (
 // topCommands are the commands below the root, by name.
 var topCommands = map[string]struct {
 	group string
-	build func(*options) *cobra.Command
+	build func(*cli.Options) *cobra.Command
 }{
 	"serve":      {startGroup, newServeCommand},
 	"console":    {startGroup, newConsoleCommand},
@@ -109,19 +111,19 @@ func topicAlone(args []string) []string {
 }
 
 // newRootCommand is the whole tree.
-func newRootCommand(opts *options) *cobra.Command {
+func newRootCommand(opts *cli.Options) *cobra.Command {
 	return newRootWith(opts, slices.Sorted(maps.Keys(topCommands))...)
 }
 
 // newRootFor is as much of the tree as the arguments can reach: to make the rest takes longer than many commands run.
-func newRootFor(opts *options, args []string) *cobra.Command {
+func newRootFor(opts *cli.Options, args []string) *cobra.Command {
 	if len(args) > 0 && topCommands[args[0]].build != nil && args[0] != "completion" { // its scripts may describe all commands
 		return newRootWith(opts, args[0])
 	}
 	return newRootCommand(opts)
 }
 
-func newRootWith(opts *options, names ...string) *cobra.Command {
+func newRootWith(opts *cli.Options, names ...string) *cobra.Command {
 	root := newBareRoot(opts)
 	for _, group := range []string{startGroup, queuesGroup, roomsGroup, archiveGroup, adminGroup} {
 		root.AddGroup(&cobra.Group{ID: group, Title: group + ":"})
@@ -132,7 +134,11 @@ func newRootWith(opts *options, names ...string) *cobra.Command {
 		cmd.GroupID = topCommands[name].group
 		root.AddCommand(cmd)
 	}
-	opts.addWebFlags(root, names)
+	addWebFlags(opts, root, names)
 	checkUsage(root)
 	return root
+}
+
+func newExitCodesTopic(*cli.Options) *cobra.Command {
+	return &cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: cli.ExitCodesHelp}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -20,7 +21,7 @@ type trendFlags struct {
 	points                               bool
 }
 
-func newTrendsCommand(opts *options) *cobra.Command {
+func newTrendsCommand(opts *cli.Options) *cobra.Command {
 	var f trendFlags
 	cmd := &cobra.Command{
 		Use:   "trends",
@@ -29,33 +30,33 @@ func newTrendsCommand(opts *options) *cobra.Command {
   signalbox trends --since 7d --by task --sort failed
   signalbox trends --by queue --name mail --step 1h --points`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			query, err := f.query(opts.now())
+			query, err := f.query(opts.Now())
 			if err != nil {
 				return err
 			}
-			s := opts.newScope(cmd.Context())
-			var t record[shape.Trend]
-			if err := s.get(cmd.Context(), s.path("trends"), query, &t); err != nil {
+			s := opts.Scope(cmd.Context())
+			var t cli.Record[shape.Trend]
+			if err := s.Get(cmd.Context(), s.Path("trends"), query, &t); err != nil {
 				return err
 			}
-			return opts.print(newDoc("trend", t), func() error {
+			return opts.Print(cli.Doc("trend", t), func() error {
 				if t.V.CountedSince != nil {
-					opts.out.say("counted since %s: earlier tasks were stored by a version without trends", opts.out.stamp(t.V.CountedSince))
+					opts.Out.Say("counted since %s: earlier tasks were stored by a version without trends", opts.Out.Stamp(t.V.CountedSince))
 				}
 				if f.points {
-					return opts.showTrendPoints(&t.V)
+					return showTrendPoints(opts, &t.V)
 				}
 				if t.V.Names > len(t.V.Series) && len(t.V.Series) == f.limit {
-					defer opts.out.say("%d of %d are shown; raise --limit", len(t.V.Series), t.V.Names)
+					defer opts.Out.Say("%d of %d are shown; raise --limit", len(t.V.Series), t.V.Names)
 				}
-				return opts.showTrend(&t.V)
+				return showTrend(opts, &t.V)
 			})
 		},
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&f.since, "since", "", "start: an age such as 7d, or a time (default: 24h before the end)")
 	fs.StringVar(&f.until, "until", "", "end: an age, or a time (default: now)")
-	durationVar(fs, &f.step, "step", 0, "1m, 10m, 1h or 6h (default: the finest that fits)")
+	cli.DurationVar(fs, &f.step, "step", 0, "1m, 10m, 1h or 6h (default: the finest that fits)")
 	fs.StringVar(&f.by, "by", "", "one row for each task, queue or worker")
 	fs.StringVar(&f.name, "name", "", "only this task, queue or worker; needs --by")
 	fs.StringVar(&f.engine, "engine", "", "only the queue of this engine; needs --by queue and --name")
@@ -69,17 +70,17 @@ func newTrendsCommand(opts *options) *cobra.Command {
 }
 
 func (f *trendFlags) query(now time.Time) (url.Values, error) {
-	since, err := timeBound("--since", f.since, now)
+	since, err := cli.TimeBound("--since", f.since, now)
 	if err != nil {
 		return nil, err
 	}
-	until, err := timeBound("--until", f.until, now)
+	until, err := cli.TimeBound("--until", f.until, now)
 	if err != nil {
 		return nil, err
 	}
 	query := shape.TrendQuery{By: f.by, Name: f.name, Engine: f.engine, Sort: f.sort, Limit: &f.limit}
 	query.Since, query.Until = shape.Timestamp(since), shape.Timestamp(until)
-	if d, err := parseDuration(f.since); err == nil && d > 0 && until == "" {
+	if d, err := cli.ParseDuration(f.since); err == nil && d > 0 && until == "" {
 		// The same steps as the console shows, by the server's clock.
 		query.Last, query.Since = shape.TrendSpan(f.since), ""
 	}
@@ -89,32 +90,32 @@ func (f *trendFlags) query(now time.Time) (url.Values, error) {
 	return bind.Values(query), nil
 }
 
-func (o *options) showTrend(t *shape.Trend) error {
+func showTrend(o *cli.Options, t *shape.Trend) error {
 	row := func(name string, s *shape.TrendSeries) []string {
 		rate := "-"
 		if s.FailureRate != nil {
 			rate = shape.Percent(*s.FailureRate)
 		}
-		return []string{cmp.Or(t.Label(s), name), itoa(s.Finished), itoa(s.Failed), rate, itoa(s.Retried), runtimeText(s.P50MS),
-			runtimeText(s.P95MS), number(s.MaxDepth), textSparkline(s.Points.Finished)}
+		return []string{cmp.Or(t.Label(s), name), cli.Itoa(s.Finished), cli.Itoa(s.Failed), rate, cli.Itoa(s.Retried), runtimeText(s.P50MS),
+			runtimeText(s.P95MS), cli.Number(s.MaxDepth), textSparkline(s.Points.Finished)}
 	}
 	var rows [][]string
 	for i := range t.Series {
 		rows = append(rows, row("(other)", &t.Series[i]))
 	}
-	return o.out.table([]string{"NAME", "FINISHED", "FAILED", "FAILURE RATE", "RETRIED", "P50", "P95", "MAX DEPTH", "OVER TIME"},
+	return o.Out.Table([]string{"NAME", "FINISHED", "FAILED", "FAILURE RATE", "RETRIED", "P50", "P95", "MAX DEPTH", "OVER TIME"},
 		append(rows, row("(all)", &t.Total)))
 }
 
-func (o *options) showTrendPoints(t *shape.Trend) error {
+func showTrendPoints(o *cli.Options, t *shape.Trend) error {
 	p := &t.Total.Points
 	rows := make([][]string, min(len(p.Finished), len(p.Failed), len(p.Retried), len(p.P50MS), len(p.P95MS), len(p.Depth)))
 	for i := range rows {
 		from := t.From.Std().Add(time.Duration(int64(i)*t.StepSeconds) * time.Second)
-		rows[i] = []string{o.out.localOr(from, time.RFC3339), itoa(p.Finished[i]), itoa(p.Failed[i]), itoa(p.Retried[i]),
-			runtimeText(p.P50MS[i]), runtimeText(p.P95MS[i]), number(p.Depth[i])}
+		rows[i] = []string{o.Out.LocalOr(from, time.RFC3339), cli.Itoa(p.Finished[i]), cli.Itoa(p.Failed[i]), cli.Itoa(p.Retried[i]),
+			runtimeText(p.P50MS[i]), runtimeText(p.P95MS[i]), cli.Number(p.Depth[i])}
 	}
-	return o.out.table([]string{"FROM", "FINISHED", "FAILED", "RETRIED", "P50", "P95", "MAX DEPTH"}, rows)
+	return o.Out.Table([]string{"FROM", "FINISHED", "FAILED", "RETRIED", "P50", "P95", "MAX DEPTH"}, rows)
 }
 
 func runtimeText(ms *int64) string {

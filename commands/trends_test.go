@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -36,7 +37,7 @@ func TestFailureRatesAreNeverRoundedToNoneOrAll(t *testing.T) {
 	t.Parallel()
 	for want, rate := range map[string]float64{"<0.1%": 5e-7, "12.5%": .125, ">99.9%": .9996, "100%": 1} {
 		var out bytes.Buffer
-		err := newOptions(Stdio{Out: &out}, Assets{}).showTrend(&shape.Trend{Total: shape.TrendSeries{FailureRate: &rate}})
+		err := showTrend(cli.NewOptions(cli.Stdio{Out: &out}, cli.Assets{}), &shape.Trend{Total: shape.TrendSeries{FailureRate: &rate}})
 		if err != nil || !slices.Contains(strings.Fields(out.String()), want) {
 			t.Errorf("want %s: %s, %v", want, &out, err)
 		}

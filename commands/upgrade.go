@@ -7,10 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/rule"
+	"signalbox/commands/cli"
 	"signalbox/store"
 )
 
-func newUpgradeCommand(opts *options) *cobra.Command {
+func newUpgradeCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "upgrade",
 		Short:   "Dry-run an upgrade, or roll one back",
@@ -33,7 +34,7 @@ type rehearsalResult struct {
 	ChangedRules []string `json:"changed_rules,omitempty"`
 }
 
-func newUpgradeRehearseCommand(opts *options) *cobra.Command {
+func newUpgradeRehearseCommand(opts *cli.Options) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:     "rehearse",
@@ -47,7 +48,7 @@ Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade 
 		Example: `  signalbox upgrade rehearse
   signalbox upgrade rehearse --copy-dir /mnt/scratch --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			u, err := opts.newUpkeep(cmd)
+			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
 			}
@@ -55,21 +56,21 @@ Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade 
 			if err != nil {
 				return err
 			}
-			if err := checkPath("--copy-dir", dir); err != nil {
+			if err := cli.CheckPath("--copy-dir", dir); err != nil {
 				return err
 			}
 			began := false
-			r, err := store.Rehearse(cmd.Context(), store.Options{Path: database, Schema: opts.assets.Schema,
+			r, err := store.Rehearse(cmd.Context(), store.Options{Path: database, Schema: opts.Assets.Schema,
 				Migrating: func(p store.Progress) {
 					if began = true; !p.Over {
-						opts.out.say("on a copy: %s", p)
+						opts.Out.Say("on a copy: %s", p)
 					}
 				}}, dir)
 			switch {
 			case err != nil && cmd.Context().Err() != nil:
-				return exitf(ExitFailed, "the dry run was interrupted; nothing was changed")
+				return cli.Exitf(cli.ExitFailed, "the dry run was interrupted; nothing was changed")
 			case err != nil && began:
-				return exitf(ExitFailed, "the dry run failed, and nothing was changed: %v", err)
+				return cli.Exitf(cli.ExitFailed, "the dry run failed, and nothing was changed: %v", err)
 			case err != nil:
 				return err
 			}
@@ -81,35 +82,36 @@ Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade 
 			if err != nil {
 				return err
 			}
-			return opts.showRehearsal(r, rules)
+			return showRehearsal(opts, r, rules)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "copy-dir", "", "directory for the copy (default: the data directory, whose disk gives the true time)")
 	return cmd
 }
 
-func (o *options) showRehearsal(r store.Rehearsal, rules []string) (err error) {
+func showRehearsal(o *cli.Options, r store.Rehearsal, rules []string) (err error) {
 	for _, name := range rules {
-		o.out.say("warning: the upgrade changes automation rule %s. %s", name, rule.ReviewNotice)
+		o.Out.Say("warning: the upgrade changes automation rule %s. %s", name, rule.ReviewNotice)
 	}
 	took, fits := r.SnapshotTime+r.MigrationTime, r.NeededBytes() <= r.FreeBytes
-	doc := newDoc("rehearsal", rehearsalResult{FromSchema: r.From, ToSchema: r.To, Seconds: took.Seconds(),
+	doc := cli.Doc("rehearsal", rehearsalResult{FromSchema: r.From, ToSchema: r.To, Seconds: took.Seconds(),
 		SnapshotSeconds: r.SnapshotTime.Seconds(), SnapshotBytes: r.SnapshotBytes, NeededBytes: r.NeededBytes(),
 		FreeBytes: r.FreeBytes, Fits: fits, ChangedRules: rules})
-	err = o.print(doc, func() error {
+	err = o.Print(doc, func() error {
 		if r.From == r.To {
-			o.out.text("nothing to migrate: the database has schema %d, as this version does", r.To)
+			o.Out.Text("nothing to migrate: the database has schema %d, as this version does", r.To)
 			return nil
 		}
 		const step = 10 * time.Millisecond
-		return o.out.facts(
+		return o.Out.Facts(
 			[2]string{"schema", fmt.Sprintf("%d to %d, migrated without error", r.From, r.To)},
 			[2]string{"time", fmt.Sprintf("%s of downtime, %s of it for the snapshot", took.Round(step), r.SnapshotTime.Round(step))},
-			[2]string{"space", fmt.Sprintf("%s, %s of it for the snapshot", bytesText(r.NeededBytes()), bytesText(r.SnapshotBytes))},
-			[2]string{"free", bytesText(r.FreeBytes)})
+			[2]string{"space", fmt.Sprintf("%s, %s of it for the snapshot", cli.BytesText(r.NeededBytes()), cli.BytesText(r.SnapshotBytes))},
+			[2]string{"free", cli.BytesText(r.FreeBytes)})
 	})
 	if err == nil && !fits {
-		return exitf(ExitFailed, "the upgrade will not fit: free another %s on the disk of the data directory", bytesText(r.NeededBytes()-r.FreeBytes))
+		return cli.Exitf(cli.ExitFailed, "the upgrade will not fit: free another %s on the disk of the data directory",
+			cli.BytesText(r.NeededBytes()-r.FreeBytes))
 	}
 	return err
 }

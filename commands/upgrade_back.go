@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/server"
+	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
@@ -48,8 +49,8 @@ type wayBackResult struct {
 	Dropped   []string         `json:"dropped"`
 }
 
-func newUpgradeRollbackCommand(opts *options) *cobra.Command {
-	var confirm confirmation
+func newUpgradeRollbackCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "rollback",
 		Short: "Roll back to the database snapshot from before the last upgrade",
@@ -61,59 +62,59 @@ If the old version cannot hold work that may have run since the snapshot, the co
 For an archive daemon, see "signalbox daemon rollback".`,
 		Example: `  signalbox upgrade rollback
   signalbox upgrade rollback --data-dir /var/lib/signalbox --yes --json`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return opts.rollBack(cmd, confirm) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return rollBack(opts, cmd, confirm) },
 	}
-	confirm.add(cmd)
+	confirm.Add(cmd)
 	return cmd
 }
 
-func (o *options) rollBack(cmd *cobra.Command, confirm confirmation) error {
-	u, err := o.newUpkeep(cmd)
+func rollBack(o *cli.Options, cmd *cobra.Command, confirm cli.Confirmation) error {
+	u, err := newUpkeep(o, cmd)
 	if err != nil {
 		return err
 	}
-	o.sayNotService(u.cfg)
+	o.SayNotService(u.cfg)
 	database, err := u.database()
 	if err != nil {
 		return err
 	}
 	ctx := cmd.Context()
-	w, err := store.FindWayBack(ctx, database, o.assets.Schema)
+	w, err := store.FindWayBack(ctx, database, o.Assets.Schema)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	o.out.say("Rolling back to schema %d, from the snapshot %s", w.Snapshot.Version, w.Snapshot.Path)
-	lost := o.sayLosses(ctx, w)
+	o.Out.Say("Rolling back to schema %d, from the snapshot %s", w.Snapshot.Version, w.Snapshot.Path)
+	lost := sayLosses(ctx, o, w)
 	if len(w.Drops) > 0 {
-		o.out.say("Left out, because the old version refuses to start with them: %s. Stop the program that made them, such as Litestream.",
-			oneLine(strings.Join(w.Drops, ", ")))
+		o.Out.Say("Left out, because the old version refuses to start with them: %s. Stop the program that made them, such as Litestream.",
+			cli.OneLine(strings.Join(w.Drops, ", ")))
 	}
-	due, err := o.prepareRollback(ctx, w)
+	due, err := prepareRollback(ctx, o, w)
 	if err != nil {
 		return err
 	}
 	if err := w.Busy(); err != nil {
-		return inUse(err, "stop the server first; nothing was changed")
+		return cli.InUse(err, "stop the server first; nothing was changed")
 	}
-	if err := confirm.ask(o, "Roll back?"); err != nil {
+	if err := confirm.Ask(o, "Roll back?"); err != nil {
 		return err
 	}
-	r, err := w.Take(ctx, o.now())
+	r, err := w.Take(ctx, o.Now())
 	if err != nil {
 		return err
 	}
-	if err := o.showRestored(r, newDoc("before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
-		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: nonNil(w.Drops)}), due.doc()); err != nil {
+	if err := o.ShowRestored(r, cli.Doc("before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
+		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: cli.NonNil(w.Drops)}), due.doc()); err != nil {
 		return err
 	}
-	o.out.say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")
+	o.Out.Say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")
 	return nil
 }
 
 // sayLosses returns the counts by key, or nil when they cannot be had.
-func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]int64 {
-	since := dayAndTime(w.Snapshot.Taken.Local(), o.now())
+func sayLosses(ctx context.Context, o *cli.Options, w *store.WayBack) map[string]int64 {
+	since := dayAndTime(w.Snapshot.Taken.Local(), o.Now())
 	tallies := make([]store.Tally, len(losses))
 	for i, l := range losses {
 		tallies[i] = l.tally
@@ -134,7 +135,7 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 		})
 	}
 	if err != nil {
-		o.out.say("You lose everything since %s. It cannot be counted: %s", since, oneLine(err.Error()))
+		o.Out.Say("You lose everything since %s. It cannot be counted: %s", since, cli.OneLine(err.Error()))
 		return nil
 	}
 	lost := map[string]int64{}
@@ -148,15 +149,15 @@ func (o *options) sayLosses(ctx context.Context, w *store.WayBack) map[string]in
 			added = append(added, human.Plural(int(counts[i]), l.one, l.many))
 		}
 	}
-	o.out.say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))
+	o.Out.Say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))
 	if len(shutOut) > 0 {
-		o.out.say("These will work again: %s. Revoke or disable them again.", strings.Join(shutOut, ", "))
+		o.Out.Say("These will work again: %s. Revoke or disable them again.", strings.Join(shutOut, ", "))
 	}
 	if narrowed > 0 {
-		o.out.say("Removed scopes return to %s. Revoke or replace the keys that you narrowed.", human.Plural(narrowed, "API key", "API keys"))
+		o.Out.Say("Removed scopes return to %s. Revoke or replace the keys that you narrowed.", human.Plural(narrowed, "API key", "API keys"))
 	}
 	if lost["archive_jobs"] > 0 {
-		o.out.say("What archive jobs copied, moved or deleted stays as it is on the disks.")
+		o.Out.Say("What archive jobs copied, moved or deleted stays as it is on the disks.")
 	}
 	return lost
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
 )
 
 // releasedDataDir makes a data directory as 0.1.0 left it.
@@ -50,35 +51,35 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	expect := func(t *testing.T, answer string, code int, pattern string, args ...string) {
 		t.Helper()
 		opts, out, talk := r.options(answer, answer != "")
-		opts.assets.Schema = string(schema)
-		got := opts.execute(t.Context(), args)
+		opts.Assets.Schema = string(schema)
+		got := execute(t.Context(), opts, args)
 		if text := talk.String() + out.String(); got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(text) {
 			t.Errorf("%v: exit code %d, want %d and %s in:\n%s", args, got, code, pattern, text)
 		}
 	}
 	back := []string{"upgrade", "rollback"}
-	expect(t, "", ExitUsage, "needs FILE, or --before-upgrade", "restore")
-	expect(t, "", ExitUsage, "not both", append([]string{"restore", "--before-upgrade"}, "x.db")...)
-	expect(t, "", ExitNotFound, "no snapshot", back...)
-	expect(t, "", ExitConflict, "no place for the copy", "upgrade", "rehearse", "--copy-dir", filepath.Join(r.dir, "missing"))
-	expect(t, "", ExitOK, `schema: +7 to \d+, migrated without error\ntime: .*space: +\S+ .iB, .*free: `, "upgrade", "rehearse")
+	expect(t, "", cli.ExitUsage, "needs FILE, or --before-upgrade", "restore")
+	expect(t, "", cli.ExitUsage, "not both", append([]string{"restore", "--before-upgrade"}, "x.db")...)
+	expect(t, "", cli.ExitNotFound, "no snapshot", back...)
+	expect(t, "", cli.ExitConflict, "no place for the copy", "upgrade", "rehearse", "--copy-dir", filepath.Join(r.dir, "missing"))
+	expect(t, "", cli.ExitOK, `schema: +7 to \d+, migrated without error\ntime: .*space: +\S+ .iB, .*free: `, "upgrade", "rehearse")
 	const loss = `You lose everything since \w+day \d\d:\d\d .*: 2 agents, .*These will work again: 1 revoked agent\.` +
 		`.*Removed scopes return to 1 API key\.`
 	t.Run("upgraded", func(t *testing.T) {
 		serveAgain(t, r.dir)
 		var agents struct{ Items []struct{ ID string } }
-		runJSON(t, r, ExitOK, &agents, "agents", "list")
-		runJSON(t, r, ExitOK, &struct{}{}, "agents", "revoke", agents.Items[0].ID, "--yes")
-		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-1")
-		runJSON(t, r, ExitOK, &struct{}{}, "agents", "mint", "lost-2")
-		runJSON(t, r, ExitOK, &struct{}{}, "apikeys", "narrow", "admin", "--scope", "tasks:read", "--yes")
-		expect(t, "", ExitOK, "nothing to migrate", "upgrade", "rehearse")
-		expect(t, "y\n", ExitConflict, loss+".*stop the server first", back...)
+		runJSON(t, r, cli.ExitOK, &agents, "agents", "list")
+		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "revoke", agents.Items[0].ID, "--yes")
+		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "mint", "lost-1")
+		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "mint", "lost-2")
+		runJSON(t, r, cli.ExitOK, &struct{}{}, "apikeys", "narrow", "admin", "--scope", "tasks:read", "--yes")
+		expect(t, "", cli.ExitOK, "nothing to migrate", "upgrade", "rehearse")
+		expect(t, "y\n", cli.ExitConflict, loss+".*stop the server first", back...)
 	})
-	expect(t, "", ExitUsage, loss+".*Confirm with --yes", back...)
-	expect(t, "n\n", ExitFailed, loss+".*nothing changed", back...)
-	expect(t, "y\n", ExitOK, loss+`.*Roll back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
-	expect(t, "y\n", ExitNotFound, "no snapshot of an earlier schema", back...)
+	expect(t, "", cli.ExitUsage, loss+".*Confirm with --yes", back...)
+	expect(t, "n\n", cli.ExitFailed, loss+".*nothing changed", back...)
+	expect(t, "y\n", cli.ExitOK, loss+`.*Roll back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
+	expect(t, "y\n", cli.ExitNotFound, "no snapshot of an earlier schema", back...)
 }
 
 func TestDayAndTime(t *testing.T) {
@@ -100,9 +101,9 @@ func TestADryRunNamesTheRulesThatTheUpgradeChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	opts, _, talk := r.options("", false)
-	opts.assets.Schema = string(schema)
-	code := opts.execute(t.Context(), []string{"upgrade", "dry-run"})
-	if code != ExitOK || !regexp.MustCompile(`rule default/retry-lost\..*unknown_outcome`).MatchString(talk.String()) {
+	opts.Assets.Schema = string(schema)
+	code := execute(t.Context(), opts, []string{"upgrade", "dry-run"})
+	if code != cli.ExitOK || !regexp.MustCompile(`rule default/retry-lost\..*unknown_outcome`).MatchString(talk.String()) {
 		t.Errorf("exit code %d: %s", code, talk)
 	}
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
-func newWorkersCommand(opts *options) *cobra.Command {
+func newWorkersCommand(opts *cli.Options) *cobra.Command {
 	cmd := newWorkersListCommand(opts)
 	cmd.Use, cmd.Short = "workers", "List workers, and show one"
 	cmd.Example = `  signalbox workers
@@ -21,9 +22,9 @@ func newWorkersCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newWorkersListCommand(opts *options) *cobra.Command {
+func newWorkersListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f   filters
+		f   cli.Filters
 		q   shape.WorkersQuery
 		all bool
 	)
@@ -37,37 +38,37 @@ include them. "last seen" marks a state that does not come from the worker's own
 		Example: `  signalbox workers list
   signalbox workers list --queue mail --state online --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if q.State, q.Paged = f.state, true; !all && f.state == "" && !opts.json {
+			if q.State, q.Paged = f.State, true; !all && f.State == "" && !opts.JSON {
 				q.Departed = new(false)
 			}
 			var counted shape.WorkerPage
-			err := runList(opts, listing[shape.Worker]{
-				filters: &f,
-				fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Worker], error) {
-					s := opts.newScope(cmd.Context())
+			err := cli.RunList(opts, cli.Listing[shape.Worker]{
+				Filters: &f,
+				Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Worker], error) {
+					s := opts.Scope(cmd.Context())
 					if q.Departed != nil {
-						err := s.get(cmd.Context(), s.path("workers"), url.Values{"paged": {"true"}, "limit": {"1"}}, &counted)
+						err := s.Get(cmd.Context(), s.Path("workers"), url.Values{"paged": {"true"}, "limit": {"1"}}, &counted)
 						if err != nil {
 							return nil, err
 						}
 					}
-					return fetchPages[shape.Worker](cmd.Context(), s, s.path("workers"), bind.Values(q), &f)
+					return cli.FetchPages[shape.Worker](cmd.Context(), s, s.Path("workers"), bind.Values(q), &f)
 				},
-				header: []string{"NAME", "ENGINE", "STATE", "HOST", "PID", "CONCURRENCY", "ACTIVE", "QUEUES", "LAST HEARTBEAT"},
-				row: func(w shape.Worker) []string {
-					return []string{w.Name, w.Engine, workerState(w), dash(text(w.Hostname)), number(w.PID), number(w.Concurrency),
-						itoa(w.ActiveTasks), dash(strings.Join(w.Queues, ",")), opts.out.when(w.LastHeartbeat)}
+				Header: []string{"NAME", "ENGINE", "STATE", "HOST", "PID", "CONCURRENCY", "ACTIVE", "QUEUES", "LAST HEARTBEAT"},
+				Row: func(w shape.Worker) []string {
+					return []string{w.Name, w.Engine, workerState(w), cli.Dash(cli.Text(w.Hostname)), cli.Number(w.PID), cli.Number(w.Concurrency),
+						cli.Itoa(w.ActiveTasks), cli.Dash(strings.Join(w.Queues, ",")), opts.Out.When(w.LastHeartbeat)}
 				},
 			})(cmd, args)
 			if n := counted.Counts.Departed; err == nil && n > 0 {
-				opts.out.say("%s not shown; --all includes them", human.Plural(n, "departed worker is", "departed workers are"))
+				opts.Out.Say("%s not shown; --all includes them", human.Plural(n, "departed worker is", "departed workers are"))
 			}
 			return err
 		},
 	}
-	f.addState(cmd, "online", "offline", "draining", "unknown")
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue after an earlier page")
+	f.AddState(cmd, "online", "offline", "draining", "unknown")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue after an earlier page")
 	cmd.Flags().StringVar(&q.Engine, "engine", "", "only this engine")
 	cmd.Flags().StringVar(&q.Queue, "queue", "", "only workers that consume this queue")
 	cmd.Flags().StringVar(&q.Search, "search", "", "only names that contain this")
@@ -85,7 +86,7 @@ func workerState(w shape.Worker) string {
 	return w.State
 }
 
-func newQueuesCommand(opts *options) *cobra.Command {
+func newQueuesCommand(opts *cli.Options) *cobra.Command {
 	cmd := newQueuesListCommand(opts)
 	cmd.Use, cmd.Short = "queues", "List queues, and purge one"
 	cmd.Example = `  signalbox queues
@@ -95,9 +96,9 @@ func newQueuesCommand(opts *options) *cobra.Command {
 	return cmd
 }
 
-func newQueuesListCommand(opts *options) *cobra.Command {
+func newQueuesListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f      filters
+		f      cli.Filters
 		engine string
 	)
 	cmd := &cobra.Command{
@@ -105,17 +106,17 @@ func newQueuesListCommand(opts *options) *cobra.Command {
 		Short: "List queues",
 		Example: `  signalbox queues list
   signalbox queues list --engine celery --json`,
-		RunE: runList(opts, listing[shape.Queue]{
-			filters: &f,
-			fetch: func(cmd *cobra.Command, _ []string) (*page[shape.Queue], error) {
-				s := opts.newScope(cmd.Context())
-				return fetchPages[shape.Queue](cmd.Context(), s, s.path("queues"), bind.Values(shape.FleetQuery{Engine: engine, Paged: true}), &f)
+		RunE: cli.RunList(opts, cli.Listing[shape.Queue]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Queue], error) {
+				s := opts.Scope(cmd.Context())
+				return cli.FetchPages[shape.Queue](cmd.Context(), s, s.Path("queues"), bind.Values(shape.FleetQuery{Engine: engine, Paged: true}), &f)
 			},
-			show: opts.showQueues,
+			Show: func(queues []shape.Queue) error { return showQueues(opts, queues) },
 		}),
 	}
-	f.addLimit(cmd)
-	f.addCursor(cmd, "continue after an earlier page")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue after an earlier page")
 	cmd.Flags().StringVar(&engine, "engine", "", "only this engine")
 	return cmd
 }

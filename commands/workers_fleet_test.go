@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
+	"signalbox/commands/cli"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -22,7 +23,7 @@ func TestDepartedWorkersHideNobody(t *testing.T) {
 	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.OfflineAlertGrace = 0 }))
 	run := func(line string) string {
 		var out bytes.Buffer
-		Execute(t.Context(), strings.Fields(line), Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}, Assets{})
+		Execute(t.Context(), strings.Fields(line), cli.Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}, cli.Assets{})
 		return strings.Join(strings.Fields(out.String()), " ")
 	}
 	want := func(line, lacks string, parts ...string) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 // rigWithFailedTask has a Celery task that failed and will succeed when it is retried.
@@ -52,7 +52,7 @@ func TestInteropGeneratedClient(t *testing.T) {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
 	}
-	r.says(commands.ExitOK, "Generated", "projects list")
+	r.says(cli.ExitOK, "Generated", "projects list")
 	r.eventually("the worker ran the task again", func() (bool, any) { return r.runs()["key"] == 2, r.runs() })
 }
 
@@ -82,8 +82,8 @@ func TestInteropReleasedCommandLine(t *testing.T) {
 		{"copies list", "items"},
 		{"audit list --action project", "project.created"},
 	} {
-		r.says(commands.ExitOK, c[1], "%s", c[0])
+		r.says(cli.ExitOK, c[1], "%s", c[0])
 	}
-	r.says(commands.ExitUsage, "--every", "schedules update weekly --every never")
-	r.says(commands.ExitNotFound, "not_found", "tasks list --project none")
+	r.says(cli.ExitUsage, "--every", "schedules update weekly --every never")
+	r.says(cli.ExitNotFound, "not_found", "tasks list --project none")
 }

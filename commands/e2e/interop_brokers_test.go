@@ -17,7 +17,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -113,16 +113,16 @@ q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`)
 	}
 
 	url := "rediss://reader:s3cret%2F%@127.0.0.1:" + port + "/1"
-	r.says(commands.ExitFailed, "certificate that is not trusted", "brokers set --url %s", url)
-	r.says(commands.ExitOK, "Any certificate is accepted", "brokers set --url %s?ssl_cert_reqs=CERT_NONE", url)
-	r.says(commands.ExitFailed, "refuses the user name or password", "brokers set --ca-file %s --url %s", r.caFile, strings.Replace(url, "s3", "", 1))
-	r.says(commands.ExitOK, "No Celery queue was found", "brokers set --ca-file %s --key-prefix typo --url-file %s", r.caFile,
+	r.says(cli.ExitFailed, "certificate that is not trusted", "brokers set --url %s", url)
+	r.says(cli.ExitOK, "Any certificate is accepted", "brokers set --url %s?ssl_cert_reqs=CERT_NONE", url)
+	r.says(cli.ExitFailed, "refuses the user name or password", "brokers set --ca-file %s --url %s", r.caFile, strings.Replace(url, "s3", "", 1))
+	r.says(cli.ExitOK, "No Celery queue was found", "brokers set --ca-file %s --key-prefix typo --url-file %s", r.caFile,
 		r.writeFile("url", `CELERY_BROKER_URL = "`+url+"\"\n"))
-	r.says(commands.ExitOK, "connected", "brokers set --key-prefix=")
-	r.says(commands.ExitOK, "connected", "brokers set --engine rq --url unix://reader:s3cret/%%@%s?db=1", socket)
+	r.says(cli.ExitOK, "connected", "brokers set --key-prefix=")
+	r.says(cli.ExitOK, "connected", "brokers set --engine rq --url unix://reader:s3cret/%%@%s?db=1", socket)
 	r.awaitQueues("celery", "default 3 0 0 -")
 	r.awaitQueues("rq", "default 1 - 1 -")
-	r.says(commands.ExitOK, "connected", "brokers set --key-prefix shop:")
+	r.says(cli.ExitOK, "connected", "brokers set --key-prefix shop:")
 	r.awaitQueues("celery", "default - - - -, mail 6 0 0 -, pdf 1 0 0 -")
 	r.expectNotStored("s3cret", "body-of-a-message")
 
@@ -137,7 +137,7 @@ q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`)
 	}
 
 	// The agent notices too, although its broker_connected stays true.
-	r.says(commands.ExitOK, "deleted", "brokers remove rq --yes")
+	r.says(cli.ExitOK, "deleted", "brokers remove rq --yes")
 	server.stop()
 	r.awaitOutput("the celery broker is unreachable", "status") // without a request to read it
 	r.awaitQueues("celery", "default - - - -, mail - - - -, pdf - - - -")
@@ -192,10 +192,10 @@ func TestInteropBrokerRabbitMQ(t *testing.T) {
 	r.produce(app, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"mail"}`, `{"queue":"pdf"}`)
 
 	url := "pyamqp://reader:s3cret@" + address
-	r.says(commands.ExitFailed, "refuses the user name or password", "brokers set --url %s/shop", strings.Replace(url, "s3", "", 1))
-	r.says(commands.ExitFailed, "no such virtual host", "brokers set --url %s//", url)
-	r.says(commands.ExitOK, "AMQP cannot list them", "brokers set --url %s/typo;%[1]s/shop", url)
-	r.says(commands.ExitOK, "may not read them: ghost.", "brokers set --queue ghost --queue mail --queue pdf")
+	r.says(cli.ExitFailed, "refuses the user name or password", "brokers set --url %s/shop", strings.Replace(url, "s3", "", 1))
+	r.says(cli.ExitFailed, "no such virtual host", "brokers set --url %s//", url)
+	r.says(cli.ExitOK, "AMQP cannot list them", "brokers set --url %s/typo;%[1]s/shop", url)
+	r.says(cli.ExitOK, "may not read them: ghost.", "brokers set --queue ghost --queue mail --queue pdf")
 	r.awaitQueues("celery", "mail 5 - - 0, pdf 1 - - 0")
 	r.awaitOutput("queue pdf has no worker", "status") // although no agent has ever connected
 	r.expectNotStored("s3cret", "body-of-a-message")

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -31,7 +31,7 @@ func (r *rig) submitWork(engine, key, flags string) string {
 	r.t.Helper()
 	name := map[string]string{"rq": "jobs.", "huey": "jobs."}[engine] + "work"
 	var doc struct{ Command struct{ Result shape.Task } }
-	out := r.says(commands.ExitOK, "completed", `commands issue submit-task --engine %s --name %s --args ["%s"] --wait %s`, engine, name, key, flags)
+	out := r.says(cli.ExitOK, "completed", `commands issue submit-task --engine %s --name %s --args ["%s"] --wait %s`, engine, name, key, flags)
 	if err := json.Unmarshal(out, &doc); err != nil {
 		r.t.Fatal(err)
 	}
@@ -68,8 +68,8 @@ func (r *rig) awaitOutput(part, line string) {
 func (r *rig) cancelsOnlyWhatWaits(engine, flags string) {
 	running, release := r.holdWork(engine, flags)
 	r.awaitOutput(`"state":"started"`, "tasks show "+running)
-	r.says(commands.ExitOK, "completed", "tasks cancel %s --yes --wait", r.submitWork(engine, "cancelled", flags))
-	r.says(commands.ExitFailed, "is still running", "tasks cancel %s --yes --wait", running)
+	r.says(cli.ExitOK, "completed", "tasks cancel %s --yes --wait", r.submitWork(engine, "cancelled", flags))
+	r.says(cli.ExitFailed, "is still running", "tasks cancel %s --yes --wait", running)
 	r.submitWork(engine, "after", flags)
 	release()
 	r.awaitOutput(`"state":"success"`, "tasks show "+running)
@@ -84,17 +84,17 @@ func TestInteropEffectsOnRQ(t *testing.T) {
 	bad := r.submitWork("rq", "bad", queue)
 	for i, line := range []string{"tasks retry %s --delay 0s", "dead-letters requeue %s", "commands issue bulk-retry --task-id %s --yes"} {
 		r.awaitOutput(strings.TrimPrefix(bad, "rq:"), "commands issue dlq-list --engine rq --wait")
-		r.says(commands.ExitOK, "completed", line+" --wait", bad)
+		r.says(cli.ExitOK, "completed", line+" --wait", bad)
 		r.awaitRuns("bad", i+2)
-		r.says(commands.ExitFailed, `"status":"failed"`, line+" --wait", "rq:nobody")
+		r.says(cli.ExitFailed, `"status":"failed"`, line+" --wait", "rq:nobody")
 	}
-	r.says(commands.ExitFailed, "job not found", "tasks cancel rq:nobody --yes --wait")
-	r.says(commands.ExitFailed, "no task was retried", "commands issue bulk-retry --engine rq --state failure --yes --wait")
-	r.says(commands.ExitUsage, "it offers bulk_retry, cancel_task", "commands issue rate-limit --task t --rate 1")
+	r.says(cli.ExitFailed, "job not found", "tasks cancel rq:nobody --yes --wait")
+	r.says(cli.ExitFailed, "no task was retried", "commands issue bulk-retry --engine rq --state failure --yes --wait")
+	r.says(cli.ExitUsage, "it offers bulk_retry, cancel_task", "commands issue rate-limit --task t --rate 1")
 	r.cancelsOnlyWhatWaits("rq", queue)
 	r.submitWork("rq", "purged", "--queue unserved")
 	for _, depth := range []int{1, 0} { // the agent refuses any depth but the true one
-		r.says(commands.ExitOK, "completed", "queues purge unserved --depth %d --yes", depth)
+		r.says(cli.ExitOK, "completed", "queues purge unserved --depth %d --yes", depth)
 	}
 }
 
@@ -119,26 +119,26 @@ func TestInteropEffectsOnOtherEngines(t *testing.T) {
 	}
 	for _, engine := range []string{"dramatiq", "huey"} {
 		r.awaitOutput(`"state":"failure"`, "tasks show "+ids[engine])
-		r.says(commands.ExitOK, "completed", `tasks retry %s --args ["again-%s"] --kwargs {} --delay 0s --wait`, ids[engine], engine)
+		r.says(cli.ExitOK, "completed", `tasks retry %s --args ["again-%s"] --kwargs {} --delay 0s --wait`, ids[engine], engine)
 		r.awaitRuns("again-"+engine, 1)
 	}
 	r.awaitOutput(`"task_name":"work"`, "commands issue dlq-list --engine dramatiq --wait")
-	r.says(commands.ExitUsage, "Abortable", "tasks cancel %s --yes", ids["dramatiq"])
-	r.says(commands.ExitUsage, "it offers submit_task", "tasks cancel %s --yes", ids["taskiq"])
-	r.says(commands.ExitUsage, "it offers cancel_task, submit_task", "tasks retry %s", ids["arq"])
-	r.says(commands.ExitUsage, "drops a task", "tasks retry %s --args [] --kwargs {} --delay 5s", ids["huey"])
-	r.says(commands.ExitFailed, "name the engine", "commands issue submit-task --name work --wait")
+	r.says(cli.ExitUsage, "Abortable", "tasks cancel %s --yes", ids["dramatiq"])
+	r.says(cli.ExitUsage, "it offers submit_task", "tasks cancel %s --yes", ids["taskiq"])
+	r.says(cli.ExitUsage, "it offers cancel_task, submit_task", "tasks retry %s", ids["arq"])
+	r.says(cli.ExitUsage, "drops a task", "tasks retry %s --args [] --kwargs {} --delay 5s", ids["huey"])
+	r.says(cli.ExitFailed, "name the engine", "commands issue submit-task --name work --wait")
 	r.cancelsOnlyWhatWaits("huey", "")
 
-	r.says(commands.ExitFailed, "allow_abort_jobs", "tasks cancel arq:nobody --yes --wait")
+	r.says(cli.ExitFailed, "allow_abort_jobs", "tasks cancel arq:nobody --yes --wait")
 	running, release := r.holdWork("arq", "")
 	defer release()
-	r.says(commands.ExitOK, "", "tasks cancel %s --yes", running) // no --wait: the agent gives a slow worker only seconds to confirm
+	r.says(cli.ExitOK, "", "tasks cancel %s --yes", running) // no --wait: the agent gives a slow worker only seconds to confirm
 	r.awaitLog(1, strings.TrimPrefix(running, "arq:")+":work aborted")
 
-	r.says(commands.ExitOK, "completed", "commands issue submit-task --engine dramatiq --name other --queue unserved --wait")
-	r.says(commands.ExitFailed, "counts each message twice", "queues purge unserved --engine dramatiq --depth 1 --yes")
+	r.says(cli.ExitOK, "completed", "commands issue submit-task --engine dramatiq --name other --queue unserved --wait")
+	r.says(cli.ExitFailed, "counts each message twice", "queues purge unserved --engine dramatiq --depth 1 --yes")
 	for _, depth := range []int{2, 0} {
-		r.says(commands.ExitOK, "completed", "queues purge unserved --engine dramatiq --depth %d --yes", depth)
+		r.says(cli.ExitOK, "completed", "queues purge unserved --engine dramatiq --depth %d --yes", depth)
 	}
 }

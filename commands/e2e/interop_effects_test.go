@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -79,7 +79,7 @@ func retryKeepsItsPlace(r *rig) {
 		r.rest(http.MethodGet, "/projects/default/commands/"+low.ID, nil, &low)
 		return low.Status == "completed", low
 	})
-	r.issue(commands.ExitOK, "retry-task", "--task-id", failed[0].ID)
+	r.issue(cli.ExitOK, "retry-task", "--task-id", failed[0].ID)
 	var one struct {
 		BulkRetry shape.BulkRetry `json:"bulk_retry"`
 	}
@@ -109,7 +109,7 @@ func retryKeepsItsPlace(r *rig) {
 
 func runningTaskStaysStarted(r *rig) {
 	held := r.holdWorker()
-	done := r.issue(commands.ExitOK, "reconcile-task", "--task-id", held.ID)
+	done := r.issue(cli.ExitOK, "reconcile-task", "--task-id", held.ID)
 	var answer struct {
 		State string `json:"engine_state"`
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -56,22 +56,22 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 		restarts[name] = doc.Command.ID
 	}
 
-	r.says(commands.ExitFailed, "known are "+stock, "commands issue add-consumer --worker typo@host --queue extra --wait")
-	r.says(commands.ExitFailed, "has a task app.typo", "commands issue rate-limit --task app.typo --rate 1/h --wait")
+	r.says(cli.ExitFailed, "known are "+stock, "commands issue add-consumer --worker typo@host --queue extra --wait")
+	r.says(cli.ExitFailed, "has a task app.typo", "commands issue rate-limit --task app.typo --rate 1/h --wait")
 	purged, kept := newTask("app.add", 1, 1), newTask("app.add", 2, 2)
 	purged.Queue, kept.Queue = "extra", "extra"
 	r.send(purged)
-	r.says(commands.ExitFailed, "mismatch", "queues purge extra --depth 2 --yes")
-	r.says(commands.ExitOK, "completed", "queues purge extra --depth 1 --yes")
+	r.says(cli.ExitFailed, "mismatch", "queues purge extra --depth 2 --yes")
+	r.says(cli.ExitOK, "completed", "queues purge extra --depth 1 --yes")
 	r.send(kept)
-	r.says(commands.ExitOK, "completed", "commands issue add-consumer --worker %s --queue extra --wait", id)
+	r.says(cli.ExitOK, "completed", "commands issue add-consumer --worker %s --queue extra --wait", id)
 	r.awaitRuns(kept.ID, 1)
 	r.awaitRuns(purged.ID, 0)
-	r.says(commands.ExitOK, "completed", "commands issue cancel-consumer --worker %s --queue extra --yes --wait", stock)
+	r.says(cli.ExitOK, "completed", "commands issue cancel-consumer --worker %s --queue extra --yes --wait", stock)
 	r.awaitWorker(stock, "has left the queue", func(w celeryWorker) bool { return !slices.Contains(w.Queues, "extra") })
 	r.awaitOutput(`"state":"success"`, "tasks show "+kept.ID)
-	r.says(commands.ExitFailed, "had already ended", "tasks cancel %s --yes --wait", kept.ID)
-	r.says(commands.ExitOK, "completed", "commands issue submit-task --name app.add --args [40] --kwargs {\"b\":2} --queue second --wait")
+	r.says(cli.ExitFailed, "had already ended", "tasks cancel %s --yes --wait", kept.ID)
+	r.says(cli.ExitOK, "completed", "commands issue submit-task --name app.add --args [40] --kwargs {\"b\":2} --queue second --wait")
 	r.awaitOutput(`"state":"success"`, "tasks list --worker "+restartable)
 
 	r.awaitWorker(restartable, "has restarted", func(w celeryWorker) bool { return !slices.Equal(w.Processes, before[restartable]) })
@@ -79,9 +79,9 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 	r.awaitReported("same processes: Celery restarts a pool only with worker_pool_restarts", "commands show "+restarts[stock])
 	r.awaitWorker(stock, "has not restarted", func(w celeryWorker) bool { return slices.Equal(w.Processes, before[stock]) })
 
-	r.says(commands.ExitOK, "completed", "commands issue pool-resize --worker %s --grow 2 --wait", stock)
+	r.says(cli.ExitOK, "completed", "commands issue pool-resize --worker %s --grow 2 --wait", stock)
 	r.awaitWorker(stock, "has grown", func(w celeryWorker) bool { return len(w.Processes) == 3 })
-	r.says(commands.ExitOK, "completed", "commands issue pool-resize --worker %s --shrink 1 --wait", stock)
+	r.says(cli.ExitOK, "completed", "commands issue pool-resize --worker %s --shrink 1 --wait", stock)
 	r.awaitWorker(stock, "has shrunk", func(w celeryWorker) bool { return len(w.Processes) == 2 })
 	r.awaitOutput(`"pending_count":0`, "queues")
 	r.ruleRetries()
@@ -89,7 +89,7 @@ func TestInteropEffectsOnWorkers(t *testing.T) {
 
 // ruleRetries: a rule follows a chain of real retries to its end, and sees one that helps.
 func (r *rig) ruleRetries() {
-	r.says(commands.ExitOK, "enabled", "rules create again --trigger task_failed --queue interop --exception ValueError --action retry "+
+	r.says(cli.ExitOK, "enabled", "rules create again --trigger task_failed --queue interop --exception ValueError --action retry "+
 		"--times 2 --backoff 1s --recorded-arguments")
 	r.send(newTask("app.check", -7), newTask("app.once", "rule"))
 	r.awaitOutput("retry 1 of 2", "rules runs --state helped")

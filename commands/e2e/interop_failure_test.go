@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -55,7 +55,7 @@ func outage(r *rig) {
 		}
 	}
 	r.checkOneEnd(during, results)
-	if done := r.issue(commands.ExitFailed, "retry-task", "--task-id", during[1].ID); done.Command.Status != "failed" {
+	if done := r.issue(cli.ExitFailed, "retry-task", "--task-id", during[1].ID); done.Command.Status != "failed" {
 		r.t.Errorf("a command after the outage ended as %+v", done.Command)
 	}
 }

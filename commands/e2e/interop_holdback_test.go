@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 func TestInteropAgentKeepsEventsThatAreHeldBack(t *testing.T) {
@@ -22,7 +22,7 @@ func TestInteropAgentKeepsEventsThatAreHeldBack(t *testing.T) {
 			ballast := r.server.fillDisk(8 << 20)
 			r.eventually("status says why", func() (bool, any) {
 				out, code, _ := r.tryCLI("status")
-				return code == commands.ExitDegraded && strings.Contains(string(out), "held back for lack of disk space"), string(out)
+				return code == cli.ExitDegraded && strings.Contains(string(out), "held back for lack of disk space"), string(out)
 			})
 			var tasks []celeryTask
 			for range n {
@@ -30,7 +30,7 @@ func TestInteropAgentKeepsEventsThatAreHeldBack(t *testing.T) {
 			}
 			r.send(tasks...)
 			r.awaitCelery(tasks)
-			if c := r.issue(commands.ExitOK, "cancel-task", "--task-id", "another", "--yes").Command; c.Status != "completed" {
+			if c := r.issue(cli.ExitOK, "cancel-task", "--task-id", "another", "--yes").Command; c.Status != "completed" {
 				t.Errorf("a command behind the events: %+v", c)
 			}
 			seen := r.showAgent().LastSeenAt.Std()

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -28,7 +28,7 @@ func TestInteropWorkerLiveness(t *testing.T) {
 	t.Cleanup(hook.Close)
 	r.notifyChannel("ops", "webhook", map[string]any{"url": hook.URL})
 	for _, trigger := range []string{"worker_offline", "queue_unserved"} {
-		r.says(commands.ExitOK, trigger, "notifications rules create %s --trigger %[1]s --channel ops", trigger)
+		r.says(cli.ExitOK, trigger, "notifications rules create %s --trigger %[1]s --channel ops", trigger)
 	}
 	r.agent = r.mint(agentName)
 	r.startRedis()
@@ -60,8 +60,8 @@ func TestInteropWorkerLiveness(t *testing.T) {
 	r.startDriver()
 	await("each worker has its connection", "online online online online online")
 	r.submitWork("rq", "second", "--queue interop") // although Celery workers have connected since
-	r.says(commands.ExitOK, `"code":"early_ack"`, "workers show survivor@vm")
-	r.says(commands.ExitOK, `"app.add"`, "workers show survivor@vm")
+	r.says(cli.ExitOK, `"code":"early_ack"`, "workers show survivor@vm")
+	r.says(cli.ExitOK, `"app.add"`, "workers show survivor@vm")
 
 	// The paused worker's agent reports this task's start when it resumes, long after the task's worker has died.
 	signal(celery["paused"], syscall.SIGSTOP)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 // newLossRig has a lone worker, a rule that retries lost tasks, and notifications of failures.
@@ -22,8 +22,8 @@ func newLossRig(t *testing.T) *rig {
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(hook.Close)
 	r.notifyChannel("ops", "webhook", map[string]any{"url": hook.URL})
-	r.says(commands.ExitOK, "failures", "notifications rules create failures --trigger task_failed --channel ops")
-	r.says(commands.ExitOK, "again", "rules create again --trigger task_lost --action retry --backoff 1s --channel ops")
+	r.says(cli.ExitOK, "failures", "notifications rules create failures --trigger task_failed --channel ops")
+	r.says(cli.ExitOK, "again", "rules create again --trigger task_lost --action retry --backoff 1s --channel ops")
 	return r
 }
 
@@ -102,7 +102,7 @@ func TestInteropOnlyTheTaskOfAKilledWorkerRunsAgain(t *testing.T) {
 	r.awaitListed("ValueError", "failures", "list")
 	r.awaitListed("task app.gated failed: ValueError", "notifications", "list")
 
-	r.says(commands.ExitOK, "lost", "notifications rules create lost --trigger task_lost --channel ops")
+	r.says(cli.ExitOK, "lost", "notifications rules create lost --trigger task_lost --channel ops")
 	tracked, untracked := newTask("app.gated", "tracked"), newTask("app.untracked", "untracked")
 	r.begin(tracked, untracked)
 	signal(-r.worker.cmd.Process.Pid, syscall.SIGKILL)
@@ -124,11 +124,11 @@ func TestInteropOnlyTheTaskOfAKilledWorkerRunsAgain(t *testing.T) {
 	if got := r.runsByKey(); !maps.Equal(got, map[any]int{"ignore": 1, "good": 1, "bad": 1, "tracked": 2, "untracked": 1}) {
 		t.Errorf("runs: %v", got)
 	}
-	r.says(commands.ExitOK, "1 task was lost", "status")
-	r.says(commands.ExitOK, `"lost":2`, "tasks count")
-	r.says(commands.ExitOK, "acks_late", "bulk-retries start --state lost --dry-run")
-	r.says(commands.ExitOK, "Its outcome is unknown", "tasks explain %s", untracked.ID)
-	r.says(commands.ExitOK, "completed", `tasks retry %s --args ["untracked"] --kwargs {} --wait`, untracked.ID)
+	r.says(cli.ExitOK, "1 task was lost", "status")
+	r.says(cli.ExitOK, `"lost":2`, "tasks count")
+	r.says(cli.ExitOK, "acks_late", "bulk-retries start --state lost --dry-run")
+	r.says(cli.ExitOK, "Its outcome is unknown", "tasks explain %s", untracked.ID)
+	r.says(cli.ExitOK, "completed", `tasks retry %s --args ["untracked"] --kwargs {} --wait`, untracked.ID)
 	r.eventually("the user's retry has run", func() (bool, any) { return r.runsByKey()["untracked"] == 2, r.allExecutions() })
 }
 
@@ -139,11 +139,11 @@ func TestInteropIgnoredAndReplacedTasksAreNotLost(t *testing.T) {
 	r.begin(ignored, replaced)
 	r.awaitVerdict(ignored, task.Unknown)
 	r.awaitVerdict(replaced, task.Unknown)
-	r.says(commands.ExitOK, "ended without a result", "tasks explain %s", ignored.ID)
-	r.says(commands.ExitOK, `"items":[]`, "rules runs")
+	r.says(cli.ExitOK, "ended without a result", "tasks explain %s", ignored.ID)
+	r.says(cli.ExitOK, `"items":[]`, "rules runs")
 
 	// The replacement inherits the id, and ends the task once a worker consumes its queue.
-	r.says(commands.ExitOK, "completed", "commands issue add-consumer --worker %s --queue later --wait", *r.tasks()[replaced.ID].WorkerName)
+	r.says(cli.ExitOK, "completed", "commands issue add-consumer --worker %s --queue later --wait", *r.tasks()[replaced.ID].WorkerName)
 	r.eventually("the replacement has succeeded", func() (bool, any) {
 		got := r.tasks()[replaced.ID]
 		return got.State == task.Success, got

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 // TestInteropRedaction uses Celery's default pool, prefork, under which results and exceptions arrive as their repr.
@@ -49,9 +49,9 @@ func TestInteropRedaction(t *testing.T) {
 		t.Errorf("the result is %s", result)
 	}
 
-	r.issue(commands.ExitOK, "reconcile-task", "--task-id", tasks[1].ID)
+	r.issue(cli.ExitOK, "reconcile-task", "--task-id", tasks[1].ID)
 	out, code, stderr := r.tryCLI("tasks", "retry", tasks[1].ID, "--args", `["[REDACTED]", true]`, "--kwargs", "{}")
-	if code == commands.ExitOK || !strings.Contains(stderr+string(out), "with the real value") {
+	if code == cli.ExitOK || !strings.Contains(stderr+string(out), "with the real value") {
 		t.Errorf("a retry with a masked argument: exit code %d: %s%s", code, stderr, out)
 	}
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -54,14 +55,14 @@ func TestInteropPausedWorkerCausesNoSecondRetry(t *testing.T) {
 	for _, task := range fail("person") {
 		var out strings.Builder
 		code := commands.Execute(t.Context(), []string{"tasks", "retry", task.ID, "--agent", agentName, "--wait", "--data-dir", r.server.dir},
-			commands.Stdio{Out: &out, Err: &out, Env: []string{}}, commands.Assets{})
-		if code != commands.ExitOK || !strings.Contains(out.String(), "completed") || strings.Count(out.String(), "runs the task alone") != 1 {
+			cli.Stdio{Out: &out, Err: &out, Env: []string{}}, cli.Assets{})
+		if code != cli.ExitOK || !strings.Contains(out.String(), "completed") || strings.Count(out.String(), "runs the task alone") != 1 {
 			t.Fatalf("want a completed retry with one caveat, got exit code %d: %s", code, &out)
 		}
 	}
 	last := fail("bulk")[each-1]
 	failed := time.Now()
-	r.says(commands.ExitOK, "completed", "bulk-retries start --engine celery --skip-retried --agent %s --yes --wait", agentName)
+	r.says(cli.ExitOK, "completed", "bulk-retries start --engine celery --skip-retried --agent %s --yes --wait", agentName)
 	r.eventually("the pause is over", func() (bool, any) { return time.Since(failed) > pause, failed })
 	signal(syscall.SIGCONT)
 	r.eventually("the late copies have come", func() (bool, any) { return reporters("task.failed", last.ID) == 2, last.ID })

@@ -23,6 +23,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -191,14 +192,14 @@ func (r *rig) cli(doc any, args ...string) {
 func (r *rig) look(doc any, args ...string) {
 	r.t.Helper()
 	var out, stderr bytes.Buffer
-	stdio := commands.Stdio{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: []string{}}
-	code := commands.Execute(r.t.Context(), append(args, "--data-dir", r.server.dir, "--json"), stdio, commands.Assets{})
+	stdio := cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &stderr, Env: []string{}}
+	code := commands.Execute(r.t.Context(), append(args, "--data-dir", r.server.dir, "--json"), stdio, cli.Assets{})
 	r.decode(doc, args, code, out.Bytes(), stderr.String())
 }
 
 func (r *rig) decode(doc any, args []string, code int, out []byte, stderr string) {
 	r.t.Helper()
-	if code != commands.ExitOK {
+	if code != cli.ExitOK {
 		r.t.Fatalf("signalbox %s: exit code %d: %s%s", strings.Join(args, " "), code, stderr, out)
 	}
 	if err := json.Unmarshal(out, doc); err != nil {
@@ -217,7 +218,7 @@ func (r *rig) tryCLI(args ...string) (stdout []byte, code int, stderr string) {
 	case err != nil:
 		r.t.Fatalf("signalbox %s: %v", strings.Join(args, " "), err)
 	}
-	return out, commands.ExitOK, ""
+	return out, cli.ExitOK, ""
 }
 
 // eventually polls until the condition holds. What the condition returns beside is shown when it never does.

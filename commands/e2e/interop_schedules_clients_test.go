@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -33,7 +33,7 @@ func (r *rig) checkSchedulerControls() {
 	control := func(line, refusal string) {
 		r.t.Helper()
 		out, code, stderr := r.tryCLI(strings.Fields("schedules " + line)...)
-		if code != commands.ExitTimeout && ((code == commands.ExitOK) != (refusal == "") || !strings.Contains(stderr+string(out), refusal)) {
+		if code != cli.ExitTimeout && ((code == cli.ExitOK) != (refusal == "") || !strings.Contains(stderr+string(out), refusal)) {
 			r.t.Fatalf("%s: exit code %d: %s%s", line, code, stderr, out)
 		}
 	}

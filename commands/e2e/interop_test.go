@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/commands"
 	"signalbox/commands/bench"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -233,7 +233,7 @@ func (r *rig) checkCancel() {
 	r.send(waiting)
 	var last issued
 	for _, task := range []celeryTask{waiting, running} {
-		last = r.issue(commands.ExitOK, "cancel-task", "--task-id", task.ID, "--yes")
+		last = r.issue(cli.ExitOK, "cancel-task", "--task-id", task.ID, "--yes")
 		if last.Command.Status != "completed" {
 			r.t.Errorf("cancel_task ended as %+v", last.Command)
 		}
@@ -274,7 +274,7 @@ func (r *rig) checkRetry() {
 	failed := newTask("app.check", -7)
 	r.send(failed)
 	r.awaitSameStates([]celeryTask{failed}, r.awaitCelery([]celeryTask{failed}))
-	done := r.issue(commands.ExitOK, "retry-task", "--task-id", failed.ID, "--args", "[41]", "--kwargs", "{}")
+	done := r.issue(cli.ExitOK, "retry-task", "--task-id", failed.ID, "--args", "[41]", "--kwargs", "{}")
 	var result struct {
 		NewTaskID string `json:"new_task_id"`
 		TaskName  string `json:"task_name"`
@@ -291,7 +291,7 @@ func (r *rig) checkRetry() {
 	if ran := r.executions(result.NewTaskID); len(ran) != 1 || len(ran[0].Args) != 1 || ran[0].Args[0] != 41.0 {
 		r.t.Errorf("the retried task ran as %+v", ran)
 	}
-	refused := r.issue(commands.ExitFailed, "retry-task", "--task-id", failed.ID)
+	refused := r.issue(cli.ExitFailed, "retry-task", "--task-id", failed.ID)
 	if refused.Command.Status != "failed" || !strings.Contains(text(refused.Command.Error), "override_args") {
 		r.t.Errorf("a retry without arguments ended as %s: %s", refused.Command.Status, text(refused.Command.Error))
 	}
@@ -317,9 +317,9 @@ func (r *rig) checkStaysOnline(since time.Time) {
 func (r *rig) checkWaitsForAgent() {
 	r.t.Helper()
 	r.worker.stop()
-	want := commands.ExitOK // a long-poll agent counts as online until it has been silent for the offline time-out
+	want := cli.ExitOK // a long-poll agent counts as online until it has been silent for the offline time-out
 	if r.transport == overWS {
-		want = commands.ExitDegraded
+		want = cli.ExitDegraded
 		r.eventually("the agent is offline", func() (bool, any) {
 			a := r.showAgent()
 			return a.State == "offline" && len(a.Sessions) == 0, a

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/commands"
+	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
@@ -223,7 +223,7 @@ func (r *rig) tally() tally {
 func (r *rig) retryCharges() {
 	r.t.Helper()
 	out, code, stderr := r.tryCLI("bulk-retries", "start", "--engine", "celery", "--name", "week.charge", "--yes")
-	if code != commands.ExitOK && code != commands.ExitNotFound {
+	if code != cli.ExitOK && code != cli.ExitNotFound {
 		r.t.Fatalf("bulk retry: exit code %d: %s%s", code, stderr, out)
 	}
 }

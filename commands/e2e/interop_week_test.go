@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 // TestInteropWeekWithCelery runs the shop of testdata/interop/week.py on four Celery workers and an RQ worker that share one agent,
@@ -26,7 +26,7 @@ func TestInteropWeekWithCelery(t *testing.T) {
 	})
 	r.server.start()
 	r.agent = r.mint(agentName)
-	r.says(commands.ExitOK, "resend", "rules create resend --trigger task_failed --task week.send_* --action retry --times %d "+
+	r.says(cli.ExitOK, "resend", "rules create resend --trigger task_failed --task week.send_* --action retry --times %d "+
 		"--backoff 1s --stop-after 1000", weekRuleRetries)
 	r.startRedis()
 

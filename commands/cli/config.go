@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"signalbox/appliance/config"
+	"signalbox/appliance/ops/recovery/rebuild"
+)
+
+// FindBrainURL is the address agents may use: of the remote server as given, of a local one as it told in addresses.json.
+func (o *Options) FindBrainURL(c *Client) string {
+	if strings.HasPrefix(c.Target, "http") {
+		return c.Base
+	}
+	address, err := o.ReadAddress()
+	if err != nil {
+		return ""
+	}
+	return address
+}
+
+// ReadAddress finds the main listener in the data directory's addresses.json, an object of names to URLs or host:port.
+func (o *Options) ReadAddress() (string, error) {
+	cfg, err := o.LocalConfig()
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(cfg.DataDir, "addresses.json")
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	var raw map[string]any
+	if err := json.Unmarshal(data, &raw); err != nil {
+		return "", fmt.Errorf("read %s: %w", path, err)
+	}
+	for _, name := range []string{"url", "https", "http", "server", "main", "public"} {
+		value, ok := raw[name].(string)
+		if !ok || value == "" {
+			continue
+		}
+		if name == "http" && o.servesTLS() {
+			name = "https" // the listener's name does not tell
+		}
+		if u := addressURL(name, value); u != "" {
+			return u, nil
+		}
+	}
+	return "", fmt.Errorf("read %s: it names no main listener: %w", path, fs.ErrNotExist)
+}
+
+// servesTLS judges by the configuration that this process sees, which in a container is the server's own.
+func (o *Options) servesTLS() bool {
+	cfg, _, _, err := o.LoadConfig(nil)
+	return err == nil && cfg.Server.TLS()
+}
+
+func addressURL(name, value string) string {
+	if u, err := url.Parse(value); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
+		return strings.TrimRight(value, "/")
+	}
+	host, port, err := net.SplitHostPort(value)
+	if err != nil {
+		return ""
+	}
+	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
+		host = "127.0.0.1"
+	}
+	scheme := "http"
+	if name == "https" {
+		scheme = "https"
+	}
+	return scheme + "://" + net.JoinHostPort(host, port)
+}
+
+// LocalConfig is the configuration of the local appliance as far as clients need it: where its data directory and its
+// socket are. A configuration file counts only when it was named or recovered; the rest of the environment is serve's to judge.
+func (o *Options) LocalConfig() (*config.Config, error) {
+	if s := o.Service(); s != nil {
+		return o.serviceConfig(s)
+	}
+	if o.ConfigFile != "" || o.Stdio.Getenv("SIGNALBOX_CONFIG") != "" || o.recoveredConfig() != "" {
+		cfg, _, _, err := o.LoadConfig(nil)
+		if err != nil {
+			return nil, &UsageError{Err: err}
+		}
+		return cfg, nil
+	}
+	cfg := config.Default()
+	if o.DataDir != "" {
+		cfg.DataDir = o.DataDir
+		return cfg, nil
+	}
+	if dir := o.Stdio.Getenv("SIGNALBOX_DATA_DIR"); dir != "" {
+		cfg.DataDir = dir
+	}
+	cfg.Server.AdminSocket = o.Stdio.Getenv("SIGNALBOX_SERVER_ADMIN_SOCKET")
+	return cfg, cmp.Or(CheckPath("SIGNALBOX_DATA_DIR", cfg.DataDir), CheckPath("SIGNALBOX_SERVER_ADMIN_SOCKET", cfg.Server.AdminSocket))
+}
+
+// clientEnv are the SIGNALBOX_ variables that are no settings of the appliance: the ones clients read.
+var clientEnv = [...]string{"SIGNALBOX_SERVER", "SIGNALBOX_API_KEY", "SIGNALBOX_API_KEY_FILE", "SIGNALBOX_CA_FILE", "SIGNALBOX_PROJECT",
+	"SIGNALBOX_DAEMON_CONFIG"}
+
+// SettingFlags gives a command one flag for every setting of the appliance; those given are laid over file and environment.
+type SettingFlags struct{ Given map[string]string }
+
+// LoadConfig loads the configuration with the global flags and the given setting flags on top. A configuration that breaks
+// rules comes back as *config.InvalidError.
+func (o *Options) LoadConfig(s *SettingFlags) (*config.Config, *config.Origins, []config.Warning, error) {
+	cfg, origins, warnings, err := config.Load(o.ConfigSources(s))
+	if service := o.Service(); service != nil && err == nil {
+		service.Resolve(&cfg.Server.AdminSocket, &cfg.Backup.Dir, &cfg.Server.TLSCertFile, &cfg.Server.TLSKeyFile, &cfg.Server.TLSTrustDir)
+	}
+	return cfg, origins, warnings, err
+}
+
+// ConfigSources says where the configuration is read from. The flags may be nil.
+func (o *Options) ConfigSources(s *SettingFlags) config.LoadOptions {
+	flags := map[string]string{}
+	if s != nil {
+		for path, text := range s.Given {
+			flags[path] = text
+		}
+	}
+	if o.DataDir != "" {
+		flags["data_dir"] = o.DataDir
+	}
+	sources := config.LoadOptions{File: cmp.Or(o.ConfigFile, o.recoveredConfig()), Env: o.Stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
+	if service := o.Service(); service != nil {
+		o.AsUnit(service, &sources)
+	}
+	return sources
+}
+
+// recoveredConfig is the file that recover wrote into the data directory, if no other is named.
+func (o *Options) recoveredConfig() string {
+	path := filepath.Join(cmp.Or(o.DataDir, o.Stdio.Getenv("SIGNALBOX_DATA_DIR"), config.Default().DataDir), rebuild.ConfigFile)
+	if o.Stdio.Getenv("SIGNALBOX_CONFIG") != "" || !Exists(path) {
+		return ""
+	}
+	return path
+}

@@ -1,0 +1,205 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/input"
+	"signalbox/transport/api/shape"
+)
+
+// schemaVersion numbers the shape of the JSON documents. It is raised when a field changes its meaning or goes away.
+const schemaVersion = 1
+
+// Printer writes results in the form the caller asked for and remembers whether a document was written.
+type Printer struct {
+	Stdio Stdio
+	opts  *Options
+	Wrote bool
+}
+
+// Print writes the result of a command: doc with --json, and otherwise whatever text writes. A nil text writes nothing.
+func (o *Options) Print(doc Document, text func() error) error {
+	switch {
+	case o.JSON:
+		return o.Out.document(doc)
+	case text == nil:
+		return nil
+	}
+	return text()
+}
+
+// Line is the text of a result that takes one line.
+func (p *Printer) Line(format string, args ...any) func() error {
+	return func() error {
+		p.Text(format, args...)
+		return nil
+	}
+}
+
+// document writes fields as one JSON object. The values are marshalled in order after schema_version.
+func (p *Printer) document(fields Document) error {
+	p.Wrote = true
+	line, err := encodeObject(fields)
+	if err != nil {
+		return err
+	}
+	if p.Stdio.IsTerminal {
+		var buf bytes.Buffer
+		if err := json.Indent(&buf, line, "", "  "); err != nil {
+			return fmt.Errorf("indent document: %w", err)
+		}
+		line = buf.Bytes()
+	}
+	return p.WriteLine(line)
+}
+
+// WriteLine writes line and a line break to stdout.
+func (p *Printer) WriteLine(line []byte) error {
+	if _, err := p.Stdio.Out.Write(append(line, '\n')); err != nil {
+		return fmt.Errorf("write result: %w", err)
+	}
+	return nil
+}
+
+// Document is the JSON form of a result. Its fields keep their order.
+type Document []field
+
+// Doc returns a document with one field.
+func Doc(name string, value any) Document { return Document{{name, value}} }
+
+// With returns a copy of d with one more field.
+func (d Document) With(name string, value any) Document { return d.And(Doc(name, value)) }
+
+// And returns a copy of d followed by the fields of others.
+func (d Document) And(others ...Document) Document { return slices.Concat(d, slices.Concat(others...)) }
+
+type field struct {
+	name  string
+	value any
+}
+
+func encodeObject(fields []field) ([]byte, error) {
+	var buf bytes.Buffer
+	fmt.Fprintf(&buf, `{"schema_version":%d`, schemaVersion)
+	for _, f := range fields {
+		value, err := Marshal(f.value)
+		if err != nil {
+			return nil, fmt.Errorf("encode %s: %w", f.name, err)
+		}
+		fmt.Fprintf(&buf, ",%q:", f.name)
+		buf.Write(value)
+	}
+	buf.WriteByte('}')
+	return buf.Bytes(), nil
+}
+
+// Marshal encodes on one line and leaves <, > and & as they are: the output is for programs, not for a page.
+func Marshal(v any) ([]byte, error) {
+	var buf bytes.Buffer
+	enc := json.NewEncoder(&buf)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(v); err != nil {
+		return nil, err
+	}
+	return bytes.TrimRight(buf.Bytes(), "\n"), nil
+}
+
+// Say writes a line of talk to stderr.
+func (p *Printer) Say(format string, args ...any) {
+	fmt.Fprintln(p.Stdio.Err, Printable(fmt.Sprintf(format, args...)))
+}
+
+// Table writes aligned columns. Rows hold one cell a column.
+func (p *Printer) Table(header []string, rows [][]string) error {
+	p.Wrote = true
+	return WriteTable(p.Stdio.Out, header, rows)
+}
+
+// WriteTable is Printer.Table for any writer.
+func WriteTable(out io.Writer, header []string, rows [][]string) error {
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	if len(header) > 0 {
+		fmt.Fprintln(w, strings.Join(header, "\t"))
+	}
+	for _, row := range rows {
+		for i, cell := range row {
+			row[i] = OneLine(cell)
+		}
+		fmt.Fprintln(w, strings.Join(row, "\t"))
+	}
+	if err := w.Flush(); err != nil {
+		return fmt.Errorf("write table: %w", err)
+	}
+	return nil
+}
+
+// Facts writes "name: value" lines with the values aligned. Empty values and absent times are left out.
+func (p *Printer) Facts(pairs ...[2]string) error {
+	rows := make([][]string, 0, len(pairs))
+	for _, pair := range pairs {
+		if pair[1] != "" && pair[1] != "-" {
+			rows = append(rows, []string{pair[0] + ":", pair[1]})
+		}
+	}
+	return p.Table(nil, rows)
+}
+
+// Text writes a line of result.
+func (p *Printer) Text(format string, args ...any) {
+	p.Wrote = true
+	fmt.Fprintf(p.Stdio.Out, format+"\n", args...)
+}
+
+// wireTime is RFC 3339 in UTC with the server's precision, always of one width.
+const wireTime = "2006-01-02T15:04:05.000000Z"
+
+// When formats a time for a table: local and to the second on a terminal, RFC 3339 when piped, "-" when absent.
+func (p *Printer) When(t *shape.Time) string {
+	if t == nil || t.Std().IsZero() {
+		return "-"
+	}
+	return p.LocalOr(t.Std().UTC(), wireTime)
+}
+
+// WhenIn formats a time of a schedule. A terminal shows it in the schedule's zone, where it agrees with the cron expression.
+func (p *Printer) WhenIn(t *shape.Time, zone string) string {
+	if location, err := input.Zone(zone); err == nil && p.Stdio.IsTerminal && t != nil {
+		return t.Std().In(location).Format(time.DateTime + " MST")
+	}
+	return p.When(t)
+}
+
+// LocalOr formats a time as local on a terminal, and in the given layout when piped.
+func (p *Printer) LocalOr(t time.Time, layout string) string {
+	if p.Stdio.IsTerminal {
+		return t.In(p.opts.Now().Location()).Format(time.DateTime)
+	}
+	return t.Format(layout)
+}
+
+// Relative formats a time for a sentence: "5s ago" on a terminal, otherwise as when does.
+func (p *Printer) Relative(t *shape.Time) string {
+	if !p.Stdio.IsTerminal || t == nil || t.Std().IsZero() {
+		return p.When(t)
+	}
+	return human.Relative(t.Std().Sub(p.opts.Now()))
+}
+
+// Stamp is the time of a stream line: the clock on a terminal, RFC 3339 when piped.
+func (p *Printer) Stamp(t *shape.Time) string {
+	if t == nil || t.Std().IsZero() {
+		return "-"
+	}
+	if p.Stdio.IsTerminal {
+		return t.Std().Local().Format("15:04:05.000")
+	}
+	return t.Std().UTC().Format(wireTime)
+}

@@ -1,0 +1,217 @@
+package commands
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// webPage is the page of the console that shows what some commands show.
+type webPage struct {
+	commands string    // separated by ", "
+	path     string    // below the console; without a leading slash, below the project. Flags replace what its query has. May end in #section
+	find     webFinder // turns the first argument into the rest of the path
+	filters  []webFilter
+}
+
+// webFilter carries a flag over into the page's query. A flag without a name there is for the page's finder, which gets the first
+// such flag in place of an argument.
+type webFilter struct {
+	flag, name string
+	value      webFinder // nil: as it was typed
+}
+
+// webFinder turns what was typed into its form in a URL. A result with a leading slash is a whole path below the console.
+type webFinder func(o *cli.Options, cmd *cobra.Command, text string) (string, error)
+
+func webPages() []webPage {
+	same := func(flag string) webFilter { return webFilter{flag, flag, nil} }
+	state, status, since := same("state"), webFilter{"state", "status", nil}, webTime("since")
+	contents := []webFilter{{"daemon", "daemon", idInArchive(kindDaemon)}, {"verdict", "verdict", webVerdicts}, same("unsafe")}
+	return []webPage{
+		{"status", "/", nil, nil},
+		{"failures list", "failures?state=any", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
+		{"failures show", "failures", idInProject("failure"), nil},
+		{"tasks list", "tasks", nil, []webFilter{state, since, webTime("until"), same("name"), same("search"), same("containing"), same("sort"), same("queue"),
+			same("worker"), same("priority"), {"failure", "failure", idInProject("failure")}}},
+		{"tasks show, tasks tree, tasks explain", "tasks", webTask, nil},
+		{"events list, events tail", "tasks#events", webTaskOfEvents, []webFilter{{flag: "task-id"}, {flag: "engine"}}},
+		{"commands list, commands watch", "commands", idInProject("command"), []webFilter{status, since, same("action"),
+			{"agent", "agent_id", idInProject("agent")}}},
+		{"commands show, commands explain", "commands", webCommand, nil},
+		{"bulk-retries list", "bulk-retries", nil, []webFilter{same("open")}},
+		{"bulk-retries show, bulk-retries watch", "bulk-retries", webBulkRetry, []webFilter{status}},
+		{"schedules list", "schedules", nil, []webFilter{same("engine"), same("scheduler"), same("source"), {"state", "enabled", webEnabled}}},
+		{"schedules show, schedules explain", "schedules", idInProject("schedule"), nil},
+		{"rules list", "automation", nil, nil},
+		{"rules show", "automation", webAutomation, nil},
+		{"rules runs", "automation", webAutomation, []webFilter{state}},
+		{"fires list", "fires", nil, []webFilter{status, since, {"schedule", "schedule_id", idInProject("schedule")}}},
+		{"fires show, fires explain", "fires", idInProject("fire"), nil},
+		{"trends", "trends", nil, []webFilter{since, webTime("until"), same("step"), same("by"), same("name"), same("engine"), same("sort"), same("limit"),
+			{"points", "as", func(*cli.Options, *cobra.Command, string) (string, error) { return "table", nil }}}},
+		{"workers, workers list", "workers", nil, []webFilter{state, same("engine"), same("queue"), {"search", "name", nil}, same("all")}},
+		{"workers show", "workers", webWorker, nil},
+		{"queues, queues list", "queues", nil, []webFilter{same("engine")}},
+		{"brokers show", "queues", nil, nil},
+		{"agents list", "agents", nil, []webFilter{state, {"revoked", "include_revoked", nil}}},
+		{"agents show", "agents", idInProject("agent"), nil},
+		{"notifications list", "notifications", nil, []webFilter{state, {"channel", "channel_id", webChannel}}},
+		{"notifications show", "notifications", webNotification, nil},
+		{"notifications channels list", "notifications/channels", nil, nil},
+		{"notifications rules list", "notifications/rules", nil, nil},
+		{"audit list", "audit", nil, []webFilter{since, same("outcome"), {"action", "action_prefix", nil}, {"user", "user_id", nil}}},
+
+		{"rooms list", "/rooms", nil, []webFilter{{"archived", "include_archived", nil}}},
+		{"rooms show, rooms tail", "/rooms", idInRooms(cli.KindRoom), nil},
+		{"rooms roles list, rooms links list", "/rooms#room-about", idInRooms(cli.KindRoom), nil},
+		{"rooms explain", "/messages", webMessage, []webFilter{{"agent", "agent", idInRooms(cli.KindRoomAgent)}}},
+		{"roomagents list", "/room-agents", nil, []webFilter{{"room", "room", idInRooms(cli.KindRoom)}}},
+		{"roomagents show", "/room-agents", idInRooms(cli.KindRoomAgent), nil},
+		{"connections list", "/room-agents", webConnections, []webFilter{{flag: "agent"}}},
+		{"connections show", "/room-agents#connections", webConnection, nil},
+
+		{"jobs list", "/jobs", nil, []webFilter{state, same("open"), same("operation"), {"daemon", "daemon", idInArchive(kindDaemon)}}},
+		{"jobs show, jobs explain, jobs watch", "/jobs", webJob, nil},
+		{"daemons list, daemons show, inventory resources, inventory storage", "/daemons", idInArchive(kindDaemon), nil},
+		{"routes list", "/routes", nil, []webFilter{{"removed", "include_removed", nil}}},
+		{"routes show", "/routes", idInArchive(kindRoute), nil},
+		{"jobs preview show", "/previews", webAsTyped, nil},
+		{"copies", "/copies", nil, contents},
+		{"copies list", "/copies", webContentsNamed, contents},
+		{"copies show", "/copies", webContent, nil},
+		{"batches list, batches queue", "/batches", nil, nil},
+		{"batches show, batches watch", "/batches", webIDAt("batches"), nil},
+		{"batches items", "/batches", webIDAt("batches"), []webFilter{state}},
+		{"policies list", "/policies", nil, nil},
+		{"policies show", "/policies", webIDAt("archive", "policies"), []webFilter{same("verdict")}},
+
+		{"projects list, projects show", "/projects", nil, nil},
+		{"people list, people show", "/people", idInRooms(cli.KindPerson), nil},
+		{"members list", "members", nil, nil},
+		{"invitations list", "/invitations", nil, nil},
+		{"sessions list", "/sessions", nil, []webFilter{{"person", "person_id", idInRooms(cli.KindPerson)}}},
+		{"apikeys list", "/keys", nil, nil},
+	}
+}
+
+// webTime leaves a duration as it is, so that the link still means "the last hour" tomorrow.
+func webTime(flag string) webFilter {
+	return webFilter{flag, flag, func(o *cli.Options, _ *cobra.Command, text string) (string, error) {
+		if _, err := cli.ParseDuration(text); err == nil {
+			return text, nil
+		}
+		return cli.TimeBound("--"+flag, text, o.Now())
+	}}
+}
+
+func webEnabled(_ *cli.Options, _ *cobra.Command, state string) (string, error) {
+	return fmt.Sprint(state == "enabled"), nil
+}
+
+func idInProject(kind string) webFinder {
+	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+		s := o.Scope(cmd.Context())
+		return s.Resolve(cmd.Context(), kind, text)
+	}
+}
+
+func idInRooms(kind string) webFinder {
+	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+		_, id, err := o.Find(cmd.Context(), kind, text)
+		return id, err
+	}
+}
+
+func idInArchive(kind string) webFinder {
+	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+		_, found, err := Find(cmd.Context(), o, kind, text)
+		return found.ID, err
+	}
+}
+
+func webTask(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	s := o.Scope(cmd.Context())
+	t, err := findTask(cmd.Context(), s, taskRef{engine: cmd.Flag("engine").Value.String(), taskID: text})
+	return cli.APIPath(t.V.Engine, t.V.TaskID)[1:], err
+}
+
+func webTaskOfEvents(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	if text == "" {
+		return "", cli.Usagef("--web: needs --task-id, since the console shows events on the page of their task")
+	}
+	return webTask(o, cmd, text)
+}
+
+// webConnections leads to one agent's connections, or else to the list that says which agents are connected.
+func webConnections(o *cli.Options, cmd *cobra.Command, agent string) (string, error) {
+	if agent == "" {
+		return "/room-agents", nil
+	}
+	return idInRooms(cli.KindRoomAgent)(o, cmd, agent)
+}
+
+// webConnection leads to the agent that has a connection.
+func webConnection(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	c, id, err := o.Find(cmd.Context(), cli.KindConnection, text)
+	if err != nil {
+		return "", err
+	}
+	var found shape.Connection
+	err = c.Get(cmd.Context(), cli.APIPath("connections", id), nil, &found)
+	return found.Agent.ID, err
+}
+
+// webCommand leads to the job, or else the daemon, of a command to a daemon.
+func webCommand(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	at, err := onAnyPlane(o, cmd, text)
+	switch {
+	case err != nil || at.kind == planeAgentCommand:
+		return at.id, err
+	case at.kind == planeJob:
+		return cli.APIPath("jobs", at.id), nil
+	}
+	var e shape.DaemonCommandExplanation
+	if err = at.client.Get(cmd.Context(), cli.APIPath("archive", "commands", at.id, "explain"), nil, &e); e.Job != nil {
+		return cli.APIPath("jobs", e.Job.ID), err
+	}
+	return cli.APIPath("daemons", e.Command.DaemonID), err
+}
+
+func webBulkRetry(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	_, id, err := resolveBulkRetry(o, cmd, text)
+	return id, err
+}
+
+func webChannel(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	_, channel, err := resolveChannel(cmd.Context(), o, text)
+	return channel.V.ID, err
+}
+
+func webAutomation(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	_, r, err := findRule(cmd.Context(), o, text)
+	return r.V.ID, err
+}
+
+func webNotification(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	_, id, err := resolveNotification(cmd.Context(), o, text)
+	return id, err
+}
+
+func webMessage(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	c := o.Client()
+	return findItem(cmd.Context(), c, text)
+}
+
+func webJob(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
+	_, job, err := findJob(cmd.Context(), o, text)
+	return job.V.ID, err
+}
+
+func webWorker(o *cli.Options, cmd *cobra.Command, ref string) (string, error) {
+	_, id, err := findWorker(cmd.Context(), o, ref)
+	return id, err
+}
