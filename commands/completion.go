@@ -1,13 +1,11 @@
 package commands
 
 import (
-	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
-	"signalbox/transport/api/shape"
 )
 
 func newCompletionCommand(opts *cli.Options) *cobra.Command {
@@ -44,23 +42,4 @@ reached.`,
 		},
 	}
 	return cmd
-}
-
-func completeAgents(o *cli.Options) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
-		defer cancel()
-		s := o.Scope(ctx)
-		var agents []cli.Record[shape.Agent]
-		if err := s.Get(ctx, s.Path("agents"), nil, &agents); err != nil {
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		}
-		var names []string
-		for _, a := range agents {
-			if strings.HasPrefix(a.V.Name, prefix) {
-				names = append(names, cli.OneLine(a.V.Name)+"\t"+a.V.State)
-			}
-		}
-		return names, cobra.ShellCompDirectiveNoFileComp
-	}
 }

@@ -8,12 +8,13 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/commands/cli"
+	"signalbox/commands/queues"
 	"signalbox/transport/api/shape"
 )
 
 // newCommandsWithExplain adds to `signalbox commands` what needs both the task queues and the archive.
 func newCommandsWithExplain(opts *cli.Options) *cobra.Command {
-	cmd := newCommandsCommand(opts, pointToArchive)
+	cmd := queues.NewCommandsCommand(opts, pointToArchive)
 	cmd.AddCommand(newCommandsExplainCommand(opts))
 	return cmd
 }
@@ -43,44 +44,9 @@ prefix must be unique across all three.`,
 			if err := s.Get(cmd.Context(), s.Path("commands", id, "explain"), nil, &e); err != nil {
 				return err
 			}
-			return opts.Print(cli.Doc("explanation", e), func() error { return ShowExplanation(opts, e.V) })
+			return opts.Print(cli.Doc("explanation", e), func() error { return queues.ShowExplanation(opts, e.V) })
 		},
 	}
-}
-
-func ShowExplanation(o *cli.Options, e shape.CommandExplanation) error {
-	o.SaySentences(e.Summary, e.Sentences)
-	if len(e.Candidates) > 0 {
-		o.Out.Text("\nCandidates:")
-		rows := make([][]string, 0, len(e.Candidates))
-		for _, c := range e.Candidates {
-			rows = append(rows, []string{c.Transport, cli.Dash(cli.Text(c.WorkerID)), c.SessionID, cli.YesNo(c.Eligible), c.Reason})
-		}
-		if err := o.Out.Table([]string{"TRANSPORT", "WORKER", "SESSION", "ELIGIBLE", "REASON"}, rows); err != nil {
-			return err
-		}
-	}
-	if e.Next.What != "" {
-		at := ""
-		if e.Next.At != nil {
-			at = ", " + o.Out.Relative(e.Next.At)
-		}
-		o.Out.Text("\nNext: %s%s", cli.Printable(e.Next.What), at)
-	}
-	return showDeliveries(o, e.Deliveries)
-}
-
-func showDeliveries(o *cli.Options, deliveries []shape.Delivery) error {
-	if len(deliveries) == 0 {
-		return nil
-	}
-	o.Out.Text("\nDeliveries:")
-	rows := make([][]string, 0, len(deliveries))
-	for _, d := range deliveries {
-		rows = append(rows, []string{cli.Dash(cli.Itoa(d.Attempt)), d.Transport, cli.Dash(cli.Text(d.WorkerID)), d.Outcome,
-			o.Out.When(&d.ClaimedAt), o.Out.When(d.SentAt), o.Out.When(d.AckedAt), o.Out.When(d.FinishedAt), cli.Text(d.Reason)})
-	}
-	return o.Out.Table([]string{"ATTEMPT", "TRANSPORT", "WORKER", "OUTCOME", "CLAIMED", "SENT", "ACKED", "FINISHED", "REASON"}, rows)
 }
 
 // planeID is what an id of `commands explain` stands for: a command to an agent, a command to a daemon, or a job.
@@ -100,7 +66,7 @@ const (
 // the archive jobs, in this order. A beginning of an id must be unique among all of them.
 func onAnyPlane(o *cli.Options, cmd *cobra.Command, arg string) (planeID, error) {
 	ctx := cmd.Context()
-	s, id, agentErr := resolveCommand(o, cmd, arg)
+	s, id, agentErr := queues.ResolveCommand(o, cmd, arg)
 	if agentErr != nil && !fault.Is(agentErr, fault.NotFound) {
 		return planeID{}, agentErr // also what is no id
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
+	"signalbox/commands/queues"
 )
 
 // The headings under which the root's help lists its commands.
@@ -33,20 +34,20 @@ var topCommands = map[string]struct {
 	"version":    {startGroup, newVersionCommand},
 	"completion": {startGroup, newCompletionCommand},
 
-	"agents":       {queuesGroup, newAgentsCommand},
-	"tasks":        {queuesGroup, newTasksCommand},
-	"failures":     {queuesGroup, newFailuresCommand},
-	"events":       {queuesGroup, newEventsCommand},
-	"trends":       {queuesGroup, newTrendsCommand},
-	"workers":      {queuesGroup, newWorkersCommand},
-	"queues":       {queuesGroup, newQueuesCommand},
-	"brokers":      {queuesGroup, newBrokersCommand},
+	"agents":       {queuesGroup, queues.NewAgentsCommand},
+	"tasks":        {queuesGroup, queues.NewTasksCommand},
+	"failures":     {queuesGroup, queues.NewFailuresCommand},
+	"events":       {queuesGroup, queues.NewEventsCommand},
+	"trends":       {queuesGroup, queues.NewTrendsCommand},
+	"workers":      {queuesGroup, queues.NewWorkersCommand},
+	"queues":       {queuesGroup, queues.NewCommand},
+	"brokers":      {queuesGroup, queues.NewBrokersCommand},
 	"commands":     {queuesGroup, newCommandsWithExplain},
-	"schedules":    {queuesGroup, newSchedulesCommand},
-	"fires":        {queuesGroup, newFiresCommand},
-	"rules":        {queuesGroup, newAutomationCommand},
-	"bulk-retries": {queuesGroup, newBulkRetriesCommand},
-	"dead-letters": {queuesGroup, newDeadLettersCommand},
+	"schedules":    {queuesGroup, queues.NewSchedulesCommand},
+	"fires":        {queuesGroup, queues.NewFiresCommand},
+	"rules":        {queuesGroup, queues.NewRulesCommand},
+	"bulk-retries": {queuesGroup, queues.NewBulkRetriesCommand},
+	"dead-letters": {queuesGroup, queues.NewDeadLettersCommand},
 
 	"rooms":       {roomsGroup, newRoomsCommand},
 	"roomagents":  {roomsGroup, newRoomAgentsCommand},

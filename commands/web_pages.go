@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
+	"signalbox/commands/queues"
 	"signalbox/transport/api/shape"
 )
 
@@ -135,7 +136,7 @@ func idInArchive(kind string) webFinder {
 
 func webTask(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
 	s := o.Scope(cmd.Context())
-	t, err := findTask(cmd.Context(), s, taskRef{engine: cmd.Flag("engine").Value.String(), taskID: text})
+	t, err := queues.FindTask(cmd.Context(), s, queues.TaskRef{Engine: cmd.Flag("engine").Value.String(), TaskID: text})
 	return cli.APIPath(t.V.Engine, t.V.TaskID)[1:], err
 }
 
@@ -182,7 +183,7 @@ func webCommand(o *cli.Options, cmd *cobra.Command, text string) (string, error)
 }
 
 func webBulkRetry(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, id, err := resolveBulkRetry(o, cmd, text)
+	_, id, err := queues.ResolveBulkRetry(o, cmd, text)
 	return id, err
 }
 
@@ -192,7 +193,7 @@ func webChannel(o *cli.Options, cmd *cobra.Command, text string) (string, error)
 }
 
 func webAutomation(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, r, err := findRule(cmd.Context(), o, text)
+	_, r, err := queues.FindRule(cmd.Context(), o, text)
 	return r.V.ID, err
 }
 
@@ -212,6 +213,6 @@ func webJob(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
 }
 
 func webWorker(o *cli.Options, cmd *cobra.Command, ref string) (string, error) {
-	_, id, err := findWorker(cmd.Context(), o, ref)
+	_, id, err := queues.FindWorker(cmd.Context(), o, ref)
 	return id, err
 }

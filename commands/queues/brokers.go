@@ -1,0 +1,185 @@
+package queues
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// NewBrokersCommand builds `signalbox brokers`.
+func NewBrokersCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "brokers",
+		Short:   "Read queue depths from Redis or RabbitMQ",
+		Example: "  signalbox brokers set\n  signalbox brokers show",
+	}
+	cmd.AddCommand(newBrokersSetCommand(opts), newBrokersShowCommand(opts), newBrokersRemoveCommand(opts))
+	return cmd
+}
+
+func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
+	var (
+		body                               shape.SetBroker
+		urlFile, caFile, prefix, separator string
+	)
+	cmd := &cobra.Command{
+		Use:   "set",
+		Short: "Set up or change the broker of an engine",
+		Long: `Set up the broker of an engine, and read it once. The server only reads; the URL is stored encrypted and never shown again.
+Give the URL as it is in Celery's broker_url. For a new broker, a terminal asks for it. What you leave out stays as it is.
+A broker that cannot be read is saved too, and the exit code is 1. Needs the admin role.`,
+		Example: `  signalbox brokers set
+  printenv CELERY_BROKER_URL | signalbox brokers set --url-file - --key-prefix shop:
+  signalbox brokers set --url-file rabbitmq.url --ca-file ca.pem --queue mail --queue reports
+  signalbox brokers set --engine rq --url-file redis.url`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 { // not quoted: it is probably the URL
+				return cli.Usagef("takes no argument: give the URL with --url-file or --url")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			body.KeyPrefix, body.Separator = cli.IfChanged(cmd, "key-prefix", prefix), cli.IfChanged(cmd, "separator", separator)
+			s := opts.Scope(cmd.Context())
+			if err := s.Err(); err != nil {
+				return err
+			}
+			switch {
+			case urlFile != "":
+				if body.URL, err = opts.ReadText("--url-file", urlFile, cli.MaxSecretFile); err == nil && strings.TrimSpace(body.URL) == "" {
+					err = cli.Usagef("--url-file: is empty")
+				}
+			case body.URL == "":
+				body.URL, err = askBrokerURL(opts, cmd, s, body.Engine)
+			}
+			if err == nil && caFile != "" {
+				body.CA, err = opts.ReadText("--ca-file", caFile, cli.MaxSecretFile)
+			}
+			if err != nil {
+				return err
+			}
+			var b cli.Record[shape.Broker]
+			if err := s.Post(cmd.Context(), s.Path("brokers"), body, &b); err != nil {
+				return err
+			}
+			err = opts.Print(cli.Doc("broker", b), func() error { return showBroker(opts, &b.V) })
+			if err == nil && b.V.Error != nil {
+				return cli.Exitf(cli.ExitFailed, "saved, but %s", cli.OneLine(*b.V.Error))
+			}
+			return err
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&body.Engine, "engine", "celery", "celery or rq")
+	fs.StringVar(&urlFile, "url-file", "", "file with the URL; - is stdin")
+	fs.StringVar(&body.URL, "url", "", "the URL; other users of the machine can see arguments, so prefer --url-file for one with a password")
+	fs.StringVar(&caFile, "ca-file", "", "file with the certificates (PEM) to trust instead of the system's CAs; goes with the URL")
+	fs.StringVar(&prefix, "key-prefix", "", "Redis: Celery's global_keyprefix, or RQ_KEY_PREFIX")
+	fs.StringVar(&separator, "separator", "", "Redis: Celery's sep, if it is not recognised")
+	fs.StringSliceVar(&body.Queues, "queue", nil, "count this queue even if no agent has reported it; repeatable; replaces the list")
+	cmd.MarkFlagsMutuallyExclusive("url", "url-file")
+	_ = cmd.RegisterFlagCompletionFunc("engine", cobra.FixedCompletions([]string{"celery", "rq"}, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+// askBrokerURL asks on a terminal. It returns "" to keep the URL of a broker that is set up already.
+func askBrokerURL(o *cli.Options, cmd *cobra.Command, s *cli.Scope, engine string) (string, error) {
+	var all shape.Brokers
+	if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
+		return "", err
+	}
+	switch {
+	case slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == engine }):
+		return "", nil
+	case !o.Stdio.InIsTerminal || o.Stdio.In == nil:
+		return "", cli.Usagef("--url-file: is required for a new broker; - is stdin")
+	}
+	return (&cli.Dialog{Opts: o, Lines: input.NewLines(o.Stdio.In, cli.MaxPasswordInput)}).AskHidden("Broker URL (not shown)")
+}
+
+func showBroker(o *cli.Options, b *shape.Broker) error {
+	state := b.State
+	if b.Error != nil {
+		state += " since " + o.Out.Stamp(b.FailingSince) + ": " + *b.Error
+	}
+	facts := [][2]string{{"engine", b.Engine}, {"broker", b.Target}, {"state", state}, {"checked", o.Out.When(&b.CheckedAt)},
+		{"key prefix", b.KeyPrefix}, {"separator", b.Separator}, {"queues", strings.Join(b.Queues, ", ")}, {"warning", cli.Text(b.Warning)}}
+	return o.Out.Facts(slices.DeleteFunc(facts, func(f [2]string) bool { return f[1] == "" })...)
+}
+
+func newBrokersShowCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "show",
+		Aliases: []string{"list"},
+		Short:   "Show the project's brokers, and outages that agents report",
+		Example: "  signalbox brokers show\n  signalbox brokers show --json",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s := opts.Scope(cmd.Context())
+			var all shape.Brokers
+			if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("items", all.Items).With("reports", all.Reports), func() error {
+				for i := range all.Items {
+					if i > 0 {
+						opts.Out.Text("")
+					}
+					if err := showBroker(opts, &all.Items[i]); err != nil {
+						return err
+					}
+				}
+				for _, r := range all.Reports {
+					opts.Out.Text("%s since %s: %s", cli.OneLine(r.Title), opts.Out.Stamp(&r.FailingSince), cli.OneLine(r.Detail))
+				}
+				if len(all.Items) == 0 {
+					opts.Out.Say("No broker is set up. To see queue depths, run `signalbox brokers set`.")
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func newBrokersRemoveCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	cmd := &cobra.Command{
+		Use:     "remove [ENGINE|ID]",
+		Short:   "Stop reading a broker, and delete its URL",
+		Example: "  signalbox brokers remove\n  signalbox brokers remove rq --yes",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s := opts.Scope(cmd.Context())
+			var all struct{ Items []cli.Record[shape.Broker] }
+			if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
+				return err
+			}
+			usual := "celery"
+			if len(args) == 0 && len(all.Items) > 1 {
+				return cli.Usagef("the project has several brokers: name the engine")
+			} else if len(all.Items) == 1 {
+				usual = all.Items[0].V.Engine
+			}
+			b, err := cli.Pick("broker", cmp.Or(strings.Join(args, ""), usual), all.Items, func(b shape.Broker) (string, string) { return b.ID, b.Engine })
+			if err != nil {
+				return err
+			}
+			if err := confirm.Ask(opts, "Stop reading "+cli.OneLine(b.V.Target)+"? Nothing in the broker changes."); err != nil {
+				return err
+			}
+			if err := s.Do(cmd.Context(), http.MethodDelete, s.Path("brokers", b.V.ID), nil, nil, nil); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("broker_id", b.V.ID).With("deleted", true), opts.Out.Line("broker %s removed", cli.OneLine(b.V.Target)))
+		},
+	}
+	confirm.Add(cmd)
+	return cmd
+}

@@ -1,0 +1,309 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+// bulkProgress is the counts in words, those that are 0 left out.
+func bulkProgress(b *shape.BulkRetry) string {
+	s := fmt.Sprintf("%d of %d retried", b.Completed, b.Total)
+	for _, part := range []struct {
+		n    int
+		word string
+	}{{b.Failed, "failed"}, {b.TimedOut, "timed out"}, {b.Refused, "refused"}, {b.Cancelled, "cancelled"}, {b.InFlight, "under way"},
+		{b.Waiting, "waiting"}} {
+		if part.n > 0 {
+			s += fmt.Sprintf(", %d %s", part.n, part.word)
+		}
+	}
+	if b.PausedAt != nil {
+		s += ": paused"
+	}
+	if b.WaitingFor != nil && !b.Terminal() {
+		s += ": " + *b.WaitingFor
+	}
+	return s
+}
+
+// NewBulkRetriesCommand builds `signalbox bulk-retries`.
+func NewBulkRetriesCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bulk-retries",
+		Short: "Retry tasks in bulk and track the progress",
+		Example: `  signalbox bulk-retries start --engine celery --name app.mail --since 2h --dry-run
+  signalbox bulk-retries watch 7d2a`,
+	}
+	cmd.AddCommand(newBulkRetriesStartCommand(opts), newBulkRetriesListCommand(opts), newBulkRetriesShowCommand(opts),
+		newBulkRetriesWatchCommand(opts), newBulkRetriesPauseCommand(opts), newBulkRetriesResumeCommand(opts),
+		newBulkRetriesCancelCommand(opts))
+	return cmd
+}
+
+func newBulkRetriesListCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
+	var open bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List bulk retries, newest first",
+		Example: `  signalbox bulk-retries list --open
+  signalbox bulk-retries list --limit 10 --json`,
+		Args: cobra.NoArgs,
+		RunE: cli.RunList(opts, cli.Listing[shape.BulkRetry]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.BulkRetry], error) {
+				s := opts.Scope(cmd.Context())
+				query := bind.Values(shape.BulkRetriesQuery{Open: open})
+				return cli.FetchPages[shape.BulkRetry](cmd.Context(), s, s.Path("bulk-retry-requests"), query, &f)
+			},
+			Header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
+			Row: func(r shape.BulkRetry) []string {
+				return []string{r.ID, r.Engine, r.Status, opts.Out.When(&r.CreatedAt), truncate.FitRunes(bulkProgress(&r), 100)}
+			},
+		}),
+	}
+	cmd.Flags().BoolVar(&open, "open", false, "only unfinished ones")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
+	return cmd
+}
+
+// ResolveBulkRetry settles the project and the id of a bulk retry, which is that of its command.
+func ResolveBulkRetry(o *cli.Options, cmd *cobra.Command, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(cmd.Context())
+	id, err := s.ResolveAs(cmd.Context(), "command", "bulk retry", arg)
+	return s, id, err
+}
+
+func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
+	return o.Print(cli.Doc("bulk_retry", b), func() error {
+		v := b.V
+		return o.Out.Facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", cli.Text(v.AgentID)},
+			[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
+			[2]string{"started", o.Out.When(&v.CreatedAt)},
+			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", v.Caveat})
+	})
+}
+
+func newBulkRetriesShowCommand(opts *cli.Options) *cobra.Command {
+	var f cli.Filters
+	var tasks bool
+	cmd := &cobra.Command{
+		Use:   "show BULK_RETRY",
+		Short: "Show one bulk retry with its counts, or its tasks",
+		Long: `Show one bulk retry with its counts; with --tasks, its tasks and their states. A cancelled task was never sent to an agent
+and is safe to retry. A task that timed out was sent and may have run: check before you retry it.`,
+		Example: `  signalbox bulk-retries show 7d2a
+  signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.CheckLimit(); err != nil {
+				return err
+			}
+			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if !tasks && f.State == "" {
+				var b cli.Record[shape.BulkRetry]
+				if err := s.Get(cmd.Context(), s.Path("bulk-retry-requests", id), nil, &b); err != nil {
+					return err
+				}
+				return showBulkRetry(opts, b)
+			}
+			query := bind.Values(shape.BulkTasksQuery{Status: f.State})
+			p, err := cli.FetchPages[shape.BulkTask](cmd.Context(), s, s.Path("bulk-retry-requests", id, "tasks"), query, &f)
+			if err != nil {
+				return err
+			}
+			return opts.Print(cli.PageDoc(p), func() error {
+				table := make([][]string, 0, len(p.Items))
+				for _, r := range p.Items {
+					table = append(table, []string{cli.Itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, cli.Dash(cli.Text(r.V.CommandID)),
+						truncate.FitRunes(cli.Text(r.V.Error), 80)})
+				}
+				defer cli.SayMore(opts, cmd, p)
+				return opts.Out.Table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&tasks, "tasks", false, "show the tasks")
+	f.AddState(cmd, "waiting", "issued", "completed", "failed", "timeout", "refused", "cancelled")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page of --tasks")
+	return cmd
+}
+
+func newBulkRetriesWatchCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "watch BULK_RETRY",
+		Short: "Follow a bulk retry until it finishes",
+		Long: `Follow a bulk retry until it finishes, printing a line whenever its counts change. The exit code is 0 if every task was
+retried, 1 if some were not, 7 if it timed out. Ctrl-C stops watching; the bulk retry continues.`,
+		Example: `  signalbox bulk-retries watch 7d2a
+  signalbox bulk-retries watch 7d2a --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
+			if err != nil {
+				return err
+			}
+			var b cli.Record[shape.BulkRetry]
+			if err := s.Get(cmd.Context(), s.Path("bulk-retry-requests", id), nil, &b); err != nil {
+				return err
+			}
+			return watchBulkRetry(cmd.Context(), opts, s, b, false)
+		},
+	}
+}
+
+// bulkProgressEvery is the least time between two lines of progress.
+const bulkProgressEvery = 500 * time.Millisecond
+
+// watchBulkRetry shows progress: the stream of commands says when to look again. With lastOnly it shows one document at the end.
+func watchBulkRetry(ctx context.Context, o *cli.Options, s *cli.Scope, b cli.Record[shape.BulkRetry], lastOnly bool) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	shown, last := "", time.Time{}
+	show := func() error {
+		last = o.Now()
+		if line := b.V.Status + " " + bulkProgress(&b.V); lastOnly || line == shown {
+			return nil
+		} else {
+			shown = line
+		}
+		if o.JSON {
+			line, err := cli.Marshal(b)
+			if err != nil {
+				return err
+			}
+			o.Out.Wrote = true
+			return o.Out.WriteLine(line)
+		}
+		o.Out.Text("%s  %s", cli.ShortID(b.V.ID), cli.OneLine(bulkProgress(&b.V)))
+		return nil
+	}
+	look := func(ctx context.Context) error {
+		var latest cli.Record[shape.BulkRetry]
+		if err := s.Get(ctx, s.Path("bulk-retry-requests", b.V.ID), nil, &latest); err != nil {
+			return err
+		}
+		b = latest
+		if err := show(); err != nil {
+			return err
+		}
+		if b.V.Terminal() {
+			return cli.ErrStop
+		}
+		return nil
+	}
+	if err := show(); err != nil {
+		return err
+	}
+	if !b.V.Terminal() {
+		follow := &cli.Stream{Client: s.Client, Path: s.Path("commands", "stream"), Follow: true, Delay: o.RetryDelay,
+			Notice: o.Out.Say, Opened: look}
+		err := follow.Run(ctx, func(rec *cli.StreamRecord) error {
+			if rec.Command.V.ID != b.V.ID && o.Now().Sub(last) < bulkProgressEvery {
+				return nil
+			}
+			return look(ctx)
+		})
+		if ctx.Err() != nil {
+			return cli.Exitf(cli.ExitFailed, "stopped watching; bulk retry %s continues", b.V.ID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if lastOnly {
+		if err := showBulkRetry(o, b); err != nil {
+			return err
+		}
+	}
+	switch b.V.Status {
+	case "completed":
+		return nil
+	case "timeout":
+		return cli.Exitf(cli.ExitTimeout, "bulk retry %s timed out: %s", b.V.ID, cli.OneLine(cli.Text(b.V.Error)))
+	case "cancelled":
+		return cli.Exitf(cli.ExitFailed, "bulk retry %s was cancelled: %s", b.V.ID, bulkProgress(&b.V))
+	}
+	exit := cli.Exitf(cli.ExitFailed, "bulk retry %s: %s", b.V.ID, cli.OneLine(cli.Text(b.V.Error)))
+	exit.Hint = "`signalbox bulk-retries show " + b.V.ID + " --tasks --state failed` says why"
+	return exit
+}
+
+func newBulkRetriesPauseCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "pause BULK_RETRY",
+		Short: "Pause a bulk retry",
+		Long: `Pause a bulk retry: no more retries are sent, and it does not time out. Retries that were already sent continue and are
+still counted. Exit code 5 if it has finished.`,
+		Example: `  signalbox bulk-retries pause 7d2a`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
+	}
+}
+
+func newBulkRetriesResumeCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "resume BULK_RETRY",
+		Short:   "Resume a paused bulk retry",
+		Example: `  signalbox bulk-retries resume 7d2a`,
+		Args:    cobra.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return steerBulkRetry(opts, cmd, args) },
+	}
+}
+
+// steerBulkRetry posts to the route that has the command's name.
+func steerBulkRetry(o *cli.Options, cmd *cobra.Command, args []string) error {
+	s, id, err := ResolveBulkRetry(o, cmd, args[0])
+	if err != nil {
+		return err
+	}
+	var b cli.Record[shape.BulkRetry]
+	if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests", id, cmd.Name()), nil, &b); err != nil {
+		return err
+	}
+	return showBulkRetry(o, b)
+}
+
+func newBulkRetriesCancelCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	cmd := &cobra.Command{
+		Use:   "cancel BULK_RETRY",
+		Short: "Cancel the rest of a bulk retry",
+		Long: `Cancel a bulk retry: waiting tasks and undelivered commands are cancelled. Retries that were already sent continue and
+are still counted. Exit code 5 if it has finished.`,
+		Example: `  signalbox bulk-retries cancel 7d2a --yes`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, id, err := ResolveBulkRetry(opts, cmd, args[0])
+			if err != nil {
+				return err
+			}
+			if err := confirm.Ask(opts, fmt.Sprintf("Cancel bulk retry %s?", id)); err != nil {
+				return err
+			}
+			var b cli.Record[shape.BulkRetry]
+			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests", id, "cancel"), nil, &b); err != nil {
+				return err
+			}
+			return showBulkRetry(opts, b)
+		},
+	}
+	confirm.Add(cmd)
+	return cmd
+}

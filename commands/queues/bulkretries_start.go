@@ -1,0 +1,242 @@
+package queues
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// bulkFilter are the flags that choose tasks.
+type bulkFilter struct {
+	engine, state, queue, name, since, until string
+	worker, search, priority, failure        string
+	containing                               string
+	taskIDs                                  []string
+}
+
+func (f *bulkFilter) add(cmd *cobra.Command) {
+	fs := cmd.Flags()
+	fs.StringVar(&f.engine, "engine", "", "only tasks of this engine, such as celery; needed when tasks of several match")
+	fs.StringVar(&f.state, "state", "", "tasks in this state, or lost or orphaned (default: failure)")
+	fs.StringVar(&f.queue, "queue", "", "only tasks of this queue")
+	fs.StringVar(&f.name, "name", "", "only tasks of this name")
+	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
+	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
+	fs.StringVar(&f.containing, "containing", "", "only tasks whose arguments or result contain this")
+	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
+	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
+	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
+	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
+	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
+	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "containing", "priority", "failure")
+}
+
+func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
+	since, badSince := cli.TimeBound("--since", f.since, now)
+	until, badUntil := cli.TimeBound("--until", f.until, now)
+	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
+	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Priority: f.priority,
+		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
+			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
+}
+
+// retryable are the engines that a bulk retry knows.
+var retryable = []string{"celery", "rq", "dramatiq"}
+
+// bareTaskIDs takes the engine off ids that are written as `tasks list` shows them, ENGINE:TASK_ID.
+func bareTaskIDs(engine string, args []string) (string, []string, error) {
+	var ids []string
+	for _, arg := range args {
+		if head, tail, ok := strings.Cut(arg, ":"); ok && tail != "" && slices.Contains(retryable, head) {
+			if engine != "" && engine != head {
+				return "", nil, cli.Usagef("--task-id: %q is not of the engine %s; all tasks must be of one", arg, engine)
+			}
+			engine, arg = head, tail
+		}
+		ids = append(ids, arg)
+	}
+	return engine, ids, nil
+}
+
+func leftOutText(p *shape.BulkPlan) string {
+	return fmt.Sprintf("%d skipped: their retry is in progress, has succeeded or may have run", p.LeftOut)
+}
+
+func newBulkRetriesStartCommand(opts *cli.Options) *cobra.Command {
+	var (
+		filter    bulkFilter
+		confirm   cli.Confirmation
+		agentName string
+		key       string
+		most      int
+		exactly   int
+		dryRun    bool
+		wait      bool
+		skip      bool
+		careful   bool
+		recorded  bool
+	)
+	cmd := &cobra.Command{
+		Use:   "start",
+		Short: "Retry every task that matches a filter",
+		Long: `Retry every task that matches a filter. The server records the matching tasks and sends one retry command for each, a few
+at a time. The bulk retry survives restarts of the server and of agents.
+
+The tasks are first counted and listed, oldest first; --dry-run stops there. For scripts, --count N starts only if exactly
+N tasks match.
+
+Each task is retried at most once: if an agent receives the command and does not respond, the task is reported as timeout.
+A retry creates a new task, and the original keeps its state. A task is skipped if its retry by another bulk retry is in
+progress or has succeeded, so the same filter retries nothing twice. Only a job that keeps its id, as in RQ, can fail and
+be retried again. Tasks first seen after the count are not included: see --until.
+
+If no agent is eligible, the bulk retry waits and reports why. With --wait the exit code is 0 when every task was retried, 1
+when some were not, 7 when it timed out.`,
+		Example: `  signalbox bulk-retries start --engine celery --name app.mail --since 2h --dry-run
+  signalbox bulk-retries start --engine celery --queue mail --wait
+  signalbox bulk-retries start --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --agent web-1 --yes`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			chosen, err := filter.body(opts.Now())
+			if err != nil {
+				return err
+			}
+			if most < 1 || most > 10000 {
+				return cli.Usagef("--max: must be between 1 and 10000, got %d", most)
+			}
+			s := opts.Scope(cmd.Context())
+			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
+				RecordedArguments: recorded}
+			if body.Filter.Failure, err = resolveFlag(cmd.Context(), s, "failure", filter.failure); err != nil {
+				return err
+			}
+			if body.AgentID, err = resolveFlag(cmd.Context(), s, "agent", agentName); err != nil {
+				return err
+			}
+			var plan cli.Record[shape.BulkPlan]
+			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests"), body, &plan); err != nil {
+				return err
+			}
+			if keys := plan.V.RejectedKeys; len(keys) > 0 {
+				return cli.Usagef("--%s: this server does not support this filter; nothing is retried", cli.OneLine(keys[0]))
+			}
+			if n := plan.V.Unconfirmed; n > 0 {
+				opts.Out.Say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed skips such tasks",
+					human.Plural(n, "task", "tasks"))
+			}
+			if n := plan.V.Steps; n > 0 {
+				opts.Out.Say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
+			} else if plan.V.Caveat != "" {
+				opts.Out.Say("note: %s", cli.OneLine(plan.V.Caveat))
+			}
+			if plan.V.Warning != "" {
+				opts.Out.Say("warning: %s", cli.OneLine(plan.V.Warning))
+			}
+			if dryRun {
+				return opts.Print(cli.Doc("plan", plan), func() error { return showPlan(opts, plan.V) })
+			}
+			if cmd.Flags().Changed("count") && exactly != plan.V.Count {
+				return cli.Exitf(cli.ExitConflict, "%s, not %d: nothing is retried", matching(plan.V.Count), exactly)
+			}
+			if plan.V.Count == 0 && key == "" {
+				if n := plan.V.LeftOut; n > 0 {
+					return cli.NotFound("no task matches except %d whose retry is in progress, has succeeded or may have run", n)
+				}
+				return cli.NotFound("no task matches")
+			}
+			if !confirm.Yes {
+				opts.Out.Say("%s", planText(opts, plan.V))
+			}
+			if err := confirm.Ask(opts, fmt.Sprintf("Retry %s?", human.Plural(plan.V.Count, "task", "tasks"))); err != nil {
+				return err
+			}
+			body.DryRun, body.IdempotencyKey = false, key
+			// Tasks go on failing meanwhile, so the count binds only if somebody has looked at it or the server asks for it.
+			if !confirm.Yes || cmd.Flags().Changed("count") || plan.V.MustConfirm {
+				body.ConfirmCount = &plan.V.Count
+			}
+			if key == "" && !plan.V.Until.Std().IsZero() {
+				body.Filter.Until = shape.At(plan.V.Until.Std()) // what was counted; under a key a repeat must ask for the same
+			}
+			var b cli.Record[shape.BulkRetry]
+			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests"), body, &b); err != nil {
+				return err
+			}
+			if !wait {
+				return showBulkRetry(opts, b)
+			}
+			return watchBulkRetry(cmd.Context(), opts, s, b, opts.JSON)
+		},
+	}
+	filter.add(cmd)
+	confirm.Add(cmd)
+	fs := cmd.Flags()
+	fs.StringVar(&agentName, "agent", "", "agent that retries them: name, id or unique id prefix (default: any that can)")
+	fs.StringVar(&key, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
+	fs.IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000; oldest first")
+	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
+	fs.BoolVar(&skip, "skip-retried", false, "also skip tasks that were retried individually")
+	fs.BoolVar(&careful, "skip-unconfirmed", false, "also skip tasks whose retry was sent but never confirmed")
+	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
+	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
+	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
+	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
+	return cmd
+}
+
+func matching(n int) string { return human.Plural(n, "task matches", "tasks match") }
+
+func planText(o *cli.Options, p shape.BulkPlan) string {
+	s := matching(p.Count)
+	if p.More {
+		s += " (the oldest; raise --max for more)"
+	}
+	if p.LeftOut > 0 {
+		s += "; " + leftOutText(&p)
+	}
+	for i, t := range p.Tasks {
+		if i == 5 {
+			s += fmt.Sprintf("\n  … and %d more", p.Count-i)
+			break
+		}
+		s += fmt.Sprintf("\n  %s  %s", cli.OneLine(t.TaskID), cli.OneLine(t.TaskName))
+	}
+	return s
+}
+
+func showPlan(o *cli.Options, p shape.BulkPlan) error {
+	more := ""
+	if p.More {
+		more = " (the oldest; raise --max for more)"
+	}
+	o.Out.Text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
+	if p.LeftOut > 0 {
+		o.Out.Text("%s", leftOutText(&p))
+	}
+	if p.WaitingFor != nil {
+		o.Out.Text("they would wait: %s", cli.OneLine(*p.WaitingFor))
+	}
+	if len(p.Tasks) == 0 {
+		return nil
+	}
+	rows := make([][]string, 0, len(p.Tasks))
+	for _, t := range p.Tasks {
+		rows = append(rows, []string{t.TaskID, t.TaskName, cli.Dash(cli.Text(t.Queue)), t.State, o.Out.When(t.FinishedAt)})
+	}
+	if err := o.Out.Table([]string{"TASK", "NAME", "QUEUE", "STATE", "FINISHED"}, rows); err != nil {
+		return err
+	}
+	if n := p.Count - len(p.Tasks); n > 0 {
+		o.Out.Text("… and %d more", n)
+	}
+	return nil
+}

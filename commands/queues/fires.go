@@ -1,0 +1,214 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+var fireStates = [...]string{"buffered", "delivered", "failed", "acked_success", "acked_failed", "buffer_expired"}
+
+// NewFiresCommand builds `signalbox fires`.
+func NewFiresCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "fires",
+		Short: "List, show and explain scheduled runs",
+		Long: `List, show and explain scheduled runs.
+
+A scheduled run (a "fire" in the API) goes
+to an online agent that lists the schedule's engine, as a schedule.fire command. Without such an agent it is
+buffered, and sent when one connects, unless the schedule's catch_up skips it. After the buffer time it
+ends as buffer_expired. Agents that connect over long-poll report no engines: ` + "`signalbox agents declare-engines AGENT ENGINE`" + ` declares them.`,
+		Example: `  signalbox fires list --state buffered
+  signalbox fires explain 7d2a`,
+	}
+	cmd.AddCommand(newFiresListCommand(opts), newFiresShowCommand(opts), newFiresExplainCommand(opts))
+	return cmd
+}
+
+func newFiresListCommand(opts *cli.Options) *cobra.Command {
+	var (
+		f        cli.Filters
+		schedule string
+	)
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List scheduled runs, newest first",
+		Example: `  signalbox fires list --state buffered
+  signalbox fires list --schedule nightly-report --since 7d --limit 200 --json`,
+		RunE: cli.RunList(opts, cli.Listing[shape.Fire]{
+			Filters: &f,
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Fire], error) {
+				since, err := f.SinceTime(opts.Now())
+				if err != nil {
+					return nil, err
+				}
+				s := opts.Scope(cmd.Context())
+				query := shape.FiresQuery{Status: f.State, Since: shape.Timestamp(since)}
+				if schedule != "" {
+					id, err := s.Resolve(cmd.Context(), "schedule", schedule)
+					if err != nil {
+						return nil, err
+					}
+					query.ScheduleID = shape.UUID(id)
+				}
+				return cli.FetchPages[shape.Fire](cmd.Context(), s, s.Path("fires"), bind.Values(query), &f)
+			},
+			Header: []string{"FIRE", "SCHEDULE", "STATE", "ORIGIN", "FOR", "LATENCY", "ERROR", "OUTCOME"},
+			Row: func(r shape.Fire) []string {
+				return []string{cli.ShortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.Out.When(&r.ScheduledFor),
+					cli.Dash(latencyText(r.LatencyMS)), cli.Dash(truncate.FitRunes(cli.Text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)),
+					cli.Dash(runOutcome(r.TaskState, r.TaskLost))}
+			},
+		}),
+	}
+	f.AddState(cmd, fireStates[:]...)
+	cmd.Flags().StringVar(&schedule, "schedule", "", "only this schedule: name, id or unique id prefix")
+	f.AddSince(cmd)
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "next_cursor of an earlier page")
+	return cmd
+}
+
+func latencyText(ms *int64) string {
+	if ms == nil {
+		return ""
+	}
+	return (time.Duration(*ms) * time.Millisecond).String()
+}
+
+// resolveFire makes the scope and finds the fire that an argument means.
+func resolveFire(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
+	s := o.Scope(ctx)
+	id, err := s.Resolve(ctx, "fire", arg)
+	return s, id, err
+}
+
+func newFiresShowCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show FIRE",
+		Short: "Show a scheduled run",
+		Example: `  signalbox fires show 7d2a
+  signalbox fires show 7d2a --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, id, err := resolveFire(cmd.Context(), opts, args[0])
+			if err != nil {
+				return err
+			}
+			var f cli.Record[shape.Fire]
+			if err := s.Get(cmd.Context(), s.Path("fires", id), nil, &f); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("fire", f), func() error {
+				v := f.V
+				return opts.Out.Facts(
+					[2]string{"fire", v.FireID}, [2]string{"schedule", v.ScheduleName + " (" + v.ScheduleID + ")"}, [2]string{"engine", v.Engine},
+					[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.Out.When(&v.ScheduledFor)},
+					[2]string{"fired", opts.Out.When(&v.FiredAt)}, [2]string{"acked", opts.Out.When(v.AckedAt)},
+					[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.Out.When(v.FinishedAt)},
+					[2]string{"command", cli.Text(v.CommandID)}, [2]string{"task", cli.Text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
+					[2]string{"error", strings.TrimSpace(cli.Text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(cli.Text(v.ErrorCode)))})
+			})
+		},
+	}
+}
+
+func newFiresExplainCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "explain FIRE",
+		Short: "Explain what a scheduled run is waiting for and what happens next",
+		Long: `Explain the state of a scheduled run: what it is waiting for, which agents of the project could take it and why each of them
+can or cannot, what happens next and when. If it was sent to an agent, its command is explained too.`,
+		Example: `  signalbox fires explain 7d2a
+  signalbox fires explain 7d2a --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, id, err := resolveFire(cmd.Context(), opts, args[0])
+			if err != nil {
+				return err
+			}
+			var e cli.Record[shape.FireExplanation]
+			if err := s.Get(cmd.Context(), s.Path("fires", id, "explain"), nil, &e); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("explanation", e), func() error { return showFireExplanation(opts, e.V) })
+		},
+	}
+}
+
+func showFireExplanation(o *cli.Options, e shape.FireExplanation) error {
+	o.SaySentences(e.Summary, e.Sentences)
+	if len(e.Candidates) > 0 {
+		o.Out.Text("\nAgents of the project:")
+		rows := make([][]string, 0, len(e.Candidates))
+		for _, c := range e.Candidates {
+			engines := strings.Join(c.Engines, ",")
+			if c.Declared {
+				engines += " (declared)"
+			}
+			rows = append(rows, []string{c.Name, c.State, cli.Dash(engines), cli.YesNo(c.Eligible), c.Reason})
+		}
+		if err := o.Out.Table([]string{"AGENT", "STATE", "ENGINES", "ELIGIBLE", "REASON"}, rows); err != nil {
+			return err
+		}
+	}
+	sayNext(o, &e.Next)
+	return nil
+}
+
+func sayNext(o *cli.Options, next *shape.NextStep) {
+	if next == nil || next.What == "" {
+		return
+	}
+	at := ""
+	if next.At != nil {
+		at = ", " + o.Out.Relative(next.At)
+	}
+	o.Out.Text("\nNext: %s%s", cli.Printable(next.What), at)
+}
+
+// newSchedulesExplainCommand explains the fires of a schedule.
+func newSchedulesExplainCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "explain SCHEDULE",
+		Short: "Explain when a schedule runs next and what its buffered runs are waiting for",
+		Long: `Explain when a schedule runs next, how its last runs ended, how close its circuit breaker is to tripping, and
+what its buffered runs are waiting for.`,
+		Example: `  signalbox schedules explain nightly-report
+  signalbox schedules explain 3f1c --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s := opts.Scope(cmd.Context())
+			id, err := s.Resolve(cmd.Context(), "schedule", args[0])
+			if err != nil {
+				return err
+			}
+			var e cli.Record[shape.ScheduleExplanation]
+			if err := s.Get(cmd.Context(), s.Path("schedules", id, "explain"), nil, &e); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("explanation", e), func() error {
+				opts.SaySentences(e.V.Summary, e.V.Sentences)
+				sayNext(opts, &e.V.Next)
+				return nil
+			})
+		},
+	}
+}
+
+// runOutcome is the state of a scheduled run's task, as the list of tasks writes it.
+func runOutcome(state *string, lost bool) string {
+	if lost {
+		return cli.Text(state) + " (lost)"
+	}
+	return cli.Text(state)
+}

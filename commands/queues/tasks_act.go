@@ -1,0 +1,358 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+const taskBatchLong = `
+
+` + taskForms + ` Each task gets one command. Without --agent it goes to
+the agent that last reported the task or, if that one is offline, to the only eligible one.
+
+The exit code is 0 when every command was issued, with --wait when every one completed; 1 when one failed; 7 when one did
+not end in time; 8 when an agent is offline and its commands stay pending.`
+
+func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
+	b := taskBatch{action: "retry_task", things: "tasks", done: "retried"}
+	var retry retryFlags
+	var confirm cli.Confirmation
+	b.check = func(ctx context.Context, s *cli.Scope, tasks []taskOutcome) error {
+		if slices.ContainsFunc(tasks, func(t taskOutcome) bool { return t.lost }) {
+			opts.Out.Say("warning: %s", task.LostRetryWarning)
+		}
+		refs := make([]TaskRef, len(tasks))
+		for i, t := range tasks {
+			refs[i] = TaskRef{t.Engine, t.TaskID}
+		}
+		again, steps := warnBeforeRetry(ctx, s, opts, refs...)
+		switch {
+		case again+steps == 0 || !opts.Stdio.InIsTerminal:
+			return nil
+		case again == 0:
+			return confirm.Ask(opts, fmt.Sprintf("Run %s alone?", human.Plural(steps, "step", "steps")))
+		}
+		return confirm.Ask(opts, fmt.Sprintf("Run %s once more?", human.Plural(again, "retried task", "retried tasks")))
+	}
+	cmd := &cobra.Command{
+		Use:   "retry TASK...",
+		Short: "Run tasks again",
+		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
+			"of its chain or chord. A known step, or a task that was retried already, gets a warning, and on a terminal you are asked." + taskBatchLong,
+		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
+  signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			b.retry = &shape.RetryTask{}
+			if err := retry.fill(cmd, b.retry); err != nil {
+				return err
+			}
+			return b.run(cmd, opts, args)
+		},
+	}
+	b.add(cmd, opts)
+	retry.add(cmd)
+	confirm.Add(cmd)
+	return cmd
+}
+
+// fetchRelated reads what other records say about a task, for remarks. A caller who may not read tasks goes without.
+func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shape.TaskRelated) {
+	_ = s.Get(ctx, s.Path("tasks", task.Engine, task.TaskID, "related"), nil, &related)
+	return related
+}
+
+// warnBeforeRetry says what a retry of the tasks would run twice or leave undone, and counts those that got a warning.
+func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, refs ...TaskRef) (again, steps int) {
+	caveat := ""
+	for _, ref := range refs {
+		related := fetchRelated(ctx, s, ref)
+		if warnIfRetried(o, ref, related.Retries) {
+			again++
+		}
+		if related.IsStep {
+			steps++
+			o.Out.Say("warning: %s is a step of a workflow, and %s", cli.OneLine(ref.String()), task.StepRunsAlone)
+		}
+		caveat = cmp.Or(caveat, task.RetryCaveat(ref.Engine))
+	}
+	if steps == 0 && caveat != "" {
+		o.Out.Say("note: %s", caveat)
+	}
+	return again, steps
+}
+
+// warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
+// failure that the task has now.
+func warnIfRetried(o *cli.Options, task TaskRef, retries []*shape.TaskRetry) bool {
+	for _, r := range retries {
+		if made := cli.Text(r.NewTaskID); made != "" && made != task.TaskID {
+			o.Out.Say("warning: %s was retried already, as %s; this runs it once more", cli.OneLine(task.String()), cli.OneLine(made))
+			return true
+		}
+		if !command.Status(r.Status).Terminal() {
+			o.Out.Say("warning: a retry of %s is in progress; with this one it runs twice", cli.OneLine(task.String()))
+			return true
+		}
+	}
+	return false
+}
+
+func newTasksCancelCommand(opts *cli.Options) *cobra.Command {
+	b := taskBatch{action: "cancel_task", things: "tasks", done: "cancelled"}
+	var confirm cli.Confirmation
+	cmd := &cobra.Command{
+		Use:   "cancel TASK...",
+		Short: "Cancel queued or running tasks",
+		Long:  "Cancel queued or running tasks. Not every engine can stop a running task; the command then fails." + taskBatchLong,
+		Example: `  signalbox tasks cancel celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
+  signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := confirm.Ask(opts, fmt.Sprintf("Cancel %s?", human.Plural(len(args), "task", "tasks"))); err != nil {
+				return err
+			}
+			return b.run(cmd, opts, args)
+		},
+	}
+	b.add(cmd, opts)
+	confirm.Add(cmd)
+	return cmd
+}
+
+// taskBatch issues one action for each of several tasks.
+type taskBatch struct {
+	issueFlags
+	action       string
+	things, done string           // as in "2 of 3 tasks were not retried"
+	engine       string           // of bare ids
+	retry        *shape.RetryTask // the options of retry_task; nil for other actions
+	// check, if set, may stop the batch once its tasks are known.
+	check func(context.Context, *cli.Scope, []taskOutcome) error
+}
+
+// taskOutcome is what became of one task of a batch.
+type taskOutcome struct {
+	Engine  string                     `json:"engine"`
+	TaskID  string                     `json:"task_id"`
+	Command *cli.Record[shape.Command] `json:"command"`
+	Error   *string                    `json:"error"`
+	agentID string
+	lost    bool
+}
+
+func (b *taskBatch) add(cmd *cobra.Command, opts *cli.Options) {
+	b.issueFlags.add(cmd, opts, "an eligible one")
+	cmd.Flags().StringVar(&b.engine, "engine", "", "engine of bare task ids that are unknown here, or not unique")
+}
+
+func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error {
+	if err := b.settle(cmd, 0); err != nil {
+		return err
+	}
+	s := o.Scope(cmd.Context())
+	if err := s.Err(); err != nil {
+		return err
+	}
+	out, err := b.plan(cmd.Context(), o, s, args)
+	if err == nil && b.check != nil {
+		err = b.check(cmd.Context(), s, out)
+	}
+	if err != nil {
+		return err
+	}
+	// Signals are caught only from here on, so that Ctrl-C still ends a question.
+	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	spec, _ := command.LookupAction(b.action)
+	offline := false
+	for i, t := range out {
+		task := TaskRef{t.Engine, t.TaskID}.body()
+		req := issueRequest{route: spec.Route, body: task}
+		if b.retry != nil {
+			b.retry.TaskCommand, req.body = *task, b.retry
+		}
+		c, away, err := postCommand(ctx, s, t.agentID, req, b.issueFlags)
+		switch {
+		case err == nil:
+			out[i].Command, offline = &c, offline || away
+		case len(out) == 1:
+			return err
+		default:
+			text := err.Error()
+			out[i].Error = &text
+		}
+	}
+	if b.wait {
+		waitCtx, cancel := context.WithTimeout(ctx, b.timeout)
+		defer cancel()
+		for _, t := range out {
+			if err := awaitCommand(waitCtx, o, s, t.Command); err != nil && waitCtx.Err() == nil {
+				return err
+			}
+		}
+	}
+	if err := showOutcomes(o, out); err != nil {
+		return err
+	}
+	return b.exit(out, offline)
+}
+
+// plan settles every task and its agent first, so that a mistyped id leaves nothing half done.
+func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args []string) (out []taskOutcome, err error) {
+	var named string
+	var agents []cli.Record[shape.Agent]
+	if b.agent != "" {
+		named, err = s.Resolve(ctx, "agent", b.agent)
+	} else {
+		err = s.Get(ctx, s.Path("agents"), nil, &agents)
+	}
+	if err != nil {
+		return nil, err
+	}
+	seen := map[TaskRef]bool{}
+	for _, arg := range args {
+		task, lost, err := targetTask(ctx, s, o, TaskRef{b.engine, arg})
+		if err != nil {
+			return nil, err
+		}
+		if seen[task] {
+			continue
+		}
+		seen[task] = true
+		t := taskOutcome{Engine: task.Engine, TaskID: task.TaskID, agentID: named, lost: lost}
+		if named == "" {
+			if t.agentID, err = agentFor(ctx, s, agents, task, b.action); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, t)
+	}
+	return out, nil
+}
+
+// targetTask identifies the task of a command. One that no event told of may still wait in its queue, so it passes with a
+// notice as long as its engine is given. So does any task for a key that may issue commands but not read tasks.
+func targetTask(ctx context.Context, s *cli.Scope, o *cli.Options, given TaskRef) (task TaskRef, lost bool, err error) {
+	found, err := FindTask(ctx, s, given)
+	if err == nil {
+		return TaskRef{found.V.Engine, found.V.TaskID}, found.V.LostAt != nil || found.V.Orphaned, nil
+	}
+	task = given.split()
+	switch {
+	case task.Engine == "" || cli.IsUnknownProject(err):
+		return task, false, err
+	case fault.Is(err, fault.NotFound):
+		if whole, ok := wholeID(ctx, s, task); ok {
+			return task, false, cli.NotFound("no task %s: use the full task id, as in %s", task, whole)
+		}
+		o.Out.Say("no task %s is known here; sent as it is", task)
+	case !fault.Is(err, fault.Forbidden):
+		return task, false, err
+	}
+	return task, false, nil
+}
+
+// wholeID finds a task whose UUID begins as the given id does. Celery would report success for revoking the shortened one.
+func wholeID(ctx context.Context, s *cli.Scope, short TaskRef) (TaskRef, bool) {
+	if _, whole := cli.FullID(short.TaskID); whole || !cli.HexPrefix.MatchString(strings.ReplaceAll(short.TaskID, "-", "")) {
+		return TaskRef{}, false
+	}
+	tasks, _, _ := cli.List[shape.Task](ctx, s, s.Path("tasks"), bind.Values(shape.TaskFilter{Search: short.TaskID}), 20) // no answer, no hint
+	for _, t := range tasks {
+		if _, isUUID := cli.FullID(t.V.TaskID); isUUID && t.V.Engine == short.Engine && strings.HasPrefix(t.V.TaskID, short.TaskID) {
+			return TaskRef{t.V.Engine, t.V.TaskID}, true
+		}
+	}
+	return TaskRef{}, false
+}
+
+// agentFor chooses an agent. Those of a project may use different brokers, so one that told of the task comes first.
+func agentFor(ctx context.Context, s *cli.Scope, agents []cli.Record[shape.Agent], task TaskRef, action string) (string, error) {
+	if len(agents) == 1 {
+		return agents[0].V.ID, nil
+	}
+	events, _, err := cli.List[shape.Event](ctx, s, s.Path("events"), bind.Values(shape.EventFilter{Engine: task.Engine, TaskID: task.TaskID}), 1)
+	if err != nil && !fault.Is(err, fault.Forbidden) {
+		return "", err
+	}
+	online := func(a shape.Agent) bool { return a.State == "online" }
+	witness := cli.Keep(agents, 1, func(a shape.Agent) bool { return len(events) > 0 && a.ID == events[0].V.AgentID })
+	able := cli.Keep(agents, len(agents), func(a shape.Agent) bool { return slices.Contains(a.Capabilities[task.Engine], action) })
+	for _, choice := range [][]cli.Record[shape.Agent]{cli.Keep(witness, 1, online), cli.Keep(able, len(able), online), witness, able} {
+		if len(choice) == 1 {
+			return choice[0].V.ID, nil
+		}
+		if len(choice) > 1 {
+			break
+		}
+	}
+	return theAgent(ctx, s, "")
+}
+
+func showOutcomes(o *cli.Options, out []taskOutcome) error {
+	return o.Print(cli.Doc("items", out), func() error {
+		rows := make([][]string, 0, len(out))
+		for _, t := range out {
+			saidBeforeRetry := task.RetryCaveat(t.Engine)
+			task := TaskRef{t.Engine, t.TaskID}.String()
+			if t.Command == nil {
+				rows = append(rows, []string{task, "not issued", "-", cli.Text(t.Error)})
+				continue
+			}
+			c := t.Command.V
+			rows = append(rows, []string{task, c.Status, c.ID, cli.Text(c.Error)})
+			var result struct {
+				NewTaskID string `json:"new_task_id"`
+			}
+			if json.Unmarshal(c.Result, &result) == nil && result.NewTaskID != "" {
+				o.Out.Say("%s is queued again as %s", task, cli.OneLine(TaskRef{t.Engine, result.NewTaskID}.String()))
+			}
+			if c.Caveat != "" && c.Caveat != saidBeforeRetry {
+				o.Out.Say("%s: %s", task, cli.OneLine(c.Caveat))
+			}
+		}
+		return o.Out.Table([]string{"TASK", "STATE", "COMMAND", "ERROR"}, rows)
+	})
+}
+
+// exit is the worst of what became of the tasks.
+func (b *taskBatch) exit(out []taskOutcome, offline bool) error {
+	failed, open := 0, 0
+	for _, t := range out {
+		switch {
+		case t.Command == nil || t.Command.V.Status == "failed" || t.Command.V.Status == "cancelled":
+			failed++
+		case t.Command.V.Status != "completed":
+			open++
+		}
+	}
+	switch {
+	case failed > 0:
+		return cli.Exitf(cli.ExitFailed, "%d of %d %s were not %s", failed, len(out), b.things, b.done)
+	case b.wait && open > 0 && offline:
+		return cli.Exitf(cli.ExitTimeout, "the agent was offline: timed out waiting for %d of %d %s", open, len(out), b.things)
+	case b.wait && open > 0:
+		return cli.Exitf(cli.ExitTimeout, "timed out waiting for %d of %d %s", open, len(out), b.things)
+	case offline && open > 0:
+		return cli.Exitf(cli.ExitDegraded, "the agent is offline: the commands stay pending")
+	}
+	return nil
+}
