@@ -9,6 +9,7 @@ import (
 
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
+	"signalbox/commands/rooms"
 )
 
 // The headings under which the root's help lists its commands.
@@ -49,9 +50,9 @@ var topCommands = map[string]struct {
 	"bulk-retries": {queuesGroup, queues.NewBulkRetriesCommand},
 	"dead-letters": {queuesGroup, queues.NewDeadLettersCommand},
 
-	"rooms":       {roomsGroup, newRoomsCommand},
-	"roomagents":  {roomsGroup, newRoomAgentsCommand},
-	"connections": {roomsGroup, newConnectionsCommand},
+	"rooms":       {roomsGroup, rooms.NewCommand},
+	"roomagents":  {roomsGroup, rooms.NewAgentsCommand},
+	"connections": {roomsGroup, rooms.NewConnectionsCommand},
 
 	"daemon":    {archiveGroup, newDaemonCommand},
 	"daemons":   {archiveGroup, newDaemonsCommand},

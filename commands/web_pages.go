@@ -7,6 +7,7 @@ import (
 
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
+	"signalbox/commands/rooms"
 	"signalbox/transport/api/shape"
 )
 
@@ -204,7 +205,7 @@ func webNotification(o *cli.Options, cmd *cobra.Command, text string) (string, e
 
 func webMessage(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
 	c := o.Client()
-	return findItem(cmd.Context(), c, text)
+	return rooms.FindItem(cmd.Context(), c, text)
 }
 
 func webJob(o *cli.Options, cmd *cobra.Command, text string) (string, error) {

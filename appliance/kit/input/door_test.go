@@ -38,7 +38,7 @@ var ownReaders = map[string][]string{
 		"appliance/ops/recovery/litestream:ReadState",
 		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands:take", "appliance/ops/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand",
-		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands:readRoomExport",
+		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",
 		"appliance/ops/backup/offsite:readState", "appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
 		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectTrustedDate"},

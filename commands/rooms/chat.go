@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"encoding/json"
@@ -15,7 +15,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func newRoomAgentsCommand(opts *cli.Options) *cobra.Command {
+// NewAgentsCommand builds `signalbox roomagents`.
+func NewAgentsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roomagents",
 		Short: "Manage room agents, their keys and who may address them",

@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"fmt"
@@ -12,7 +12,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func newRoomsCommand(opts *cli.Options) *cobra.Command {
+// NewCommand builds `signalbox rooms`.
+func NewCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rooms",
 		Short: "Manage rooms and their members, and post and read messages",

@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"context"
@@ -74,7 +74,7 @@ func messageText(o *cli.Options, arg string) (string, error) {
 // messageToRevise finds a message and prints who keeps it anyway.
 func messageToRevise(ctx context.Context, o *cli.Options, arg string) (c *cli.Client, path string, err error) {
 	c = o.Client()
-	id, err := findItem(ctx, c, arg)
+	id, err := FindItem(ctx, c, arg)
 	if err != nil {
 		return nil, "", err
 	}

@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"fmt"
@@ -13,7 +13,8 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func newConnectionsCommand(opts *cli.Options) *cobra.Command {
+// NewConnectionsCommand builds `signalbox connections`.
+func NewConnectionsCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "connections",
 		Short: "List, show and evict the live connections of room agents",

@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"github.com/spf13/cobra"

@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"github.com/spf13/cobra"
@@ -26,7 +26,7 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveri
 				return cli.Usagef("--agent: name the agent to check")
 			}
 			c := opts.Client()
-			id, err := findItem(cmd.Context(), c, args[0])
+			id, err := FindItem(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}

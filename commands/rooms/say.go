@@ -1,4 +1,4 @@
-package commands
+package rooms
 
 import (
 	"context"
@@ -92,7 +92,7 @@ TEXT "-" reads the message from stdin. Mention an agent with @NAME to address it
 				return err
 			}
 			if thread != "" {
-				if thread, err = findItem(cmd.Context(), s.client, thread); err != nil {
+				if thread, err = FindItem(cmd.Context(), s.client, thread); err != nil {
 					return err
 				}
 			}
@@ -134,8 +134,8 @@ func showPosted(o *cli.Options, room string, p shape.Posted) {
 
 var itemPlace = regexp.MustCompile(`^(.+):([0-9]{1,18})$`)
 
-// findItem resolves a message: its id, or ROOM:POSITION as rooms tail shows it.
-func findItem(ctx context.Context, c *cli.Client, arg string) (string, error) {
+// FindItem resolves a message: its id, or ROOM:POSITION as rooms tail shows it.
+func FindItem(ctx context.Context, c *cli.Client, arg string) (string, error) {
 	if err := c.Err(); err != nil {
 		return "", err
 	}
