@@ -213,7 +213,7 @@ var releasedReaders = map[string][]string{
 	"term.UpdateWording": {"transport/console/archive_words.go", "transport/console/now.go"}, // stored errors and reasons
 	"term.WarningCodes":  {"appliance/archive/control/preflight/previews_sql.go", "appliance/archive/control/batch/agreed.go"},
 	"term.HasWarning":    {"appliance/archive/control/batch/agreed.go"},
-	"term.WaitReason":    {"commands/batches_show.go"}, // an older server's response
+	"term.WaitReason":    {"commands/archive/batches_show.go"}, // an older server's response
 }
 
 func checkReleasedTable(t *testing.T, files []goFile) {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
 	"signalbox/transport/api/shape"
@@ -35,9 +36,9 @@ prefix must be unique across all three.`,
 			case err != nil:
 				return err
 			case at.kind == planeDaemonCommand:
-				return explainDaemonCommand(cmd.Context(), opts, at.client, at.id)
+				return archive.ExplainDaemonCommand(cmd.Context(), opts, at.client, at.id)
 			case at.kind == planeJob:
-				return explainJob(cmd.Context(), opts, at.client, at.id)
+				return archive.ExplainJob(cmd.Context(), opts, at.client, at.id)
 			}
 			s, id := at.scope, at.id
 			var e cli.Record[shape.CommandExplanation]
@@ -87,8 +88,8 @@ func onAnyPlane(o *cli.Options, cmd *cobra.Command, arg string) (planeID, error)
 	if isWhole {
 		arg = whole
 	}
-	for _, k := range []struct{ kind, of string }{{kindCommand, planeDaemonCommand}, {kindJob, planeJob}} {
-		matches, err := Matches(ctx, c, k.kind, arg)
+	for _, k := range []struct{ kind, of string }{{archive.KindCommand, planeDaemonCommand}, {archive.KindJob, planeJob}} {
+		matches, err := archive.Matches(ctx, c, k.kind, arg)
 		if err != nil {
 			return planeID{}, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
 	"signalbox/commands/rooms"
@@ -54,15 +55,15 @@ var topCommands = map[string]struct {
 	"roomagents":  {roomsGroup, rooms.NewAgentsCommand},
 	"connections": {roomsGroup, rooms.NewConnectionsCommand},
 
-	"daemon":    {archiveGroup, newDaemonCommand},
-	"daemons":   {archiveGroup, newDaemonsCommand},
-	"inventory": {archiveGroup, newInventoryCommand},
-	"copies":    {archiveGroup, newCopiesCommand},
-	"routes":    {archiveGroup, newRoutesCommand},
-	"jobs":      {archiveGroup, newJobsCommand},
-	"batches":   {archiveGroup, newBatchesCommand},
-	"policies":  {archiveGroup, newPoliciesCommand},
-	"manifest":  {archiveGroup, newManifestCommand},
+	"daemon":    {archiveGroup, archive.NewDaemonCommand},
+	"daemons":   {archiveGroup, archive.NewDaemonsCommand},
+	"inventory": {archiveGroup, archive.NewInventoryCommand},
+	"copies":    {archiveGroup, archive.NewCopiesCommand},
+	"routes":    {archiveGroup, archive.NewRoutesCommand},
+	"jobs":      {archiveGroup, archive.NewJobsCommand},
+	"batches":   {archiveGroup, archive.NewBatchesCommand},
+	"policies":  {archiveGroup, archive.NewPoliciesCommand},
+	"manifest":  {archiveGroup, archive.NewManifestCommand},
 
 	"projects":      {adminGroup, newProjectsCommand},
 	"people":        {adminGroup, newPeopleCommand},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -26,7 +27,7 @@ func webIDAt(route ...string) webFinder {
 
 func webContent(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
 	c := o.Client()
-	found, err := theContent(cmd.Context(), c, text, shape.CopiesQuery{}, nil)
+	found, err := archive.FindContent(cmd.Context(), c, text, shape.CopiesQuery{}, nil)
 	return url.PathEscape(found.V.Key), err
 }
 
@@ -36,6 +37,6 @@ func webContentsNamed(_ *cli.Options, _ *cobra.Command, text string) (string, er
 
 func webVerdicts(_ *cli.Options, cmd *cobra.Command, _ string) (string, error) {
 	named, _ := cmd.Flags().GetStringSlice("verdict")
-	verdicts, err := chosenVerdicts(named, false)
+	verdicts, err := archive.ChosenVerdicts(named, false)
 	return strings.Join(verdicts, ","), err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
 	"signalbox/commands/rooms"
@@ -32,7 +33,7 @@ type webFinder func(o *cli.Options, cmd *cobra.Command, text string) (string, er
 func webPages() []webPage {
 	same := func(flag string) webFilter { return webFilter{flag, flag, nil} }
 	state, status, since := same("state"), webFilter{"state", "status", nil}, webTime("since")
-	contents := []webFilter{{"daemon", "daemon", idInArchive(kindDaemon)}, {"verdict", "verdict", webVerdicts}, same("unsafe")}
+	contents := []webFilter{{"daemon", "daemon", idInArchive(archive.KindDaemon)}, {"verdict", "verdict", webVerdicts}, same("unsafe")}
 	return []webPage{
 		{"status", "/", nil, nil},
 		{"failures list", "failures?state=any", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
@@ -76,11 +77,11 @@ func webPages() []webPage {
 		{"connections list", "/room-agents", webConnections, []webFilter{{flag: "agent"}}},
 		{"connections show", "/room-agents#connections", webConnection, nil},
 
-		{"jobs list", "/jobs", nil, []webFilter{state, same("open"), same("operation"), {"daemon", "daemon", idInArchive(kindDaemon)}}},
+		{"jobs list", "/jobs", nil, []webFilter{state, same("open"), same("operation"), {"daemon", "daemon", idInArchive(archive.KindDaemon)}}},
 		{"jobs show, jobs explain, jobs watch", "/jobs", webJob, nil},
-		{"daemons list, daemons show, inventory resources, inventory storage", "/daemons", idInArchive(kindDaemon), nil},
+		{"daemons list, daemons show, inventory resources, inventory storage", "/daemons", idInArchive(archive.KindDaemon), nil},
 		{"routes list", "/routes", nil, []webFilter{{"removed", "include_removed", nil}}},
-		{"routes show", "/routes", idInArchive(kindRoute), nil},
+		{"routes show", "/routes", idInArchive(archive.KindRoute), nil},
 		{"jobs preview show", "/previews", webAsTyped, nil},
 		{"copies", "/copies", nil, contents},
 		{"copies list", "/copies", webContentsNamed, contents},
@@ -130,7 +131,7 @@ func idInRooms(kind string) webFinder {
 
 func idInArchive(kind string) webFinder {
 	return func(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-		_, found, err := Find(cmd.Context(), o, kind, text)
+		_, found, err := archive.Find(cmd.Context(), o, kind, text)
 		return found.ID, err
 	}
 }
@@ -209,7 +210,7 @@ func webMessage(o *cli.Options, cmd *cobra.Command, text string) (string, error)
 }
 
 func webJob(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, job, err := findJob(cmd.Context(), o, text)
+	_, job, err := archive.FindJob(cmd.Context(), o, text)
 	return job.V.ID, err
 }
 

@@ -1,0 +1,240 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/config"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/server"
+	"signalbox/commands/cli"
+	"signalbox/store"
+	"signalbox/transport"
+)
+
+// NewDaemonCommand groups what is done on the daemon's own machine. It has a --config of its own: the daemon's file.
+func NewDaemonCommand(opts *cli.Options) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "daemon",
+		Short: "Run and manage an archive daemon on this machine",
+		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to the
+server ("signalbox serve"). A daemon keeps its own database and needs one configuration file.
+
+"signalbox daemons" shows the daemons that the server knows.`,
+		Example: `  signalbox daemon join LINK
+  signalbox daemon init --config nas.toml --control wss://box.example/daemon/v2 --name nas --content media=/srv/media
+  signalbox daemon check --config nas.toml
+  signalbox daemon run --config nas.toml`,
+	}
+	cmd.PersistentFlags().StringVar(&file, "config", "", "configuration file of the daemon (SIGNALBOX_DAEMON_CONFIG)")
+	load := func() (*daemonconfig.Config, error) { return loadDaemonConfig(opts, file) }
+	cmd.AddCommand(newDaemonRunCommand(opts, load), newDaemonJoinCommand(opts, &file), newDaemonInitCommand(opts, &file),
+		newDaemonCheckCommand(opts, load), newDaemonAcceptCommand(opts, load), newDaemonStatusCommand(opts, load),
+		newDaemonRollbackCommand(opts, load))
+	if opts.GOOS != "linux" {
+		for _, sub := range cmd.Commands() {
+			sub.Args = cobra.ArbitraryArgs
+			sub.RunE = func(*cobra.Command, []string) error { return errors.New("the archive daemon runs only on Linux") }
+		}
+	}
+	return cmd
+}
+
+// daemonFile is the daemon's configuration file as the flag or the environment names it.
+func daemonFile(o *cli.Options, flag string) (string, error) {
+	if flag == "" {
+		flag = o.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG")
+		if err := cli.CheckPath("SIGNALBOX_DAEMON_CONFIG", flag); err != nil {
+			return "", err
+		}
+	}
+	if flag == "" {
+		return "", cli.Usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG; signalbox daemon init creates one")
+	}
+	return flag, nil
+}
+
+func loadDaemonConfig(o *cli.Options, flag string) (*daemonconfig.Config, error) {
+	file, err := daemonFile(o, flag)
+	if err != nil {
+		return nil, err
+	}
+	c, err := daemonconfig.Load(file)
+	if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) || errors.Is(err, os.ErrNotExist) {
+		return nil, &cli.UsageError{Err: err}
+	}
+	return c, err
+}
+
+func newDaemonRunCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+	return &cobra.Command{
+		Use:   "run",
+		Short: "Run the daemon",
+		Long: `Run the daemon until SIGTERM or SIGINT. It connects to the server and reconnects whenever the connection is lost.
+
+Steps that are interrupted by a stop or a crash resume from the journal at the next start; no repair is needed. Under systemd
+the daemon reports when it is ready (Type=notify).`,
+		Example: `  signalbox daemon run --config /etc/signalbox/daemon.toml
+  SIGNALBOX_DAEMON_CONFIG=nas.toml signalbox daemon run`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := load()
+			if err != nil {
+				return err
+			}
+			return runDaemon(cmd.Context(), opts, c)
+		},
+	}
+}
+
+func runDaemon(ctx context.Context, o *cli.Options, c *daemonconfig.Config) error {
+	log, _ := server.NewLogger(o.Stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.Stdio.IsTerminal)
+	version := cli.ReadVersion(o.Assets.Version).Version
+	notifier := transport.NewServiceManager(o.Stdio.Getenv, os.Getpid())
+	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: server.ExtendStart(notifier, log)})
+	if store.InUse(err) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(),
+			Hint: "one daemon runs on a data directory; stop that process, or name another data_dir"}
+	}
+	if err != nil {
+		return err
+	}
+	ctx, stop := cli.HandleSignals(ctx, log, func() { log.Info().Msg("SIGHUP: a daemon reads its configuration only when it starts") })
+	defer stop()
+	watching, quiet := context.WithCancel(ctx)
+	defer quiet()
+	err = h.Run(ctx, func() {
+		log.Info().Str("version", version).Str("name", c.Name).Str("client_id", c.ClientID).Str("control", c.Control).Str("data_dir", c.DataDir).Msg("ready")
+		if err := notifier.Ready(); err != nil {
+			log.Warn().Err(err).Msg("could not notify systemd")
+		}
+		go notifier.Watchdog(watching, clock.System(), func() bool { return true })
+	})
+	_ = notifier.Stopping() // it is on its way out
+	if err := errors.Join(err, h.Close()); err != nil {
+		return fmt.Errorf("daemon: %w", err)
+	}
+	log.Info().Msg("stopped")
+	return nil
+}
+
+func newDaemonStatusCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show what the running daemon is doing",
+		Long: `Show the running daemon's connection, jobs, routes and undelivered events, read from the socket in its data directory.
+Exit code 6 if it is not running.
+
+Leftovers are listed too: directories of inactive jobs, directories moved to .archive-control/leftovers after the loss of a
+database, trash that the daemon has no record of, and old versions kept by refreshes. None of these is removed automatically.`,
+		Example: `  signalbox daemon status --config nas.toml
+  signalbox daemon status --config nas.toml --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := load()
+			if err != nil {
+				return err
+			}
+			s, err := daemonhost.ReadStatus(cmd.Context(), daemonSocket(c))
+			if errors.Is(err, daemonhost.ErrNotRunning) {
+				return &cli.UnreachableError{Target: "the daemon at " + daemonSocket(c), Hint: "start it with: signalbox daemon run", Err: err}
+			}
+			if err != nil {
+				return err
+			}
+			return showDaemonStatus(opts, s)
+		},
+	}
+}
+
+func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
+	return o.Print(cli.Doc("daemon", s), func() error {
+		err := o.Out.Facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
+			[2]string{"Connection", s.Connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
+			[2]string{"Inventory revision", fmt.Sprint(s.InventoryRevision)}, [2]string{"Events to deliver", fmt.Sprint(s.OutboxDepth)},
+			[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
+		if err != nil {
+			return err
+		}
+		if len(s.Jobs) > 0 {
+			rows := make([][]string, 0, len(s.Jobs))
+			for _, j := range s.Jobs {
+				committed := ""
+				if j.Committed {
+					committed = "committed"
+				}
+				rows = append(rows, []string{j.JobID, j.Role, j.State, j.Step, fmt.Sprint(j.Sequence), committed})
+			}
+			fmt.Fprintln(o.Stdio.Out)
+			if err := o.Out.Table([]string{"JOB", "ROLE", "STATE", "STEP", "SEQUENCE", ""}, rows); err != nil {
+				return err
+			}
+		}
+		if len(s.Closing) > 0 {
+			fmt.Fprintf(o.Stdio.Out, "\nRemoving the working files of ended jobs: %s\n", strings.Join(s.Closing, ", "))
+		}
+		if len(s.Routes) > 0 {
+			rows := make([][]string, 0, len(s.Routes))
+			for _, r := range s.Routes {
+				rows = append(rows, []string{r.Name, r.Side, r.State, fmt.Sprint(r.Sequence), r.RouteID})
+			}
+			fmt.Fprintln(o.Stdio.Out)
+			if err := o.Out.Table([]string{"ROUTE", "SIDE", "STATE", "SEQUENCE", "ID"}, rows); err != nil {
+				return err
+			}
+		}
+		if len(s.Reading) > 0 {
+			rows := make([][]string, 0, len(s.Reading))
+			for _, r := range s.Reading {
+				name, size, state := r.Name, "-", "waits for its turn"
+				if name == "" {
+					name = r.ResourceID
+				}
+				if r.Bytes > 0 {
+					size = sizeText(r.Bytes)
+				}
+				if r.Active {
+					state = "being read"
+				}
+				rows = append(rows, []string{name, size, state})
+			}
+			fmt.Fprintln(o.Stdio.Out)
+			if err := o.Out.Table([]string{"TO BE LISTED", "SIZE", "STATE"}, rows); err != nil {
+				return err
+			}
+		}
+		if err := leftoverTable(o, "OLD VERSIONS", s.OldVersions); err != nil {
+			return err
+		}
+		if len(s.OldVersions) > 0 {
+			o.Out.Say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
+				"remove the directory when you no longer need them")
+		}
+		if err := leftoverTable(o, "LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {
+			return err
+		}
+		defer o.Out.Say("forgotten trash is never purged, and may be the last copy: `signalbox jobs restore JOB` on the server restores it " +
+			"(JOB is the directory's name); if the job has ended, move the files back by hand")
+		return leftoverTable(o, "FORGOTTEN TRASH", s.ForgottenTrash)
+	})
+}
+
+func leftoverTable(o *cli.Options, title string, list []daemonhost.Leftover) error {
+	if len(list) == 0 {
+		return nil
+	}
+	rows := make([][]string, 0, len(list))
+	for _, l := range list {
+		rows = append(rows, []string{l.Path, l.RootID})
+	}
+	fmt.Fprintln(o.Stdio.Out)
+	return o.Out.Table([]string{title, "ROOT"}, rows)
+}

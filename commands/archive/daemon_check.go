@@ -1,0 +1,81 @@
+package archive
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
+)
+
+func daemonSocket(c *daemonconfig.Config) string {
+	return filepath.Join(c.DataDir, daemonhost.SocketFile)
+}
+
+func newDaemonCheckCommand(opts *cli.Options, load func() (*daemonconfig.Config, error)) *cobra.Command {
+	var offline bool
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check the daemon's configuration, roots, token file and server connection; exit code 1 when something is wrong",
+		Long: `Check everything a daemon needs before it runs: the configuration file, the token file and its mode, every root (owner, space,
+what its file system can do), shared outboxes, the key and the port for routes, and whether the server responds. The token
+itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.
+
+It runs a test job: a few small files are copied, verified and evicted in scratch directories of the roots, by the code that runs
+real jobs, and removed again.
+
+With a torrent client it tests the password, the version and the path map, and warns of an incomplete folder and of automatic
+management. To test a path it briefly writes a small file there.`,
+		Example: `  signalbox daemon check --config nas.toml
+  signalbox daemon check --config nas.toml --offline --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := load()
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Minute)
+			defer cancel()
+			return showDaemonCheck(opts, daemonhost.Inspect(ctx, c, !offline))
+		},
+	}
+	cmd.Flags().BoolVar(&offline, "offline", false, "do not contact the server or the torrent client")
+	return cmd
+}
+
+func showDaemonCheck(o *cli.Options, list []daemonhost.Finding) error {
+	bad := 0
+	for _, f := range list {
+		if !f.OK {
+			bad++
+		}
+	}
+	err := o.Print(cli.Doc("ok", bad == 0).With("findings", list), func() error {
+		rows := make([][]string, 0, len(list))
+		for _, f := range list {
+			mark := "ok"
+			if !f.OK {
+				mark = "WRONG"
+			} else if f.Warning {
+				mark = "warning"
+			}
+			rows = append(rows, []string{mark, f.Subject, f.Text})
+		}
+		if err := o.Out.Table(nil, rows); err != nil {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if bad > 0 {
+		return cli.Exitf(cli.ExitFailed, "%s to fix", human.Plural(bad, "finding", "findings"))
+	}
+	return nil
+}

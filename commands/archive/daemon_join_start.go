@@ -1,0 +1,153 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/kit/loop"
+	"signalbox/commands/cli"
+)
+
+// The values of --start.
+const (
+	startService    = "service"
+	startForeground = "foreground"
+	startNo         = "no"
+)
+
+// start runs the new daemon as the flag or the user says.
+func (j *join) start(ctx context.Context, c *daemonconfig.Config, how string) error {
+	if _, err := daemonhost.ReadStatus(ctx, daemonSocket(c)); err == nil {
+		j.Out.Say("daemon %s is already running", c.Name)
+		return j.result(c, nil)
+	}
+	if how == "" {
+		how = j.askHowToStart(ctx)
+	}
+	var service *string
+	byHand := cli.ProgramName() + " daemon run --config " + cli.ShellQuote(j.file)
+	switch how {
+	case startService:
+		unit, err := j.installService(ctx, c)
+		if err != nil {
+			return &cli.ExitError{Code: cli.ExitFailed, Msg: err.Error(),
+				Hint: "the configuration is complete; to start the daemon without a service: " + byHand}
+		}
+		j.Out.Say("daemon %s is connected, and runs as the service %s", c.Name, unit)
+		service = &unit
+	case startForeground:
+		j.Out.Say("Running until Ctrl-C. To start it again: %s", byHand)
+		if err := j.result(c, nil); err != nil {
+			return err
+		}
+		return runDaemon(ctx, j.Options, c)
+	default:
+		j.Out.Say("Start it with: %s", byHand)
+	}
+	return j.result(c, service)
+}
+
+func (j *join) result(c *daemonconfig.Config, service *string) error {
+	doc := cli.Doc("config", j.file).With("name", c.Name).With("client_id", c.ClientID).With("findings", j.findings).
+		With("service", service)
+	return j.Print(doc, nil)
+}
+
+func (j *join) askHowToStart(ctx context.Context) string {
+	d := j.NewDialog()
+	if d.Lines == nil {
+		return startNo
+	}
+	question, how := "Run the daemon as a systemd service that starts with the machine? [Y/n]", startService
+	if systemctl(ctx, "show-environment") != nil {
+		question, how = "systemd is not available to this user. Run the daemon in this terminal? [Y/n]", startForeground
+	}
+	answer, err := d.Ask(question, "")
+	if err == nil && (answer == "" || strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")) {
+		return how
+	}
+	return startNo
+}
+
+// systemdScope selects the system's manager for root, and otherwise the user's own, which needs no sudo.
+func systemdScope() string {
+	if os.Geteuid() == 0 {
+		return "--system"
+	}
+	return "--user"
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", append([]string{systemdScope()}, args...)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s", args[0], err, cli.OneLine(strings.TrimSpace(string(out))))
+	}
+	return nil
+}
+
+// serviceUnit is a unit that restarts the daemon until its disks are mounted.
+func serviceUnit(program, config, scope string) string {
+	quote := func(path string) string { return strings.ReplaceAll(strconv.Quote(path), "%", "%%") }
+	return fmt.Sprintf(`# Written by signalbox daemon join.
+[Unit]
+Description=Signalbox archive daemon
+After=network.target remote-fs.target
+
+[Service]
+Type=notify
+WatchdogSec=60s
+ExecStart=%s daemon run --config %s
+Restart=on-failure
+RestartSec=5s
+TimeoutStopSec=30s
+UMask=0077
+LimitCORE=0
+NoNewPrivileges=yes
+
+[Install]
+WantedBy=%s
+`, quote(program), strings.ReplaceAll(quote(config), "$", "$$"), map[string]string{"--system": "multi-user.target", "--user": "default.target"}[scope])
+}
+
+// installService writes a unit beside the configuration, has systemd link and start it, and waits until the server has accepted the daemon.
+func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit string, err error) {
+	program, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	unit = "signalbox-daemon-" + c.Name + ".service"
+	if !regexp.MustCompile(`^[\w.-]+$`).MatchString(unit) { // the names of units are ASCII
+		unit = "signalbox-daemon-" + c.ClientID + ".service"
+	}
+	path := filepath.Join(filepath.Dir(j.file), unit)
+	if err := fsync.Replace(path, []byte(serviceUnit(program, j.file, systemdScope()))); err != nil {
+		return "", err
+	}
+	if err := systemctl(ctx, "enable", "--now", path); err != nil {
+		return "", err
+	}
+	if uid := strconv.Itoa(os.Geteuid()); uid != "0" && exec.CommandContext(ctx, "loginctl", "--no-ask-password", "enable-linger", uid).Run() != nil {
+		j.Out.Say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		if s, err := daemonhost.ReadStatus(ctx, daemonSocket(c)); err == nil && s.Connection == string(daemon.Registered) {
+			return unit, nil
+		}
+		if !loop.Sleep(ctx, clock.System(), 100*time.Millisecond) {
+			return "", fmt.Errorf("the service has not connected to the server; see journalctl %s -u %s", systemdScope(), unit)
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+// NewDaemonsCommand builds `signalbox daemons`.
+func NewDaemonsCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "daemons",
+		Short: "Manage archive daemons and their alerts",
+		Long: `Manage archive daemons and their alerts.
+
+A daemon is listed once it has registered. It is named by its name, its id or a unique id prefix.`,
+		Example: `  signalbox daemons invite nas
+  signalbox daemons list
+  signalbox daemons show nas
+  signalbox daemons alerts list`,
+	}
+	cmd.AddCommand(newDaemonsListCommand(opts), newDaemonsShowCommand(opts), newDaemonsInviteCommand(opts),
+		newDaemonsForgetCommand(opts), newDaemonsAlertsCommand(opts))
+	return cmd
+}
+
+func newDaemonsListCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List archive daemons",
+		Example: `  signalbox daemons list
+  signalbox daemons list --json`,
+		RunE: cli.RunList(opts, cli.Listing[shape.Daemon]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Daemon], error) {
+				c := opts.Client()
+				return cli.FetchAll[shape.Daemon](cmd.Context(), c, "/daemons", nil)
+			},
+			Header: []string{"NAME", "STATE", "ROLE", "SOFTWARE", "LAST SEEN", "FROM", "ID"},
+			Row: func(r shape.Daemon) []string {
+				return []string{r.Name, r.State, words(r.Role), r.Software, opts.Out.When(&r.LastSeenAt), cli.Dash(r.Remote), r.ID}
+			},
+		}),
+	}
+}
+
+func newDaemonsShowCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show DAEMON",
+		Short: "Show a daemon's capabilities, storage, inventory age and open alerts",
+		Example: `  signalbox daemons show nas
+  signalbox daemons show 5d0c --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
+			if err != nil {
+				return err
+			}
+			var d cli.Record[shape.DaemonDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("daemons", daemon.ID), nil, &d); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("daemon", d), func() error { return showDaemon(opts, &d.V) })
+		},
+	}
+}
+
+func showDaemon(o *cli.Options, d *shape.DaemonDetail) error {
+	skew := ""
+	if d.ClockSkewMS >= 1000 || d.ClockSkewMS <= -1000 {
+		skew = fmt.Sprintf("%+.1fs", float64(d.ClockSkewMS)/1000)
+	}
+	err := o.Out.Facts([2]string{"name", d.Name}, [2]string{"id", d.ID}, [2]string{"state", d.State}, [2]string{"role", words(d.Role)},
+		[2]string{"software", d.Software}, [2]string{"protocol", d.Version}, [2]string{"from", d.Remote},
+		[2]string{"connected", cli.YesNo(d.Attached)}, [2]string{"registered", o.Out.When(&d.RegisteredAt)},
+		[2]string{"last seen", o.Out.When(&d.LastSeenAt)},
+		[2]string{"offline since", o.Out.When(d.OfflineAt)}, [2]string{"clock is off by", skew}, [2]string{"known since", o.Out.When(&d.FirstSeenAt)},
+		[2]string{"generation", cli.Itoa(d.Generation)}, [2]string{"can", strings.Join(d.Capabilities, ", ")})
+	if err != nil {
+		return err
+	}
+	o.ShowPeerNotes(d.Notes)
+	if len(d.Storage) > 0 {
+		o.Out.Text("")
+		if err := storageTable(o, d.Storage); err != nil {
+			return err
+		}
+	}
+	if len(d.Views) > 0 {
+		o.Out.Text("")
+		rows := make([][]string, 0, len(d.Views))
+		for _, v := range d.Views {
+			rows = append(rows, []string{words(v.Scope), cli.Itoa(v.Entries), o.Out.When(&v.CommittedAt)})
+		}
+		if err := o.Out.Table([]string{"INVENTORY", "ENTRIES", "AS OF"}, rows); err != nil {
+			return err
+		}
+	}
+	if len(d.Alerts) > 0 {
+		o.Out.Text("")
+		return alertTable(o, d.Alerts)
+	}
+	return nil
+}
+
+func alertTable(o *cli.Options, alerts []shape.Alert) error {
+	rows := make([][]string, 0, len(alerts))
+	for _, a := range alerts {
+		about := "-"
+		switch {
+		case a.JobID != nil:
+			about = "job " + *a.JobID
+		case a.DaemonID != nil:
+			about = "daemon " + *a.DaemonID
+		}
+		rows = append(rows, []string{cli.Itoa(a.ID), words(a.Kind), a.Detail, about, cli.Itoa(a.Times), o.Out.When(&a.LastAt), o.Out.When(a.ClearedAt)})
+	}
+	return o.Out.Table([]string{"ALERT", "KIND", "DETAIL", "ABOUT", "TIMES", "LAST", "CLOSED"}, rows)
+}
+
+func newDaemonsForgetCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	cmd := &cobra.Command{
+		Use:   "forget DAEMON",
+		Short: "Remove an unused daemon from the list",
+		Long: `Remove an unused daemon and its inventory from the list. It must be offline, and no active job or route may use it.
+Its past jobs are kept. It can register again.`,
+		Example: `  signalbox daemons forget old-nas --yes
+  signalbox daemons forget 5d0c --yes --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: completeEach(completeDaemons(opts)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, daemon, err := Find(cmd.Context(), opts, KindDaemon, args[0])
+			if err != nil {
+				return err
+			}
+			if err := confirm.Ask(opts, fmt.Sprintf("Forget daemon %s and its inventory?", daemon.Name)); err != nil {
+				return err
+			}
+			if err := c.Do(cmd.Context(), http.MethodDelete, cli.APIPath("daemons", daemon.ID), nil, nil, nil); err != nil {
+				return err
+			}
+			doc := cli.Doc("daemon_id", daemon.ID).With("forgotten", true)
+			return opts.Print(doc, opts.Out.Line("daemon %s forgotten", cli.OneLine(daemon.Name)))
+		},
+	}
+	confirm.Add(cmd)
+	return cmd
+}
+
+// fetchAlerts reads the newest alerts: all of them, or more than limit.
+func fetchAlerts(ctx context.Context, c *cli.Client, cleared bool, limit int) (all []cli.Record[shape.Alert], err error) {
+	for q := (shape.AlertsQuery{Cleared: cleared, Limit: 500}); len(all) <= limit; q.Before = all[len(all)-1].V.ID {
+		var some []cli.Record[shape.Alert]
+		err = c.Get(ctx, "/alerts", bind.Values(q), &some)
+		if err != nil || len(some) == 0 || q.Before != 0 && some[0].V.ID >= q.Before { // an older server ignores before
+			break
+		}
+		all = append(all, some...)
+	}
+	return all, err
+}
+
+func newDaemonsAlertsCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "alerts",
+		Short: "List and dismiss archive alerts",
+		Example: `  signalbox daemons alerts list
+  signalbox daemons alerts dismiss 12`,
+	}
+	var (
+		all   bool
+		limit int
+	)
+	show := &cobra.Command{
+		Use:   "list",
+		Short: "List open alerts, newest first",
+		Example: `  signalbox daemons alerts list
+  signalbox daemons alerts list --all --json`,
+		RunE: cli.RunList(opts, cli.Listing[shape.Alert]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Alert], error) {
+				if limit < 1 {
+					return nil, cli.Usagef("--limit: must be at least 1, got %d", limit)
+				}
+				c := opts.Client()
+				alerts, err := fetchAlerts(cmd.Context(), c, all, limit)
+				return cli.OnePage(cli.LimitRows(opts, alerts, limit), err)
+			},
+			Show: func(alerts []shape.Alert) error { return alertTable(opts, alerts) },
+		}),
+	}
+	show.Flags().BoolVar(&all, "all", false, "include closed ones")
+	show.Flags().IntVar(&limit, "limit", 50, "maximum number of rows")
+	dismiss := &cobra.Command{
+		Use:   "dismiss ALERT",
+		Short: "Dismiss an alert; it is raised again if the cause recurs",
+		Example: `  signalbox daemons alerts dismiss 12
+  signalbox daemons alerts dismiss 12 --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := strconv.ParseUint(args[0], 10, 63); err != nil {
+				return cli.Usagef("%q is not an alert: use the number from the list", args[0])
+			}
+			c := opts.Client()
+			if err := c.Post(cmd.Context(), cli.APIPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("alert", args[0]).With("dismissed", true), opts.Out.Line("alert %s dismissed", args[0]))
+		},
+	}
+	cmd.AddCommand(show, dismiss)
+	return cmd
+}

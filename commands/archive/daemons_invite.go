@@ -1,0 +1,53 @@
+package archive
+
+import (
+	"github.com/spf13/cobra"
+
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+func newDaemonsInviteCommand(opts *cli.Options) *cobra.Command {
+	var address string
+	cmd := &cobra.Command{
+		Use:   "invite [NAME...]",
+		Short: "Print the command by which a machine joins",
+		Long: `Print one "signalbox daemon join" command for each NAME, to be run on that machine. Without a name, the machine joins
+under its host name.
+
+A link works once within 15 minutes, and hands over the token that all daemons share. A new link for a name replaces the
+earlier one. With the built-in CA, the link pins that CA, so no certificate has to be copied.`,
+		Example: `  signalbox daemons invite nas box
+  signalbox daemons invite box --address nas.example.org:7700 --json`,
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			c := opts.Client()
+			if len(names) == 0 {
+				names = []string{""}
+			}
+			made := make([]cli.Record[shape.DaemonInvitation], len(names))
+			for i, name := range names {
+				if err := c.Post(cmd.Context(), "/daemon-invitations", shape.NewDaemonInvitation{Name: name, Address: address}, &made[i]); err != nil {
+					return err
+				}
+			}
+			return opts.Print(cli.Doc("invitations", made), func() error {
+				for i, inv := range made {
+					if names[i] != "" {
+						opts.Out.Say("On %s:", names[i])
+					}
+					opts.Out.Text("signalbox daemon join %s", cli.ShellQuote(cli.OneLine(inv.V.Link)))
+				}
+				opts.Out.Say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
+				if made[0].V.LocalOnly {
+					opts.Out.Say("warning: it works only on the server's own machine. For others, start the server with " +
+						"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address")
+				}
+				return nil
+			})
+		},
+	}
+	cmd.Flags().StringVar(&address, "address", "", "the server as the machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
+	return cmd
+}

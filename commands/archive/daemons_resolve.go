@@ -1,0 +1,252 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+// What of the archive plane can be named by name, id or a beginning of its id, as the server calls it.
+const (
+	KindDaemon   = "daemon"
+	KindRoute    = "route"
+	KindJob      = "job"
+	KindCommand  = "command" // to a daemon
+	kindResource = "resource"
+)
+
+// whereListed is the hint for a name that stands for nothing.
+var whereListed = map[string]string{
+	KindDaemon: "`signalbox daemons list` has the names; a daemon is there once it has run and connected",
+	KindRoute:  "`signalbox routes list` has the names",
+	KindJob:    "a job is named by its id: `signalbox jobs list` has them",
+}
+
+// findNamed asks what a text stands for. An exact name wins over beginnings of ids and parts of names.
+func findNamed(ctx context.Context, c *cli.Client, kind, arg string) (shape.Named, error) {
+	return onlyMatch(ctx, c, shape.ArchiveResolveQuery{Kind: kind, Text: arg})
+}
+
+func namedResource(ctx context.Context, c *cli.Client, daemon shape.Named, arg string) (shape.Named, error) {
+	return onlyMatch(ctx, c, shape.ArchiveResolveQuery{Kind: kindResource, Text: arg, Daemon: shape.UUID(daemon.ID)})
+}
+
+// optionalID resolves the value of a flag, which may be empty.
+func optionalID(ctx context.Context, c *cli.Client, kind, arg string) (shape.UUID, error) {
+	if arg == "" {
+		return "", c.Err()
+	}
+	found, err := findNamed(ctx, c, kind, arg)
+	return shape.UUID(found.ID), err
+}
+
+func onlyMatch(ctx context.Context, c *cli.Client, query shape.ArchiveResolveQuery) (shape.Named, error) {
+	if err := c.Err(); err != nil {
+		return shape.Named{}, err
+	}
+	kind, arg := query.Kind, query.Text
+	if arg == "" {
+		return shape.Named{}, cli.Usagef("%s: name or id is empty", kind)
+	}
+	answer, err := resolveInArchive(ctx, c, query)
+	if err != nil {
+		return shape.Named{}, err
+	}
+	matches := answer.Matches
+	switch len(matches) {
+	case 0:
+		return shape.Named{}, &cli.APIError{Fault: fault.New(fault.NotFound, "no %s %q", kind, arg), WireCode: string(fault.NotFound),
+			Hint: whereListed[kind]}
+	case 1:
+		return matches[0], nil
+	}
+	candidates := make([]string, 0, len(matches))
+	for _, m := range matches {
+		candidates = append(candidates, strings.TrimSpace(m.ID+" "+cli.OneLine(cmp.Or(answer.Places[m.ID], m.Name))))
+	}
+	return shape.Named{}, cli.Ambiguous(kind, arg, candidates)
+}
+
+// resolveInArchive asks what a text stands for in the archive plane.
+func resolveInArchive(ctx context.Context, c *cli.Client, query shape.ArchiveResolveQuery) (answer shape.Matches, err error) {
+	err = c.Get(ctx, "/archive/resolve", bind.Values(query), &answer)
+	return answer, err
+}
+
+// Find makes the client and resolves one argument.
+func Find(ctx context.Context, o *cli.Options, kind, arg string) (*cli.Client, shape.Named, error) {
+	c := o.Client()
+	if id, ok := cli.FullID(arg); ok && kind == KindJob { // however old it is
+		return c, shape.Named{ID: id}, c.Err()
+	}
+	n, err := findNamed(ctx, c, kind, arg)
+	return c, n, err
+}
+
+// hintReading is for content that is not listed although it is there.
+const hintReading = "content without a torrent is listed once its daemon has read it; `signalbox daemon status --config FILE` on that machine shows what is being read"
+
+// findResource finds a resource of a daemon in what is known of it; a daemon that was never asked is asked first.
+func findResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
+	found, err := namedResource(ctx, c, daemon, arg)
+	if !fault.Is(err, fault.NotFound) {
+		return found, err
+	}
+	if _, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources"}, wait); askErr != nil {
+		o.Out.Say("the inventory of %s could not be refreshed: %v", cli.OneLine(daemon.Name), askErr)
+		return found, err
+	}
+	if found, err = namedResource(ctx, c, daemon, arg); fault.Is(err, fault.NotFound) {
+		api := &cli.APIError{Fault: fault.New(fault.NotFound, "daemon %s has no resource %q", daemon.Name, arg), WireCode: string(fault.NotFound)}
+		api.Hint = "`signalbox inventory resources " + cli.OneLine(daemon.Name) + "` lists what it has; " + hintReading
+		if strings.Contains(arg, "/") {
+			api.Hint = "name a resource as the inventory lists it, without a path inside it, or as ROOT/DIR/NAME; a job takes a part of one with --files 'NAME/DIR/**'"
+		}
+		err = api
+	}
+	return found, err
+}
+
+// jobResource finds the resource of a job. Content is not listed until its daemon has read it, so a part of a name counts
+// only when the daemon has said that nothing has exactly that name.
+func jobResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, arg string, wait time.Duration) (shape.Named, error) {
+	found, err := namedResource(ctx, c, daemon, arg)
+	if arg == "" || err == nil && (found.Name == arg || found.ID == arg) {
+		return found, err
+	}
+	deadline := time.Now().Add(wait)
+	for pause := o.RetryDelay; ; pause = min(2*pause, 20*o.RetryDelay) {
+		a, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources", Name: arg}, time.Until(deadline))
+		switch {
+		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
+			return findResource(ctx, o, c, daemon, arg, wait)
+		case a.Error == nil || a.Error.Code != "busy":
+			return shape.Named{}, askErr
+		case !time.Now().Before(deadline):
+			exit := cli.Exitf(cli.ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
+			exit.Hint = "it is still reading: try again later, or with a longer --wait"
+			return shape.Named{}, exit
+		case pause == o.RetryDelay:
+			o.Out.Say("waiting until %s has read %s", cli.OneLine(daemon.Name), cli.OneLine(arg))
+		}
+		select {
+		case <-time.After(min(pause, time.Until(deadline))):
+		case <-ctx.Done():
+			return shape.Named{}, ctx.Err()
+		}
+	}
+}
+
+// askInventory has a daemon asked, and waits for its answer.
+func askInventory(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, body shape.InventoryRequest,
+	wait time.Duration) (shape.InventoryQuery, error) {
+	seconds := min(max(int(wait/time.Second), 1), 120)
+	body.Wait = &seconds
+	patient := *c
+	patient.Timeout = max(c.Timeout, time.Duration(seconds)*time.Second+c.Timeout/2)
+	if o.Stdio.IsTerminal {
+		o.Out.Say("querying %s", cli.OneLine(daemon.Name))
+	}
+	var a shape.InventoryQuery
+	if err := patient.Post(ctx, cli.APIPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
+		return a, err
+	}
+	switch a.State {
+	case "complete":
+		return a, nil
+	case "failed":
+		return a, faultExit(a.Error, "the query to daemon %s failed", daemon.Name)
+	}
+	exit := cli.Exitf(cli.ExitTimeout, "daemon %s has not responded within %ds", daemon.Name, seconds)
+	exit.Hint = "the query continues, and its result will be stored: try again without --refresh, or with a longer --wait"
+	return a, exit
+}
+
+// faultExit is the exit of a work that ended with an error of the archive plane.
+func faultExit(e *shape.ArchiveError, format string, args ...any) *cli.ExitError {
+	code := cli.ExitFailed
+	if e != nil && e.Retryable {
+		code = cli.ExitDegraded
+	}
+	exit := cli.Exitf(code, format, args...)
+	if text := e.String(); text != "" {
+		exit.Msg += ": " + text
+	}
+	return exit
+}
+
+func completeDaemons(o *cli.Options) cobra.CompletionFunc {
+	return o.CompleteFrom("/daemons", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.State })
+}
+
+func completeRoutes(o *cli.Options) cobra.CompletionFunc {
+	return o.CompleteFrom("/routes", func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, r.V.State })
+}
+
+// completeJobs completes ids of jobs that have not ended.
+func completeJobs(o *cli.Options, query shape.JobsQuery) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
+		defer cancel()
+		c := o.Client()
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		rows, _, err := cli.List[shape.Job](ctx, c, "/jobs", bind.Values(query), 100)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		var ids []string
+		for _, r := range rows {
+			if strings.HasPrefix(r.V.ID, prefix) {
+				ids = append(ids, r.V.ID+"\t"+cli.OneLine(r.V.Operation+" "+r.V.Title+", "+r.V.State))
+			}
+		}
+		return ids, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeResources completes names of resources of the daemon that the first argument names.
+func completeResources(o *cli.Options) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(cli.ContextOf(cmd), cli.CompletionTimeout)
+		defer cancel()
+		if len(args) == 0 {
+			return completeDaemons(o)(cmd, args, prefix)
+		}
+		c, daemon, err := Find(ctx, o, KindDaemon, args[0])
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		query := bind.Values(shape.ResourcesQuery{Text: prefix})
+		rows, _, err := cli.List[shape.Resource](ctx, c, cli.APIPath("daemons", daemon.ID, "resources"), query, 100)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		var names []string
+		for _, r := range rows {
+			if strings.HasPrefix(r.V.Name, prefix) {
+				names = append(names, cli.OneLine(r.V.Name)+"\t"+sizeText(r.V.LogicalBytes))
+			}
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeEach completes each argument by its own completion.
+func completeEach(each ...cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		if len(args) >= len(each) || each[len(args)] == nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return each[len(args)](cmd, args, prefix)
+	}
+}

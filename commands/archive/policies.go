@@ -1,0 +1,311 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+const policiesPath = "/archive/policies"
+
+func policyPath(name string, more ...string) string {
+	return cli.APIPath(append([]string{"archive", "policies", name}, more...)...)
+}
+
+// NewPoliciesCommand builds `signalbox policies`.
+func NewPoliciesCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "policies",
+		Short: "Copy content and evict sources automatically",
+		Long: `Copy content and evict sources automatically.
+
+A new or changed policy is disabled, and its dry run shows what it would do and why. Once enabled, it queues jobs automatically.
+Its items are a batch with the policy's id, so batches pause, order and items work on them.`,
+		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --evict-after 30d --evict-ratio 2
+  signalbox policies enable finished
+  signalbox policies show finished --verdict unmet`,
+	}
+	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
+		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts), newPoliciesApproveCommand(opts),
+		policyVerb(opts, "disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
+		policyVerb(opts, "retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
+		policyVerb(opts, "forget", "Stop tracking evicted content without an intact copy, and unmet content that the source dropped",
+			"Stop tracking the lost content of policy %s?"),
+		policyVerb(opts, "remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision",
+			"Remove policy %s? Its copies will no longer be maintained."))
+	return cmd
+}
+
+// policyCommand is a command about the policy of its argument. flags are those of its example.
+func policyCommand(o *cli.Options, verb, short, flags string, run func(ctx context.Context, c *cli.Client, name string) error) *cobra.Command {
+	return &cobra.Command{Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
+		Example:           fmt.Sprintf("  signalbox policies %[1]s finished%[2]s\n  signalbox policies %[1]s finished%[2]s --json", verb, flags),
+		ValidArgsFunction: completeEach(o.CompleteFrom(policiesPath, func(r cli.Record[cli.Completable]) (string, string) { return r.V.Name, "" })),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == "" {
+				return cli.Usagef("NAME: is empty")
+			}
+			c := o.Client()
+			if err := c.Err(); err != nil {
+				return err
+			}
+			return run(cmd.Context(), c, args[0])
+		}}
+}
+
+// policyVerb is a command that sends its verb, after the question if there is one.
+func policyVerb(o *cli.Options, verb, short, question string) *cobra.Command {
+	confirm, flags := cli.Confirmation{Yes: question == ""}, ""
+	if question != "" {
+		flags = " --yes"
+	}
+	cmd := policyCommand(o, verb, short, flags, func(ctx context.Context, c *cli.Client, name string) error {
+		var p cli.Record[shape.ArchivePolicy]
+		if err := c.Get(ctx, policyPath(name), nil, &p); err != nil {
+			return err
+		}
+		if err := confirm.Ask(o, strings.Replace(question, "%s", p.V.Name, 1)); err != nil {
+			return err
+		}
+		if verb != "remove" {
+			return changePolicy(ctx, o, c, p.V.ID, verb, shape.NoFields{})
+		}
+		if err := c.Do(ctx, http.MethodDelete, policyPath(p.V.ID), nil, nil, nil); err != nil {
+			return err
+		}
+		return o.Print(cli.Doc("removed", p), o.Out.Line("policy %s is removed", p.V.Name))
+	})
+	if question != "" {
+		confirm.Add(cmd)
+	}
+	return cmd
+}
+
+func changePolicy(ctx context.Context, o *cli.Options, c *cli.Client, id, verb string, body any) error {
+	var p cli.Record[shape.ArchivePolicy]
+	if err := c.Post(ctx, policyPath(id, verb), body, &p); err != nil {
+		return err
+	}
+	return o.Print(cli.Doc("policy", p), o.Out.Line("policy %s is %s", p.V.Name, archiveTerm(policyState(&p.V))))
+}
+
+func policyState(p *shape.ArchivePolicy) string {
+	switch {
+	case !p.Enabled:
+		return "a dry run"
+	case p.Paused:
+		return "enabled, and its batch paused"
+	}
+	return "enabled"
+}
+
+func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
+	var (
+		flags            policyFlags
+		noRoutes, enable bool
+		confirm          cli.Confirmation
+	)
+	verb, short, example := "update", "Change a policy and show its dry run; it must be enabled again", " --copies 3"
+	if create {
+		verb, short, example = "create", "Create a policy and the routes that it needs, and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
+	}
+	cmd := policyCommand(opts, verb, short, example, func(ctx context.Context, c *cli.Client, name string) error {
+		if enable && !confirm.Yes && !opts.Stdio.InIsTerminal {
+			return cli.Usagef("--enable: without a terminal, confirm with --yes")
+		}
+		var p shape.ArchivePolicy
+		if !create {
+			if err := c.Get(ctx, policyPath(name), nil, &p); err != nil {
+				return err
+			}
+		}
+		if err := flags.apply(ctx, c, &p.Rule); err != nil {
+			return err
+		}
+		method, path, body := http.MethodPut, policyPath(p.ID), any(shape.ArchivePolicyChange{Rule: p.Rule})
+		if create {
+			method, path, body = http.MethodPost, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}
+		}
+		if err := c.Do(ctx, method, path, nil, body, &p); err != nil {
+			return err
+		}
+		if !noRoutes {
+			if err := routePolicy(ctx, opts, c, p.ID); err != nil {
+				return err
+			}
+		}
+		if enable {
+			return enablePolicy(ctx, opts, c, p.Name, &confirm)
+		}
+		if _, err := policyPlan(ctx, opts, c, p.ID, true, shape.PolicyPlanQuery{}, true); err != nil {
+			return err
+		}
+		opts.Out.Say("nothing happens until `signalbox policies enable %s`", p.Name)
+		return nil
+	})
+	flags.add(cmd, opts)
+	cmd.Flags().BoolVar(&noRoutes, "no-routes", false, "do not create the routes that the policy lacks")
+	cmd.Flags().BoolVar(&enable, "enable", false, "after the dry run, ask whether to enable the policy")
+	confirm.Add(cmd)
+	if create {
+		cmd.ValidArgsFunction = cobra.NoFileCompletions
+		_ = cmd.MarkFlagRequired("from")
+		cmd.Flag("from").Usage += " (required)"
+	}
+	return cmd
+}
+
+func newPoliciesListCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List policies",
+		Example: "  signalbox policies list\n  signalbox policies list --json",
+		RunE: cli.RunList(opts, cli.Listing[shape.ArchivePolicy]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.ArchivePolicy], error) {
+				c := opts.Client()
+				if err := c.Err(); err != nil {
+					return nil, err
+				}
+				opts.SayIfReplaced()
+				return cli.FetchAll[shape.ArchivePolicy](cmd.Context(), c, policiesPath, nil)
+			},
+			Header: []string{"NAME", "IS", "UNMET", "BATCH", "RULE"},
+			Row: func(p shape.ArchivePolicy) []string {
+				return []string{p.Name, archiveLabel(opts, policyState(&p)), cli.Itoa(p.Unmet), cli.ShortID(p.ID), p.Text}
+			},
+		}),
+	}
+}
+
+func newPoliciesShowCommand(opts *cli.Options) *cobra.Command {
+	var (
+		f       cli.Filters
+		verdict string
+		refresh bool
+	)
+	cmd := policyCommand(opts, "show", "Show what a policy does, or would do, with each piece of content, and why", " --refresh",
+		func(ctx context.Context, c *cli.Client, name string) error {
+			if err := f.CheckLimit(); err != nil {
+				return err
+			}
+			query := shape.PolicyPlanQuery{Verdict: verdict, Cursor: shape.IndexCursor(f.Cursor), Limit: int64(f.Limit)}
+			_, err := policyPlan(ctx, opts, c, name, refresh, query, true)
+			return err
+		})
+	cmd.Flags().Var(&cli.OneOf{Into: &verdict, Words: []string{"unmet", "due", "waiting", "met"}}, "verdict", "only unmet, due, waiting or met")
+	cmd.Flags().BoolVar(&refresh, "refresh", false, "refresh the inventories first")
+	f.AddLimit(cmd)
+	f.AddCursor(cmd, "continue from this cursor of an earlier list")
+	return cmd
+}
+
+func newPoliciesEnableCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	cmd := policyCommand(opts, "enable", "Show a fresh dry run, then let the policy queue jobs automatically", " --yes",
+		func(ctx context.Context, c *cli.Client, name string) error {
+			return enablePolicy(ctx, opts, c, name, &confirm)
+		})
+	confirm.Add(cmd)
+	return cmd
+}
+
+func enablePolicy(ctx context.Context, o *cli.Options, c *cli.Client, name string, confirm *cli.Confirmation) error {
+	plan, err := policyPlan(ctx, o, c, name, true, shape.PolicyPlanQuery{}, !o.JSON)
+	if err != nil {
+		return err
+	}
+	if err := confirm.Ask(o, fmt.Sprintf("From now on, and without asking again: %s?", plan.Policy.Text)); err != nil {
+		if !plan.Policy.Enabled {
+			o.Out.Say("nothing happens until `signalbox policies enable %s`", plan.Policy.Name)
+		}
+		return err
+	}
+	return changePolicy(ctx, o, c, plan.Policy.ID, "enable", shape.PolicyRevision{Revision: plan.Policy.Revision})
+}
+
+// dryRunPatience is how long the server may wait for daemons.
+const dryRunPatience = 3 * time.Minute
+
+// policyPlan reads a page of a policy's plan, after the daemons were asked if fresh, and prints it if that is wanted.
+func policyPlan(ctx context.Context, o *cli.Options, c *cli.Client, name string, fresh bool, query shape.PolicyPlanQuery,
+	shown bool) (*shape.PolicyPlan, error) {
+	var plan cli.Record[shape.PolicyPlan]
+	patient, method, path := *c, http.MethodGet, policyPath(name, "plan")
+	if fresh {
+		patient.Timeout, method, path = c.Timeout+dryRunPatience, http.MethodPost, policyPath(name, "dry-run")
+	}
+	if err := patient.Do(ctx, method, path, bind.Values(query), nil, &plan); err != nil || !shown {
+		return &plan.V, err
+	}
+	return &plan.V, o.Print(cli.Doc("plan", plan), func() error { return showPolicyPlan(o, &plan.V) })
+}
+
+func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
+	p := &v.Policy
+	facts := [][2]string{{"policy", p.Name}, {"is", archiveLabel(o, policyState(p))}, {"rule", p.Text}, {"hours", p.Rule.Hours},
+		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
+	for _, w := range v.Work {
+		facts = append(facts, [2]string{"to " + w.Operation,
+			fmt.Sprintf("%s, %s, at %s", human.Count(uint64(w.Items), "resource"), sizeText(w.Bytes),
+				strings.TrimSuffix(w.Daemon+":"+cli.Text(w.Root), ":"))})
+	}
+	if err := o.Out.Facts(facts...); err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, d := range v.Items {
+		step, why := "-", d.Why
+		switch s := d.Step; {
+		case s == nil:
+		case s.Operation == "adopt" || s.Operation == "evict":
+			step = s.Operation + " at " + s.Source.Name
+		default:
+			step = s.Operation + " " + s.Source.Name + " → " + s.Target.Name
+		}
+		if d.RetryAt != nil && d.Verdict == "unmet" {
+			why += "; next try " + o.Out.Relative(d.RetryAt)
+		}
+		rows = append(rows, []string{shape.Qualified(truncate.FitRunes(d.Name, 50), d.Qualifier), sizeText(d.Bytes),
+			cli.Dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
+	}
+	if len(rows) > 0 {
+		o.Out.Text("")
+		if err := o.Out.Table([]string{"NAME", "SIZE", "AT", "VERDICT", "NEXT STEP", "WHY"}, rows); err != nil {
+			return err
+		}
+	}
+	for _, d := range v.Items {
+		for _, h := range d.Held {
+			o.Out.Text("held: %s at %s; `signalbox jobs preview show %s` lists the changes", cli.OneLine(d.Name), cli.OneLine(h.Target), h.PreviewID)
+		}
+	}
+	for _, note := range v.Notes {
+		o.Out.Text("note: %s", cli.OneLine(note))
+	}
+	if v.NextCursor != nil {
+		o.Out.Say("there is more: `signalbox policies show %s --cursor %s`", p.Name, *v.NextCursor)
+	}
+	return nil
+}
+
+// jobPolicyText names the policy of a job and its maker; empty for nil.
+func jobPolicyText(p *shape.JobPolicy) string {
+	if p == nil {
+		return ""
+	}
+	if p.CreatedByName == nil {
+		return p.Name + ", created by " + p.CreatedBy
+	}
+	creator := p.Creator()
+	return p.Name + ", created by " + cli.PrincipalText(p.CreatedBy, &creator)
+}

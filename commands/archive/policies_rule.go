@@ -1,0 +1,199 @@
+package archive
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// policyFlags are the flags that say a policy's rule.
+type policyFlags struct {
+	refreshLimit                  string
+	from, keepFree, hours         string
+	selection                     shape.ResourceFilter
+	copies                        int
+	on, to                        []string
+	giveUp, libraryLinks, refresh bool
+	leaveStopped                  bool
+	seeded, retention, every      time.Duration
+	ratio                         float64
+	given                         func(flag string) bool
+}
+
+// oldPolicyFlags has the earlier spellings of flags, which keep working.
+var oldPolicyFlags = map[string]string{"evict": "give-up", "evict-after": "give-up-after", "evict-ratio": "give-up-ratio"}
+
+func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
+	f := cmd.Flags()
+	r.given = func(flag string) bool { return f.Changed(flag) || f.Changed(oldPolicyFlags[flag]) }
+	f.StringVar(&r.from, "from", "", "the source daemon")
+	addSelection(cmd, &r.selection)
+	f.IntVar(&r.copies, "copies", 2, "how many copies to keep, including the source until it is evicted")
+	f.StringArrayVar(&r.on, "on", nil, "DAEMON or DAEMON:ROOT that must have a copy; repeatable")
+	f.StringArrayVar(&r.to, "to", nil, "DAEMON or DAEMON:ROOT where further copies may go, best first (default: wherever a route leads); repeatable")
+	f.BoolVar(&r.giveUp, "evict", false, "evict the source as soon as there are enough other copies")
+	cli.DurationVar(f, &r.seeded, "evict-after", 0, "evict it only after seeding this long, such as 30d")
+	f.Float64Var(&r.ratio, "evict-ratio", 0, "evict it only at this ratio or above; with --evict-after both must hold")
+	cli.DurationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
+	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
+	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
+	f.StringVar(&r.refreshLimit, "refresh-limit", "", "hold refreshes that remove or replace more of a copy within a week, from 1% to 100% (default 30%)")
+	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
+	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
+	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
+	cli.DurationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
+	for name, old := range oldPolicyFlags {
+		alias := *f.Lookup(name)
+		alias.Name, alias.Usage = old, "same as --"+name
+		f.AddFlag(&alias)
+	}
+	for _, flag := range []string{"from", "on", "to"} {
+		_ = cmd.RegisterFlagCompletionFunc(flag, completeDaemons(opts))
+	}
+}
+
+// apply changes the rule by the flags that were given.
+func (r *policyFlags) apply(ctx context.Context, c *cli.Client, rule *shape.PolicyRule) (err error) {
+	exclude := rule.Select.Exclude
+	if r.given("exclude") {
+		exclude = slices.DeleteFunc(r.selection.Exclude, func(pattern string) bool { return pattern == "" })
+	}
+	if slices.ContainsFunc([]string{"label", "category", "tracker", "path", "all"}, r.given) {
+		rule.Select.ResourceFilter = r.selection
+	}
+	rule.Select.Exclude = exclude
+	if err := checkSelection(shape.BatchSelection(rule.Select), "--label, --category, --tracker, --path"); err != nil {
+		return err
+	}
+	if r.given("copies") || rule.Copies == 0 {
+		rule.Copies = r.copies
+	}
+	if err := r.applyRefresh(rule); err != nil {
+		return err
+	}
+	if r.given("leave-stopped") {
+		rule.LeaveStopped = r.leaveStopped
+	}
+	if r.given("hours") {
+		rule.Hours = r.hours
+	}
+	if r.given("every") {
+		if rule.EverySeconds = int64(r.every / time.Second); r.every < time.Minute {
+			return cli.Usagef("--every: must be from 1m to 7d, got %s", human.Duration(r.every))
+		}
+	}
+	if r.given("keep-free") {
+		n, err := parseKeepFree(r.keepFree)
+		if err != nil {
+			return err
+		}
+		rule.KeepFreeBytes = n
+	}
+	if err := r.applyGiveUp(rule); err != nil {
+		return err
+	}
+	if r.given("from") {
+		source, err := findNamed(ctx, c, KindDaemon, r.from)
+		if err != nil {
+			return err
+		}
+		rule.Source = shape.UUID(source.ID)
+	}
+	if r.given("on") {
+		rule.On, err = policyPlaces(ctx, c, r.on)
+	}
+	if r.given("to") && err == nil {
+		rule.To, err = policyPlaces(ctx, c, r.to)
+	}
+	return err
+}
+
+func (r *policyFlags) applyRefresh(rule *shape.PolicyRule) error {
+	if r.given("refresh") {
+		rule.Refresh = r.refresh
+	}
+	if !rule.Refresh || r.given("refresh-limit") {
+		rule.RefreshLimitPercent = 0
+	}
+	if r.refreshLimit == "" {
+		return nil
+	}
+	percent, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(r.refreshLimit, "%")))
+	switch {
+	case err != nil || percent < 1 || percent > 100:
+		return cli.Usagef("--refresh-limit: must be a whole percentage from 1%% to 100%%, got %q", r.refreshLimit)
+	case !rule.Refresh:
+		return cli.Usagef("--refresh-limit is for a policy that refreshes its copies; add --refresh")
+	}
+	rule.RefreshLimitPercent = percent
+	return nil
+}
+
+func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
+	conditions := r.given("evict-after") || r.given("evict-ratio")
+	switch {
+	case r.given("evict") && !r.giveUp && conditions:
+		return cli.Usagef("--evict=false excludes --evict-after and --evict-ratio")
+	case math.IsNaN(r.ratio) || math.IsInf(r.ratio, 0):
+		return cli.Usagef("--evict-ratio: must be a number")
+	case r.seeded != 0 && r.seeded < time.Second: // it would be sent as no condition at all
+		return cli.Usagef("--evict-after: must be at least 1s, got %s", human.Duration(r.seeded))
+	case r.retention < 0:
+		return cli.Usagef("--retention: must be from 0s to 90d, got %s", human.Duration(r.retention))
+	case r.given("evict") && !r.giveUp:
+		rule.GiveUp = nil
+	case rule.GiveUp == nil && (r.giveUp || conditions):
+		rule.GiveUp = &shape.PolicyGiveUp{}
+	}
+	g := rule.GiveUp
+	if g == nil {
+		if r.given("retention") || r.given("allow-library-links") {
+			return cli.Usagef("--retention and --allow-library-links are for a policy that evicts the source; add --evict")
+		}
+		return nil
+	}
+	if r.given("evict-after") {
+		g.SeededSeconds = int64(r.seeded / time.Second)
+	}
+	if r.given("evict-ratio") {
+		g.Ratio = r.ratio
+	}
+	if r.given("retention") {
+		seconds := int64(r.retention / time.Second)
+		g.RetentionSeconds = &seconds
+	}
+	if r.given("allow-library-links") {
+		g.AllowLibraryLinks = r.libraryLinks
+	}
+	return nil
+}
+
+// policyPlaces reads DAEMON or DAEMON:ROOT, where a daemon's whole name wins. An empty text names none, so that it empties the list.
+func policyPlaces(ctx context.Context, c *cli.Client, args []string) (places []shape.PolicyPlace, err error) {
+	for _, arg := range args {
+		if arg == "" {
+			continue
+		}
+		root := ""
+		d, err := findNamed(ctx, c, KindDaemon, arg)
+		if i := strings.LastIndexByte(arg, ':'); i > 0 && fault.Is(err, fault.NotFound) {
+			root = arg[i+1:]
+			d, err = findNamed(ctx, c, KindDaemon, arg[:i])
+		}
+		if err != nil {
+			return nil, err
+		}
+		places = append(places, shape.PolicyPlace{Daemon: shape.UUID(d.ID), Root: root})
+	}
+	return places, nil
+}
