@@ -25,6 +25,8 @@ const (
 	ground = "./appliance/kit/fault ./appliance/kit/rawjson ./appliance/kit/clock ./appliance/kit/wake ./appliance/kit/optional" +
 		" ./appliance/kit/fsync ./appliance/kit/human ./appliance/kit/loopback ./appliance/kit/filemode ./appliance/kit/truncate"
 	domains = "./appliance/agent/... ./appliance/room/... ./appliance/archive/... ./appliance/notify/... ./appliance/attention/... ./appliance/ops/capacity ./appliance/maker ./appliance/ops/mastersecret ./appliance/held ./appliance/ops/pruning ./appliance/proposal ./appliance/ops/doctor ./appliance/access/... ./appliance/audit"
+	// commandGroups share only commands/cli. What spans two of them is in commands itself.
+	commandGroups = "./commands/queues ./commands/rooms ./commands/archive ./commands/admin"
 	// outerWorld is what no domain knows: drivers, sockets, logs and the command line.
 	outerWorld = "./transport/... ./commands/... modernc.org/... net/http/... github.com/gorilla/... github.com/rs/... github.com/spf13/..."
 )
@@ -32,6 +34,8 @@ const (
 // arrows point main → commands → appliance/server → transport → domains → store → ground.
 var arrows = []arrow{
 	{from: ".", not: "./appliance/... ./store/... ./transport/... github.com/..."},
+	{from: commandGroups, not: "./commands " + commandGroups},
+	{from: "./commands/cli", not: "./commands/..."},
 	{from: "./appliance/server", not: "./commands/... github.com/spf13/..."},
 	{from: "./transport/...", not: "./store/... ./commands/... database/sql/... modernc.org/... github.com/spf13/..."},
 	{from: domains + " ./appliance/config", not: outerWorld},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/admin"
 	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
@@ -27,12 +28,12 @@ var topCommands = map[string]struct {
 	group string
 	build func(*cli.Options) *cobra.Command
 }{
-	"serve":      {startGroup, newServeCommand},
-	"console":    {startGroup, newConsoleCommand},
-	"status":     {startGroup, newStatusCommand},
-	"disk":       {adminGroup, newDiskCommand},
-	"doctor":     {startGroup, newDoctorCommand},
-	"config":     {startGroup, newConfigCommand},
+	"serve":      {startGroup, admin.NewServeCommand},
+	"console":    {startGroup, admin.NewConsoleCommand},
+	"status":     {startGroup, admin.NewStatusCommand},
+	"disk":       {adminGroup, admin.NewDiskCommand},
+	"doctor":     {startGroup, admin.NewDoctorCommand},
+	"config":     {startGroup, admin.NewConfigCommand},
 	"version":    {startGroup, newVersionCommand},
 	"completion": {startGroup, newCompletionCommand},
 
@@ -65,28 +66,28 @@ var topCommands = map[string]struct {
 	"policies":  {archiveGroup, archive.NewPoliciesCommand},
 	"manifest":  {archiveGroup, archive.NewManifestCommand},
 
-	"projects":      {adminGroup, newProjectsCommand},
-	"people":        {adminGroup, newPeopleCommand},
-	"members":       {adminGroup, newMembersCommand},
-	"invitations":   {adminGroup, newInvitationsCommand},
-	"sessions":      {adminGroup, newSessionsCommand},
-	"apikeys":       {adminGroup, newAPIKeysCommand},
-	"audit":         {adminGroup, newAuditCommand},
-	"notifications": {adminGroup, newNotificationsCommand},
-	"tls":           {adminGroup, newTLSCommand},
-	"healthcheck":   {adminGroup, newHealthcheckCommand},
-	"backup":        {adminGroup, newBackupCommand},
-	"backups":       {adminGroup, newBackupsCommand},
-	"restore":       {adminGroup, newRestoreCommand},
-	"recovery-kit":  {adminGroup, newRecoveryKitCommand},
-	"recover":       {adminGroup, newRecoverCommand},
-	"held":          {adminGroup, newHeldCommand},
-	"pruning":       {adminGroup, newPruningCommand},
-	"upgrade":       {adminGroup, newUpgradeCommand},
-	"db":            {adminGroup, newDBCommand},
-	"secret":        {adminGroup, newSecretCommand},
-	"bench":         {adminGroup, newBenchCommand},
-	"conformance":   {adminGroup, newConformanceCommand},
+	"projects":      {adminGroup, admin.NewProjectsCommand},
+	"people":        {adminGroup, admin.NewPeopleCommand},
+	"members":       {adminGroup, admin.NewMembersCommand},
+	"invitations":   {adminGroup, admin.NewInvitationsCommand},
+	"sessions":      {adminGroup, admin.NewSessionsCommand},
+	"apikeys":       {adminGroup, admin.NewAPIKeysCommand},
+	"audit":         {adminGroup, admin.NewAuditCommand},
+	"notifications": {adminGroup, admin.NewNotificationsCommand},
+	"tls":           {adminGroup, admin.NewTLSCommand},
+	"healthcheck":   {adminGroup, admin.NewHealthcheckCommand},
+	"backup":        {adminGroup, admin.NewBackupCommand},
+	"backups":       {adminGroup, admin.NewBackupsCommand},
+	"restore":       {adminGroup, admin.NewRestoreCommand},
+	"recovery-kit":  {adminGroup, admin.NewRecoveryKitCommand},
+	"recover":       {adminGroup, admin.NewRecoverCommand},
+	"held":          {adminGroup, admin.NewHeldCommand},
+	"pruning":       {adminGroup, admin.NewPruningCommand},
+	"upgrade":       {adminGroup, admin.NewUpgradeCommand},
+	"db":            {adminGroup, admin.NewDBCommand},
+	"secret":        {adminGroup, admin.NewSecretCommand},
+	"bench":         {adminGroup, admin.NewBenchCommand},
+	"conformance":   {adminGroup, admin.NewConformanceCommand},
 
 	"exit-codes": {build: newExitCodesTopic},
 }

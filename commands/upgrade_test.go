@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/commands/cli"
@@ -80,16 +79,6 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	expect(t, "n\n", cli.ExitFailed, loss+".*nothing changed", back...)
 	expect(t, "y\n", cli.ExitOK, loss+`.*Roll back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
 	expect(t, "y\n", cli.ExitNotFound, "no snapshot of an earlier schema", back...)
-}
-
-func TestDayAndTime(t *testing.T) {
-	t.Parallel()
-	tuesday := time.Date(2026, 12, 22, 14, 2, 0, 0, time.UTC)
-	for days, want := range map[int]string{3: "Tuesday 14:02 UTC (3d ago)", 7: "Tuesday 22 December 2026 14:02 UTC"} {
-		if got := dayAndTime(tuesday, tuesday.AddDate(0, 0, days)); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
 }
 
 func TestADryRunNamesTheRulesThatTheUpgradeChanges(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/commands/admin"
 	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 	"signalbox/commands/queues"
@@ -190,7 +191,7 @@ func webBulkRetry(o *cli.Options, cmd *cobra.Command, text string) (string, erro
 }
 
 func webChannel(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, channel, err := resolveChannel(cmd.Context(), o, text)
+	_, channel, err := admin.ResolveChannel(cmd.Context(), o, text)
 	return channel.V.ID, err
 }
 
@@ -200,7 +201,7 @@ func webAutomation(o *cli.Options, cmd *cobra.Command, text string) (string, err
 }
 
 func webNotification(o *cli.Options, cmd *cobra.Command, text string) (string, error) {
-	_, id, err := resolveNotification(cmd.Context(), o, text)
+	_, id, err := admin.ResolveNotification(cmd.Context(), o, text)
 	return id, err
 }
 

@@ -189,7 +189,7 @@ func TestNoRecipeMakesAKeyForPrivateRooms(t *testing.T) {
 	recipe := regexp.MustCompile(`signalbox apikeys create [a-z].*`)
 	limited := regexp.MustCompile(`--bind|--scope|--rooms (none|public)`)
 	private := regexp.MustCompile(`[ ,](rooms|admin):`)
-	for _, glob := range []string{"README.md", "docs/*.md", "docs/*/*.md", "commands/apikeys*.go", "transport/console/view/*.html"} {
+	for _, glob := range []string{"README.md", "docs/*.md", "docs/*/*.md", "commands/admin/apikeys*.go", "transport/console/view/*.html"} {
 		files, err := filepath.Glob("../../" + glob)
 		must(t, err)
 		for _, file := range files {

@@ -36,7 +36,7 @@ var ownReaders = map[string][]string{
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance/daemonhost:readMeasurements",
 		"appliance/ops/recovery/litestream:ReadState",
-		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands:take", "appliance/ops/backup:List", "transport/console:phrases",
+		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands/admin:take", "appliance/ops/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",

@@ -1,0 +1,230 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/kit/optional"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+func fetchChannels(ctx context.Context, s *cli.Scope) (rows []cli.Record[shape.MadeChannel], err error) {
+	err = s.Get(ctx, s.Path("notifications", "channels"), nil, &rows)
+	return rows, err
+}
+
+func findChannel(ctx context.Context, s *cli.Scope, arg string) (cli.Record[shape.MadeChannel], error) {
+	rows, err := fetchChannels(ctx, s)
+	if err != nil {
+		return cli.Record[shape.MadeChannel]{}, err
+	}
+	return cli.Pick("channel", arg, rows, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
+}
+
+// ResolveChannel finds a notification channel by name or id.
+func ResolveChannel(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, cli.Record[shape.MadeChannel], error) {
+	s := o.Scope(ctx)
+	c, err := findChannel(ctx, s, arg)
+	return s, c, err
+}
+
+func newChannelsCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "channels",
+		Short:   "Manage notification channels",
+		Example: "  signalbox notifications channels list",
+	}
+	cmd.AddCommand(newChannelsCreateCommand(opts), newChannelsListCommand(opts), newChannelsUpdateCommand(opts),
+		newChannelsSwitchCommand(opts, "enable", true), newChannelsSwitchCommand(opts, "disable", false), newChannelsDeleteCommand(opts))
+	return cmd
+}
+
+func newChannelsListCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List channels; their settings are never shown",
+		Example: `  signalbox notifications channels list
+  signalbox notifications channels list --json`,
+		RunE: cli.RunList(opts, cli.Listing[shape.MadeChannel]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.MadeChannel], error) {
+				s := opts.Scope(cmd.Context())
+				return cli.OnePage(fetchChannels(cmd.Context(), s))
+			},
+			Header: []string{"NAME", "KIND", "TARGET", "STATE", "CREATED", "ID"},
+			Row: func(r shape.MadeChannel) []string {
+				return []string{r.Name, r.Kind, r.Target, channelState(&r), opts.Out.When(&r.CreatedAt), r.ID}
+			},
+		}),
+	}
+}
+
+// channelState is on, off, or failing while attempts fail.
+func channelState(c *shape.MadeChannel) string {
+	if c.IsEnabled && c.Failures > 0 {
+		return "failing"
+	}
+	return onOff(c.IsEnabled)
+}
+
+func onOff(on bool) string {
+	if on {
+		return "on"
+	}
+	return "off"
+}
+
+func newChannelsCreateCommand(opts *cli.Options) *cobra.Command {
+	var (
+		f    channelFlags
+		kind string
+		off  bool
+	)
+	channelKinds := channelKindNames()
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a channel",
+		Long: `Create a channel. Its settings are stored encrypted and never shown again. A webhook gets a signing secret, which is printed
+only once; docs/reference/notifications.md shows how a receiver checks the signature. The URL of a chat or push service names it:
+slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover://…, teams+https://… and others.
+
+A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.
+
+With a project's first channel, the command offers one rule for everything that needs attention.`,
+		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox > ops.secret
+  signalbox notifications channels create mail --kind email --host mail.example.com --username bot --password-file bot.password \
+    --from signalbox@example.com --to ops@example.com
+  signalbox notifications channels create phone --kind service --url-file ntfy.url
+  signalbox notifications channels create team --kind room --room plaza --mention build-bot`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if kind == "" {
+				return cli.Usagef("--kind: is required: %s", strings.Join(channelKinds, ", "))
+			}
+			settings, err := f.settings(opts, kind)
+			if err != nil {
+				return err
+			}
+			s := opts.Scope(cmd.Context())
+			var c cli.Record[shape.MadeChannel]
+			body := shape.NewChannel{Name: args[0], Kind: kind, Settings: settings, IsEnabled: new(!off)}
+			if err := s.Post(cmd.Context(), s.Path("notifications", "channels"), body, &c); err != nil {
+				return err
+			}
+			if err := showChannel(opts, c, "created"); err != nil {
+				return err
+			}
+			return offerCatchAll(opts, cmd, s, c.V.Channel)
+		},
+	}
+	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: channelKinds}, "kind", strings.Join(channelKinds, ", "))
+	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(channelKinds, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
+	f.add(cmd)
+	return cmd
+}
+
+// showChannel tells of a channel that was made or changed. A minted secret alone goes to stdout.
+func showChannel(o *cli.Options, c cli.Record[shape.MadeChannel], what string) error {
+	for _, w := range c.V.Warnings {
+		o.Out.Say("warning: %s", w)
+	}
+	return o.Print(cli.Doc("channel", c), func() error {
+		if secret := cli.Text(c.V.SigningSecret); secret != "" {
+			o.Out.Text("%s", secret)
+			o.Out.Say("channel %s (%s) %s; its signing secret is not shown again", c.V.Name, c.V.Target, what)
+			return nil
+		}
+		o.Out.Text("channel %s (%s) %s", cli.OneLine(c.V.Name), cli.OneLine(c.V.Target), what)
+		return nil
+	})
+}
+
+func newChannelsUpdateCommand(opts *cli.Options) *cobra.Command {
+	var (
+		f    channelFlags
+		name string
+	)
+	cmd := &cobra.Command{
+		Use:   "update CHANNEL",
+		Short: "Rename a channel or replace its settings",
+		Long: `Rename a channel or replace its settings. Settings are replaced as a whole: what is stored is not shown and so cannot be
+changed in parts. A webhook without --secret-file gets a new signing secret.`,
+		Example: `  signalbox notifications channels update ops --name operations
+  signalbox notifications channels update phone --url-file ntfy.url`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			body := shape.ChannelPatch{Name: optional.Of(name)}
+			if name == "" && !f.changed() {
+				return cli.Usagef("nothing to change: give --name or settings")
+			}
+			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
+			if err != nil {
+				return err
+			}
+			if f.changed() {
+				if body.Settings, err = f.settings(opts, c.V.Kind); err != nil {
+					return err
+				}
+			}
+			var out cli.Record[shape.MadeChannel]
+			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil, body, &out); err != nil {
+				return err
+			}
+			return showChannel(opts, out, "changed")
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "new name")
+	f.add(cmd)
+	return cmd
+}
+
+func newChannelsSwitchCommand(opts *cli.Options, verb string, on bool) *cobra.Command {
+	short := "Enable a channel"
+	if !on {
+		short = "Disable a channel and drop its pending notifications"
+	}
+	return &cobra.Command{
+		Use:   verb + " CHANNEL",
+		Short: short,
+		Example: fmt.Sprintf("  signalbox notifications channels %[1]s ops\n  signalbox notifications channels %[1]s ops --json",
+			verb),
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
+			if err != nil {
+				return err
+			}
+			var out cli.Record[shape.MadeChannel]
+			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil,
+				shape.ChannelPatch{IsEnabled: &on}, &out); err != nil {
+				return err
+			}
+			return showChannel(opts, out, cli.EnabledText(on))
+		},
+	}
+}
+
+func newChannelsDeleteCommand(opts *cli.Options) *cobra.Command {
+	var confirm cli.Confirmation
+	cmd := &cobra.Command{
+		Use:     "delete CHANNEL",
+		Short:   "Delete a channel with its notifications",
+		Example: "  signalbox notifications channels delete ops --yes",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, c, err := ResolveChannel(cmd.Context(), opts, args[0])
+			if err != nil {
+				return err
+			}
+			return deleteNamed(cmd.Context(), opts, s, &confirm, "channel", "channels", c.V.ID, c.V.Name,
+				" Its sent and pending notifications are deleted too.")
+		},
+	}
+	confirm.Add(cmd)
+	return cmd
+}

@@ -1,0 +1,329 @@
+package admin
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"signalbox/appliance/kit/input"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
+	"signalbox/transport/api/shape"
+)
+
+// NewPeopleCommand builds `signalbox people`.
+func NewPeopleCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "people",
+		Aliases: []string{"users"},
+		Short:   "Manage users and their passwords (alias: users)",
+		Long: `Manage users and their passwords. Users post in rooms, own agents, and sign in with their
+email and password. PERSON is an email, a name, an id or a unique id prefix.`,
+		Example: `  signalbox people create ben@example.com --name Ben
+  signalbox people password ben@example.com
+  signalbox people list`,
+	}
+	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
+		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
+		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts),
+		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com",
+			func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
+				c, id, err := opts.Find(cmd.Context(), cli.KindPerson, arg)
+				return c, cli.APIPath("people", id), err
+			}))
+	return cmd
+}
+
+func newPeopleListCommand(opts *cli.Options) *cobra.Command {
+	var invited bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List users",
+		Example: `  signalbox people list
+  signalbox people list --json`,
+		RunE: cli.RunList(opts, cli.Listing[shape.Person]{
+			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Person], error) {
+				c := opts.Client()
+				query := bind.Values(shape.UsersQuery{ByRoomInvitation: invited})
+				return cli.FetchAll[shape.Person](cmd.Context(), c, "/people", query)
+			},
+			Header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
+			Row: func(p shape.Person) []string {
+				return []string{p.Name, p.Email, p.Role, p.Kind, personState(p), opts.Out.When(&p.CreatedAt), p.ID}
+			},
+		}),
+	}
+	cmd.Flags().BoolVar(&invited, "by-room-invitation", false, "only accounts created by an invitation to a room")
+	return cmd
+}
+
+func newPeopleShowCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "show PERSON",
+		Short: "Show a user",
+		Example: `  signalbox people show ben@example.com
+  signalbox people show operator@localhost --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
+			if err != nil {
+				return err
+			}
+			var p cli.Record[shape.Person]
+			if err := c.Get(cmd.Context(), cli.APIPath("people", id), nil, &p); err != nil {
+				return err
+			}
+			return showPerson(opts, p)
+		},
+	}
+}
+
+func showPerson(o *cli.Options, p cli.Record[shape.Person]) error {
+	return o.Print(cli.Doc("person", p), func() error {
+		return o.Out.Facts(
+			[2]string{"name", p.V.Name}, [2]string{"email", p.V.Email}, [2]string{"id", p.V.ID}, [2]string{"role", p.V.Role},
+			[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.Out.When(p.V.DisabledAt)},
+			[2]string{"created", o.Out.When(&p.V.CreatedAt)}, [2]string{"updated", o.Out.When(&p.V.UpdatedAt)})
+	})
+}
+
+// personRoles are the roles of people (not of API keys).
+var personRoles = []string{"guest", "user", "admin"}
+
+func newPeopleCreateCommand(opts *cli.Options) *cobra.Command {
+	var (
+		name, role   string
+		withPassword bool
+	)
+	cmd := &cobra.Command{
+		Use:   "create EMAIL",
+		Short: "Create a user",
+		Long: `Create a user. A user without a password or single sign-on cannot sign in, but can own agents and be named
+in rooms say --as.
+
+With --password, you are prompted for one, or it is read from the first line of stdin. It is never an argument, which
+other users of the machine could see. The admin role can manage everybody's rooms and agents.`,
+		Example: `  signalbox people create ben@example.com --name Ben
+  signalbox people create ada@example.com --name Ada --role admin --password < ada.password`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			body := shape.NewUser{Email: args[0], Name: name, Role: role}
+			if name == "" {
+				body.Name, _, _ = strings.Cut(args[0], "@")
+			}
+			c := opts.Client()
+			if err := c.Err(); err != nil {
+				return err
+			}
+			if withPassword {
+				var err error
+				if body.Password, err = readPassword(opts, args[0]); err != nil {
+					return err
+				}
+			}
+			var p cli.Record[shape.Person]
+			if err := c.Post(cmd.Context(), "/people", body, &p); err != nil {
+				return err
+			}
+			return showPerson(opts, p)
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "name shown in rooms (default: the email's part before @)")
+	role = "user"
+	cmd.Flags().Var(&cli.OneOf{Into: &role, Words: personRoles}, "role", "guest, user or admin")
+	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: prompt for it, or read the first line of stdin")
+	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(personRoles, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+func readPassword(o *cli.Options, whose string) (string, error) {
+	return readHidden(o, "password", "Password for "+cli.OneLine(whose)+": ", true)
+}
+
+// readHidden asks on a terminal, without showing the answer, and otherwise takes the first line of stdin.
+func readHidden(o *cli.Options, what, prompt string, twice bool) (string, error) {
+	in, ok := o.Stdio.In.(*os.File)
+	if !ok || !o.Stdio.InIsTerminal {
+		line, err := input.NewLines(o.Stdio.In, cli.MaxPasswordInput).Next()
+		if err != nil && err != io.EOF {
+			return "", cli.Usagef("%s: stdin: %w", what, err)
+		}
+		if line == "" {
+			return "", cli.Usagef("%s: stdin is empty", what)
+		}
+		return line, nil
+	}
+	ask := func(prompt string) (string, error) {
+		fmt.Fprint(o.Stdio.Err, prompt)
+		text, err := term.ReadPassword(int(in.Fd()))
+		fmt.Fprintln(o.Stdio.Err)
+		if errors.Is(err, io.EOF) {
+			return "", cli.Exitf(cli.ExitFailed, "no %s given, nothing changed", what)
+		}
+		return string(text), cmp.Or(err, cli.CheckText(what, string(text)))
+	}
+	first, err := ask(prompt)
+	if err != nil {
+		return "", err
+	}
+	if first == "" {
+		return "", cli.Exitf(cli.ExitFailed, "no %s given, nothing changed", what)
+	}
+	if !twice {
+		return first, nil
+	}
+	second, err := ask("Again: ")
+	if err != nil {
+		return "", err
+	}
+	if first != second {
+		return "", cli.Exitf(cli.ExitFailed, "the %ss do not match, nothing changed", what)
+	}
+	return first, nil
+}
+
+func newPeoplePasswordCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "password PERSON",
+		Short: "Set a user's password and end their sessions",
+		Long: `Set a user's password and end their sessions. You are prompted for it, or it is read from the first line of stdin.
+It is never an argument, which other users of the machine could see.`,
+		Example: `  signalbox people password ben@example.com
+  signalbox people password ben@example.com < ben.password`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
+			if err != nil {
+				return err
+			}
+			password, err := readPassword(opts, args[0])
+			if err != nil {
+				return err
+			}
+			body := shape.SetUserPassword{Password: password}
+			if err := c.Do(cmd.Context(), http.MethodPut, cli.APIPath("people", id, "password"), nil, body, nil); err != nil {
+				return err
+			}
+			if !opts.JSON {
+				opts.Out.Text("password of %s set", cli.OneLine(args[0]))
+			}
+			return reviewKeys(opts, cmd, c, id, cli.Doc("person_id", id).With("password_set", true))
+		},
+	}
+}
+
+func newPeopleRoleCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "role PERSON ROLE",
+		Short: "Set a user's role in rooms: guest, user or admin",
+		Long: `Set a user's role in rooms. A guest reads and posts in the rooms they are in and changes nothing; their room agents are
+refused. A user also sees and changes public rooms, and has rooms and agents of their own. An admin manages all of them.`,
+		Example: `  signalbox people role ben@example.com admin
+  signalbox people role ben@example.com user --json`,
+		Args: cobra.ExactArgs(2),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 1 {
+				return personRoles, cobra.ShellCompDirectiveNoFileComp
+			}
+			return cli.FirstArg(opts.CompletePeople())(cmd, args, prefix)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changePerson(opts, cmd, args[0], http.MethodPut, "role", shape.SetUserRole{Role: args[1]})
+		},
+	}
+}
+
+// changePerson asks for a change and shows the person.
+func changePerson(o *cli.Options, cmd *cobra.Command, arg, method, what string, body any) error {
+	c, id, err := o.Find(cmd.Context(), cli.KindPerson, arg)
+	if err != nil {
+		return err
+	}
+	var p cli.Record[shape.Person]
+	if err := c.Do(cmd.Context(), method, cli.APIPath("people", id, what), nil, body, &p); err != nil {
+		return err
+	}
+	return showPerson(o, p)
+}
+
+func newPeopleDisableCommand(opts *cli.Options) *cobra.Command {
+	var heir string
+	var offer cli.DisableOffer
+	cmd := &cobra.Command{
+		Use:   "disable PERSON",
+		Short: "Disable a user, along with their keys and agents",
+		Long: `Block a user from signing in and end their sessions. Their agents are disconnected, and their agents and registration keys
+are rejected until the user is enabled again. Their rooms and messages are kept.
+
+With --hand-over-to, the agents and registration keys keep working with the permissions of their new owner. The keys do not
+change: rotate or revoke any that the disabled user still has.
+
+` + cli.SetupsHelp,
+		Example: `  signalbox people disable ben@example.com
+  signalbox people disable ben@example.com --also-disable notification_channel,schedule
+  signalbox people disable ben@example.com --hand-over-to operator@localhost --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var query shape.HandOverQuery
+			if cmd.Flags().Changed("hand-over-to") {
+				_, id, err := opts.Find(cmd.Context(), cli.KindPerson, heir)
+				if err != nil {
+					return err
+				}
+				query.HandOverTo = shape.UUID(id)
+			}
+			c, id, err := opts.Find(cmd.Context(), cli.KindPerson, args[0])
+			if err != nil {
+				return err
+			}
+			var p cli.Record[shape.Person]
+			if err := c.Do(cmd.Context(), http.MethodPost, cli.APIPath("people", id, "disable"), bind.Values(query), nil, &p); err != nil {
+				return err
+			}
+			if !opts.JSON {
+				if err := showPerson(opts, p); err != nil {
+					return err
+				}
+			}
+			return offer.Run(cmd.Context(), opts, c, cli.APIPath("people", id)).Finish(opts, cli.Doc("person", p))
+		},
+	}
+	offer.Add(cmd)
+	cmd.Flags().StringVar(&heir, "hand-over-to", "", "who gets their agents and registration keys: email, name or id")
+	_ = cmd.RegisterFlagCompletionFunc("hand-over-to", opts.CompletePeople())
+	return cmd
+}
+
+func newPeopleEnableCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "enable PERSON",
+		Short: "Enable a disabled user and their agents",
+		Example: `  signalbox people enable ben@example.com
+  signalbox people enable ben@example.com --json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changePerson(opts, cmd, args[0], http.MethodPost, "enable", nil)
+		},
+	}
+}
+
+func personState(p shape.Person) string {
+	switch {
+	case p.DisabledAt != nil:
+		return "disabled"
+	case !p.HasSignIn():
+		return "no password"
+	}
+	return "active"
+}

@@ -1,0 +1,192 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/config"
+	"signalbox/appliance/ops/backup"
+	"signalbox/appliance/ops/installed"
+	"signalbox/appliance/server"
+	"signalbox/commands/cli"
+	"signalbox/store"
+	"signalbox/transport/api"
+	"signalbox/transport/api/shape"
+)
+
+// NewRestoreCommand builds `signalbox restore`.
+func NewRestoreCommand(opts *cli.Options) *cobra.Command {
+	var (
+		confirm       cli.Confirmation
+		beforeUpgrade bool
+	)
+	cmd := &cobra.Command{
+		Use:   "restore [FILE]",
+		Short: "Restore a backup to a stopped server",
+		Long: `Replace the database with a copy of a backup. The server must be stopped. FILE is checked first: it must be
+an intact Signalbox database that this version supports; otherwise nothing changes. FILE itself stays as it is.
+
+The current database is kept beside the new one as signalbox.db.before-restore-<time>; remove it when you no longer need
+it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
+the new one. That includes revocations: repeat them for keys, agents and users that you revoked or disabled since.
+
+What came due after the backup may have run already: scheduled runs, open commands, retries, evictions and purges. It is
+listed, and the server holds it until you run or skip it with ` + "`signalbox held`" + `.
+
+Run it as the user of the server. The master secret is not in a backup: it must be in /etc/signalbox/secret.key for
+the packaged service, and otherwise in secret.key in the data directory, unless it is configured. It is compared with the
+backup first; a mismatch is a warning, and does not prevent the restore.
+
+With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollback.`,
+		Example: `  signalbox restore /var/backups/signalbox.db --yes
+  signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
+  signalbox restore --before-upgrade`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case beforeUpgrade && len(args) > 0:
+				return cli.Usagef("restore takes FILE or --before-upgrade, not both")
+			case !beforeUpgrade && len(args) == 0:
+				return cli.Usagef("restore needs FILE, or --before-upgrade")
+			}
+			return cobra.MaximumNArgs(1)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if beforeUpgrade {
+				return rollBack(opts, cmd, confirm)
+			}
+			u, err := newUpkeep(opts, cmd)
+			if err != nil {
+				return err
+			}
+			opts.SayNotService(u.cfg)
+			database, err := u.database()
+			if err != nil {
+				return err
+			}
+			if err := refuseDirectory(args[0]); err != nil {
+				return err
+			}
+			fit := compareSecret(cmd.Context(), opts, u, args[0])
+			if !confirm.Yes {
+				if err := previewHeld(cmd.Context(), opts, args[0]); err != nil {
+					return err
+				}
+			}
+			if err := confirm.Ask(opts, fmt.Sprintf("Restore %s over %s?", args[0], database)); err != nil {
+				return err
+			}
+			r, err := store.Restore(cmd.Context(), args[0], database, opts.Now())
+			if err != nil {
+				return cli.InUse(err, "stop the server first; nothing was changed")
+			}
+			due := forecast(cmd.Context(), opts, r.Path, opts.Now())
+			if err := opts.ShowRestored(r, due.doc(), cli.Doc("master_secret", fit)); err != nil {
+				return err
+			}
+			if err := sayHeld(opts, due); err != nil {
+				return err
+			}
+			if len(due.Due) > 0 && !due.CanHold {
+				opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
+			}
+			sayAfterRestore(opts, u, fit != nil)
+			return restoreAttachments(cmd.Context(), opts, u, args[0])
+		},
+	}
+	confirm.Add(cmd)
+	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "roll back to the snapshot from before the last upgrade")
+	return cmd
+}
+
+// compareSecret says whether the master secret is the backup's; nil if it cannot tell. It refuses nothing: the secret may be lost,
+// or be put in place afterwards.
+func compareSecret(ctx context.Context, o *cli.Options, u *localUpkeep, file string) *shape.MasterSecret {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	cfg, sources, place := *u.cfg, o.ConfigSources(nil), "place"
+	service := restoredService(o, u)
+	if service != nil {
+		place = service.SecretFile
+		if err := unix.Access(place, unix.R_OK); err != nil {
+			o.Out.Say("the master secret was not compared with the backup: %s, which only root may read: %v", place, err)
+			return nil
+		}
+		o.AsUnit(service, &sources)
+	}
+	if all, _, _, err := config.Load(sources); err == nil { // the master secret may come from a variable
+		cfg.Secret = all.Secret
+	} else if service != nil {
+		o.Out.Say("the master secret was not compared with the backup: %v", err)
+		return nil
+	}
+	s, err := server.CompareSecret(ctx, &cfg, file)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		o.Out.Say("the master secret was not compared with the backup: this command sees none; SIGNALBOX_SECRET_FILE names one")
+		return nil
+	case err != nil:
+		o.Out.Say("the master secret was not compared with the backup: %v", err)
+		return nil
+	case s.Matches:
+		o.Out.Say("the master secret matches the backup")
+	default:
+		o.Out.Say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
+			"that will not work: %d", s.Current, s.Expected, len(s.Lost))
+		o.Out.Say("put the right secret in %s before you start; if it is lost, start and run `signalbox secret accept-loss`", place)
+	}
+	fit := api.MasterSecretOf(s)
+	return &fit
+}
+
+// restoredService returns the installed service if the restore goes into its directory, and the user names no other secret.
+func restoredService(o *cli.Options, u *localUpkeep) *installed.Service {
+	s := o.Stdio.Installed
+	if s == nil || o.HasVariable("SIGNALBOX_SECRET") || !u.cfg.Secret.Secret.IsZero() {
+		return nil
+	}
+	if cli.Absolute(u.cfg.DataDir) != s.DataDir && !installed.SameFile(u.cfg.DataDir, s.DataDir) { // it may be lost
+		return nil
+	}
+	return s
+}
+
+// refuseDirectory names the newest backup but does not take it: that may be the one with the mistake in it, or another server's.
+func refuseDirectory(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return nil
+	}
+	const what = "%s is a directory, and restore takes the .db file of one backup"
+	files, err := backup.Directory{Dir: path}.List()
+	switch {
+	case err != nil:
+		return cli.Usagef(what+"; %v", path, err)
+	case len(files) == 0:
+		return cli.Usagef(what+"; none in it is named signalbox-TIME.db", path)
+	}
+	return cli.Usagef(what+"; the newest in it is %s", path, files[0].Path)
+}
+
+// sayAfterRestore tells what a restored database still needs.
+func sayAfterRestore(o *cli.Options, u *localUpkeep, secretCompared bool) {
+	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
+	if secretCompared {
+		return
+	}
+	secret := filepath.Join(u.cfg.DataDir, server.SecretFile)
+	if s := restoredService(o, u); s != nil {
+		o.Out.Say("the master secret of the backup must be in %s before you start", s.SecretFile)
+	} else if _, err := os.Stat(secret); errors.Is(err, fs.ErrNotExist) && u.cfg.Secret.Secret.IsZero() {
+		o.Out.Say("unless it is configured, put the master secret of the backup at %s (mode 0600) before you start: "+
+			"the server does not start without it", cli.Absolute(secret))
+		return
+	}
+	o.Out.Say("start the server and run `signalbox secret check` and `signalbox audit verify`")
+}

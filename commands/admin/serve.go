@@ -1,0 +1,164 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/config"
+	"signalbox/appliance/server"
+	"signalbox/commands/cli"
+	"signalbox/store"
+	"signalbox/transport/certs"
+)
+
+// NewServeCommand builds `signalbox serve`.
+func NewServeCommand(opts *cli.Options) *cobra.Command {
+	var (
+		settings cli.SettingFlags
+		restored bool
+	)
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Run the server",
+		Long: `Run the server until SIGTERM or SIGINT. It then finishes what is in flight within server.drain_timeout; a second
+signal ends it at once. SIGHUP reloads the log level, the TLS files, the allowlists and the metrics token.
+
+Without any configuration it listens on loopback and keeps everything in the data directory: database, generated secrets,
+the first admin API key (admin.key), the admin socket, and, while it is ready, addresses.json.
+
+The first start of a new version may migrate the database. It takes a snapshot first, logs its progress every 5 s, and may
+be killed at any moment.
+
+After a restore, work that may have run since the backup is held: see ` + "`signalbox held`" + `. The server notices a restored
+database by itself. It cannot notice a snapshot of the whole directory or machine: start it once with --restored.`,
+		Example: `  signalbox serve
+  signalbox serve --config /etc/signalbox/signalbox.toml
+  signalbox serve --data-dir /var/lib/signalbox --listen 127.0.0.1:7800 --log-level debug`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), opts, &settings, restored) },
+	}
+	addSettingFlags(&settings, cmd)
+	cmd.Flags().BoolVar(&restored, "restored", false, "the whole data directory was restored from a snapshot: hold what may have run since")
+	return cmd
+}
+
+func runServe(ctx context.Context, opts *cli.Options, settings *cli.SettingFlags, restored bool) error {
+	cfg, _, warnings, err := opts.LoadConfig(settings)
+	if err != nil {
+		return &cli.UsageError{Err: err}
+	}
+	log, level := server.NewLogger(opts.Stdio.Err, cfg.Log, opts.Stdio.IsTerminal)
+	for _, w := range warnings {
+		log.Warn().Msg(w.String())
+	}
+	version := cli.ReadVersion(opts.Assets.Version).Version
+	greeting := readGreeting(cfg.DataDir)
+	started := putOffCollection()
+	defer started()
+	a, err := server.New(ctx, server.Options{Config: cfg, Schema: opts.Assets.Schema, Version: version, Log: log,
+		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: restored})
+	switch {
+	case store.InUse(err): // the key that may be there now is the other process's to tell of
+		return explainStart(err, cfg)
+	case err != nil:
+		return errors.Join(explainStart(err, cfg), greeting.keepForLater())
+	}
+	defer a.Close() // Run has closed it already, unless it panicked
+	ctx, stop := cli.HandleSignals(ctx, log, func() { reload(opts, settings, a, log) })
+	defer stop()
+	err = a.Run(ctx, func() {
+		log.Info().Str("version", version).Str("data_dir", cfg.DataDir).Interface("addresses", a.Addresses()).Msg("ready")
+		welcome(ctx, opts, cfg, a, greeting)
+		started()
+	})
+	return errors.Join(err, greeting.keepForLater())
+}
+
+// explainStart gives the most likely mistakes of a start their next step.
+func explainStart(err error, cfg *config.Config) error {
+	switch {
+	case store.InUse(err):
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(),
+			Hint: "one server runs on a data directory; stop that process, or name another directory with --data-dir"}
+	case errors.Is(err, syscall.EADDRINUSE):
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(), Hint: "choose another address with --listen"}
+	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
+		if owner := server.JudgeOwner(cfg); owner.Remedy != "" {
+			return &cli.ExitError{Code: cli.ExitCode(err), Msg: err.Error(), Hint: owner.String()}
+		}
+	}
+	return err
+}
+
+func reload(opts *cli.Options, settings *cli.SettingFlags, a *server.Appliance, log zerolog.Logger) {
+	next, _, warnings, err := opts.LoadConfig(settings)
+	for _, w := range warnings {
+		log.Warn().Msg(w.String())
+	}
+	var waiting []string
+	if err == nil {
+		waiting, err = a.Reload(next)
+	}
+	if err != nil {
+		log.Error().Err(err).Msg("configuration not reloaded; the previous one stays in effect")
+		return
+	}
+	log.Info().Strs("waiting_for_restart", waiting).Msg("configuration reloaded")
+}
+
+// welcome tells, at a first start, what was made and what to do next. The admin key is shown this once, to a terminal
+// only; it stays in its file. Later starts tell a terminal the address.
+func welcome(ctx context.Context, o *cli.Options, cfg *config.Config, a *server.Appliance, g *greeting) {
+	first := a.FirstRun()
+	url := a.Addresses()[server.AddressURL]
+	say := func(format string, args ...any) { fmt.Fprintf(o.Stdio.Out, format+"\n", args...) }
+	program, dir := cli.ProgramName(), o.DataDirFlag(cfg.DataDir)
+	key, due := g.take(first.AdminKey)
+	if first.Project == "" && !due {
+		if o.Stdio.IsTerminal {
+			say("Signalbox is ready at %s", url)
+			offerConsole(ctx, o, a, program+" console link"+dir)
+		}
+		return
+	}
+	say("")
+	say("Signalbox is ready at %s", url)
+	if first.Project != "" {
+		say("Project %q was created.", first.Project)
+	}
+	keyFile := filepath.Join(cfg.DataDir, server.AdminKeyFile)
+	switch {
+	case !due:
+	case o.Stdio.IsTerminal:
+		say("First admin API key (shown once, kept in %s):", keyFile)
+		say("  %s", key.Reveal())
+	default: // what is not a terminal is a log, and a log keeps no secrets
+		say("First admin API key: in %s", keyFile)
+	}
+	if dir != "" {
+		keyFile = cli.Absolute(keyFile) // the other terminal may stand elsewhere
+	}
+	say("")
+	offerConsole(ctx, o, a, program+" console link"+dir)
+	say("")
+	say("Next, in another terminal:")
+	say("  %s agents create my-agent%s      # prints the settings that a worker connects with", program, dir)
+	say("  %s rooms create plaza%s          # creates a chat room", program, dir)
+	if cfg.Archive.Enabled {
+		say("  %s daemons invite nas%s          # prints the command that adds a machine to the archive", program, dir)
+	}
+	say("  %s status%s", program, dir)
+	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
+	if a.Authority().Serves(url) {
+		trust = "--cacert " + cli.ShellQuote(certs.Place{DataDir: filepath.Dir(keyFile)}.Path(certs.CAFile)) + " "
+	}
+	say("  curl %s-H \"Authorization: Bearer $(cat %s)\" %s/api/v1/projects", trust, cli.ShellQuote(keyFile), target)
+	say("")
+}
