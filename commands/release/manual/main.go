@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/commands"
+	"signalbox/commands/cli"
 )
 
 func main() {
@@ -37,8 +38,8 @@ func write(dir string) error {
 	}
 	for shell, name := range completionFiles {
 		var script bytes.Buffer
-		stdio := commands.Stdio{Out: &script, Err: os.Stderr}
-		if code := commands.Execute(context.Background(), []string{"completion", shell}, stdio, commands.Assets{}); code != commands.ExitOK {
+		stdio := cli.Stdio{Out: &script, Err: os.Stderr}
+		if code := commands.Execute(context.Background(), []string{"completion", shell}, stdio, cli.Assets{}); code != cli.ExitOK {
 			return fmt.Errorf("completion %s: exit code %d", shell, code)
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), script.Bytes(), 0o644); err != nil {
