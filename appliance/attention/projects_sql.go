@@ -113,7 +113,8 @@ type undelivered struct {
 // A test is left out: whoever sent it has seen how it went.
 const sqlUndelivered = `SELECT c.id, c.name, count(*), min(n.created_at), n.id, coalesce(n.last_error, '')
 FROM notification_channels c CROSS JOIN notifications n ON n.notification_no IN (
-	SELECT notification_no FROM notifications WHERE channel_no = c.channel_no AND state = 'pending' AND (attempts > 0 OR c.failures > 0)
+	SELECT notification_no FROM notifications INDEXED BY notifications_due
+		WHERE channel_no = c.channel_no AND state = 'pending' AND (attempts > 0 OR c.failures > 0)
 	UNION ALL SELECT notification_no FROM notifications WHERE channel_no = c.channel_no AND state = 'dead' AND ended_at >= ?)
 WHERE c.project_no = ? AND c.is_enabled AND n.trigger <> 'test' GROUP BY c.name`
 

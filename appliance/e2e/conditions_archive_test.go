@@ -54,7 +54,7 @@ var archiveCases = map[*condition.Condition]conditionCase{
 	}),
 	condition.DaemonPaused: func(r *conditionRig) func() {
 		a := newArchiveRig(r.t, configure(func(c *config.Config) { c.Archive.StableReset = config.Duration(30 * time.Minute) }))
-		r.attachArchive(a, a.nas, a.vault)
+		r.attachArchive(a, a.nas) // vault does not count as online while it is paused
 		a.start()
 		twin := a.machine("twin", func(m *appliancetest.Machine) { m.Config.ClientID = a.vault.ID.String() })
 		twin.Start()
