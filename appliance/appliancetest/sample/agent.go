@@ -3,33 +3,22 @@ package sample
 import (
 	"context"
 	"encoding/json"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/kit/secret"
-	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
-)
-
-const (
-	beatEvery   = 10 * time.Second
-	redialAfter = 50 * time.Millisecond
-	ackPatience = 2 * time.Second // then the batch is sent again, which the server takes once
+	"signalbox/transport/sim/shop"
 )
 
 // agent stands in for the agent inside a worker. Whatever it is told to run succeeds.
 type agent struct {
-	id      string
-	shop    *Shop
-	config  agentclient.Config
-	socket  atomic.Pointer[agentclient.WS]
-	batches atomic.Uint64
-	acks    chan string
-	health  func() object
-	leave   func()
+	shop.Agent
+	id    string
+	shop  *Shop
+	leave func()
 }
 
 // connect mints an agent and keeps it connected.
@@ -45,70 +34,17 @@ func (s *Shop) connect(name, engine string, health func() object) *agent {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	a := &agent{id: minted.Agent.ID, shop: s, health: health, acks: make(chan string, 64), config: agentclient.Config{
+	a := &agent{id: minted.Agent.ID, shop: s}
+	a.Config = agentclient.Config{
 		URL: s.URL, Token: secret.NewText(minted.Token), ProjectSecret: key, Now: s.now, AgentVersion: "1.13.1", Engines: []string{engine},
 		Capabilities: map[string][]string{engine: {"retry_task", "retry_by_reference_v1", "bulk_retry", "cancel_task", "submit_task",
-			"purge_queue", "restart_worker", "pool_grow", "pool_shrink", "add_consumer", "cancel_consumer", "rate_limit"}}}}
-	a.leave = s.background(func(ctx context.Context) { every(ctx, redialAfter, func() { a.serve(ctx) }) })
-	s.background(func(ctx context.Context) { every(ctx, beatEvery, a.beat) })
+			"purge_queue", "restart_worker", "pool_grow", "pool_shrink", "add_consumer", "cancel_consumer", "rate_limit"}}}
+	a.Health, a.Execute, a.Redial = health, a.execute, 50*time.Millisecond
+	a.leave = s.background(a.Run)
 	return a
 }
 
-func every(ctx context.Context, pause time.Duration, do func()) {
-	for ctx.Err() == nil {
-		do()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
-	}
-}
-
-// serve is one session.
-func (a *agent) serve(ctx context.Context) {
-	ws, err := agentclient.DialWS(ctx, a.config)
-	if err != nil {
-		return
-	}
-	defer ws.Abort()
-	defer context.AfterFunc(ctx, func() { _ = ws.Abort() })()
-	a.socket.Store(ws)
-	defer a.socket.Store(nil)
-	for {
-		frame, err := ws.Receive()
-		if err != nil {
-			return
-		}
-		switch frame.Type {
-		case agentwire.TypeEventBatchAck:
-			select {
-			case a.acks <- agentclient.ReadAck(&frame).ID:
-			default:
-			}
-		case agentwire.TypeCommand:
-			if command, err := agentclient.ReadCommand(&frame); err == nil {
-				a.obey(command)
-			}
-		}
-		frame.Release()
-	}
-}
-
-// send reports whether the frame was written.
-func (a *agent) send(typ agentwire.Type, id, payload string) bool {
-	ws := a.socket.Load()
-	return ws != nil && ws.SendJSON(typ, id, payload) == nil
-}
-
-func (a *agent) nextID() string { return agentclient.BatchID(a.batches.Add(1)) }
-
-func (a *agent) beat() {
-	a.send(agentwire.TypeHeartbeat, a.nextID(), encode(object{"buffer_size": 0, "dropped_events": 0, "adapter_health": a.health()}))
-}
-
-func (a *agent) obey(c agentclient.Command) {
-	a.send(agentwire.TypeCommandAck, c.ID, agentclient.AckPayload)
-	result := object{}
+func (a *agent) execute(_ context.Context, c agentclient.Command) (object, error) {
 	switch c.Action {
 	case "retry_task", "schedule.fire", "submit_task":
 		var p struct {
@@ -116,38 +52,22 @@ func (a *agent) obey(c agentclient.Command) {
 			Submitted string `json:"name"`
 		}
 		_ = json.Unmarshal(c.Parameters, &p)
-		r := run{id: uuid.NewString(), engine: a.config.Engines[0], name: p.Name + p.Submitted, queue: a.shop.text("default"),
-			worker: a.shop.text(workers[0]), at: a.shop.now().Add(-time.Second), took: 400 * time.Millisecond}
-		a.send(agentwire.TypeEventBatch, a.nextID(), encode(object{"events": r.events()}))
-		result = object{"new_task_id": r.id, "task_id": r.id}
+		r := shop.Run{ID: uuid.NewString(), Engine: a.Config.Engines[0], Name: p.Name + p.Submitted, Queue: a.shop.text("default"),
+			Worker: a.shop.text(shop.Workers[0]), At: a.shop.now().Add(-time.Second), Waited: 30 * time.Millisecond, Took: 400 * time.Millisecond}
+		a.Send(r.Events())
+		return object{"new_task_id": r.ID, "task_id": r.ID}, nil
 	case "reconcile_task":
-		result["engine_state"] = "pending"
+		return object{"engine_state": "pending"}, nil
 	}
-	a.send(agentwire.TypeCommandResult, c.ID, agentclient.ResultPayload(true, encode(result), ""))
+	return object{}, nil
 }
 
 // report sends a heartbeat and the events, and returns when they are stored.
-func (a *agent) report(events []object) {
+func (a *agent) report(events []shop.Event) {
 	a.shop.t.Helper()
-	payload := encode(object{"events": events})
-	testkit.Eventually(a.shop.t, "the events are acknowledged", func() bool {
-		for len(a.acks) > 0 {
-			<-a.acks
-		}
-		a.beat()
-		id := a.nextID()
-		if !a.send(agentwire.TypeEventBatch, id, payload) {
-			return false
-		}
-		for timeout := time.After(ackPatience); ; {
-			select {
-			case acked := <-a.acks:
-				if acked == id {
-					return true
-				}
-			case <-timeout:
-				return false
-			}
-		}
-	})
+	ctx, cancel := context.WithTimeout(a.shop.t.Context(), appliancetest.Wait)
+	defer cancel()
+	if err := a.Report(ctx, events); err != nil {
+		a.shop.t.Fatal(err)
+	}
 }

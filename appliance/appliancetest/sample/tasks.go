@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/shop"
 )
 
 // TaskID is the id of one of the tasks. The others are random.
@@ -28,15 +29,15 @@ func (s *Shop) FillTasks() {
 	end := time.Now().UTC()
 	s.web = s.connect("web-1", "celery", s.health)
 	away := s.connect("reports-1", "rq", func() object { return object{"rq.broker_type": "redis"} })
-	exported := s.run(export, end.Add(-day-time.Minute))
-	stuck := s.failing(export, tooSlow, end.Add(-day-2*time.Hour))
-	exported.id, exported.engine, stuck.engine = TaskID, "rq", "rq"
-	away.report(append(stuck.events(), exported.events()...))
+	exported := s.run(shop.Export, end.Add(-day-time.Minute))
+	stuck := s.failing(shop.Export, shop.TooSlow, end.Add(-day-2*time.Hour))
+	exported.ID, exported.Engine, stuck.Engine = TaskID, "rq", "rq"
+	away.report(append(stuck.Events(), exported.Events()...))
 	away.leave()
 	s.await(project+"/agents/"+away.id, `"state":"offline"`)
 
 	hourly := s.schedule("sync-stock", "celery", "stock.sync", "0 * * * *")
-	nightly := s.schedule("nightly-report", "rq", export.name, "30 1 * * *")
+	nightly := s.schedule("nightly-report", "rq", shop.Export.Name, "30 1 * * *")
 	s.Call("POST", s.schedule("newsletter", "celery", "mail.send_newsletter", "0 9 * * 1")+"/disable", nil, nil)
 	s.playDay(end, hourly)
 	s.Call("POST", hourly+"/trigger", object{}, nil)
@@ -48,7 +49,7 @@ func (s *Shop) FillTasks() {
 
 	// The server keeps a command for an agent that is away, and says so with 503.
 	status, answer := s.request("POST", project+"/commands/retry-task",
-		object{"agent_id": away.id, "engine": "rq", "task_id": exported.id, "timeout_seconds": 6 * 3600})
+		object{"agent_id": away.id, "engine": "rq", "task_id": exported.ID, "timeout_seconds": 6 * 3600})
 	if status != http.StatusServiceUnavailable && status != http.StatusAccepted {
 		s.t.Fatalf("the command that is to wait: answered %d: %s", status, answer)
 	}
@@ -57,14 +58,14 @@ func (s *Shop) FillTasks() {
 // Report has the agent tell of tasks of the name that have just got as far as the state: started, success or failure.
 func (s *Shop) Report(name, state string, ids ...string) {
 	s.t.Helper()
-	var events []object
+	var events []shop.Event
 	for _, id := range ids {
-		r := s.failing(task{name, "default", workers[:1], time.Millisecond}, refused, s.now())
-		r.id = id
+		r := s.failing(defaultTask(name, 1, time.Millisecond), shop.Refused, s.now())
+		r.ID = id
 		if state != "failure" {
-			r.raised = nil
+			r.Raised = nil
 		}
-		events = append(events, r.events()...)
+		events = append(events, r.Events()...)
 		if state == "started" {
 			events = events[:len(events)-1]
 		}
@@ -81,22 +82,20 @@ func bustle(at time.Time) float64 {
 // health is what a heartbeat tells of queues and workers.
 func (s *Shop) health() object {
 	now := s.now()
-	depths, details := object{s.text(reindex.queue): 1}, object{}
-	for i, t := range []task{checkout, sendReceipt, thumbnail, charge} {
+	depths := map[string]int{s.text(shop.Reindex.Queue): 1}
+	for i, t := range shop.Served {
 		swell := 1 + math.Sin(float64(now.Unix())/float64(1500+400*i))/4
-		depths[s.text(t.queue)] = int(bustle(now) * swell * float64(i*i*6+8))
+		depths[s.text(t.Queue)] = int(bustle(now) * swell * float64(i*i*6+8))
 	}
-	for i, worker := range workers {
-		var queues []object
-		for _, t := range []task{checkout, sendReceipt, thumbnail, charge} {
-			if slices.Contains(t.workers, worker) {
-				queues = append(queues, object{"name": s.text(t.queue)})
-			}
+	workers := shop.Fleet()
+	for i := range workers {
+		w := &workers[i]
+		w.Name, w.Active = s.text(w.Name), i/2
+		for n, queue := range w.Queues {
+			w.Queues[n] = s.text(queue)
 		}
-		details[s.text(worker)] = object{"active_queues": queues, "active": make([]object, i/2),
-			"stats": object{"pid": 2140 + 17*i, "pool": object{"max-concurrency": 8 - 2*i}}}
 	}
-	return object{"celery.broker_type": "redis", "celery.queue_depths": encode(depths), "celery.worker_details": encode(details)}
+	return shop.Health(depths, workers)
 }
 
 // schedule returns the path of a new schedule.
@@ -108,27 +107,27 @@ func (s *Shop) schedule(name, engine, task, cron string) string {
 
 // mishaps are the day's failures, oldest first. The groups that stay open failed moments ago, because the random successes
 // after an older failure amount to a recovery at some hours of the day.
-func (s *Shop) mishaps(end time.Time) (runs []run) {
+func (s *Shop) mishaps(end time.Time) (runs []shop.Run) {
 	deadlockAge := 17 * time.Hour
 	if s.clock != nil {
 		deadlockAge = 2 * time.Hour // a clock that passes the backoff would let the rule retry them before triage does
 	}
 	for _, m := range []struct {
-		task        task
-		raised      exception
+		task        shop.Task
+		raised      shop.Exception
 		times       int
 		last, apart time.Duration
 	}{
-		{charge, refused, 37, 2 * time.Minute, 220 * time.Second},
-		{sendReceipt, noAddress, 6, time.Minute, 190 * time.Minute},
-		{thumbnail, badImage, 4, 3 * time.Hour, 5 * time.Hour},
-		{reserve, deadlock, 3, deadlockAge, time.Minute},
+		{shop.Charge, shop.Refused, 37, 2 * time.Minute, 220 * time.Second},
+		{shop.SendReceipt, shop.NoAddress, 6, time.Minute, 190 * time.Minute},
+		{shop.Thumbnail, shop.BadImage, 4, 3 * time.Hour, 5 * time.Hour},
+		{shop.Reserve, shop.Deadlock, 3, deadlockAge, time.Minute},
 	} {
 		for i := range m.times {
 			runs = append(runs, s.failing(m.task, m.raised, end.Add(-m.last-time.Duration(i)*m.apart)))
 		}
 	}
-	slices.SortFunc(runs, func(a, b run) int { return a.at.Compare(b.at) })
+	slices.SortFunc(runs, func(a, b shop.Run) int { return a.At.Compare(b.At) })
 	return runs
 }
 
@@ -145,13 +144,13 @@ func (s *Shop) playDay(end time.Time, hourly string) {
 		if to.After(end) {
 			to = end
 		}
-		var events []object
+		var events []shop.Event
 		for range least + int(most*bustle(to)*(0.5+s.random.Float64())) {
 			at := from.Add(time.Duration(s.random.Int64N(int64(to.Sub(from)))) - 30*time.Second)
-			events = append(events, s.run(everyday[s.random.IntN(len(everyday))], at).events()...)
+			events = append(events, s.run(shop.Everyday[s.random.IntN(len(shop.Everyday))], at).Events()...)
 		}
-		for ; len(mishaps) > 0 && mishaps[0].at.Before(to); mishaps = mishaps[1:] {
-			events = append(events, mishaps[0].events()...)
+		for ; len(mishaps) > 0 && mishaps[0].At.Before(to); mishaps = mishaps[1:] {
+			events = append(events, mishaps[0].Events()...)
 		}
 		s.jumpTo(to)
 		s.web.report(events)
@@ -173,43 +172,43 @@ func (s *Shop) jumpTo(at time.Time) {
 func (s *Shop) lastMinutes() {
 	s.t.Helper()
 	now := s.now()
-	tree := []run{s.run(checkout, now.Add(-20*time.Second))}
-	for i, t := range []task{reserve, charge, sendReceipt} {
+	tree := []shop.Run{s.run(shop.Checkout, now.Add(-20*time.Second))}
+	for i, t := range []shop.Task{shop.Reserve, shop.Charge, shop.SendReceipt} {
 		r := s.run(t, now.Add(time.Duration(4*i-18)*time.Second))
-		r.parent, r.root = tree[i/2*2].id, tree[0].id
+		r.Parent, r.Root = tree[i/2*2].ID, tree[0].ID
 		tree = append(tree, r)
 	}
-	events := slices.Concat(s.run(reindex, now.Add(-9*time.Minute)).events()[:1], s.run(thumbnail, now.Add(-2*time.Second)).events()[:2])
+	events := slices.Concat(s.run(shop.Reindex, now.Add(-9*time.Minute)).Events()[:1], s.run(shop.Thumbnail, now.Add(-2*time.Second)).Events()[:2])
 	for _, r := range tree {
-		events = append(events, r.events()...)
+		events = append(events, r.Events()...)
 	}
 	s.web.report(events)
 	if !s.hostile {
 		return
 	}
-	huge := s.failing(checkout, exception{"RecursionError", "maximum recursion depth exceeded", ""}, now)
-	huge.id = s.text("id")
-	huge.raised.frames = strings.Repeat("\n  File shop.py, line 1, in "+strings.Repeat("again", 194), 990) // a frame holds 1 MiB
+	huge := s.failing(shop.Checkout, shop.Exception{Class: "RecursionError", Message: "maximum recursion depth exceeded"}, now)
+	huge.ID = s.text("id")
+	huge.Raised.Frames = strings.Repeat("\n  File shop.py, line 1, in "+strings.Repeat("again", 194), 990) // a frame holds 1 MiB
 	for i := range 50 {
-		huge.kwargs[s.name(fmt.Sprint(i))] = s.text("")
+		huge.Kwargs[s.name(fmt.Sprint(i))] = s.text("")
 	}
-	for _, event := range huge.events() {
-		s.web.report([]object{event})
+	for _, event := range huge.Events() {
+		s.web.report([]shop.Event{event})
 	}
 }
 
 // triage does what an operator would have done by now: one failure is retried and resolved, one is ignored.
 func (s *Shop) triage() {
 	s.t.Helper()
-	retry := s.create(project+"/bulk-retry-requests", object{"filter": object{"engine": "celery", "name": s.text(reserve.name)}})
+	retry := s.create(project+"/bulk-retry-requests", object{"filter": object{"engine": "celery", "name": s.text(shop.Reserve.Name)}})
 	s.await(project+"/bulk-retry-requests/"+retry, `"status":"completed"`)
 	var groups shape.Page[shape.Failure]
 	s.Call("GET", project+"/failures", nil, &groups)
 	for _, g := range groups.Items {
 		switch {
-		case strings.HasPrefix(g.TaskName, reserve.name):
+		case strings.HasPrefix(g.TaskName, shop.Reserve.Name):
 			s.Call("POST", project+"/failures/"+g.ID+"/resolve", nil, nil)
-		case strings.HasPrefix(g.TaskName, thumbnail.name):
+		case strings.HasPrefix(g.TaskName, shop.Thumbnail.Name):
 			s.Call("POST", project+"/failures/"+g.ID+"/ignore", nil, nil)
 		}
 	}
