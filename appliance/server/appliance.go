@@ -19,6 +19,7 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/store"
 	"signalbox/transport"
+	"signalbox/transport/console"
 )
 
 // Options are what an appliance is built from. Config and Schema are required.
@@ -33,6 +34,8 @@ type Options struct {
 	Hooks    store.Hooks // failpoints of tests
 	// Restored says that the whole data directory was put back, which leaves no trace to notice.
 	Restored bool
+	// Demo makes a throw-away server, which says so on every page and gives no advice on keeping its data. Nil otherwise.
+	Demo *console.Demo
 	// CheapHashes is for tests that sign people in and are about something else.
 	CheapHashes bool
 	// WriteTimeout is for tests that wait for it; see transport.Front.

@@ -26,6 +26,7 @@ import (
 	"signalbox/appliance/refusal"
 	"signalbox/store"
 	"signalbox/transport"
+	"signalbox/transport/console"
 	"signalbox/transport/session"
 )
 
@@ -53,6 +54,7 @@ type base struct {
 	swallowed *prometheus.CounterVec
 
 	restored     bool          // see Options
+	demo         *console.Demo // see Options
 	cheapHashes  bool          // see Options
 	writeTimeout time.Duration // see Options
 
@@ -77,6 +79,7 @@ func newBase(o Options) *base {
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that were not reported to their caller.", "module", "site"),
 
 		restored:     o.Restored,
+		demo:         o.Demo,
 		cheapHashes:  o.CheapHashes,
 		writeTimeout: o.WriteTimeout,
 	}

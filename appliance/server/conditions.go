@@ -24,10 +24,13 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 		Backlog:       s.agents.backlog,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,
-		Probes:        append(probes(b, s), adviceProbes(s.backups)...),
+		Probes:        probes(b, s),
 		Proposals:     s.proposals,
 		Connections:   s.rooms.connections,
 		Held:          s.held,
+	}
+	if b.demo == nil {
+		src.Probes = append(src.Probes, adviceProbes(s.backups)...)
 	}
 	if b.cfg.Archive.Enabled {
 		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,

@@ -28,6 +28,7 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 		PathPrefix: b.cfg.Server.PathPrefix(),
 		Version:    b.version,
 		Archive:    b.cfg.Archive.Enabled,
+		Demo:       b.demo,
 		Clock:      b.clock,
 		Log:        b.logOf("console"),
 	})

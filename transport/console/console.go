@@ -39,7 +39,8 @@ type Options struct {
 	PathPrefix string // its path
 	Proxied    bool   // server.behind_proxy
 	Version    string
-	Archive    bool // the archive plane is on
+	Archive    bool  // the archive plane is on
+	Demo       *Demo // nil on a real server
 
 	Clock clock.Clock
 	Log   zerolog.Logger

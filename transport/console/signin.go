@@ -147,7 +147,12 @@ func signInForm(v *visit) (*form, error) {
 		f.Text = []string{"Your session has ended. Sign in again to continue."}
 	}
 	v.offerSSO(f)
-	f.card("").Data = signInCard{Ways: ways, TakesLinks: true}
+	card := signInCard{Ways: ways, TakesLinks: true}
+	if v.c.Demo != nil {
+		f.Text = append(f.Text, demoLinkHelp)
+		card.Command = cli("console", "link")
+	}
+	f.card("").Data = card
 	return f, nil
 }
 

@@ -18,11 +18,17 @@ func pasteLinkForm(v *visit) (*form, error) {
 	if v.PostForm.Has("code") {
 		f.Text = []string{"Ask the sender for a new link. If you run this server, make one there:"}
 	}
+	if v.c.Demo != nil {
+		f.Text = []string{demoLinkHelp}
+	}
 	return f.card(cli("console", "link"), v.backToSignIn()), nil
 }
 
 func followLink(v *visit) (*page, error) {
 	l, err := v.c.Accounts.Open(v.Context(), v.secret("code"))
+	if v.c.Demo != nil && v.session != "" && fault.Is(err, fault.Gone) { // its link is the only address that a demo prints
+		return done(v.url(), "That link no longer works, but you are still signed in."), nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +39,7 @@ func followLink(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !stage.HasAdmin && v.c.Accounts.Passwords() {
+	if !stage.HasAdmin && v.c.Accounts.Passwords() && v.c.Demo == nil {
 		v.Form.Set("next", v.url("account", "new"))
 	}
 	return v.enter(v.c.Accounts.SignInLocally(v.origin(), v.secret("code")))

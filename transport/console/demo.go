@@ -1,0 +1,40 @@
+package console
+
+import "strings"
+
+const demoLinkHelp = "The demo needs no password. Its sign-in link works once; for a new one, run this in another terminal:"
+
+// Demo marks the throw-away server of `signalbox demo`.
+type Demo struct {
+	Command string // stands for "signalbox" in command lines, so that they reach the demo
+	Tour    []TourStop
+}
+
+// TourStop is something to try, linked from every page.
+type TourStop struct {
+	Label string
+	Path  string // below the console, without a leading slash
+}
+
+// retarget makes command lines act on the demo: pasted unchanged, they would reach the machine's real server. d may be nil.
+func (d *Demo) retarget(text string) string {
+	if d == nil {
+		return text
+	}
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		args, ok := strings.CutPrefix(line, "signalbox ")
+		if ok && !strings.HasPrefix(args, "daemon ") { // a daemon has its own data directory
+			lines[i] = d.Command + " " + args
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// runnable prepares what a page offers for copying.
+func (c *Console) runnable(x any) any {
+	if text, ok := x.(string); ok {
+		return c.Demo.retarget(text)
+	}
+	return x
+}
