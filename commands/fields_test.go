@@ -131,7 +131,7 @@ func exampleLines() (lines []string) {
 			}
 			rest, ok := strings.CutPrefix(line, "signalbox ")
 			switch strings.Split(rest, " ")[0] {
-			case "serve", "bench", "daemon", "conformance", "status", "healthcheck", "backup", "backups", "restore", "db", "secret", "config", "manifest", "tls":
+			case "serve", "demo", "bench", "daemon", "conformance", "status", "healthcheck", "backup", "backups", "restore", "db", "secret", "config", "manifest", "tls":
 				continue
 			}
 			if ok && !strings.Contains(rest, "…") {

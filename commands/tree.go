@@ -29,6 +29,7 @@ var topCommands = map[string]struct {
 	build func(*cli.Options) *cobra.Command
 }{
 	"serve":      {startGroup, admin.NewServeCommand},
+	"demo":       {startGroup, admin.NewDemoCommand},
 	"console":    {startGroup, admin.NewConsoleCommand},
 	"status":     {startGroup, admin.NewStatusCommand},
 	"disk":       {adminGroup, admin.NewDiskCommand},

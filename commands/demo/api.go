@@ -2,11 +2,12 @@ package demo
 
 import (
 	"context"
-	"net/http"
+	"io"
 	"time"
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
+	"signalbox/commands/cli"
 )
 
 const (
@@ -16,26 +17,28 @@ const (
 
 type object = map[string]any
 
-func (a API) get(ctx context.Context, path string, out any) error {
-	return a(ctx, http.MethodGet, path, nil, nil, out)
-}
+// client calls the REST routes as the local administrator.
+type client struct{ *cli.Client }
 
-func (a API) post(ctx context.Context, path string, body, out any) error {
-	return a(ctx, http.MethodPost, path, nil, body, out)
+// connect starts from empty options, which know neither the environment nor the installed service.
+func connect(dataDir string) client {
+	opts := cli.NewOptions(cli.Stdio{Err: io.Discard}, cli.Assets{})
+	opts.DataDir, opts.RequestTimeout = dataDir, setupTimeout
+	return client{opts.Client()}
 }
 
 // create returns the id of what it has created.
-func (a API) create(ctx context.Context, path string, body object) (string, error) {
+func (a client) create(ctx context.Context, path string, body object) (string, error) {
 	var created struct{ ID string }
-	err := a.post(ctx, path, body, &created)
+	err := a.Post(ctx, path, body, &created)
 	return created.ID, err
 }
 
 // await polls a path until done accepts the response.
-func await[T any](ctx context.Context, a API, path string, done func(T) bool) (T, error) {
+func await[T any](ctx context.Context, a client, path string, done func(T) bool) (T, error) {
 	for {
 		var response T
-		err := a.get(ctx, path, &response)
+		err := a.Get(ctx, path, nil, &response)
 		if err != nil || done(response) {
 			return response, err
 		}

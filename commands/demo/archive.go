@@ -60,7 +60,7 @@ func (d *demo) startArchive(ctx context.Context) error {
 		return err
 	}
 	path := "/copies/" + url.PathEscape(photos.Key)
-	if err := d.api.post(ctx, path+"/scrub", object{}, nil); err != nil {
+	if err := d.api.Post(ctx, path+"/scrub", object{}, nil); err != nil {
 		return err
 	}
 	_, err = await(ctx, d.api, path, func(c shape.Content) bool {
@@ -99,17 +99,17 @@ func (d *demo) startDaemon(ctx context.Context, m machine) error {
 	if err != nil {
 		return err
 	}
-	return d.api.post(ctx, "/daemons/"+m.id+"/inventory", object{"scope": "storage"}, nil)
+	return d.api.Post(ctx, "/daemons/"+m.id+"/inventory", object{"scope": "storage"}, nil)
 }
 
 // awaitListed asks for inventories until all folders are hashed and the machine lists copiedFolder, which it returns.
 func (d *demo) awaitListed(ctx context.Context, m machine) (shape.Content, error) {
 	for {
-		if err := d.api.post(ctx, "/daemons/"+m.id+"/inventory", object{"scope": "resources"}, nil); err != nil {
+		if err := d.api.Post(ctx, "/daemons/"+m.id+"/inventory", object{"scope": "resources"}, nil); err != nil {
 			return shape.Content{}, err
 		}
 		var page shape.ContentPage
-		if err := d.api.get(ctx, "/copies", &page); err != nil {
+		if err := d.api.Get(ctx, "/copies", nil, &page); err != nil {
 			return shape.Content{}, err
 		}
 		for _, c := range page.Items {
@@ -134,7 +134,7 @@ func (d *demo) transfer(ctx context.Context, from, to machine, resource string) 
 	request := object{"operation": "transfer", "route": route, "source": object{"daemon": from.id, "resource": resource},
 		"target": object{"daemon": to.id}, "destination": object{"root": to.root(daemonconfig.Content).ID}}
 	var preview struct{ ID string }
-	if err := d.api(ctx, http.MethodPost, "/job-previews", url.Values{"wait": {"120"}}, request, &preview); err != nil {
+	if err := d.api.Do(ctx, http.MethodPost, "/job-previews", url.Values{"wait": {"120"}}, request, &preview); err != nil {
 		return err
 	}
 	id, err := d.api.create(ctx, "/jobs", object{"preview_id": preview.ID})

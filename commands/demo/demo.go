@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
@@ -23,15 +22,11 @@ import (
 // setupTimeout ends a start that is stuck. It is generous, for a small board with an SD card.
 const setupTimeout = 3 * time.Minute
 
-// API calls the REST API as the local administrator.
-type API func(ctx context.Context, method, path string, query url.Values, body, out any) error
-
 // Options are all that a demo takes from outside.
 type Options struct {
 	Schema, Version string
 	Archive         bool // this system can run daemons
 
-	Connect func(dataDir string) (API, error)
 	Command func(dataDir string) string // returns Info.Command
 	Ready   func(Info) error            // an error ends the demo
 }
@@ -48,7 +43,7 @@ type Info struct {
 type demo struct {
 	Options
 	info  Info
-	api   API
+	api   client
 	log   zerolog.Logger
 	peers sync.WaitGroup
 }
@@ -65,12 +60,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer log.Close()
-	d := &demo{Options: o, info: Info{DataDir: dir.path, Command: o.Command(dir.path), Archive: o.Archive},
+	d := &demo{Options: o, api: connect(dir.path), info: Info{DataDir: dir.path, Command: o.Command(dir.path), Archive: o.Archive},
 		log: zerolog.New(log).Level(zerolog.WarnLevel).With().Timestamp().Logger()}
-	d.api, err = o.Connect(dir.path)
-	if err != nil {
-		return err
-	}
 	err = d.serve(ctx)
 	if ctx.Err() != nil {
 		return nil // whatever the stop has interrupted is about to be deleted
@@ -129,7 +120,7 @@ func (d *demo) populate(ctx context.Context) error {
 		return fmt.Errorf("start the demo's archive: %w", err)
 	}
 	var link shape.OneTimeLink
-	if err := d.api.post(ctx, "/console-links", object{}, &link); err != nil {
+	if err := d.api.Post(ctx, "/console-links", object{}, &link); err != nil {
 		return err
 	}
 	d.info.Link = link.URL

@@ -21,7 +21,7 @@ const (
 // startRoom has a colleague ask the agent about the failed payments, and returns when the agent has proposed a retry.
 func (d *demo) startRoom(ctx context.Context) error {
 	var agent shape.RegisteredAgent
-	err := d.api.post(ctx, "/room-agents", object{"name": agentName, "description": "A script that looks into failed tasks", "open": true}, &agent)
+	err := d.api.Post(ctx, "/room-agents", object{"name": agentName, "description": "A script that looks into failed tasks", "open": true}, &agent)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func (d *demo) startRoom(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = d.api.post(ctx, "/room-grants", object{"agent_id": agent.Agent.ID, "room_ids": []string{room}, "project": "default"}, nil)
+	err = d.api.Post(ctx, "/room-grants", object{"agent_id": agent.Agent.ID, "room_ids": []string{room}, "project": "default"}, nil)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (d *demo) startRoom(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	err = d.api.post(ctx, "/rooms/"+room+"/messages", object{"as": mia, "request_id": uuid.NewString(),
+	err = d.api.Post(ctx, "/rooms/"+room+"/messages", object{"as": mia, "request_id": uuid.NewString(),
 		"body": "A customer says their card was never charged. @" + agentName + " what is failing?"}, nil)
 	if err != nil {
 		return err

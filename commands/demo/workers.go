@@ -36,7 +36,7 @@ var faults = map[string]struct {
 
 // workers simulate the shop's Celery workers and their broker.
 type workers struct {
-	api API
+	api client
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -46,7 +46,7 @@ type workers struct {
 }
 
 func (d *demo) startWorkers(ctx context.Context) error {
-	err := d.api(ctx, http.MethodPatch, project, nil, object{"name": "Shop", "description": "Orders, billing and mail"}, nil)
+	err := d.api.Do(ctx, http.MethodPatch, project, nil, object{"name": "Shop", "description": "Orders, billing and mail"}, nil)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (d *demo) startWorkers(ctx context.Context) error {
 		Token  string
 		Secret string `json:"hmac_secret"`
 	}
-	if err := d.api.post(ctx, project+"/agents", object{"name": "shop"}, &created); err != nil {
+	if err := d.api.Post(ctx, project+"/agents", object{"name": "shop"}, &created); err != nil {
 		return err
 	}
 	key, err := agentclient.DecodeSecret(created.Secret)
@@ -88,7 +88,7 @@ func (d *demo) createSchedules(ctx context.Context) error {
 		{"nightly-report", shop.Export.Name, "30 1 * * *"},
 	} {
 		schedule := object{"name": s.name, "engine": "celery", "kind": "cron", "expression": s.cron, "timezone": "UTC", "task_name": s.task}
-		if err := d.api.post(ctx, project+"/schedules", schedule, nil); err != nil {
+		if err := d.api.Post(ctx, project+"/schedules", schedule, nil); err != nil {
 			return err
 		}
 	}

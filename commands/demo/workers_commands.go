@@ -58,7 +58,7 @@ func (w *workers) retry(ctx context.Context, p parameters) (object, error) {
 		Name, Queue, State string
 		Kwargs             object
 	}
-	if err := w.api.get(ctx, project+"/tasks/celery/"+url.PathEscape(p.TaskID), &original); err != nil {
+	if err := w.api.Get(ctx, project+"/tasks/celery/"+url.PathEscape(p.TaskID), nil, &original); err != nil {
 		return nil, err
 	}
 	p.Name, p.Queue, p.Kwargs = original.Name, original.Queue, original.Kwargs
