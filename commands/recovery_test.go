@@ -117,9 +117,9 @@ func TestOnlyABackupElsewhereEndsTheAdvice(t *testing.T) {
 	s := newServerShell(t, func(c *config.Config) {
 		c.Backup.Every, c.Backup.LitestreamReplica, c.Offsite = config.Default().Backup.Every, "file:///replica", bucket.Config()
 	})
-	s.says("status", "share the database's disk", "no scheduled one yet", "once [offsite] is set")
+	s.says("status", "share the database's disk", "no scheduled one yet", "none has reached the bucket")
 	s.says("backups create", "not off-site yet")
-	s.Eventually("the advice ends", func() bool { return !strings.Contains(s.says("status", "version"), "none is off-site") })
+	s.Eventually("the advice ends", func() bool { return !strings.Contains(s.says("status", "version"), "none has reached") })
 	s.Eventually("doctor agrees", func() bool { return !strings.Contains(s.says("doctor", "backup_dir"), "would be lost") })
 }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
+	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/doctor"
 	"signalbox/transport/api/shape"
 )
@@ -49,6 +51,9 @@ func TestEveryConditionNotifiesOnceAndEnds(t *testing.T) {
 			r.wantInDoctor()
 			r.awaitAlert()
 			r.Eventually("the delivery", func() bool { return r.delivered() > 0 })
+			if row.Timing != condition.WithCause && row.Of != "" {
+				r.wantPage()
+			}
 
 			r.restart()
 			r.awaitListed(true)
@@ -187,6 +192,18 @@ func (r *conditionRig) wantInDoctor() {
 			return string(got.Check) == r.row.Doctor.Check && string(got.Level) == r.row.Doctor.Level && strings.Contains(got.String(), c.Next)
 		})
 	})
+}
+
+// wantPage opens the page that the alert links to.
+func (r *conditionRig) wantPage() {
+	r.t.Helper()
+	var data map[string]string
+	stored := r.Text(`SELECT body -> 'data' FROM notifications WHERE body ->> '$.data.condition' = ?`, r.row.Name)
+	must(r.t, json.Unmarshal([]byte(stored), &data))
+	a := newAccessRig(r.t, r.Server)
+	a.apiKey("root", "local", `"role":"admin"`)
+	a.alsoInTheConsole("root")
+	a.want(http.StatusOK, "root", "GET /console"+notify.Page(notify.Trigger(r.row.Trigger), "default", data))
 }
 
 // collected counts a rule's occurrences of the condition, whether they are in the outbox yet or not.

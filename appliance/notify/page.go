@@ -52,6 +52,8 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one("/daemons", "daemon_id")
 	case RouteBroken:
 		return one("/routes", "route_id")
+	case Test, Custom, Mentioned:
+		return ""
 	case SystemTrouble, Resolved:
 		return troublePage(data)
 	}
@@ -85,14 +87,14 @@ func troublePage(data map[string]string) string {
 	return "/system"
 }
 
-// subjectPage is the page of any other condition, by the type of its subject.
+// subjectPage is the page of any other condition, by the type of its subject. Without one it is the overview.
 func subjectPage(project string, data map[string]string) string {
 	if data["position"] != "" {
 		return "/rooms/" + url.PathEscape(data["room_id"]) + "#" + url.PathEscape(data["position"])
 	}
 	row := condition.Named(data["condition"])
 	if row == nil {
-		return ""
+		return "/"
 	}
 	page := "/" + row.Of + "s/"
 	if row.Of == "rule" {
