@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
+	"signalbox/store"
 	"signalbox/transport/s3/s3test"
 )
 
@@ -27,6 +29,21 @@ func TestAFailedCheckEndsNothing(t *testing.T) {
 	}
 	repair()
 	r.wantAlerts(1)
+}
+
+func TestAFindingThatCannotBeReadIsNoAllClear(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.AuditChain}
+	serverCases[r.row](r)
+	r.awaitAlert()
+	file := r.DatabasePath() + string(store.AuditBroken)
+	must(t, os.Symlink(file, file+".loop"))
+	must(t, os.Rename(file+".loop", file))
+	r.wantAlerts(1)
+	r.wantAllClear(false)
+	if r.gauge() != -1 {
+		t.Errorf("the gauge is %v", r.gauge())
+	}
 }
 
 func TestAConditionThatReturnsNotifiesAgain(t *testing.T) {

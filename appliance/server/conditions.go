@@ -2,13 +2,16 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/attention"
 	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/doctor"
 	"signalbox/store"
 	"signalbox/transport/agentconn"
@@ -92,6 +95,11 @@ func (b *base) recorded(kind store.FindingKind, describe func(store.Finding) doc
 	return func(context.Context) (attention.Finding, error) {
 		f := b.findings.Get(kind)
 		if f == nil {
+			// Get also returns nil if it cannot tell whether the file is there.
+			_, err := os.Stat(b.db.Path() + string(kind))
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
+				return attention.Finding{}, fault.Wrap(fault.Unavailable, err, "the data directory cannot be read")
+			}
 			return attention.Finding{}, nil
 		}
 		r := describe(*f)
