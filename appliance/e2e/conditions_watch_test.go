@@ -99,16 +99,18 @@ func TestTheWatcherLeavesAnIdleServerIdle(t *testing.T) {
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
 	unreviewedKey(r)
-	work := func() [2]int {
+	r.awaitAlert()
+	// The server is idle once its background workers have had their first round, whose commits the watcher follows.
+	r.Eventually("five minutes without a read", func() bool {
+		before := r.Faults.Reads(appliancetest.Conditions)
 		for range 60 {
 			r.pass(5 * time.Second)
 		}
-		return [2]int{r.Faults.Reads(appliancetest.Conditions), r.Faults.Queued("report conditions")}
-	}
-	settled := work()
-	later := work()
-	if later != settled || settled[0] == 0 || settled[1] != 1 {
-		t.Errorf("reads and writes were %v, and five minutes later %v", settled, later)
+		return before > 0 && r.Faults.Reads(appliancetest.Conditions) == before
+	})
+	writes := r.Faults.Queued("report conditions")
+	if writes != 1 {
+		t.Errorf("%d writes for one alert", writes)
 	}
 }
 
