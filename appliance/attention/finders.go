@@ -34,6 +34,7 @@ var finders = []finder{
 	{rows: rows(condition.AutomationStopped), read: survey.rules},
 	{rows: rows(condition.AutomationReview), read: survey.rulesToReview},
 	{rows: rows(condition.ChannelFailing), read: survey.channels},
+	{rows: rows(condition.CatchAllOwnerless), read: survey.catchAlls},
 
 	{rows: rows(condition.ProposalPending), read: survey.proposals},
 	{rows: rows(condition.RoomAgentLoop, condition.TurnLimit), read: survey.agentLoops},

@@ -108,3 +108,16 @@ func (v survey) channels() error {
 	}
 	return err
 }
+
+func (v survey) catchAlls() error {
+	rules, err := v.src.Notifications.Ownerless(v.tx, v.project.No)
+	for _, r := range rules {
+		detail := "the key or account that saved it is no longer valid; save the rule again"
+		if r.Channel != "" {
+			detail = "the key or account that set up channel " + r.Channel + " is no longer valid; save the channel's settings again"
+		}
+		v.add(condition.CatchAllOwnerless, Concern{ID: r.RuleID, Name: r.RuleName, Detail: detail, Count: 1,
+			Title: "notification rule " + r.RuleName + " now reports only its own project"})
+	}
+	return err
+}

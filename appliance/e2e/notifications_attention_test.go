@@ -45,10 +45,10 @@ func (r alertRig) channel(name, owner string, names ...string) {
 	}
 }
 
-// subjects leaves out the server's own conditions, which depend on the machine, and the ends of conditions.
+// subjects leaves out the server's own conditions, which depend on the machine, those of the channels, and all-clears.
 func (r alertRig) subjects(channel string) (all []string) {
 	for _, m := range r.hooks[channel].accepted() {
-		if m["type"] != "resolved" && (m["type"] != "system_trouble" || m["name"] == "archive") {
+		if m["type"] != "resolved" && m["type"] != "channel_failing" && (m["type"] != "system_trouble" || m["name"] == "archive") {
 			all = append(all, m["subject"].(string))
 		}
 	}
@@ -84,7 +84,7 @@ func (r alertRig) fail(project string, tasks ...string) {
 	var events []agentclient.Event
 	for _, name := range tasks {
 		events = append(events, agentclient.Event{ID: uuid.New(), Kind: "task.failed", Engine: "celery", TaskID: uuid.NewString(),
-			OccurredAt: time.Now().UTC(), Data: fmt.Sprintf(`{"task_name":%q,"exception":"ValueError"}`, name)})
+			OccurredAt: time.Now().UTC(), Data: fmt.Sprintf(`{"exception":"ValueError","task_name":%q}`, name)})
 	}
 	ws := dial(r.t, agent.Config)
 	send(r.t, ws, batchID(), agentclient.AppendEventBatch(nil, events))
@@ -121,6 +121,7 @@ func TestOneRuleSendsOnlyWhatItsOwnersMayRead(t *testing.T) {
 	}
 	redirect("redirected")
 	r.Admin("DELETE", "/api-keys/"+r.ids["leaver"], nil)
+	r.contains("local", "GET /api/v1/attention", "rule left 0 now reports only its own project")
 	r.NewProject("payroll")
 	r.fail("payroll", "salaries")
 	r.fail("default", "mail")
@@ -193,6 +194,7 @@ func TestANotificationRuleReportsABacklogOnce(t *testing.T) {
 	r, clock := newAlertRig(t)
 	r.channel("ops", "local", "queue_deep")
 	agent := r.Mint("web")
+	agent.Config.Now = clock.Now
 	for depth := 101; depth <= 104; depth++ {
 		ws := dial(t, agent.Config)
 		must(t, ws.SendJSON(agentwire.TypeHeartbeat, uuid.NewString(),

@@ -101,7 +101,7 @@ func (o *Outgoing) restrict(tx store.Reader) error {
 		return nil
 	}
 	owner, err := access.PrincipalByID(tx, o.Channel.SettingsBy)
-	if fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.Forbidden) {
+	if isGone(err) {
 		owner, err = access.Principal{}, nil
 	}
 	if err != nil {

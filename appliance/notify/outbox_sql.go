@@ -148,7 +148,7 @@ func resumeChannel(tx *store.Tx, channelNo int64, all bool) error {
 	return err
 }
 
-const sqlResume = `UPDATE notifications SET next_attempt_at = min(created_at, ?2)
+const sqlResume = `UPDATE notifications INDEXED BY notifications_due SET next_attempt_at = min(created_at, ?2)
 	WHERE channel_no = ?1 AND state = 'pending' AND next_attempt_at > min(created_at, ?2)`
 
 // expireNotifications gives up the pending messages of a channel whose time is over; those that were never tried for the reason.
@@ -157,7 +157,8 @@ func expireNotifications(tx *store.Tx, channelNo int64, reason string) error {
 	return err
 }
 
-const sqlExpire = `UPDATE notifications SET state = 'dead', next_attempt_at = NULL, last_error = coalesce(last_error, ?3),
+const sqlExpire = `UPDATE notifications INDEXED BY notifications_due
+	SET state = 'dead', next_attempt_at = NULL, last_error = coalesce(last_error, ?3),
 	ended_at = ?2 WHERE channel_no = ?1 AND state = 'pending' AND expires_at <= ?2`
 
 // reviveNotification makes a dead message pending again, as if it were new; false when it is not dead.

@@ -96,6 +96,9 @@ func subjectPage(project string, data map[string]string) string {
 	if row == nil {
 		return "/"
 	}
+	if row.Of == "notification_rule" {
+		return project + "/notifications/rules"
+	}
 	page := "/" + row.Of + "s/"
 	if row.Of == "rule" {
 		page = "/automation/"

@@ -44,7 +44,10 @@ var headlines = map[Trigger]string{
 	CircuitBreaker: "Schedule disabled", ScheduleOverdue: "Schedule overdue", SystemTrouble: "System problem",
 	JobFailed: "Archive job failed", JobHeld: "Archive job needs a decision", DaemonOffline: "Archive daemon offline",
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
-	QueueDeep: "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
+	"command_waiting": "Command waiting", "channel_failing": "Notifications not delivered", "automation_review": "Automation rule needs review",
+	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", "proposal_pending": "Proposal awaits approval",
+	NeedsAttention: "Something needs attention",
+	QueueDeep:      "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
 }
 
 // Post takes the message apart.

@@ -94,7 +94,8 @@ func (v *visit) saveRule(method, at string, chosen func(name string) bool) (*pag
 	if chosen("name") {
 		typed.Name = new(v.value("name"))
 	}
-	if chosen("trigger") {
+	// Saving a catch-all takes it over, even if nothing was edited.
+	if chosen("trigger") || v.value("trigger") == trigger.NeedsAttention {
 		typed.Trigger = new(v.value("trigger"))
 	}
 	if chosen("pattern") {

@@ -195,6 +195,8 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 	case "queue":
 		l.leadTo("View workers", url("workers"))
 		l.URL = query(url("tasks"), "queue", l.Name)
+	case "notification_rule":
+		l.leadTo("View rules", url("notifications", "rules"))
 	case "broker":
 		l.leadTo("View queues", url("queues"))
 	case "notification":

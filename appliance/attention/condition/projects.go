@@ -85,6 +85,12 @@ var (
 		Remedy: "signalbox rules update {id} --unknown-outcome=false",
 		Cause:  "an upgrade changed what an automation rule does, and nobody has saved it since",
 	})
+	CatchAllOwnerless = declare(Condition{
+		Name: "catch_all_ownerless", Trigger: "channel_failing", Level: Failing, Scope: Project, Resource: "notifications", Of: "notification_rule",
+		Title:  "notification rule {id} now reports only its own project",
+		Remedy: "signalbox notifications rules update {id} --trigger needs_attention",
+		Cause:  "an [owner](notifications.md#the-needs_attention-rule) of a `needs_attention` rule or its channel is revoked, expired or disabled",
+	})
 	ChannelFailing = declare(Condition{
 		Name: "channel_failing", Level: Failing, Scope: Project, Resource: "notifications", Of: "notification", Timing: AfterGrace,
 		Title:  "notifications have not reached a channel",
