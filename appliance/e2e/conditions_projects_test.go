@@ -79,6 +79,14 @@ var projectCases = map[*condition.Condition]conditionCase{
 		r.editDatabase(`UPDATE automation_rules SET needs_review = 1`) // as the migration does
 		return r.calling("PATCH", "/projects/default/rules/"+id, map[string]any{"unknown_outcome": false})
 	},
+	condition.CatchAllOwnerless: func(r *conditionRig) func() {
+		r.start()
+		alerts := alertsOf(r.t, r.Server)
+		alerts.channel("left", "local")
+		alerts.create("rule", "project_admin", `POST $n/rules {"name":"left","trigger":"needs_attention","channels":["$left"]}`)
+		r.calling("DELETE", "/api-keys/"+alerts.ids["project_admin"], nil)()
+		return r.calling("PATCH", "/projects/default/notifications/rules/"+alerts.ids["rule"], map[string]any{"trigger": "needs_attention"})
+	},
 	condition.ChannelFailing: func(r *conditionRig) func() {
 		r.start()
 		h := r.addRule("broken", "task_failed")
