@@ -57,17 +57,16 @@ func TestAFailedJobOfAPolicySendsOneAlert(t *testing.T) {
 	}
 }
 
-func TestAnOfflineDaemonUnderAPolicySendsOneAlert(t *testing.T) {
+func TestEachOfflineDaemonUnderAPolicySendsOneAlert(t *testing.T) {
 	r, alerts := newPolicyAlerts(t)
 	plan := r.keepTwo(func(*shape.PolicyRule) {})
-	r.to.Stop()
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
 	r.enable(plan)
-	r.Eventually("the daemon is reported, and a copy waits for it", func() bool {
-		r.clock.By(5 * time.Second)
-		r.from.clock.By(5 * time.Second)
-		r.copiesNow(r.from.machine) // keeps the other daemon online
-		return len(alerts.subjects("all")) > 0 && r.Count(`SELECT count(*) FROM archive_batch_items`) == 1
-	})
-	alerts.got("all", "to: archive daemon")
+	r.Eventually("a copy is queued", func() bool { return r.Count(`SELECT count(*) FROM archive_batch_items`) == 1 })
+	r.to.Stop()
+	r.from.Stop()
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
+	r.clock.By(25 * time.Hour)
+	alerts.got("all", "from: archive daemon", "to: archive daemon")
 	alerts.got("trouble")
 }

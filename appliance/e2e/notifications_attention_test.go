@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/config"
 	triggers "signalbox/appliance/trigger"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
@@ -169,6 +170,25 @@ func TestAnOfflineAgentSendsOneAlert(t *testing.T) {
 	for _, channel := range []string{"all", "both", "each"} {
 		r.got(channel, "agent web is offline")
 	}
+}
+
+func TestADeadWorkerAndItsQueueSendOneAlert(t *testing.T) {
+	t.Parallel()
+	r := alertsOf(t, appliancetest.Start(t, frozen(), configure(func(c *config.Config) {
+		c.Agent.OfflineAlertGrace = 0
+		c.Agent.HealthSweep = config.Duration(time.Second)
+	})))
+	r.channel("all", "local", "needs_attention")
+	r.channel("queues", "local", "queue_unserved")
+	agent := r.Mint("web")
+	other := dial(t, agent.Config) // keeps the agent online
+	must(t, other.SendJSON(agentwire.TypeHeartbeat, uuid.NewString(), `{"adapter_health":{"celery.queue_depths":"{\"mail\":5}"}}`))
+	r.Eventually("the depth is stored", func() bool { return r.Count(`SELECT count(*) FROM queues WHERE pending_count = 5`) == 1 })
+	_ = r.CeleryWorker(agent, "celery@web").Abort()
+	r.Eventually("the worker is offline", func() bool { return r.Count(`SELECT count(*) FROM workers WHERE state = 'offline'`) == 1 })
+	r.Clock.Advance(5 * time.Second)
+	r.got("queues", "queue mail has no worker")
+	r.got("all", "worker celery@web is offline")
 }
 
 func TestBothKindsOfRuleAcceptEveryTrigger(t *testing.T) {
