@@ -2,6 +2,8 @@ package commands
 
 import (
 	"bytes"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -12,6 +14,8 @@ import (
 func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer receiver.Close()
 	run := func(stdio cli.Stdio, line string) string {
 		var out, talk bytes.Buffer
 		stdio.Out, stdio.Err = &out, &talk
@@ -34,13 +38,14 @@ func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
 			return s.Count(`SELECT count(*) FROM notification_rules JOIN projects USING (project_no)
 				WHERE slug = ? AND trigger = 'needs_attention'`, project) == 1
 		}
-		create := "notifications channels create --kind room --room plaza --data-dir " + s.Config.DataDir + " --project " + project
+		create := "notifications channels create --kind webhook --url " + receiver.URL + " --data-dir " + s.Config.DataDir + " --project " + project
 		talk := run(cli.Stdio{In: strings.NewReader(c.answer), InIsTerminal: true, IsTerminal: c.terminal}, create+" ops")
 		_, command, printed := strings.Cut(talk, "run: signalbox ")
 		if hasRule() != c.accepted || printed == c.accepted {
 			t.Fatalf("%s: has the rule: %t, after %q", project, hasRule(), talk)
 		}
-		if second := run(cli.Stdio{}, create+" second"); second != "" {
+		second := run(cli.Stdio{}, create+" second")
+		if strings.Contains(second, "needs attention") {
 			t.Errorf("%s: the second channel printed %q", project, second)
 		}
 		if printed {

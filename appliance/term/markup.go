@@ -83,7 +83,7 @@ func anyOf(texts ...string) string { return `\Q` + strings.Join(texts, `\E|\Q`) 
 // In these patterns a named group is a part of that kind. An unnamed group inside it narrows the part's value.
 var (
 	hintParts   = regexp.MustCompile(quoted + `|(?P<hint>` + strings.ReplaceAll(anyOf(Hints...), "NAME", `\E`+policyName+`\Q`) + `)`)
-	namedPolicy = regexp.MustCompile("^(`signalbox policies \\w+ )" + policyName)
+	namedPolicy = regexp.MustCompile(`( policies \w+ )` + policyName)
 	roleParts   = regexp.MustCompile(quoted + `|(?P<role>` + anyOf(TheSource, TheTarget, ThisDaemon) + `)`)
 	markupParts = regexp.MustCompile("(?P<code>`([^`]+)`)" +
 		`|(?P<time>(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00))(?: \((?:in \d+ \w+|\d+ \w+ ago)\))?)` +
