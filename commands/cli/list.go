@@ -17,7 +17,7 @@ type Listing[T any] struct {
 	Fetch   func(cmd *cobra.Command, args []string) (*Page[T], error)
 	Header  []string
 	Row     func(T) []string
-	Show    func([]T) error // in place of header and row, for a table that is shared or has remarks
+	Show    func([]T) error // in place of Header and Row, for a table that is shared or has remarks
 }
 
 // Page is the rows that a list command prints, and the cursor behind them.
@@ -129,7 +129,7 @@ func List[T any](ctx context.Context, c Getter, path string, query url.Values, l
 	return p.Items, p.NextCursor, err
 }
 
-// readPages is list, and asks goOn after each page that the server has cut short. With an error the page is empty.
+// readPages is List, and asks goOn after each page that the server has cut short. With an error the page is empty.
 func readPages[T any](ctx context.Context, c Getter, path string, query url.Values, limit int, goOn func(*shape.Time) bool) (*Page[T], error) {
 	const largestPage = 500
 	all := &Page[T]{Items: []Record[T]{}}

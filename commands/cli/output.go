@@ -185,7 +185,7 @@ func (p *Printer) LocalOr(t time.Time, layout string) string {
 	return t.Format(layout)
 }
 
-// Relative formats a time for a sentence: "5s ago" on a terminal, otherwise as when does.
+// Relative formats a time for a sentence: "5s ago" on a terminal, otherwise as When does.
 func (p *Printer) Relative(t *shape.Time) string {
 	if !p.Stdio.IsTerminal || t == nil || t.Std().IsZero() {
 		return p.When(t)

@@ -40,7 +40,7 @@ func IsUnknownProject(err error) bool {
 	return errors.As(err, &unknown)
 }
 
-// Do is client.do, and tells a missing project from a missing record in it.
+// Do is Client.Do, and tells a missing project from a missing record in it.
 func (s *Scope) Do(ctx context.Context, method, path string, query url.Values, body, out any) error {
 	return s.blameProject(ctx, s.Client.Do(ctx, method, path, query, body, out))
 }
@@ -153,7 +153,7 @@ func (s *Scope) Resolve(ctx context.Context, kind, arg string) (string, error) {
 	return s.ResolveAs(ctx, kind, kindWord(kind), arg)
 }
 
-// ResolveAs is resolve with the word that people call the kind.
+// ResolveAs is Resolve with the word that people call the kind.
 func (s *Scope) ResolveAs(ctx context.Context, kind, word, arg string) (string, error) {
 	if s.err != nil {
 		return "", s.err

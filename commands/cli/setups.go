@@ -127,7 +127,7 @@ func (d *DisableOffer) keep(r *OfferResult, left shape.Setups) {
 	r.left, r.disabled = &left, append(r.disabled, left.Disabled...)
 }
 
-// RunEach is run for several keys, with one result. What two of them share is offered once.
+// RunEach is Run for several keys, with one result. What two of them share is offered once.
 func (d DisableOffer) RunEach(ctx context.Context, o *Options, c *Client, paths []string) OfferResult {
 	all, complete := OfferResult{left: &shape.Setups{}}, true
 	d.offered = map[string]bool{}

@@ -38,7 +38,7 @@ const (
 const cursorHeader = "X-Signalbox-Cursor"
 
 // StreamRecord is one line of any stream: a transition, and what other kinds of record have beside or in place of its
-// fields. raw is the whole line, for --json.
+// fields. Raw is the whole line, for --json.
 type StreamRecord struct {
 	shape.TransitionRecord
 	Event   json.RawMessage       `json:"event"` // transition: a word; event: the event
@@ -71,7 +71,7 @@ type Stream struct {
 	explain func(ctx context.Context, err error) error
 }
 
-// Run calls handle for each record until the stream ends (follow off), handle returns an error, or ctx ends. A lost
+// Run calls handle for each record until the stream ends (Follow off), handle returns an error, or ctx ends. A lost
 // connection is an error only while nothing has been reached yet. It returns ctx.Err() when ctx ended it.
 func (s *Stream) Run(ctx context.Context, handle func(*StreamRecord) error) error {
 	reached := false
