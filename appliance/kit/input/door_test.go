@@ -59,7 +59,8 @@ func TestNothingReadsInputByItself(t *testing.T) {
 			return err
 		case entry.IsDir() && (strings.HasSuffix(name, "test") || name != "." && name[0] == '.'):
 			return fs.SkipDir
-		case path.Ext(name) != ".go", strings.HasSuffix(name, "_test.go"), strings.HasPrefix(name, "commands/bench"):
+		case path.Ext(name) != ".go", strings.HasSuffix(name, "_test.go"), strings.HasPrefix(name, "commands/bench/"),
+			strings.HasPrefix(name, "commands/admin/bench"):
 			return nil
 		}
 		file, err := parser.ParseFile(files, "../../../"+name, nil, parser.SkipObjectResolution)
