@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"database/sql"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -22,10 +21,11 @@ import (
 
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop/looptest"
 	"signalbox/appliance/server"
 	"signalbox/store/storetest"
 	"signalbox/transport"
+	"signalbox/transport/session"
 )
 
 // Wait bounds every wait of a test for something that must happen.
@@ -33,15 +33,6 @@ const Wait = testkit.Timeout
 
 // Option changes what Start starts.
 type Option func(*Server)
-
-// WithFakeClock has the appliance, and the agents made by Mint, live by a clock that stands at the time until it is
-// moved. Sockets still live by the system's.
-func WithFakeClock(at time.Time) Option {
-	return func(s *Server) { s.Clock = clock.NewFake(at) }
-}
-
-// WithClock has the appliance live by the clock. Unlike WithFakeClock, waits of the test do not move it.
-func WithClock(c clock.Clock) Option { return func(s *Server) { s.clock = c } }
 
 // WithConfig changes the configuration, which begins with the defaults, free ports and a new data directory.
 func WithConfig(change func(*config.Config)) Option {
@@ -68,12 +59,12 @@ func FromNothing() Option { return func(s *Server) { s.unfurnished = true } }
 // the test's goroutine.
 type Server struct {
 	Config *config.Config
-	Clock  *clock.Fake // nil: the system's
+	Clock  *FakeClock // nil: the system's
 	// Faults are the failpoints of the store and count what it does.
 	Faults *Faults
 
 	t       testing.TB
-	clock   clock.Clock // of WithClock; nil: the system's, or Clock
+	loops   *looptest.Tracker // the appliance's clock; nil: the system's
 	log     zerolog.Logger
 	app     *server.Appliance
 	client  *http.Client // of the main listener
@@ -83,6 +74,8 @@ type Server struct {
 	running bool
 	base    string
 	reader  atomic.Pointer[sql.DB] // nil unless the appliance runs
+
+	sessions atomic.Pointer[session.Group] // of the latest start
 
 	unfurnished  bool
 	writeTimeout time.Duration
@@ -110,10 +103,7 @@ func Start(t testing.TB, opts ...Option) *Server {
 	}
 	// Without compression: the metrics are scraped time and again.
 	s.client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 64, DisableCompression: true}}
-	s.admin = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", s.Config.AdminSocketPath())
-	}}}
+	s.admin = adminClient(s.Config)
 	t.Cleanup(func() {
 		s.Faults.reset()
 		if s.running {
@@ -145,9 +135,9 @@ func (s *Server) furnish(dir string) {
 func (s *Server) start() {
 	s.t.Helper()
 	o := server.Options{Config: s.Config, Schema: storetest.Schema(s.t), Version: "test", Log: s.log, Hooks: s.Faults.hooks(),
-		Clock: s.clock, CheapHashes: true, WriteTimeout: s.writeTimeout}
-	if s.Clock != nil {
-		o.Clock = s.Clock
+		CheapHashes: true, WriteTimeout: s.writeTimeout}
+	if s.loops != nil {
+		o.Clock = s.loops
 	}
 	app, err := server.New(context.Background(), o)
 	if err != nil {
@@ -164,8 +154,11 @@ func (s *Server) start() {
 		roots.AppendCertsFromPEM([]byte(a.PEM))
 		s.base, s.client.Transport.(*http.Transport).TLSClientConfig = a.URL, &tls.Config{RootCAs: roots, Time: s.Now}
 	}
+	s.sessions.Store(app.Sessions())
 	select {
 	case <-ready:
+		servers.Store(s.base, s)
+		servers.Store(s.Config.DataDir, s)
 	case err := <-ended:
 		s.running = false
 		s.Signal()
@@ -192,19 +185,25 @@ func (s *Server) Stop() {
 	}
 }
 
-// Ended waits until the appliance is down and returns why. With a fake clock it lets time pass meanwhile.
+// Ended waits until the appliance is down and returns why. A fake clock moves only while sockets are left to drain,
+// so a slow disk does not make the downtime longer.
 func (s *Server) Ended() error {
 	s.t.Helper()
 	s.running = false
 	s.closeReader()
+	servers.CompareAndDelete(s.base, s)
+	servers.CompareAndDelete(s.Config.DataDir, s)
 	var err error
-	s.Pump(100*time.Millisecond, "the end of the appliance", func(wait <-chan time.Time) bool {
+	s.Pump(0, "the end of the appliance", func(wait <-chan time.Time) bool {
 		select {
 		case err = <-s.ended:
 			return true
 		case <-wait:
-			return false
 		}
+		if s.Clock != nil && len(s.sessions.Load().Sessions()) > 0 {
+			s.Clock.Fake.Advance(100 * time.Millisecond)
+		}
+		return false
 	})
 	return err
 }
@@ -232,7 +231,7 @@ func (s *Server) Pump(step time.Duration, what string, done func(wait <-chan tim
 		if time.Now().After(end) {
 			s.t.Fatalf("%s: did not come within %v", what, Wait)
 		}
-		if s.Clock != nil {
+		if s.Clock != nil && step > 0 {
 			s.Clock.Advance(step)
 		}
 	}
@@ -243,14 +242,6 @@ func (s *Server) URL() string { return s.base }
 
 // Client is an HTTP client for the main listener; agents made by Mint share it.
 func (s *Server) Client() *http.Client { return s.client }
-
-// Now is the appliance's time.
-func (s *Server) Now() time.Time {
-	if s.Clock != nil {
-		return s.Clock.Now()
-	}
-	return time.Now().UTC()
-}
 
 // DatabasePath is the path of the database file.
 func (s *Server) DatabasePath() string {

@@ -14,10 +14,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/server"
+	"signalbox/transport/session/sessiontest"
 )
 
 // Machine is one machine of the archive plane: directories and, while it runs, a daemon over them in this process. Its
@@ -30,11 +32,12 @@ type Machine struct {
 	// Options of the next start; Config, Version and Log are set by it.
 	Options daemonhost.Options
 
-	t      testing.TB
-	log    io.Writer
-	host   *daemonhost.Host
-	cancel context.CancelFunc
-	ended  chan error
+	t         testing.TB
+	serverDir string // the data directory of its server
+	log       io.Writer
+	host      *daemonhost.Host
+	cancel    context.CancelFunc
+	ended     chan error
 }
 
 // DebugLog takes the logs of all daemons when set.
@@ -83,7 +86,7 @@ func NewMachine(t testing.TB, url, dataDir, name string, opts ...MachineOption) 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	m := &Machine{Name: name, ID: uuid.New(), Dir: dir, t: t, log: DebugLog}
+	m := &Machine{Name: name, ID: uuid.New(), Dir: dir, t: t, serverDir: dataDir, log: DebugLog}
 	c := daemonconfig.Default()
 	c.Control = "ws" + strings.TrimPrefix(url, "http") + "/daemon/v2"
 	c.ClientID, c.Name, c.DataDir = m.ID.String(), name, filepath.Join(dir, "state")
@@ -122,15 +125,31 @@ func (m *Machine) Put(root, name string, content []byte) {
 	}
 }
 
-// Start starts the daemon and returns when it works; it is stopped with the test.
+// Start starts the daemon, which is stopped with the test, and returns when the server has attached its new connection.
+// It does not wait for a server that is down, or for a daemon that has ended again.
 func (m *Machine) Start() {
+	m.t.Helper()
+	before, up := DaemonAt(m.t, m.serverDir, m.Config.ClientID)
+	m.Launch()
+	if !up {
+		return
+	}
+	// The state would prove nothing: a daemon stays online for a while after its previous connection.
+	testkit.Eventually(m.t, "the server attaches daemon "+m.Name, func() bool {
+		d, _ := DaemonAt(m.t, m.serverDir, m.Config.ClientID)
+		return d.Attached && d.Generation > before.Generation || len(m.ended) > 0
+	})
+}
+
+// Launch is Start for a daemon that the server may refuse: it returns when the daemon runs.
+func (m *Machine) Launch() {
 	m.t.Helper()
 	if err := m.TryStart(); err != nil {
 		m.t.Fatalf("daemon %s: %v", m.Name, err)
 	}
 }
 
-// TryStart is Start for a daemon that may refuse to.
+// TryStart is Launch for a daemon that may refuse to.
 func (m *Machine) TryStart() error {
 	m.t.Helper()
 	o := m.Options
@@ -156,14 +175,34 @@ func (m *Machine) TryStart() error {
 	}
 	m.t.Cleanup(func() {
 		if m.host == h {
-			m.Stop()
+			m.shutDown()
 		}
 	})
 	return nil
 }
 
-// Stop takes the daemon down in good order.
+// Stop takes the daemon down in good order, and returns when the server has detached it.
 func (m *Machine) Stop() {
+	m.t.Helper()
+	m.shutDown()
+	s := serverAt(m.serverDir)
+	if s != nil {
+		sessiontest.AwaitClosed(m.t, s.sessions.Load(), sessiontest.Of(m.Config.ClientID))
+		return
+	}
+	AwaitDetached(m.t, m.serverDir, m.Config.ClientID)
+}
+
+// AwaitDetached returns when the server that has the data directory has no connection of the daemon, or is down.
+func AwaitDetached(t testing.TB, dataDir, id string) {
+	t.Helper()
+	testkit.Eventually(t, "the server detaches daemon "+id, func() bool {
+		d, _ := DaemonAt(t, dataDir, id)
+		return !d.Attached
+	})
+}
+
+func (m *Machine) shutDown() {
 	m.t.Helper()
 	m.cancel()
 	if err := m.Ended(); err != nil {

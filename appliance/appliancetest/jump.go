@@ -10,6 +10,8 @@ import (
 // Jump is the system's clock, ahead of it by as much as a test has jumped. Its timers come due when that much time has
 // passed, by itself or by a jump. It is safe for concurrent use.
 type Jump struct {
+	server *Server // set by WithClock
+
 	mu     sync.Mutex
 	ahead  time.Duration
 	timers map[*jumpTimer]struct{}
@@ -38,8 +40,13 @@ func (j *Jump) Elapsed() time.Duration {
 	return clock.System().Elapsed() + j.ahead
 }
 
-// By moves the clock. Timers that come due by it fire at once.
+// By moves the clock. Timers that come due by it fire at once. A server's clock waits as FakeClock.Advance does.
 func (j *Jump) By(d time.Duration) {
+	if j.server != nil {
+		j.server.t.Helper()
+		j.server.settle()
+		defer j.server.settle()
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.ahead += d

@@ -12,11 +12,7 @@ import (
 // CeleryWorker connects a process of the agent that reports itself as a Celery worker with default settings on the queue mail.
 func (s *Server) CeleryWorker(m *Minted, name string) *agentclient.WS {
 	s.t.Helper()
-	ws, err := agentclient.DialWS(s.t.Context(), s.With(m, func(c *agentclient.Config) { c.WorkerID, c.WorkerPID = uuid.NewString(), new(int64(1)) }))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { _ = ws.Abort() })
+	ws := Connect(s.t, s.With(m, func(c *agentclient.Config) { c.WorkerID, c.WorkerPID = uuid.NewString(), new(int64(1)) }))
 	details := fmt.Sprintf(`{%q:{"active":[],"active_queues":["mail"],"registered":["mail.send [rate_limit=1/s]"],
 		"conf":{"task_acks_late":false,"task_time_limit":null},"stats":{"pid":1,"uptime":5,"prefetch_count":8,
 		"pool":{"implementation":"celery.concurrency.prefork:TaskPool","max-concurrency":2,"processes":[2,3],"timeouts":[0,90]}}}}`, name)

@@ -269,11 +269,11 @@ func TestWorkerSlots(t *testing.T) {
 	if got := state(s, m); got != "online" {
 		t.Errorf("agent is %s", got)
 	}
-	must(t, legacy.Close())
-	must(t, two.Close())
-	s.Eventually("two slots going offline", func() bool {
-		return s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") == 1
-	})
+	s.Disconnect(legacy)
+	s.Disconnect(two)
+	if s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") != 1 {
+		t.Fatal("the two closed slots are not offline")
+	}
 	if got := state(s, m); got != "online" {
 		t.Errorf("agent is %s while its last slot is connected", got)
 	}

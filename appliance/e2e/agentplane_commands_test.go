@@ -74,7 +74,7 @@ func TestNewestSessionGetsTheCommand(t *testing.T) {
 			c.WorkerID, c.Engines = id, []string{"celery"}
 			c.Capabilities = map[string][]string{"celery": {"retry_task", "restart_worker"}}
 		}))
-		settle(t, ws) // a session is registered after its hello_ack, so the next could overtake it
+		settle(t, ws) // its first frame opens a session for commands
 		return ws
 	}
 	one, two, three := worker("w1"), worker("w2"), worker("w3")
@@ -82,8 +82,7 @@ func TestNewestSessionGetsTheCommand(t *testing.T) {
 	if got := command(t, three); got.ID != first.ID {
 		t.Errorf("got %s", got.ID)
 	}
-	must(t, three.Close())
-	s.Eventually("the slot going offline", func() bool { return s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") == 2 })
+	s.Disconnect(three)
 	second := s.Issue(m, "restart-worker", restartFields())
 	if got := command(t, two); got.ID != second.ID {
 		t.Errorf("got %s", got.ID)
@@ -178,8 +177,10 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 		command(t, ws)
 	}
 	answer(t, ws, agentwire.TypeCommandAck, acked.ID, agentclient.AckPayload)
-	must(t, ws.Abort())
-	s.Eventually("the revert", func() bool { return s.Command(m, safe.ID).Status == "pending" })
+	s.Abort(ws)
+	if s.Command(m, safe.ID).Status != "pending" {
+		t.Fatal("the command was not requeued")
+	}
 	for _, c := range []appliancetest.Command{acked, once} {
 		if got := s.Command(m, c.ID); got.Status != "dispatched" {
 			t.Errorf("%s is %s", got.Action, got.Status)
@@ -201,7 +202,7 @@ func TestSocketDiesBeforeTheAck(t *testing.T) {
 		}
 	}
 	answer(t, ws, agentwire.TypeCommandResult, safe.ID, agentclient.ResultPayload(true, "", ""))
-	must(t, ws.Close())
+	s.Disconnect(ws)
 	s.Pump(time.Second, "the deadline", func(wait <-chan time.Time) bool {
 		<-wait
 		return s.Command(m, once.ID).Status == "timeout"
@@ -413,11 +414,10 @@ func TestDeadlineIsExact(t *testing.T) {
 	if n := s.Faults.Reads(appliancetest.Sweep) - sweeps; n > 4 {
 		t.Errorf("%d sweeps while the clock stands at the deadline", n)
 	}
-	// The steps are so small that the interval of the sweep would not end within the wait.
-	s.Pump(time.Microsecond, "the time-out", func(wait <-chan time.Time) bool {
-		<-wait
-		return status() == "timeout"
-	})
+	s.Clock.Advance(time.Microsecond)
+	if status() != "timeout" {
+		t.Fatalf("the command is %s after its deadline", status())
+	}
 	if c := s.Command(m, issued.ID); c.Error == nil || *c.Error != "command timed out before agent responded" {
 		t.Errorf("command %+v", c)
 	}
@@ -436,10 +436,7 @@ func TestTimedOutCommandIsNotRevivedByTheEndOfItsSession(t *testing.T) {
 		<-wait
 		return s.Command(m, issued.ID).Status == "timeout"
 	})
-	must(t, ws.Abort())
-	s.Eventually("the end of the session", func() bool {
-		return s.Metric("z4j_ws_connections") == 0 && s.Metric(`signalbox_sessions{kind="agent"}`) == 0
-	})
+	s.Abort(ws)
 	if c := s.Command(m, issued.ID); c.Status != "timeout" {
 		t.Errorf("command is %s", c.Status)
 	}

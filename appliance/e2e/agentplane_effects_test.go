@@ -27,8 +27,7 @@ func TestHelloOfADepartedProcessKeepsNoCommandFromTheWorker(t *testing.T) {
 		t.Errorf("beside the script, the worker got %s", c.Action)
 	}
 
-	script.Abort()
-	s.Eventually("the script to be gone", func() bool { return s.Count(`SELECT count(*) FROM agent_workers WHERE state = 'online'`) == 1 })
+	s.Abort(script)
 	s.Do("POST", path, body, http.StatusAccepted, nil)
 	if c := command(t, worker); c.Action != "rate_limit" {
 		t.Errorf("the worker got %s", c.Action)

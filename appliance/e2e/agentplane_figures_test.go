@@ -26,7 +26,7 @@ func TestFiguresOfTasksWorkersAndQueues(t *testing.T) {
 	report(0, "received", "t1", "mail.send")
 	report(1, "retried", "t1", "<unknown:t1>")
 	report(2, "retried", "t1", "<unknown:t1>")
-	must(t, ws.Close())
+	s.Disconnect(ws)
 	s.Restart()
 	ws = dial(t, s.With(m, nil))
 	report(2, "retried", "t1", "<unknown:t1>") // sent again

@@ -100,7 +100,9 @@ func TestFireWithALongPollAgentAlone(t *testing.T) {
 		t.Fatalf("%+v", f)
 	}
 	s.Clock.Advance(time.Second)
-	s.Eventually("the expiry", func() bool { return fireOf(s, f).Status == "buffer_expired" })
+	if fireOf(s, f).Status != "buffer_expired" {
+		t.Fatal("the run has not expired")
+	}
 	if n := s.Count(`SELECT count(*) FROM audit_log WHERE action = 'schedule.fire.buffer_expired' AND result = 'expired' AND outcome = 'failure'`); n != 1 {
 		t.Errorf("%d audit rows", n)
 	}

@@ -40,11 +40,7 @@ func unlimited(c *config.Config) { c.Agent.RateLimits = false }
 // dial connects a WebSocket agent that must be welcome.
 func dial(t *testing.T, cfg agentclient.Config) *agentclient.WS {
 	t.Helper()
-	ws, err := agentclient.DialWS(t.Context(), cfg)
-	if err != nil {
-		t.Fatalf("connect: %v", err)
-	}
-	return guarded(t, ws)
+	return guarded(t, appliancetest.Connect(t, cfg))
 }
 
 // open connects without a hello.

@@ -132,8 +132,7 @@ func TestReportedSchedulesAreListedReadOnly(t *testing.T) {
 		t.Error("a schedule was made anew")
 	}
 
-	_ = beat.ws.Close()
-	s.Eventually("beat is offline", func() bool { return s.Count(`SELECT count(*) FROM agent_workers WHERE state = 'offline'`) == 1 })
+	s.Disconnect(beat.ws)
 	web.report(a)
 	listedSchedules(t, s, "a c (2) c (static:c)") // a dead beat's schedules stay, and become overdue
 	beat = startBeat(t, s, m, "beat after a deployment")

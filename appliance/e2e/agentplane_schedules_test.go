@@ -94,7 +94,9 @@ func TestARecordFollowsItsSchedulersAnswer(t *testing.T) {
 			s.Clock.Advance(schedule.AnswerWait)
 			<-answered
 			s.Clock.Advance(2 * time.Second)
-			s.Eventually("the deadline", func() bool { return s.Count(`SELECT count(*) FROM commands WHERE status = 'timeout'`) == 1 })
+			if s.Count(`SELECT count(*) FROM commands WHERE status = 'timeout'`) != 1 {
+				t.Fatal("the command has not timed out")
+			}
 		}
 		if state() != before {
 			t.Errorf("%s: the record is %s before the agent has answered", cmd.Action, state())

@@ -95,7 +95,7 @@ func TestLaterFrameRefusals(t *testing.T) {
 		"ts just too late":       {4403, true, raw("9", `"n"`, stamp(s.Now().Add(60*time.Second+time.Microsecond)))},
 	}
 	s.Eventually("the delivery being stamped", func() bool { return s.Count("SELECT count(*) FROM deliveries WHERE sent_at IS NOT NULL") == 1 })
-	must(t, first.Close())
+	s.Disconnect(first)
 	before := s.State()
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

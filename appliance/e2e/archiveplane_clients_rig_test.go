@@ -69,9 +69,6 @@ func (r *clientRig) startAll() {
 	for _, h := range r.holders {
 		h.Start()
 	}
-	for _, h := range r.holders {
-		r.online(h.machine)
-	}
 }
 
 // between makes the two the rig's nas and vault, with a route.

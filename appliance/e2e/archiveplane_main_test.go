@@ -206,8 +206,6 @@ func (r *archiveRig) start() {
 // connect makes the route between the machines ready.
 func (r *archiveRig) connect() {
 	r.t.Helper()
-	r.online(r.nas)
-	r.online(r.vault)
 	var route struct{ ID string }
 	r.Do("POST", "/routes", map[string]any{"name": "nas to vault", "source": r.nas.ID, "target": r.vault.ID, "source_root": "nas-outbox",
 		"target_root": "vault-receive", "shared_marker": "nas-outbox"}, 201, &route)

@@ -39,7 +39,6 @@ func TestATransferThatFindsItsSourceEditedEndsItsVerification(t *testing.T) {
 	r.tag(r.from.Path("content", "pack/c"), true)
 	third := r.holder("third", nil)
 	third.Start()
-	r.online(third.machine)
 	r.between(r.from, third)
 	r.fails(r.hurry(r.startJob(r.copying("pack", nil)).ID, "failed"), "integrity_failure")
 	r.is("unproven [changed ]")

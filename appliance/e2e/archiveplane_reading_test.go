@@ -235,7 +235,6 @@ func TestANewMtimeEndsAVerificationAndANewLinkDoesNot(t *testing.T) {
 			r.to.Stop() // as for a remount
 			r.link(r.to, "library")
 			r.to.Start()
-			r.online(r.to.machine)
 			r.is("safe [ touched]")
 
 			file := r.to.Path("content", "pack/c")
@@ -365,7 +364,6 @@ func (r *safeRig) forgetReadings(h *holder) {
 	}))
 	must(r.t, db.Close())
 	h.Start()
-	r.online(h.machine)
 }
 
 func TestEarlierVerificationsAreJudgedByMtime(t *testing.T) {

@@ -104,7 +104,6 @@ func (r mirrorRig) nextWeek() {
 	r.Eventually("the daemons to be offline", func() bool { return r.Count(`SELECT count(*) FROM daemons WHERE online`) == 0 })
 	for _, h := range r.holders {
 		h.Start()
-		r.online(h.machine)
 	}
 }
 

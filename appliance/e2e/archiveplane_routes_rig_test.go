@@ -57,8 +57,6 @@ func newApartRig(t *testing.T, nasListens, vaultListens bool, prepare ...func(*a
 	}
 	r.nas.Start()
 	r.vault.Start()
-	r.online(r.nas)
-	r.online(r.vault)
 	return r
 }
 

@@ -235,7 +235,6 @@ func TestRouteTakesNoOtherDaemonForItsSource(t *testing.T) {
 	r := newApartRig(t, true, false, func(r *archiveRig) { direct = r.forward(r.nas) })
 	other := r.machine("other")
 	other.Start()
-	r.online(other)
 	r.makeRoute(map[string]any{"name": "other to vault", "source": other.ID, "source_root": "other-outbox", "kind": "direct"})
 	elsewhere := r.awaitWay("target_dials").Source.Addresses[0]
 	r.makeRoute(nil)

@@ -323,9 +323,10 @@ func TestArchiveTwoDaemonsOneID(t *testing.T) {
 	r.start()
 	request := r.transfer("films", nil)
 	twin := r.machine("twin", func(m *appliancetest.Machine) { m.Config.ClientID = r.vault.ID.String() })
-	twin.Start()
+	twin.Launch()
 	r.alerted("duplicate_daemon")
-	twin.Stop()
+	twin.Signal() // Stop would wait until no daemon with this ID is connected
+	must(t, twin.Ended())
 	state := func() string { // empty while the twin is the last that registered
 		var d struct {
 			State      string

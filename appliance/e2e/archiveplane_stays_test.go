@@ -61,7 +61,6 @@ func TestDroppedContentGoesToAMachineThatJoinsLater(t *testing.T) {
 		"and name it among the policy's targets); `signalbox policies forget keep` stops keeping it")
 
 	third.Start()
-	r.online(third.machine)
 	r.enable(r.keepTwo(func(rule *shape.PolicyRule) {
 		rule.To = append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(third.ID.String())})
 	}))

@@ -25,7 +25,7 @@ func TestBulkRetryWaitsForAnArchivedProject(t *testing.T) {
 	reporter, poller := s.MintIn("other", "reporter"), s.MintIn("other", "poller")
 	ws := dial(t, s.With(reporter, retrier))
 	failTasks(t, ws, "t", 3, s.Now())
-	must(t, ws.Close())
+	s.Disconnect(ws)
 	lp := openLP(t, s.With(poller, func(c *agentclient.Config) { c.RetryContracts = []string{"celery"} }))
 	online(t, lp)
 	if _, err := lp.Poll(t.Context(), 0, 1); err != nil { // states the contract

@@ -17,8 +17,7 @@ func TestBulkRetryChildrenComeWithTheFirstClaim(t *testing.T) {
 	m := s.Mint("a")
 	ws := dial(t, s.With(m, retrier))
 	failTasks(t, ws, "t", 5, s.Now())
-	must(t, ws.Close())
-	s.Eventually("the agent going offline", func() bool { return state(s, m) == "offline" })
+	s.Disconnect(ws)
 	session := func(contracts ...string) *agentclient.LP {
 		return openLP(t, s.With(m, func(c *agentclient.Config) { c.RetryContracts = contracts }))
 	}
@@ -59,8 +58,7 @@ func TestBulkRetryChildrenComeWithTheFirstClaim(t *testing.T) {
 	if child.Action != "retry_task" {
 		t.Fatalf("a new socket got %s first", child.Action)
 	}
-	must(t, ws.Close())
-	s.Eventually("the agent going offline", func() bool { return state(s, m) == "offline" })
+	s.Disconnect(ws)
 
 	lp = session("celery")
 	online(t, lp)

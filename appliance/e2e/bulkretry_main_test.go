@@ -164,7 +164,7 @@ func TestBulkRetryStartIsWholeOrNothing(t *testing.T) {
 	m := s.Mint("a")
 	ws := dial(t, s.With(m, retrier))
 	failTasks(t, ws, "t", 1200, s.Now())
-	must(t, ws.Close())
+	s.Disconnect(ws)
 	body := map[string]any{"filter": map[string]any{"state": "failure"}, "max": 10000, "confirm_count": 1200, "idempotency_key": "k"}
 	s.Eventually("the agent's slot going offline", func() bool { return s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") == 0 })
 	for at := 1; at <= 3; at++ {
@@ -300,8 +300,7 @@ func TestBulkRetryChildrenComeFirst(t *testing.T) {
 	reporter, poller := s.Mint("reporter"), s.Mint("poller")
 	ws := dial(t, s.With(reporter, retrier))
 	failTasks(t, ws, "t", 3, s.Now())
-	must(t, ws.Close())
-	s.Eventually("the session to go", func() bool { return s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") == 0 })
+	s.Disconnect(ws)
 	var b bulkRetry
 	s.Do("POST", bulkPath, map[string]any{"filter": map[string]any{"name": "mail.send"}}, http.StatusAccepted, &b)
 	if b.WaitingFor == nil || !strings.Contains(*b.WaitingFor, "has no session") {
@@ -396,13 +395,14 @@ func TestBulkRetryParentTimeout(t *testing.T) {
 	m := s.Mint("a")
 	ws := dial(t, s.With(m, retrier))
 	failTasks(t, ws, "t", 2, s.Now())
-	must(t, ws.Close())
-	s.Eventually("the session to go", func() bool { return s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") == 0 })
+	s.Disconnect(ws)
 	var b bulkRetry
 	s.Do("POST", bulkPath, map[string]any{"filter": map[string]any{"engine": "celery"}}, http.StatusAccepted, &b)
 	s.Issue(m, "restart-worker", restartFields())
 	clock.By(5 * time.Minute)
-	s.Eventually("the ordinary command's end", func() bool { return s.Count("SELECT count(*) FROM commands WHERE status = 'timeout'") == 1 })
+	if s.Count("SELECT count(*) FROM commands WHERE status = 'timeout'") != 1 {
+		t.Fatal("the ordinary command has not timed out")
+	}
 	s.Do("GET", bulkPath+"/"+b.ID, nil, http.StatusOK, &b)
 	if b.Status != "pending" || b.Waiting != 2 {
 		t.Errorf("after five minutes %+v", b)

@@ -35,7 +35,7 @@ func TestDeadLettersAreListedByAnAgent(t *testing.T) {
 		t.Errorf("nobody there: %d %s", status, body)
 	}
 	ws := dial(t, s.With(m, retrier))
-	settle(t, ws) // a session is registered after its hello_ack
+	settle(t, ws) // its first frame opens a session for commands
 	long := strings.Repeat("é", 600)
 	for name, tc := range map[string]struct {
 		success bool
@@ -163,8 +163,7 @@ func TestStartedTasksAreReconciled(t *testing.T) {
 		t.Errorf("%d audit rows", n)
 	}
 	send(t, ws, batchID(), started("later", s.Now()))
-	must(t, ws.Close())
-	s.Eventually("the session to go", func() bool { return s.Count("SELECT count(*) FROM agent_workers WHERE state = 'online'") == 0 })
+	s.Disconnect(ws)
 	clock.By(16 * time.Minute)
 	if n := sweep(); n != 0 || s.Count("SELECT count(*) FROM commands WHERE target_id = 'celery:later'") != 0 {
 		t.Errorf("%d commands though the agent that told of the task is away", n)

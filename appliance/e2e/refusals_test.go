@@ -129,7 +129,6 @@ func TestServerSaysWhyADaemonIsRefused(t *testing.T) {
 	s := appliancetest.Start(t, appliancetest.WithLog(log))
 	nas := s.NewMachine("nas")
 	nas.Start()
-	s.Eventually("the registration", func() bool { return strings.Contains(log.String(), "daemon registered") })
 	const why = "token is not one that the server accepts"
 	show, good := "/daemons/"+nas.ID.String(), nas.Config.TokenFile
 	wrong := filepath.Join(nas.Dir, "wrong.token")
@@ -137,7 +136,7 @@ func TestServerSaysWhyADaemonIsRefused(t *testing.T) {
 	for _, file := range []string{wrong, good} {
 		nas.Stop()
 		nas.Config.TokenFile = file
-		nas.Start()
+		nas.Launch()
 		s.Eventually("the note to follow "+file, func() bool { return strings.Contains(sentencesAt(s, show), why) == (file == wrong) })
 	}
 	if n := strings.Count(log.String(), why); n != 1 {

@@ -12,7 +12,6 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/sim/roomclient"
 )
@@ -29,7 +28,7 @@ func registrationKey(s *appliancetest.Server) secret.Text {
 // keepAlive moves a fake clock on while streams answer. It moves in small steps and waits, in the system's time, for
 // every stream that is due: none of them lapses because the machine is busy.
 type keepAlive struct {
-	clock *clock.Fake
+	clock *appliancetest.FakeClock
 	mu    sync.Mutex
 	seen  map[*roomclient.Stream]sign
 }
@@ -49,12 +48,11 @@ const (
 	lostAfter = 5 * time.Second
 )
 
-func newKeepAlive(c *clock.Fake) *keepAlive {
+func newKeepAlive(c *appliancetest.FakeClock) *keepAlive {
 	return &keepAlive{clock: c, seen: map[*roomclient.Stream]sign{}}
 }
 
-// pass lets time pass. The pause between two steps is what lets the sweep of the server keep up: when it came too late it
-// would take it for a stall.
+// pass lets time pass.
 func (k *keepAlive) pass(ctx context.Context, d time.Duration, streams []*roomclient.Stream) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -63,7 +61,7 @@ func (k *keepAlive) pass(ctx context.Context, d time.Duration, streams []*roomcl
 	for ; d > 0; d -= aliveStep {
 		k.clock.Advance(min(d, aliveStep))
 		stepped := time.Now()
-		for waited := false; !waited || k.due(streams, time.Since(stepped) > lostAfter); waited = true {
+		for k.due(streams, time.Since(stepped) > lostAfter) {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
@@ -161,12 +159,7 @@ func join(t *testing.T, via string, cfg *roomclient.Config, o roomclient.Open) (
 	if err != nil {
 		t.Fatalf("open over %s: %v", via, err)
 	}
-	t.Cleanup(st.Drop)
-	state, err := st.AwaitState(limit(t))
-	if err != nil {
-		t.Fatalf("open over %s: %v", via, err)
-	}
-	return st, state
+	return st, appliancetest.Attach(limit(t), t, cfg, st)
 }
 
 // turnedAway opens a stream that must be refused with the status and returns the refusal.

@@ -89,7 +89,7 @@ func TestRoomsOverARestart(t *testing.T) {
 
 	// What ends without a request of the client is written too.
 	for _, h := range all {
-		h.stream.Drop()
+		s.Detach(h.stream)
 	}
 	s.Eventually("the lapse on disk", func() bool {
 		s.Clock.Advance(aliveStep)

@@ -221,7 +221,7 @@ func TestRoomVector19RestoredDatabase(t *testing.T) {
 	cfg = back(s, cfg)
 
 	st, state := join(t, "websocket", cfg, opening(covering))
-	st.Drop()
+	s.Detach(st)
 	restored := state.Cursor
 	if restored <= cursor {
 		t.Fatalf("head is %d after the restore, and %d was issued before", restored, cursor)

@@ -17,7 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 // killCount is how many kills a loop does.
@@ -45,14 +47,15 @@ func fewerKills(t *testing.T) int {
 
 // daemonProcess is "signalbox daemon run" with a machine's directories.
 type daemonProcess struct {
-	t      testing.TB
-	binary string
-	name   string
-	dir    string
-	config string
-	notify *net.UnixConn
-	log    *os.File
-	cmd    *exec.Cmd
+	t         testing.TB
+	binary    string
+	name      string
+	dir       string
+	config    string
+	serverDir string // the data directory of its server
+	notify    *net.UnixConn
+	log       *os.File
+	cmd       *exec.Cmd
 }
 
 // newDaemonProcess sets a machine up with "signalbox daemon init"; it sees the outbox of other, if there is one.
@@ -71,7 +74,7 @@ func bareMachine(t testing.TB, control *process, name string) *daemonProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &daemonProcess{t: t, binary: control.binary, name: name, dir: dir, config: filepath.Join(dir, "daemon.toml")}
+	d := &daemonProcess{t: t, binary: control.binary, name: name, dir: dir, serverDir: control.dir, config: filepath.Join(dir, "daemon.toml")}
 	t.Cleanup(func() {
 		if !t.Failed() {
 			os.RemoveAll(dir)
@@ -140,7 +143,28 @@ func (d *daemonProcess) path(root, name string) string {
 	return filepath.Join(d.dir, root, filepath.FromSlash(name))
 }
 
+// start returns how long the daemon took to be ready, once a running server has attached its new connection.
 func (d *daemonProcess) start() time.Duration {
+	d.t.Helper()
+	id := d.id()
+	before, up := appliancetest.DaemonAt(d.t, d.serverDir, id)
+	took := d.launch()
+	attached := func() bool {
+		now, _ := appliancetest.DaemonAt(d.t, d.serverDir, id)
+		return now.Attached && now.Generation > before.Generation
+	}
+	if up && !testkit.Within(testkit.Timeout, attached) {
+		d.t.Fatalf("the server does not attach daemon %s\n%s", d.name, d.tail())
+	}
+	return took
+}
+
+// hastyDaemon starts without waiting for the server, so that the next kill can hit the registration.
+type hastyDaemon struct{ *daemonProcess }
+
+func (d hastyDaemon) start() time.Duration { return d.launch() }
+
+func (d *daemonProcess) launch() time.Duration {
 	d.t.Helper()
 	cmd := exec.Command(d.binary, "daemon", "run", "--config", d.config)
 	cmd.Env = []string{"NOTIFY_SOCKET=" + filepath.Join(d.dir, "notify"), "PATH=" + os.Getenv("PATH")}
@@ -188,6 +212,7 @@ func (d *daemonProcess) stop() {
 	if err := d.cmd.Wait(); err != nil {
 		d.t.Fatalf("orderly stop of daemon %s: %v\n%s", d.name, err, d.tail())
 	}
+	appliancetest.AwaitDetached(d.t, d.serverDir, d.id())
 }
 
 // id is the daemon's ID, as its configuration has it.

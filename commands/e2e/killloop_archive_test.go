@@ -111,7 +111,7 @@ func newArchiveLoop(t *testing.T) *archiveLoop {
 	a.control.start()
 	a.nas = newDaemonProcess(t, a.control, "nas", nil)
 	a.vault = newDaemonProcess(t, a.control, "vault", a.nas)
-	a.processes = []stoppable{a.control, a.nas, a.vault}
+	a.processes = []stoppable{a.control, hastyDaemon{a.nas}, hastyDaemon{a.vault}}
 	a.nas.start()
 	a.vault.start()
 	a.route()

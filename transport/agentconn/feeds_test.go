@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/transport/agentwire"
+	"signalbox/transport/session/sessiontest"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -27,7 +28,7 @@ func TestOldFeedParksNoNewSession(t *testing.T) {
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
 	served := func() *agentclient.WS {
-		ws := connect(t, cfg)
+		ws := o.connect(t, cfg)
 		if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
 			t.Fatal(err)
 		}
@@ -37,6 +38,7 @@ func TestOldFeedParksNoNewSession(t *testing.T) {
 	leave := func(ws *agentclient.WS) {
 		_ = ws.Abort()
 		<-o.offline
+		sessiontest.AwaitClosed(t, o.group, sessiontest.From(ws.Conn().LocalAddr()))
 	}
 	// The lock orders each wait with the looks that leaving starts: the race detector does not see through a closed socket.
 	settle := func() {
@@ -70,7 +72,7 @@ func TestNewerSessionOutranksALookUnderWay(t *testing.T) {
 	defer release()
 	prove := func(worker string) {
 		cfg.WorkerID = worker
-		ws := connect(t, cfg)
+		ws := o.connect(t, cfg)
 		if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
 			t.Fatal(err)
 		}

@@ -34,6 +34,7 @@ type oneAgent struct {
 	dispatch func(frames []agent.Frame) []agent.Outcome // nil: all are durable
 	claiming func(command.ClaimRequest)                 // when not nil, begins every claim
 	ws       *WebSocket                                 // set by serve
+	group    *session.Group
 	revoked  atomic.Bool
 
 	mu      sync.Mutex
@@ -175,7 +176,7 @@ func (o *oneAgent) serve(t *testing.T) agentclient.Config {
 	secretOf := func(uuid.UUID) secret.Bytes { return key }
 	ws := NewWebSocket(group, gate, services, WebSocketOptions{Version: "1.13.0", Heartbeat: 10 * time.Second, MaxFrame: 1 << 20, IdleTimeout: time.Minute, FirstFrame: time.Minute,
 		IngestQueue: 16, ProjectSecret: secretOf})
-	o.ws = ws
+	o.ws, o.group = ws, group
 	mux := http.NewServeMux()
 	mux.Handle(WebSocketPath, ws)
 	NewLongPoll(gate, services, LongPollOptions{Limits: LPLimits{PerAgent: 16, Total: 16, Idle: time.Minute}, ProjectSecret: secretOf}).Routes(mux)

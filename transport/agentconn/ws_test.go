@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/session"
+	"signalbox/transport/session/sessiontest"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -75,8 +76,8 @@ func TestSlotRowGoesOfflineWhoeverWroteItLast(t *testing.T) {
 	}
 }
 
-// connect opens a WebSocket session whose reads and writes end with the test.
-func connect(t *testing.T, cfg agentclient.Config) *agentclient.WS {
+// connect opens a WebSocket session whose reads and writes end with the test, and returns when the handshake is over.
+func (o *oneAgent) connect(t *testing.T, cfg agentclient.Config) *agentclient.WS {
 	t.Helper()
 	ws, err := agentclient.DialWS(t.Context(), cfg)
 	if err != nil {
@@ -84,6 +85,7 @@ func connect(t *testing.T, cfg agentclient.Config) *agentclient.WS {
 	}
 	ws.Deadline(time.Now().Add(2 * time.Minute))
 	t.Cleanup(func() { _ = ws.Abort() })
+	sessiontest.AwaitHandled(t, o.group, sessiontest.From(ws.Conn().LocalAddr()))
 	return ws
 }
 
@@ -100,7 +102,7 @@ func TestHandlerCrash(t *testing.T) {
 		return durable(frames)
 	}
 	cfg := o.serve(t)
-	ws := connect(t, cfg)
+	ws := o.connect(t, cfg)
 	if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +136,7 @@ func TestCommandThatCannotBeSigned(t *testing.T) {
 
 	o := newOneAgent(now)
 	o.pending = []command.Claimed{bad, good}
-	ws := connect(t, o.serve(t))
+	ws := o.connect(t, o.serve(t))
 	f, err := ws.Receive()
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +178,7 @@ func TestBacklogWaitsForASlowPeer(t *testing.T) {
 	for i := range want {
 		want[i] = o.pending[i].Command.ID.String()
 	}
-	ws := connect(t, o.serve(t))
+	ws := o.connect(t, o.serve(t))
 	if err := ws.SendJSON(agentwire.TypeEventBatch, "ev_1", `{"events":[]}`); err != nil { // acknowledged behind the first commands
 		t.Fatal(err)
 	}
@@ -212,7 +214,7 @@ func TestRevocationReachesASlowPeer(t *testing.T) {
 	o := newOneAgent(now)
 	o.pending = slices.Repeat([]command.Claimed{{TimeoutSeconds: 60, Command: command.Command{ID: uuid.New(), Action: "restart_worker",
 		TargetType: "worker", Payload: []byte(`{"x":"` + strings.Repeat("x", 8<<10) + `"}`)}}}, 2500)
-	f, err := connect(t, o.serve(t)).Receive()
+	f, err := o.connect(t, o.serve(t)).Receive()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +236,7 @@ func TestUnacknowledgedCommandsAreForgottenInTime(t *testing.T) {
 		o.pending = append(o.pending, command.Claimed{DeliveryNo: int64(i + 1), TimeoutSeconds: 60, Command: command.Command{
 			ID: uuid.New(), Action: "cancel_task", TargetType: "task", Payload: []byte(`{}`), TimeoutAt: time.Now().Add(-time.Second)}})
 	}
-	ws := connect(t, o.serve(t))
+	ws := o.connect(t, o.serve(t))
 	for range n {
 		f, err := ws.Receive()
 		if err != nil {

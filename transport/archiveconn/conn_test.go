@@ -281,15 +281,13 @@ func TestSilence(t *testing.T) {
 	c := r.dial().register()
 	c.send(heartbeat(1))
 	c.read()
-	r.clock.BlockUntil(1)
-	r.clock.Advance(44 * time.Second)
+	r.advance(44 * time.Second)
 	c.send(heartbeat(2))
 	c.read()
-	r.clock.Advance(44 * time.Second)
+	r.advance(44 * time.Second)
 	c.send(event(progress, 1)) // no other traffic counts
 	c.read()
-	r.clock.BlockUntil(1)
-	r.clock.Advance(time.Second)
+	r.advance(time.Second)
 	c.wantClose(1000)
 	d, err := r.registry.Daemon(ctx, c.id)
 	if err != nil || d.Online || r.metric("signalbox_archive_offline_total") != 1 {
@@ -342,15 +340,12 @@ func TestResendsAndLateAnswer(t *testing.T) {
 		t.Fatal(m)
 	}
 	r.clock.BlockUntil(2) // registry and queue
-	r.clock.Advance(15 * time.Second)
+	r.advance(15 * time.Second)
 	if m := c.read().GetCommand(); m.GetAttempt() != 2 || m.CommandId != row.ID.String() {
 		t.Fatal(m)
 	}
 	sync()
-	if err := c.ws.Close(); err != nil {
-		t.Fatal(err)
-	}
-	<-r.detached
+	c.close()
 	c = r.dialAs(c.id, c.epoch).register()
 	beat = 0
 	if m := c.read().GetCommand(); m.GetAttempt() != 3 || m.CommandId != row.ID.String() {
@@ -358,7 +353,7 @@ func TestResendsAndLateAnswer(t *testing.T) {
 	}
 	sync()
 	r.clock.BlockUntil(2)
-	r.clock.Advance(15 * time.Second)
+	r.advance(15 * time.Second)
 	<-r.exhausted
 	sync()
 	answer(c, row, pb.AckStatus_ACK_STATUS_ACCEPTED)
@@ -403,10 +398,7 @@ func TestGoAheadsComeBeforeCommands(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	first := r.dial().register()
-	if err := first.ws.Close(); err != nil {
-		t.Fatal(err)
-	}
-	<-r.detached
+	first.close()
 	row := r.enqueue(first, 10)
 	job := uuid.NewString()
 	r.mu.Lock()

@@ -207,12 +207,11 @@ func TestRegistrationDeadline(t *testing.T) {
 			<-r.waiting
 			begin(c)
 			r.clock.BlockUntil(1)
-			r.clock.Advance(10*time.Second - time.Millisecond)
-			r.clock.BlockUntil(1)
+			r.advance(10*time.Second - time.Millisecond)
 			if n := r.metric("signalbox_sessions", "kind=archive"); n != 1 {
 				t.Fatal("closed too early")
 			}
-			r.clock.Advance(time.Millisecond)
+			r.advance(time.Millisecond)
 			c.wantClose(4408)
 		})
 	}

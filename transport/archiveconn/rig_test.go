@@ -27,12 +27,14 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop/looptest"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
 	"signalbox/store/storetest"
 	"signalbox/transport"
 	"signalbox/transport/archiveconn"
 	"signalbox/transport/session"
+	"signalbox/transport/session/sessiontest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -67,6 +69,7 @@ func (l *logs) text() string {
 type rig struct {
 	t        testing.TB
 	clock    *clock.Fake
+	loops    *looptest.Tracker // the same clock, as the server has it
 	db       *store.DB
 	hub      *wake.Hub
 	logs     logs
@@ -96,10 +99,11 @@ func newRig(t testing.TB, change ...func(*registry.Options)) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: clock.NewFake(begin), hub: wake.New(), metrics: prometheus.NewRegistry(),
 		waiting: make(chan struct{}, 256), detached: make(chan archive.Link, 256), exhausted: make(chan struct{}, 16)}
+	r.loops = looptest.NewTracker(r.clock)
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clock })
 	r.counts = archiveconn.NewMetrics(r.metrics)
 	o := registry.Options{Tokens: []registry.Digest{registry.DigestOf([]byte(token))}, ServerID: uuid.New(), ServerEpoch: uuid.New(),
-		Clock: r.clock, Hub: r.hub, Observer: r.counts}
+		Clock: r.loops, Hub: r.hub, Observer: r.counts}
 	for _, f := range change {
 		f(&o)
 	}
@@ -107,18 +111,18 @@ func newRig(t testing.TB, change ...func(*registry.Options)) *rig {
 	if err := r.registry.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-	r.queue = command.NewQueue(r.db, r.registry, command.Options{Clock: r.clock, Hub: r.hub,
+	r.queue = command.NewQueue(r.db, r.registry, command.Options{Clock: r.loops, Hub: r.hub,
 		Observer: r.counts})
 	for k := archive.AssignJob; k <= archive.CloseJob; k++ {
 		r.queue.Handle(k, r)
 	}
 	log := zerolog.New(&r.logs).Level(zerolog.DebugLevel)
 	var err error
-	if r.group, err = session.NewGroup(r.clock, log, r.metrics); err != nil {
+	if r.group, err = session.NewGroup(r.loops, log, r.metrics); err != nil {
 		t.Fatal(err)
 	}
 	v := archiveconn.New(r.group, archiveconn.Services{Registry: tattling{r.registry, r.waiting}, Commands: r.queue, Jobs: r,
-		Inventory: r, Routes: r, Hub: r.hub, Clock: r.clock, Log: log, Metrics: r.counts})
+		Inventory: r, Routes: r, Hub: r.hub, Clock: r.loops, Log: log, Metrics: r.counts})
 	mux := http.NewServeMux()
 	v.Routes(mux)
 	trusted := transport.NewNetworks([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}) // the test is a proxy: see dialFrom
@@ -147,12 +151,20 @@ func (r tattling) Liveness() registry.Liveness {
 	return r.Registry.Liveness()
 }
 
+// advance moves the clock when the server is idle, and returns when the loops that came due have finished their round.
+func (r *rig) advance(d time.Duration) {
+	r.t.Helper()
+	sessiontest.Settle(r.t, r.group, r.loops)
+	r.clock.Advance(d)
+	sessiontest.Settle(r.t, r.group, r.loops)
+}
+
 // run runs the timers of registry and queue until the test ends.
 func (r *rig) run() {
 	runs, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = r.registry.Run(runs) })
-	wg.Go(func() { _ = r.queue.Run(runs) })
+	wg.Go(r.loops.Track("registry", func() { _ = r.registry.Run(runs) }))
+	wg.Go(r.loops.Track("queue", func() { _ = r.queue.Run(runs) }))
 	r.t.Cleanup(func() {
 		cancel()
 		wg.Wait()
@@ -371,7 +383,7 @@ func (c *client) sendRegister(change ...func(*pb.RegisterRequest)) *pb.Envelope 
 	return c.send(func(e *pb.Envelope) { e.Payload = &pb.Envelope_RegisterRequest{RegisterRequest: q} })
 }
 
-// register must succeed.
+// register must succeed. It returns when the server has attached the socket, which follows the response.
 func (c *client) register(change ...func(*pb.RegisterRequest)) *client {
 	c.t.Helper()
 	sent := c.sendRegister(change...)
@@ -381,7 +393,17 @@ func (c *client) register(change ...func(*pb.RegisterRequest)) *client {
 		c.t.Fatalf("got %v", e)
 	}
 	c.generation = c.response.ConnectionGeneration
+	sessiontest.AwaitHandled(c.t, c.r.group, sessiontest.From(c.ws.LocalAddr()))
 	return c
+}
+
+// close returns when the server has cleaned up after the socket.
+func (c *client) close() {
+	c.t.Helper()
+	if err := c.ws.Close(); err != nil {
+		c.t.Fatal(err)
+	}
+	sessiontest.AwaitClosed(c.t, c.r.group, sessiontest.From(c.ws.LocalAddr()))
 }
 
 // read returns the next envelope, which must pass every check.

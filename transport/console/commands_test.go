@@ -37,11 +37,7 @@ func TestARetrySaysHowItsTaskWent(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	m, operator := s.Mint("web"), signedIn(t, s, "operator")
-	ws, err := agentclient.DialWS(t.Context(), m.Config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ws.Abort()
+	ws := appliancetest.Connect(t, m.Config)
 	receive := func() string {
 		f, err := ws.Receive()
 		if err != nil {

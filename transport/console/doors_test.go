@@ -185,7 +185,7 @@ func TestDoorOfTheArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Put(appliancetest.ContentRoot, "holiday/notes.txt", []byte("two weeks at the sea"))
-	m.Start()
+	m.Launch()
 	s.Eventually("the refusal is told", func() bool {
 		return strings.Contains(admin.get(progress).text(), "its token is not one that the server accepts")
 	})

@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/ops/recovery/litestream"
@@ -52,11 +51,10 @@ func TestAdminSavesTheRecoveryKit(t *testing.T) {
 
 func TestBackupsOnThisMachineAndASilentReplicaAreShown(t *testing.T) {
 	t.Parallel()
-	now := clock.NewFake(time.Now())
-	s := appliancetest.Start(t, appliancetest.WithClock(now), appliancetest.WithConfig(func(c *config.Config) {
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now()), appliancetest.WithConfig(func(c *config.Config) {
 		c.Backup.Every, c.Backup.LitestreamReplica = config.Default().Backup.Every, "file:///replica"
 	}))
-	now.Advance(litestream.ReportDue)
+	s.Clock.Advance(litestream.ReportDue)
 	adminAccount(t, s, "ada@example.org").get("/").shows("none is off-site", "replica may be out of date", "no recent report")
 }
 

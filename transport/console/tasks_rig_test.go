@@ -28,14 +28,10 @@ type taskRig struct {
 
 func newTaskRig(t testing.TB) *taskRig {
 	s := appliancetest.Start(t)
-	ws, err := agentclient.DialWS(t.Context(), s.With(s.Mint("web-1"), func(c *agentclient.Config) {
+	ws := appliancetest.Connect(t, s.With(s.Mint("web-1"), func(c *agentclient.Config) {
 		offers := []string{"retry_task", "cancel_task", "retry_by_reference_v1"}
 		c.Engines, c.Capabilities = []string{"celery", "huey"}, map[string][]string{"celery": offers, "huey": offers}
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = ws.Abort() })
 	return &taskRig{signedIn(t, s, "operator"), ws}
 }
 
@@ -100,8 +96,7 @@ func (r *taskRig) answerWith(contains, result string) {
 }
 
 func (r *taskRig) disconnect() {
-	_ = r.ws.Close()
-	r.s.Eventually("the agent is offline", func() bool { return r.s.Text(`SELECT state FROM agents`) == "offline" })
+	r.s.Disconnect(r.ws)
 }
 
 var taskFormValue = regexp.MustCompile(`<input type="(?:hidden|checkbox)" name="(\w+)"[^>]*? value="([^"]*)"|<textarea name="(\w+)"[^>]*>([^<]*)`)

@@ -27,11 +27,7 @@ type deployment struct {
 
 func deploy(t testing.TB, s *appliancetest.Server, cfg agentclient.Config) deployment {
 	t.Helper()
-	ws, err := agentclient.DialWS(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = ws.Abort() })
+	ws := appliancetest.Connect(t, cfg)
 	return deployment{t, s, ws}
 }
 
@@ -155,8 +151,7 @@ func TestWorkerPagesFoldTheDeparted(t *testing.T) {
 	viewer.get("/p/default/queues").shows("1 worker").lacks("no worker")
 	viewer.get(all+"/zeta").shows("Running tasks", "pdf.render", "1 registered task", "mail.send", "prefork, reserves up to 8 tasks", "task_acks_late")
 
-	_ = d.ws.Abort()
-	s.Eventually("the worker to be offline", func() bool { return s.Count(`SELECT count(*) FROM workers WHERE state = 'online'`) == 0 })
+	s.Abort(d.ws)
 	viewer.get(all).shows("1 worker went offline without a shutdown", "connection lost")
 	viewer.get(all+"/zeta").shows("Its connection was lost", "Tasks without a result")
 	viewer.get("/").shows("zeta is offline", "View worker")

@@ -117,7 +117,7 @@ func TestStreamKeepalive(t *testing.T) {
 			return
 		default:
 		}
-		r.clock.Advance(2 * time.Second)
+		r.advance(2 * time.Second)
 		if _, _, err := r.reg.Beat(a.No, "c", 0, &i.Generation); err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +172,7 @@ func TestStreamBeatsAndLapse(t *testing.T) {
 	s.Silence(true)
 	for range 3 {
 		r.clock.BlockUntil(1)
-		r.clock.Advance(2 * time.Second)
+		r.advance(2 * time.Second)
 		r.reg.Sweep()
 	}
 	if c := r.ended(s); c.Evicted == nil || c.Evicted.Code != "heartbeat_lapsed" {
@@ -187,8 +187,7 @@ func TestBeatRefusals(t *testing.T) {
 	r.ws(a, asks("old", func(o *roomclient.Open) { o.Protocol = 1 }))
 	r.ws(b, asks("theirs"))
 	gone, _ := r.ws(a, asks("gone"))
-	gone.Drop()
-	testkit.Eventually(r.t, "detached", func() bool { i, _ := r.reg.Get("gone"); return !i.Attached })
+	r.drop(gone)
 	i, _ := r.reg.Get("gone")
 	for _, tc := range []struct {
 		body   string

@@ -56,7 +56,7 @@ func TestPingsGoOnWhenTheClockIsSetBack(t *testing.T) {
 	r := newRig(t)
 	s, _ := r.ws(r.agent("bot"), asks("c"))
 	r.clock.Step(-time.Hour)
-	r.clock.Advance(2 * time.Second)
+	r.advance(2 * time.Second)
 	r.server.pings.wake <- struct{}{} // the step may have come just as the timer was set
 	testkit.Eventually(r.t, "the first ping", func() bool { return s.Pings() == 1 })
 }
@@ -64,7 +64,7 @@ func TestPingsGoOnWhenTheClockIsSetBack(t *testing.T) {
 func TestOnePingAfterAStall(t *testing.T) {
 	r := newRig(t)
 	s, _ := r.ws(r.agent("bot"), asks("c"))
-	r.clock.Advance(10 * time.Minute)
+	r.advance(10 * time.Minute)
 	testkit.Eventually(r.t, "the first ping", func() bool { return s.Pings() == 1 && r.beats(s) == 1 })
 	r.reg.Sweep()
 	r.pass(2*time.Second, s)

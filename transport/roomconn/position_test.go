@@ -41,7 +41,7 @@ func TestRevision9ResumesByPosition(t *testing.T) {
 		}
 		start := func(n int64) position { return position{"s": n, "r:" + x.String(): 0} }
 		r.say(x, "before")
-		open("head", 9, start(1)).Drop()
+		r.drop(open("head", 9, start(1)))
 		r.sayMany(2, x, "meanwhile")
 		s := open(`{"s":1,"r:x":5}`, 9, start(1))
 		r.at(s, roomclient.FrameMessage, position{"s": 2})

@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop/looptest"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
@@ -32,6 +33,7 @@ import (
 	"signalbox/store/storetest"
 	"signalbox/transport"
 	"signalbox/transport/session"
+	"signalbox/transport/session/sessiontest"
 	"signalbox/transport/sim/roomclient"
 )
 
@@ -44,6 +46,7 @@ type rig struct {
 	t       testing.TB
 	ctx     context.Context
 	clock   *clock.Fake
+	loops   *looptest.Tracker // the same clock, as the server has it
 	db      *store.DB
 	feed    *feed.Feed
 	reg     *connection.Registry
@@ -99,16 +102,17 @@ func newRig(t testing.TB, opts ...option) *rig {
 	for _, o := range opts {
 		o(r)
 	}
+	r.loops = looptest.NewTracker(r.clock)
 	r.db = storetest.Open(t, func(o *store.Options) { o.Clock = r.clock })
 	r.feedO.Clock, r.feedO.Start = r.clock, r.clock.Now()
 	r.feed = feed.New(breakable{r.db, &r.broken, &r.reads}, r.feedO)
 	r.reg = connection.New(dbRooms{r.db}, connection.Options{Clock: r.clock, Version: "1.2.3",
 		RoomExists: func(_ context.Context, _ int64, id uuid.UUID) (bool, error) { return r.casts[id] != nil, nil }})
 	var err error
-	if r.group, err = session.NewGroup(r.clock, zerolog.Nop(), nil); err != nil {
+	if r.group, err = session.NewGroup(r.loops, zerolog.Nop(), nil); err != nil {
 		t.Fatal(err)
 	}
-	r.server = New(r.group, Services{Agents: r, Registry: r.reg, Feed: r.feed, Clock: r.clock, Log: zerolog.Nop()}, r.opts)
+	r.server = New(r.group, Services{Agents: r, Registry: r.reg, Feed: r.feed, Clock: r.loops, Log: zerolog.Nop()}, r.opts)
 	mux := http.NewServeMux()
 	r.server.Routes(mux)
 	r.http = httptest.NewServer(transport.Front{Log: zerolog.Nop(), WriteTimeout: r.opts.WriteTimeout}.Wrap(transport.Mux(mux)))
@@ -295,31 +299,22 @@ func (r *rig) open(dial dialer, a room.Agent, o roomclient.Open) (*roomclient.St
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	sessiontest.AwaitHandled(r.t, r.group, sessiontest.Of(a.ID.String()))
 	return s, st
 }
 
 func (r *rig) ws(a room.Agent, o roomclient.Open) (*roomclient.Stream, roomclient.State) {
 	r.t.Helper()
-	s, st := r.open(roomclient.Dial, a, o)
-	r.pinged(st.Generation)
-	return s, st
+	return r.open(roomclient.Dial, a, o)
 }
 
-// pinged waits until the stream of the generation gets pings: the clock may move from then on.
-func (r *rig) pinged(generation int64) {
+// drop returns when the server has detached the stream.
+func (r *rig) drop(s *roomclient.Stream) {
 	r.t.Helper()
-	p := r.server.pings
-	testkit.Eventually(r.t, "pings", func() bool {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		for _, slot := range p.slots {
-			for _, k := range slot {
-				if k.pump.stream.Generation() == generation {
-					return true
-				}
-			}
-		}
-		return false
+	s.Drop()
+	testkit.Eventually(r.t, "detached", func() bool {
+		i, _ := r.reg.Get(s.Open.ConnectionID)
+		return !i.Attached
 	})
 }
 
@@ -425,6 +420,14 @@ func ids(rooms ...uuid.UUID) []string {
 	return out
 }
 
+// advance moves the clock when the server is idle, and returns when the loops that came due have finished their round.
+func (r *rig) advance(d time.Duration) {
+	r.t.Helper()
+	sessiontest.Settle(r.t, r.group, r.loops)
+	r.clock.Advance(d)
+	sessiontest.Settle(r.t, r.group, r.loops)
+}
+
 // pass moves the clock on in steps of the sweep, which it runs. The streams named answer every ping meanwhile.
 func (r *rig) pass(d time.Duration, alive ...*roomclient.Stream) {
 	r.t.Helper()
@@ -440,7 +443,7 @@ func (r *rig) pass(d time.Duration, alive ...*roomclient.Stream) {
 		for i, s := range alive {
 			before[i] = r.beats(s)
 		}
-		r.clock.Advance(min(d, connection.SweepEvery))
+		r.advance(min(d, connection.SweepEvery))
 		for i, s := range alive {
 			testkit.Eventually(r.t, "a beat", func() bool { return r.beats(s) > before[i] })
 		}

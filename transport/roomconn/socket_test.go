@@ -182,10 +182,10 @@ func TestLapseIsSeenBetweenSweeps(t *testing.T) {
 	s, _ := r.ws(r.agent("bot"), asks("c"))
 	s.Silence(true)
 	for range 2 {
-		r.clock.Advance(connection.SweepEvery)
+		r.advance(connection.SweepEvery)
 		r.reg.Sweep()
 	}
-	r.clock.Advance(connection.SweepEvery)
+	r.advance(connection.SweepEvery)
 	if c := r.ended(s); c.Evicted == nil || c.Evicted.Code != "heartbeat_lapsed" {
 		t.Fatalf("ended %+v", c)
 	}
@@ -248,8 +248,7 @@ func TestResumeAfterADrop(t *testing.T) {
 	s, st := r.ws(a, asks("c", in(x)))
 	r.say(x, "one")
 	last := r.hears(s, "one")
-	s.Drop()
-	testkit.Eventually(r.t, "detached", func() bool { i, ok := r.reg.Get("c"); return ok && !i.Attached })
+	r.drop(s)
 	for _, body := range []string{"two", "three", "four"} {
 		r.say(x, body)
 	}
@@ -573,9 +572,7 @@ func TestPingsDoNotQueueBehindBulk(t *testing.T) {
 	_ = resp.Body.Close()
 	defer func() { _ = ws.Close() }()
 	r.session("c")
-	i, _ := r.reg.Get("c")
-	r.pinged(i.Generation)
-	r.clock.Advance(connection.BeatEvery)
+	r.advance(connection.BeatEvery)
 	for n := 0; ; n++ {
 		_, data, err := ws.ReadMessage()
 		if err != nil {

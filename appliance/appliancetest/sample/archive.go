@@ -48,7 +48,6 @@ func (s *Shop) FillArchive() {
 	s.await("/batches/"+batch, `"state":"previewed"`)
 	s.create("/archive/policies", object{"name": "two-copies", "rule": object{"source": nas.ID, "select": object{"all": true}, "copies": 2}})
 	offsite.Stop()
-	s.await("/daemons/"+offsite.ID.String(), `"attached":false`)
 	s.create("/jobs", last)
 }
 
@@ -61,7 +60,6 @@ func (s *Shop) FillHeldJob() {
 	nas.Put(appliancetest.ContentRoot, "video-masters/0001", []byte("the first cut"))
 	hold(s.Connect(nas, 1, offsite)(0, offsite), nas)
 	offsite.Stop()
-	s.await("/daemons/"+offsite.ID.String(), `"attached":false`)
 }
 
 func (s *Shop) machine(name string, opts ...appliancetest.MachineOption) *appliancetest.Machine {
@@ -76,7 +74,6 @@ func (s *Shop) Connect(source *appliancetest.Machine, folders int, targets ...*a
 	s.t.Helper()
 	for _, m := range append([]*appliancetest.Machine{source}, targets...) {
 		m.Start()
-		s.await("/daemons/"+m.ID.String(), `"state":"online"`)
 		s.Call("POST", "/daemons/"+m.ID.String()+"/inventory", object{"scope": "storage"}, nil)
 	}
 	held := s.lists(source, folders)

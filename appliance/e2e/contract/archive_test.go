@@ -41,7 +41,6 @@ func fillArchive(w *world) {
 	w.create("policy", "/archive/policies", `{"name":"two","rule":`+policyRule+`}`)
 	for _, m := range []*appliancetest.Machine{source, target} {
 		m.Stop()
-		w.await("/daemons/"+m.ID.String(), `"attached":false`)
 	}
 	w.clock.By(time.Minute) // past archive.offline_threshold
 	w.await("/daemons/{source}", `"state":"offline"`)

@@ -3,6 +3,7 @@ package contract
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
@@ -21,10 +22,7 @@ func fillQueues(w *world) {
 	agent := w.Mint("web")
 	agent.Capabilities["celery"] = append(agent.Capabilities["celery"], "bulk_retry", "restart_worker", "requeue_dead_letter")
 	w.values["agent"] = agent.ID.String()
-	ws, err := agentclient.DialWS(w.t.Context(), agent.Config)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	ws := appliancetest.Connect(w.t, agent.Config)
 	for i, task := range []string{"t1", "t2"} {
 		event := `{"id":"` + uuid.NewString() + `","kind":"task.failed","engine":"celery","task_id":"` + task + `","occurred_at":` +
 			encode(w.Now()) + `,"data":{"task_name":"app.run","exception":"KeyError","args":[],"kwargs":{}}}`
@@ -33,8 +31,7 @@ func fillQueues(w *world) {
 		}
 		w.await("/projects/{slug}/tasks", `"`+task+`"`)
 	}
-	_ = ws.Abort()
-	w.await("/projects/{slug}/agents/{agent}", `"state":"offline"`)
+	w.Abort(ws)
 	w.await("/projects/{slug}/failures", "KeyError")
 	w.values["failure"] = w.first("id", w.must("GET", "/projects/{slug}/failures", ""))
 	w.create("schedule", "/projects/{slug}/schedules", scheduleBody)

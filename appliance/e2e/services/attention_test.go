@@ -41,11 +41,7 @@ func awaitTitles(t *testing.T, s *appliancetest.Server, want ...string) (list sh
 // fail connects the agent and reports a failure of each task.
 func fail(t *testing.T, s *appliancetest.Server, m *appliancetest.Minted, names ...string) *agentclient.WS {
 	t.Helper()
-	ws, err := agentclient.DialWS(t.Context(), m.Config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ws.Abort() })
+	ws := appliancetest.Connect(t, m.Config)
 	var events []agentclient.Event
 	for _, name := range names {
 		events = append(events, agentclient.Event{ID: uuid.New(), Kind: "task.failed", Engine: "celery", TaskID: uuid.NewString(),
@@ -91,8 +87,8 @@ func TestOneLineForEachCauseGravestFirst(t *testing.T) {
 	s.Do("POST", project+"/notifications/channels", map[string]any{"name": "ops", "kind": "webhook", "settings": map[string]any{"url": hook.URL}}, 201, &made)
 	s.Do("POST", project+"/notifications/rules", map[string]any{"name": "all", "trigger": "task_failed", "channels": []string{made.ID}}, 201, nil)
 	web, idle := s.Mint("web"), s.Mint("idle")
-	fail(t, s, web, "mail.send", "mail.send").Close()
-	// Concerns of one level are ordered by their beginning, and the server hears of a close in its own time.
+	s.Disconnect(fail(t, s, web, "mail.send", "mail.send"))
+	// Concerns of one level are ordered by their beginning.
 	awaitTitles(t, s, "disk space is low", "1 notification has not reached ops", "agent web is offline", "mail.send fails with KeyError")
 	for _, name := range []string{"nightly", "weekly"} {
 		s.Issue(idle, "cancel-task", map[string]any{"engine": "celery", "task_id": name})

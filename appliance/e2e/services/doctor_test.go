@@ -127,13 +127,11 @@ func TestServerNoticesConnectionsThatAreCut(t *testing.T) {
 	t.Parallel()
 	w := watch(t)
 	m := w.Mint("web")
-	for i := range 3 {
+	for range 3 {
 		w.saysNothing("before the third")
-		ws, err := agentclient.DialWS(t.Context(), m.Config)
-		testkit.NoError(t, err)
+		ws := appliancetest.Connect(t, m.Config)
 		w.Clock.Advance(30 * time.Second)
-		_ = ws.Abort()
-		w.Eventually("the end of the session", func() bool { return w.logged("peer_gone") > i })
+		w.Abort(ws)
 	}
 	w.says("at an age of 30 s")
 }
@@ -143,9 +141,7 @@ func TestServerNoticesAnAgentsClockUntilItIsSet(t *testing.T) {
 	w := watch(t)
 	m := w.Mint("web")
 	beat := func(off time.Duration) {
-		ws, err := agentclient.DialWS(t.Context(), w.With(m, func(c *agentclient.Config) { c.Now = func() time.Time { return w.Now().Add(off) } }))
-		testkit.NoError(t, err)
-		t.Cleanup(func() { _ = ws.Abort() })
+		ws := appliancetest.Connect(t, w.With(m, func(c *agentclient.Config) { c.Now = func() time.Time { return w.Now().Add(off) } }))
 		testkit.NoError(t, ws.SendJSON(agentwire.TypeHeartbeat, "hb_1", agentclient.Heartbeat))
 	}
 	beat(-74 * time.Second)

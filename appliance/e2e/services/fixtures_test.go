@@ -1,0 +1,169 @@
+package services
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
+	"signalbox/transport/sim/roomclient"
+)
+
+// These tests hold the fixtures to their guarantees, so none of them waits before it asserts.
+
+var noon = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
+
+// lag makes the server as slow as a busy machine would, so that a fixture that does not wait returns too early.
+func lag() { time.Sleep(20 * time.Millisecond) }
+
+// laggingLog lags at each line that has the text, and then counts it.
+type laggingLog struct {
+	text  string
+	lines atomic.Int64
+}
+
+func (l *laggingLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(l.text)) {
+		lag()
+		l.lines.Add(1)
+	}
+	return len(line), nil
+}
+
+func issueCancel(s *appliancetest.Server, m *appliancetest.Minted) (id string) {
+	return s.Issue(m, "cancel-task", map[string]any{"engine": "celery", "task_id": "t"}).ID
+}
+
+func TestFixtureClockReturnsAfterTheDueRound(t *testing.T) {
+	t.Parallel()
+	jump := appliancetest.NewJump(0)
+	standing := appliancetest.Start(t, appliancetest.WithFakeClock(noon))
+	running := appliancetest.Start(t, appliancetest.WithClock(jump))
+	for s, move := range map[*appliancetest.Server]func(time.Duration){standing: standing.Clock.Advance, running: jump.By} {
+		m := s.Mint("web")
+		id := issueCancel(s, m)
+		s.Faults.BeforeCommit(func([]string) { lag() })
+		move(time.Hour)
+		got := s.Command(m, id).Status
+		if got != "timeout" {
+			t.Errorf("standing clock %v: the command is %s after its deadline", s == standing, got)
+		}
+	}
+}
+
+// The server gives commands to a silent agent a second after the handshake, whose end comes after the hello_ack.
+func TestFixtureClockMovesAfterTheHandshake(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon))
+	m := s.Mint("web")
+	id := issueCancel(s, m)
+	ws := testkit.Must(agentclient.DialWS(t.Context(), m.Config))
+	defer ws.Abort()
+	s.Faults.BeforeCommit(func([]string) { lag() })
+	s.Clock.Advance(time.Second)
+	got := s.Command(m, id).Status
+	if got != "dispatched" {
+		t.Errorf("the command is %s", got)
+	}
+}
+
+func TestFixtureRestartWithoutSocketsTakesNoTime(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon), appliancetest.WithLog(&laggingLog{text: "shutting down"}))
+	s.Restart()
+	if !s.Now().Equal(noon) {
+		t.Errorf("the restart took %v", s.Now().Sub(noon))
+	}
+}
+
+func TestFixtureConnectsAndDisconnectsAgents(t *testing.T) {
+	t.Parallel()
+	log := &laggingLog{text: "agent connected"}
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon), appliancetest.WithLog(log))
+	s.Faults.BeforeCommit(func([]string) { lag() })
+	for reason, end := range map[string]func(*agentclient.WS){"shutdown": s.Disconnect, "connection_lost": s.Abort} {
+		m := s.Mint(reason)
+		ws := appliancetest.Connect(t, m.Config)
+		if log.lines.Swap(0) != 1 {
+			t.Error("the handshake is still under way")
+		}
+		id := issueCancel(s, m)
+		testkit.NoError(t, ws.SendJSON(agentwire.TypeHeartbeat, "hb_1", agentclient.Heartbeat))
+		command := testkit.Must(ws.Receive())
+		command.Release()
+		end(ws)
+		ended := s.Count(`SELECT count(*) FROM agent_workers WHERE state = 'offline' AND end_reason = ?`, reason)
+		status := s.Command(m, id).Status
+		if ended != 1 || status != "pending" {
+			t.Errorf("%s: %d workers have ended so, and the unacknowledged command is %s", reason, ended, status)
+		}
+	}
+}
+
+func TestFixtureAttachesAndDetachesRoomStreams(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon))
+	cfg := s.RoomAgent("bot")
+	cfg.Clock = s.Clock
+	open := roomclient.Current(uuid.NewString())
+	type dialer = func(context.Context, *roomclient.Config, roomclient.Open) (*roomclient.Stream, error)
+	for _, dial := range []dialer{roomclient.Dial, roomclient.DialSSE} {
+		for range 50 { // nothing on this path can be made to lag
+			stream := testkit.Must(dial(t.Context(), &cfg, open))
+			appliancetest.Attach(t.Context(), t, &cfg, stream)
+			for _, socket := range s.Appliance().Sessions().Sessions() {
+				if socket.Busy() {
+					t.Fatal("the handshake is still under way")
+				}
+			}
+			s.Detach(stream)
+			var c shape.Connection
+			s.Do("GET", "/connections/"+open.ConnectionID, nil, http.StatusOK, &c)
+			if c.Attached {
+				t.Fatalf("the %s stream is still attached", c.Transport)
+			}
+		}
+	}
+	for range 30 {
+		s.Clock.Advance(time.Second)
+	}
+	s.Do("GET", "/connections/"+open.ConnectionID, nil, http.StatusNotFound, nil)
+}
+
+func TestFixtureStartsAndStopsDaemons(t *testing.T) {
+	t.Parallel()
+	log := &laggingLog{text: "session closed"}
+	s := appliancetest.Start(t, appliancetest.WithFakeClock(time.Now()), appliancetest.WithLog(log))
+	s.Faults.BeforeCommit(func([]string) { lag() })
+	nas := s.NewMachine("nas")
+	seen := func() shape.Daemon {
+		d, _ := appliancetest.DaemonAt(t, s.Config.DataDir, nas.ID.String())
+		return d
+	}
+	for range 2 {
+		before := seen()
+		nas.Start()
+		d := seen()
+		if !d.Attached || d.Generation <= before.Generation {
+			t.Errorf("started: attached %v, generation %d after %d", d.Attached, d.Generation, before.Generation)
+		}
+		nas.Stop()
+		if log.lines.Swap(0) == 0 || seen().Attached {
+			t.Error("stopped, but the server has not ended the session")
+		}
+	}
+	s.Clock.Advance(s.Config.Archive.OfflineThreshold.Std())
+	state := seen().State
+	if state != "offline" {
+		t.Errorf("the daemon is %s at the offline threshold", state)
+	}
+}
