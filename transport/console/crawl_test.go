@@ -21,12 +21,11 @@ func TestEveryPageForEveryRole(t *testing.T) {
 	for _, c := range []struct{ data, prefix string }{{"empty", "/signalbox"}, {"full", ""}, {"hostile", "/signalbox"}} {
 		t.Run(c.data, func(t *testing.T) {
 			t.Parallel()
-			s := appliancetest.Start(t, appliancetest.WithConfig(func(cfg *config.Config) {
+			s, shop := sample.Start(t, appliancetest.WithConfig(func(cfg *config.Config) {
 				if c.prefix != "" {
 					cfg.Server.PublicURL = "http://localhost" + c.prefix
 				}
 			}))
-			shop := sample.Open(t, s.URL(), s.Config.DataDir)
 			shop.Fill(c.data)
 			if c.data != "empty" {
 				shop.Call("POST", "/projects/default/brokers", shape.SetBroker{Engine: "rq", URL: "unix://" + s.Config.DataDir + "/absent.sock"}, nil)

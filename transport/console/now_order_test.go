@@ -25,8 +25,7 @@ func (p seen) inOrder(texts ...string) seen {
 
 func TestOverviewOfABadDay(t *testing.T) {
 	t.Parallel()
-	s := appliancetest.Start(t)
-	shop := sample.Open(t, s.URL(), s.Config.DataDir)
+	s, shop := sample.Start(t)
 	shop.FillTasks()
 	shop.FillFailures()
 	v := signedIn(t, s, "operator")

@@ -40,8 +40,7 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 func TestNowLeadsToTheReasons(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	s := appliancetest.Start(t)
-	shop := sample.Open(t, s.URL(), s.Config.DataDir)
+	s, shop := sample.Start(t)
 	shop.FillTasks()
 	shop.FillRooms()
 	shop.Report(hostile, "failure", "t-1")
@@ -86,12 +85,11 @@ func TestNowCountsWhatIsLeftToRetry(t *testing.T) {
 
 func TestNowDoesNotCountALargeGroup(t *testing.T) {
 	t.Parallel()
-	s := appliancetest.Start(t)
+	s, shop := sample.Start(t)
 	ids := make([]string, 501)
 	for i := range ids {
 		ids[i] = strconv.Itoa(i)
 	}
-	shop := sample.Open(t, s.URL(), s.Config.DataDir)
 	shop.FillTasks()
 	shop.Report("mail.send", "failure", ids...)
 	signedIn(t, s, "operator").get("/").shows("501 failures", "Retry…", "Retry 37 tasks…")

@@ -65,6 +65,7 @@ func (s *Shop) FillHeldJob() {
 func (s *Shop) machine(name string, opts ...appliancetest.MachineOption) *appliancetest.Machine {
 	m := appliancetest.NewMachine(s.t, s.URL, s.DataDir, name, opts...)
 	m.Config.Name = s.name(name)
+	m.Options.Clock = s.serverClock
 	return m
 }
 

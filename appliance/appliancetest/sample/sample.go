@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/clock"
 )
 
 // day is how far the shop's history goes back.
@@ -41,12 +42,13 @@ type Shop struct {
 	URL, DataDir string
 	HasPeople    bool
 
-	hostile bool
-	clock   *appliancetest.Jump // the server's; nil: the system's
-	t       testing.TB
-	admin   *http.Client
-	random  *rand.Rand
-	web     *agent
+	hostile     bool
+	clock       *appliancetest.Jump // moves through the day; nil unless the shop was started with history
+	serverClock clock.Clock
+	t           testing.TB
+	admin       *http.Client
+	random      *rand.Rand
+	web         *agent
 }
 
 // Open returns a shop on a running server, with nothing in it yet.
@@ -57,19 +59,38 @@ func Open(t testing.TB, url, dataDir string) *Shop {
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", c.AdminSocketPath())
 		}}}
-	return &Shop{URL: url, DataDir: dataDir, t: t, admin: admin, random: rand.New(rand.NewPCG(1, 2))}
+	return &Shop{URL: url, DataDir: dataDir, serverClock: clock.System(), t: t, admin: admin, random: rand.New(rand.NewPCG(1, 2))}
+}
+
+// timeOfDay is when the sample's day ends, in UTC. It is far from the full hour, at which a schedule fires and a trend gets a new bucket.
+const timeOfDay = 14*time.Hour + 10*time.Minute
+
+// untilTimeOfDay is how long it is from now to the next timeOfDay.
+func untilTimeOfDay(now time.Time) time.Duration {
+	return now.Add(-timeOfDay).Truncate(day).Add(day + timeOfDay).Sub(now)
+}
+
+// Start starts an appliance whose clock runs from the next 14:10 UTC, and opens a shop on it. Its data then does not depend on
+// the hour at which the test runs.
+func Start(t testing.TB, opts ...appliancetest.Option) (*appliancetest.Server, *Shop) {
+	t.Helper()
+	c := appliancetest.NewJump(untilTimeOfDay(time.Now()))
+	server := appliancetest.Start(t, append(opts, appliancetest.WithClock(c))...)
+	s := Open(t, server.URL(), server.Config.DataDir)
+	s.serverClock = c
+	return server, s
 }
 
 // StartWithHistory starts an appliance whose clock is a day behind, and opens a shop on it. FillTasks moves the clock to the
 // present as it goes, which gives a history also to what the server dates itself: fires, queue depths, notifications.
 func StartWithHistory(t testing.TB) *Shop {
-	clock := appliancetest.NewJump(-day)
-	server := appliancetest.Start(t, appliancetest.WithClock(clock), appliancetest.WithConfig(func(c *config.Config) {
+	jump := appliancetest.NewJump(-day)
+	server := appliancetest.Start(t, appliancetest.WithClock(jump), appliancetest.WithConfig(func(c *config.Config) {
 		// A jump must not count as silence.
 		c.Agent.OfflineTimeout, c.Agent.WSIdleTimeout = config.Duration(time.Hour), config.Duration(time.Hour)
 	}))
 	s := Open(t, server.URL(), server.Config.DataDir)
-	s.clock = clock
+	s.clock, s.serverClock = jump, jump
 	return s
 }
 
@@ -199,12 +220,7 @@ func (s *Shop) background(work func(context.Context)) (stop func()) {
 	return stop
 }
 
-func (s *Shop) now() time.Time {
-	if s.clock != nil {
-		return s.clock.Now()
-	}
-	return time.Now().UTC()
-}
+func (s *Shop) now() time.Time { return s.serverClock.Now() }
 
 // name is a name that an operator gives: the server refuses control characters in those.
 func (s *Shop) name(plain string) string {

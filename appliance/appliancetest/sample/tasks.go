@@ -26,7 +26,10 @@ func (s *Shop) FillTasks() {
 	s.notifications()
 	s.automation()
 
-	end := time.Now().UTC()
+	end := s.now()
+	if s.clock != nil {
+		end = time.Now().UTC()
+	}
 	s.web = s.connect("web-1", "celery", s.health)
 	away := s.connect("reports-1", "rq", func() object { return object{"rq.broker_type": "redis"} })
 	exported := s.run(shop.Export, end.Add(-day-time.Minute))
@@ -139,13 +142,14 @@ func (s *Shop) playDay(end time.Time, hourly string) {
 		step, least, most = 5*time.Minute, 12, 30
 	}
 	mishaps := s.mishaps(end)
+	shift := untilTimeOfDay(end) // the same busy hours also for the real binary, whose clock cannot be set
 	for from := end.Add(-day); from.Before(end); {
 		to := from.Truncate(step).Add(step)
 		if to.After(end) {
 			to = end
 		}
 		var events []shop.Event
-		for range least + int(most*bustle(to)*(0.5+s.random.Float64())) {
+		for range least + int(most*bustle(to.Add(shift))*(0.5+s.random.Float64())) {
 			at := from.Add(time.Duration(s.random.Int64N(int64(to.Sub(from)))) - 30*time.Second)
 			events = append(events, s.run(shop.Everyday[s.random.IntN(len(shop.Everyday))], at).Events()...)
 		}

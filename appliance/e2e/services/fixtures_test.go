@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sample"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
@@ -165,5 +166,15 @@ func TestFixtureStartsAndStopsDaemons(t *testing.T) {
 	state := seen().State
 	if state != "offline" {
 		t.Errorf("the daemon is %s at the offline threshold", state)
+	}
+}
+
+func TestFixtureSampleStartsAtAFixedHour(t *testing.T) {
+	t.Parallel()
+	s, shop := sample.Start(t)
+	shop.FillTasks()
+	hour := s.Text(`SELECT strftime('%H', max(occurred_at) / 1000000, 'unixepoch') FROM events`)
+	if hour != "14" {
+		t.Errorf("the sample's last event is in hour %s", hour)
 	}
 }
