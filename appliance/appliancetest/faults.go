@@ -32,7 +32,8 @@ func newFaults() *Faults {
 // The reads that are counted, by the function that makes them: a read carries no name.
 const (
 	Authentication = "(*Gate).authenticate"       // of an agent
-	Look           = "(*Commands).deliverable"    // of a session for commands
+	Look           = "(*Commands).deliverable"    // of a long poll for commands
+	feedLook       = "(*feed).look"               // the same for a WebSocket, which must not pass for a poll that is parked
 	Sweep          = "(*Commands).boundDeadlines" // for commands whose time is over
 	Conditions     = "survey.read"                // for what needs attention
 )
@@ -197,10 +198,10 @@ func (f *Faults) fails(ops []string) {
 	})
 }
 
-// reader returns the function among those counted that is on the stack, "" when there is none.
+// reader returns the outermost function among those counted that is on the stack, "" when there is none.
 func reader() string {
 	var pcs [48]uintptr
-	for _, pc := range pcs[:runtime.Callers(2, pcs[:])] {
+	for _, pc := range slices.Backward(pcs[:runtime.Callers(2, pcs[:])]) {
 		by, known := readers.Load(pc)
 		if !known {
 			by = readerAt(pc)
@@ -220,7 +221,7 @@ func readerAt(pc uintptr) string {
 	frames := runtime.CallersFrames([]uintptr{pc})
 	for {
 		frame, more := frames.Next()
-		for _, by := range []string{Authentication, Look, Sweep, Conditions} {
+		for _, by := range []string{Authentication, Look, feedLook, Sweep, Conditions} {
 			if strings.HasSuffix(frame.Function, by) || strings.Contains(frame.Function, by+".") {
 				return by
 			}

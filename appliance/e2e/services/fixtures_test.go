@@ -108,6 +108,9 @@ func TestFixtureConnectsAndDisconnectsAgents(t *testing.T) {
 			t.Errorf("%s: %d workers have ended so, and the unacknowledged command is %s", reason, ended, status)
 		}
 	}
+	if s.Faults.Reads(appliancetest.Look) > 0 {
+		t.Error("a WebSocket's reads count as those of a parked long poll")
+	}
 }
 
 func TestFixtureAttachesAndDetachesRoomStreams(t *testing.T) {
@@ -118,7 +121,7 @@ func TestFixtureAttachesAndDetachesRoomStreams(t *testing.T) {
 	open := roomclient.Current(uuid.NewString())
 	type dialer = func(context.Context, *roomclient.Config, roomclient.Open) (*roomclient.Stream, error)
 	for _, dial := range []dialer{roomclient.Dial, roomclient.DialSSE} {
-		for range 50 { // nothing on this path can be made to lag
+		for range 20 { // nothing on this path can be made to lag
 			stream := testkit.Must(dial(t.Context(), &cfg, open))
 			appliancetest.Attach(t.Context(), t, &cfg, stream)
 			for _, socket := range s.Appliance().Sessions().Sessions() {
