@@ -209,37 +209,19 @@ func TestIdleTimeout(t *testing.T) {
 	m := s.Mint("a")
 	ws := dial(t, m.Config)
 	settle(t, ws)
-	for range 89 {
-		s.Clock.Advance(time.Second)
+	s.Clock.Advance(89 * time.Second) // in one step, so that the server's ping is not overdue yet
+	settle(t, ws)                     // still there; reading answers the ping
+	settle(t, ws)                     // the server has read the pong
+	ws.Conn().SetPingHandler(func(string) error { return nil })
+	socket := s.Appliance().Sessions().Sessions()[0]
+	s.Clock.Advance(89 * time.Second)
+	if socket.Context().Err() != nil {
+		t.Fatalf("closed after 89 s: %v", socket.Reason())
 	}
-	settle(t, ws) // still there
-	begun := s.Now()
-	code := make(chan int, 1)
-	go func() {
-		for {
-			if _, err := ws.Receive(); err != nil {
-				ce, _ := err.(*agentclient.CloseError)
-				if ce == nil {
-					ce = &agentclient.CloseError{}
-				}
-				code <- ce.Code
-				return
-			}
-		}
-	}()
-	s.Pump(time.Second, "the idle timeout", func(wait <-chan time.Time) bool {
-		select {
-		case got := <-code:
-			if got != 4408 {
-				t.Errorf("closed with %d", got)
-			}
-			return true
-		case <-wait:
-			return false
-		}
-	})
-	if idle := s.Now().Sub(begun); idle < 90*time.Second {
-		t.Errorf("closed after %v", idle)
+	s.Clock.Advance(time.Second)
+	code := closed(t, ws)
+	if code != 4408 {
+		t.Errorf("closed with %d", code)
 	}
 	s.Eventually("the agent going offline", func() bool { return state(s, m) == "offline" })
 }
