@@ -7,7 +7,7 @@ import (
 
 func TestTurnsBetweenAgents(t *testing.T) {
 	t.Parallel()
-	r := newTeamRig(t)
+	r := newTeamRig(t, frozen()) // the streams send no beats
 	agents := []string{"ann_bot", "ben_bot"}
 	for _, a := range agents {
 		r.connect(a, "ops")
