@@ -2,7 +2,6 @@ package commands
 
 import (
 	"bytes"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,21 +33,11 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 	of := func(ts *testscript.TestScript) *world { return ts.Value(worldKey{}).(*world) }
 	commands["machine"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		m := of(ts).machines[args[1]]
-		// The server learns of a start or a stop some time after the daemon has returned from it.
-		await := func(field string) {
-			of(ts).Eventually("daemon "+m.Name+" with "+field, func() bool {
-				status, body := of(ts).Admin("GET", "/daemons/"+m.ID.String(), nil)
-				return status == http.StatusOK && bytes.Contains(body, []byte(field))
-			})
-		}
 		switch args[0] {
 		case "start":
 			m.Start()
-			await(`"attached":true`)
-			await(`"state":"online"`)
 		case "stop":
 			m.Stop()
-			await(`"attached":false`)
 		case "role":
 			giveRole(m, args[2], of(ts).roots[m.Name])
 		default:

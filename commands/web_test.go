@@ -75,8 +75,7 @@ func (l *linked) open(link string) string {
 func TestEveryLinkLeadsToAPage(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.PublicURL = linkedURL }))
-	shop := sample.Open(t, s.URL(), s.Config.DataDir)
+	s, shop := sample.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.PublicURL = linkedURL }))
 	shop.Fill("full")
 	s.Revoke(s.Mint("retired-1"))
 	l := &linked{T: t, s: s, browser: *s.Client()}
