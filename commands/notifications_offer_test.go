@@ -24,35 +24,27 @@ func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
 		}
 		return talk.String()
 	}
-	for project, c := range map[string]struct {
-		answer             string
-		terminal, accepted bool
-	}{
-		"accepted":   {"\n", true, true},
-		"declined":   {"n\n", true, false},
-		"unanswered": {"", true, false},
-		"redirected": {"y\n", false, false},
-	} {
-		s.NewProject(project)
-		hasRule := func() bool {
-			return s.Count(`SELECT count(*) FROM notification_rules JOIN projects USING (project_no)
-				WHERE slug = ? AND trigger = 'needs_attention'`, project) == 1
-		}
-		create := "notifications channels create --kind webhook --url " + receiver.URL + " --data-dir " + s.Config.DataDir + " --project " + project
-		talk := run(cli.Stdio{In: strings.NewReader(c.answer), InIsTerminal: true, IsTerminal: c.terminal}, create+" ops")
-		_, command, printed := strings.Cut(talk, "run: signalbox ")
-		if hasRule() != c.accepted || printed == c.accepted {
-			t.Fatalf("%s: has the rule: %t, after %q", project, hasRule(), talk)
-		}
-		second := run(cli.Stdio{}, create+" second")
-		if strings.Contains(second, "needs attention") {
-			t.Errorf("%s: the second channel printed %q", project, second)
-		}
-		if printed {
-			run(cli.Stdio{}, command)
-		}
-		if !hasRule() {
-			t.Errorf("%s: %s created no rule", project, command)
-		}
+	s.NewProject("shop")
+	hasRule := func() bool {
+		return s.Count(`SELECT count(*) FROM notification_rules JOIN projects USING (project_no)
+			WHERE slug = 'shop' AND trigger = 'needs_attention'`) == 1
+	}
+	create := "notifications channels create --kind webhook --url " + receiver.URL + " --data-dir " + s.Config.DataDir + " --project shop"
+	typed := strings.NewReader("y\n")
+	talk := run(cli.Stdio{In: typed, InIsTerminal: true, IsTerminal: true}, create+" ops")
+	if typed.Len() == 0 {
+		t.Error("the command read from the terminal, which would stop a script")
+	}
+	_, command, offered := strings.Cut(talk, "run: signalbox ")
+	if !offered || hasRule() {
+		t.Fatalf("has the rule: %t, after %q", hasRule(), talk)
+	}
+	second := run(cli.Stdio{}, create+" second")
+	if strings.Contains(second, "needs attention") {
+		t.Errorf("the second channel printed %q", second)
+	}
+	run(cli.Stdio{}, command)
+	if !hasRule() {
+		t.Errorf("%s created no rule", command)
 	}
 }

@@ -118,7 +118,8 @@ With a project's first channel, the command offers one rule for everything that 
 			if err := showChannel(opts, c, "created"); err != nil {
 				return err
 			}
-			return offerCatchAll(opts, cmd, s, c.V.Channel)
+			offerCatchAll(opts, cmd, s, c.V.Channel)
+			return nil
 		},
 	}
 	cmd.Flags().Var(&cli.OneOf{Into: &kind, Words: channelKinds}, "kind", strings.Join(channelKinds, ", "))

@@ -136,29 +136,18 @@ func showRule(o *cli.Options, r cli.Record[shape.Rule], what string) error {
 	})
 }
 
-// offerCatchAll follows a project's first channel, which sends nothing without a rule.
-func offerCatchAll(o *cli.Options, cmd *cobra.Command, s *cli.Scope, c shape.Channel) error {
+// offerCatchAll follows a project's first channel, which sends nothing without a rule. It prints a command and asks nothing,
+// because a question would stop a setup script that runs in a terminal.
+func offerCatchAll(o *cli.Options, cmd *cobra.Command, s *cli.Scope, c shape.Channel) {
 	if o.JSON || !c.IsEnabled || !hasOnlyAChannel(cmd.Context(), s) {
-		return nil
-	}
-	const name = "attention"
-	if o.Stdio.InIsTerminal && o.Stdio.IsTerminal {
-		answer, err := o.NewDialog().Ask("Send everything that needs attention, in all projects that you can see, to "+c.Name+"?", "yes")
-		if err == nil && (strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")) {
-			body := shape.NewNotificationRule{Name: name, Trigger: trigger.NeedsAttention, Channels: []shape.UUID{shape.UUID(c.ID)}}
-			var r cli.Record[shape.Rule]
-			if err := s.Post(cmd.Context(), s.Path("notifications", "rules"), body, &r); err != nil {
-				return err
-			}
-			return showRule(o, r, "created")
-		}
+		return
 	}
 	channel := c.Name
 	if strings.ContainsAny(channel, `,"`) { // --channel reads a comma-separated list
 		channel = c.ID
 	}
-	line := fmt.Sprintf("signalbox notifications rules create %s --trigger %s --channel %s --project %s",
-		name, trigger.NeedsAttention, cli.ShellQuote(channel), s.Slug)
+	line := fmt.Sprintf("signalbox notifications rules create attention --trigger %s --channel %s --project %s",
+		trigger.NeedsAttention, cli.ShellQuote(channel), s.Slug)
 	for _, target := range []string{"config", "data-dir", "server", "api-key-file", "ca-file"} {
 		f := cmd.Root().PersistentFlags().Lookup(target)
 		if f != nil && f.Changed {
@@ -166,7 +155,6 @@ func offerCatchAll(o *cli.Options, cmd *cobra.Command, s *cli.Scope, c shape.Cha
 		}
 	}
 	o.Out.Say("to send it everything that needs attention, run: %s", line)
-	return nil
 }
 
 // hasOnlyAChannel is false after an error: the channel was created, so the command must not fail.
