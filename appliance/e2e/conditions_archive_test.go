@@ -57,9 +57,10 @@ var archiveCases = map[*condition.Condition]conditionCase{
 		r.attachArchive(a, a.nas) // vault does not count as online while it is paused
 		a.start()
 		twin := a.machine("twin", func(m *appliancetest.Machine) { m.Config.ClientID = a.vault.ID.String() })
-		twin.Start()
+		twin.Launch()
 		a.alerted("duplicate_daemon")
-		twin.Stop()
+		twin.Signal() // Stop would wait until no daemon with this ID is connected
+		must(r.t, twin.Ended())
 		r.step = 5 * time.Second
 		return func() { r.step = 10 * time.Minute }
 	},
@@ -67,7 +68,6 @@ var archiveCases = map[*condition.Condition]conditionCase{
 		a := newArchiveRig(r.t)
 		r.attachArchive(a, a.vault)
 		a.vault.Start()
-		a.online(a.vault)
 		a.vault.Stop()
 		r.step = time.Hour
 		return func() {
