@@ -1925,6 +1925,16 @@ CREATE TABLE notification_conditions (
   PRIMARY KEY (rule_no, condition, key)
 ) STRICT, WITHOUT ROWID;
 
+-- Alerts that a channel was spared because it got that of their cause. They are sent if the problem outlasts the cause.
+CREATE TABLE notification_deferrals (
+  channel_no INTEGER NOT NULL, -- 0: the automation rules
+  project_no INTEGER NOT NULL, -- 0: the whole server
+  kind       TEXT    NOT NULL,
+  key        TEXT    NOT NULL,
+  occurrence TEXT    NOT NULL, -- JSON
+  PRIMARY KEY (channel_no, project_no, kind, key)
+) STRICT;
+
 CREATE TABLE notification_rule_channels (
   rule_no    INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
   channel_no INTEGER NOT NULL REFERENCES notification_channels (channel_no) ON DELETE CASCADE,

@@ -3,7 +3,7 @@ package archive
 // AlertKind names what an operator must know; a value of archive_alerts.kind.
 type AlertKind string
 
-// The kinds of alert.
+// The kinds of alert. Package attention maps each to a condition.
 const (
 	AlertDuplicateDaemon   AlertKind = "duplicate_daemon"    // two databases answer to one daemon id (archive 2.5)
 	AlertEpochChanged      AlertKind = "epoch_changed"       // the daemon's state database is another one

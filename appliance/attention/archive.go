@@ -114,14 +114,28 @@ func (v survey) torrentClients(ctx context.Context) error {
 func (v survey) routes(ctx context.Context) error {
 	routes, err := v.src.Archive.Routes.List(ctx, false)
 	for _, r := range routes {
+		quarantined := quarantinedSide(&r)
 		switch {
 		case r.OutOfOrder():
 			v.add(condition.RouteBroken, Concern{ID: r.ID, Name: r.Name, Detail: r.Error.GetMessage(), Since: r.UpdatedAt})
+		case quarantined != nil:
+			v.add(condition.RouteQuarantined, Concern{ID: r.ID, Name: r.Name, Detail: quarantined.Quarantine, Since: quarantined.UpdatedAt})
 		case r.FallenBack() != "":
 			v.add(condition.RouteFallback, Concern{ID: r.ID, Name: r.Name, Detail: r.FallenBack(), Since: r.TargetSide.UpdatedAt})
 		}
 	}
 	return err
+}
+
+// quarantinedSide leaves out a daemon that is offline, which cannot send the history that would end the quarantine.
+func quarantinedSide(r *route.View) *route.Side {
+	switch {
+	case r.SourceSide != nil && r.SourceSide.Quarantined && r.Source.Online:
+		return r.SourceSide
+	case r.TargetSide != nil && r.TargetSide.Quarantined && r.Target.Online:
+		return r.TargetSide
+	}
+	return nil
 }
 
 func (v survey) corruptCopies(ctx context.Context) error {

@@ -59,6 +59,7 @@ type Concern struct {
 
 	Finding   Finding // of a probe
 	stage     string  // see notify.Case
+	causes    []notify.Cause
 	projectNo int64
 }
 

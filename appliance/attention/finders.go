@@ -48,5 +48,6 @@ var finders = []finder{
 	{rows: rows(condition.PolicyUnmet), ask: survey.policies},
 	{rows: rows(condition.DaemonOffline, condition.DaemonPaused), ask: survey.daemons},
 	{rows: rows(condition.TorrentClient, condition.ContentRoot), ask: survey.torrentClients},
-	{rows: rows(condition.RouteBroken, condition.RouteFallback), ask: survey.routes},
+	{rows: daemonAlertRows, ask: survey.daemonAlerts},
+	{rows: rows(condition.RouteBroken, condition.RouteQuarantined, condition.RouteFallback), ask: survey.routes},
 }

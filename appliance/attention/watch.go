@@ -76,7 +76,9 @@ func (w *Watcher) Turn(ctx context.Context) {
 	for _, row := range due {
 		w.record(row, found, now)
 	}
-	w.report(cmp.Or(found.err, src.Notifications.Reconcile(ctx, w.latest)))
+	reconciled := src.Notifications.Reconcile(ctx, w.latest)
+	deferred := src.Notifications.SendDeferred(ctx)
+	w.report(cmp.Or(found.err, reconciled, deferred))
 }
 
 // mayRead decides whether this turn reads the database, and if so, when the next read is due without a commit.
@@ -151,6 +153,7 @@ func (c *Concern) message() notify.Occurrence {
 		return notify.ServerTrouble(c.Condition, c.Detail)
 	}
 	o := notify.About(c.Condition, c.ID)
+	o.Causes = c.causes
 	switch c.Condition.Scope {
 	case condition.Project:
 		o.ProjectNo, o.Name, o.Title = c.projectNo, c.Name, c.Title

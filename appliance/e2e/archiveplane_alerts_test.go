@@ -55,6 +55,36 @@ func TestAFailedJobOfAPolicySendsOneAlert(t *testing.T) {
 	if strings.Contains(history, "keep:") || strings.Contains(history, "pack") {
 		t.Errorf("a project reads names of the archive: %s", history)
 	}
+
+	r.Stop()
+	r.Write(`UPDATE notification_deferrals SET occurrence = json_set(occurrence, '$.Causes[0].Since', '2020-01-01T00:00:00Z')`)
+	r.Restart()
+	r.Eventually("the policy has outlasted the job's alert", func() bool {
+		r.clock.By(time.Minute)
+		r.Appliance().CheckConditions(t.Context())
+		return r.Count(`SELECT count(*) FROM notification_deferrals`) == 0
+	})
+	alerts.got("all", "pack: archive job", "keep: archive policy")
+}
+
+func TestOldArchiveAlertsCauseNoFlood(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t)
+	r.start()
+	alerts := alertsOf(t, r.Server)
+	alerts.channel("all", "local", "needs_attention")
+	r.restartWith(func() {
+		const raise = `INSERT INTO archive_alerts (daemon_no, kind, detail, raised_at, last_at)
+			SELECT daemon_no, value, '', ?2, ?2 FROM daemons, json_each(?1)`
+		r.Write(raise, `["epoch_changed","daemon_rolled_back","state_lost","placeholder"]`, r.clock.Now().AddDate(0, 0, -2).UnixMicro())
+		r.Write(raise, `["control_rolled_back"]`, r.clock.Now().UnixMicro())
+	})
+	r.Eventually("the report", func() bool {
+		r.clock.By(5 * time.Second)
+		r.Appliance().CheckConditions(t.Context())
+		return r.Count(`SELECT count(*) FROM notification_conditions WHERE condition = 'state_mismatch'`) > 0
+	})
+	alerts.got("all", "did not match")
 }
 
 func TestEachOfflineDaemonUnderAPolicySendsOneAlert(t *testing.T) {

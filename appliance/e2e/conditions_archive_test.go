@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,7 +62,6 @@ var archiveCases = map[*condition.Condition]conditionCase{
 		a.alerted("duplicate_daemon")
 		twin.Signal() // Stop would wait until no daemon with this ID is connected
 		must(r.t, twin.Ended())
-		r.step = 5 * time.Second
 		return func() { r.step = 10 * time.Minute }
 	},
 	condition.DaemonOffline: func(r *conditionRig) func() {
@@ -75,6 +75,57 @@ var archiveCases = map[*condition.Condition]conditionCase{
 			a.vault.Start()
 		}
 	},
+	condition.StateMismatch: withFilms(func(a *archiveRig) func() {
+		a.vault.Stop()
+		removeDatabase(a.t, a.vault.database())
+		a.vault.Start()
+		a.alerted("epoch_changed")
+		a.connectedAgain()
+		return func() {
+			no := a.Count(`SELECT alert_no FROM archive_alerts WHERE kind = 'epoch_changed'`)
+			must(a.t, a.Try("POST", fmt.Sprintf("/alerts/%d/dismiss", no), nil, nil))
+		}
+	}),
+	condition.DaemonClock: func(r *conditionRig) func() {
+		a := newArchiveRig(r.t)
+		r.attachArchive(a, a.vault)
+		a.clock.By(time.Hour)
+		a.vault.Start()
+		return func() { r.repeat = func() { a.vault.clock.By(a.clock.Now().Sub(a.vault.clock.Now())) } }
+	},
+	condition.MoveUnfinished: withFilms(func(a *archiveRig) func() {
+		gate := a.vault.hold("commit: after the record")
+		move := a.run("films", map[string]any{"evict_after": true, "policies": retainedFor(3600)})
+		gate.await()
+		here, away := a.nas.Path("content", "films"), a.nas.Path("content", "")+".away"
+		must(a.t, os.Rename(here, away))
+		gate.release()
+		a.alerted("move_unfinished")
+		must(a.t, os.Rename(away, here))
+		return func() {
+			a.connectedAgain()
+			a.rest()
+			a.awaitWait(a.startJob(a.preview(a.evict(move.ID, "films", nil))).ID, "retention")
+		}
+	}),
+	condition.RouteQuarantined: withFilms(func(a *archiveRig) func() {
+		var lost atomic.Uint64
+		a.vault.onSend(func(_ *heldConn, e *pb.Envelope) bool {
+			update := e.GetRouteUpdate()
+			if update == nil {
+				return e.GetInventoryChunk() == nil
+			}
+			lost.CompareAndSwap(0, update.GetSequence())
+			return update.GetSequence() != lost.Load()
+		})
+		a.Do("POST", "/routes/"+a.route+"/test", nil, 202, nil)
+		a.alerted("route_quarantine")
+		return func() {
+			a.vault.reset()
+			a.vault.wire.CutAll()
+			a.connectedAgain()
+		}
+	}),
 	condition.TorrentClient: withTorrentClient(func(_ *testing.T, _ *holder, away *atomic.Bool) func() {
 		away.Store(true)
 		return func() { away.Store(false) }
@@ -137,6 +188,9 @@ var batchThatFails = withFilms(func(a *archiveRig) func() {
 func (r *conditionRig) attachArchive(a *archiveRig, machines ...*machine) {
 	r.attach(a.Server)
 	r.step, r.advance = 0, a.clock.By
+	if r.row.Timing != condition.WithCause { // the watcher waits for time to pass
+		r.step = 5 * time.Second
+	}
 	r.restart = func() {
 		a.Restart()
 		for _, m := range machines {

@@ -74,6 +74,12 @@ func (s *Service) automate(tx *store.Tx, o *Occurrence) error {
 			return err
 		}
 	}
+	// Of the automation rules, only a project's catch-alls leave out effects.
+	if o.ProjectNo != 0 && !o.Routine && s.automates(string(NeedsAttention)) {
+		if err := s.noteDeferral(tx, automationRules, o, len(o.Causes) > 0); err != nil {
+			return err
+		}
+	}
 	shown := *o
 	shown.Title = oneLine(cut(o.Title, maxTitle))
 	return s.automation(tx, shown)

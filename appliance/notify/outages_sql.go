@@ -52,7 +52,7 @@ func outageOfQueue(tx store.Reader, projectNo int64, engine, queue string) ([]Ca
 		return nil, store.NoRowIsZero(err)
 	}
 	agents, err := outageBehindWorker(tx, id)
-	if err != nil || !reported {
+	if err != nil || !reported || tx.Now().Sub(worker.Since) >= CauseLifetime {
 		return agents, err
 	}
 	if len(agents) > 0 {
@@ -64,12 +64,13 @@ func outageOfQueue(tx store.Reader, projectNo int64, engine, queue string) ([]Ca
 // scheduleFacts are what decides whether an alert about a schedule is news.
 type scheduleFacts struct {
 	engine, queue string
+	overdue       bool
 	waiting       int // buffered runs that were reported, counted up to 2
 }
 
 func selectScheduleFacts(tx store.Reader, id uuid.UUID) (f scheduleFacts, err error) {
-	err = tx.QueryRow(`SELECT engine, coalesce(queue, ''), (SELECT count(*) FROM
+	err = tx.QueryRow(`SELECT engine, coalesce(queue, ''), overdue_at IS NOT NULL, (SELECT count(*) FROM
 		(SELECT 1 FROM pending_fires p WHERE p.schedule_no = s.schedule_no AND NOT p.held AND NOT p.on_hold LIMIT 2))
-		FROM schedules s WHERE id = ?`, id).Scan(&f.engine, &f.queue, &f.waiting)
+		FROM schedules s WHERE id = ?`, id).Scan(&f.engine, &f.queue, &f.overdue, &f.waiting)
 	return f, store.NoRowIsZero(err)
 }

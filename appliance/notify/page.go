@@ -69,7 +69,8 @@ func troublePage(data map[string]string) string {
 		return "/copies?verdict=lost" + copies
 	case condition.CopyIncomplete:
 		return "/copies?missing=true" + copies
-	case condition.TorrentClient, condition.ContentRoot, condition.DaemonPaused:
+	case condition.TorrentClient, condition.ContentRoot, condition.DaemonPaused, condition.DaemonClock, condition.StateMismatch,
+		condition.MoveUnfinished:
 		return "/daemons/" + url.PathEscape(data["daemon_id"])
 	}
 	switch {

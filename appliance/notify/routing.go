@@ -18,19 +18,29 @@ type Cause struct {
 	Behind  *Cause    // what explains this one in turn; may be nil
 }
 
+// CauseLifetime is how long a cause without an end of its own explains anything. A dead worker or a failed job is listed as long.
+const CauseLifetime = 24 * time.Hour
+
 // Collect counts an occurrence for every rule that it fits, inside the transaction that stores its cause. It reads only memory
 // when no rule fits. It returns the store's errors only.
 func (s *Service) Collect(tx *store.Tx, o Occurrence) error {
+	if err := s.collectForRules(tx, &o); err != nil {
+		return err
+	}
+	return s.automate(tx, &o)
+}
+
+func (s *Service) collectForRules(tx *store.Tx, o *Occurrence) error {
 	rules, err := s.rules(tx)
 	if err != nil {
 		return err
 	}
-	for _, r := range rules.fitting(&o) {
-		if err := s.collectFor(tx, r, o); err != nil {
+	for _, r := range rules.fitting(o) {
+		if err := s.collectFor(tx, r, *o); err != nil {
 			return err
 		}
 	}
-	return s.automate(tx, &o)
+	return nil
 }
 
 // fitting returns the rules that an occurrence fits: those of its own trigger first, then the catch-alls of all projects.
@@ -55,7 +65,7 @@ func (s *Service) collectFor(tx *store.Tx, r IndexRow, o Occurrence) error {
 	}
 	var skip []int64
 	for i := range r.Channels {
-		send, err := rules.sends(tx, &r, &r.Channels[i], &o)
+		send, err := s.sendsNow(tx, rules, &r, &r.Channels[i], &o)
 		if err != nil {
 			return err
 		}
@@ -85,8 +95,24 @@ func (r *IndexRow) groupKey(o *Occurrence, skip []int64) string {
 	return cutBytes(key, maxKey)
 }
 
+// sendsNow is sends, except that it defers an occurrence whose causes the channel is alerted of.
+func (s *Service) sendsNow(tx *store.Tx, rules ruleSet, r *IndexRow, c *Channel, o *Occurrence) (bool, error) {
+	send, err := rules.sends(tx, r, c, o)
+	if err != nil || !send {
+		return false, err
+	}
+	explained, err := rules.explains(tx, c, o)
+	if err != nil {
+		return false, err
+	}
+	return !explained, s.noteDeferral(tx, c.No, o, explained)
+}
+
 // sends decides whether a rule sends an occurrence to one of its channels.
 func (set ruleSet) sends(tx store.Reader, r *IndexRow, c *Channel, o *Occurrence) (bool, error) {
+	if o.onlyTo != 0 && o.onlyTo != c.No {
+		return false, nil
+	}
 	allowed, err := r.maySend(tx, c, o.audience())
 	if err != nil || !allowed || slices.Contains(o.sentTo, c.ID.String()) {
 		return false, err
@@ -99,13 +125,18 @@ func (set ruleSet) sends(tx store.Reader, r *IndexRow, c *Channel, o *Occurrence
 			return false, err
 		}
 	}
+	return true, nil
+}
+
+// explains reports whether an occurrence has causes, and the channel gets the alerts of them all.
+func (set ruleSet) explains(tx store.Reader, c *Channel, o *Occurrence) (bool, error) {
 	for i := range o.Causes {
 		heard, err := set.heard(tx, c, o.ProjectNo, &o.Causes[i])
 		if err != nil || !heard {
-			return true, err
+			return false, err
 		}
 	}
-	return len(o.Causes) == 0, nil
+	return len(o.Causes) > 0, nil
 }
 
 // heard reports whether a channel gets the alert of a cause, or of what is behind it.

@@ -75,6 +75,7 @@ type Service struct {
 	start  time.Time
 	direct directSends
 
+	deferred      deferrals
 	reported      reports
 	reportedUnder int // index.seen at the last Reconcile
 }
@@ -100,7 +101,7 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 		o.Jitter = randomJitter
 	}
 	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o, start: o.Clock.Now(),
-		backlogs: map[queueKey]*backlog{}, automates: func(string) bool { return false }}
+		backlogs: map[queueKey]*backlog{}, automates: func(string) bool { return false }, deferred: deferrals{rechecks: projectRechecks()}}
 }
 
 // resealBatch is how many channels one transaction of Start looks at.
@@ -155,6 +156,11 @@ func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err erro
 			return err
 		}
 		s.index.set(rows)
+		deferred, err := selectDeferrals(tx)
+		if err != nil {
+			return err
+		}
+		s.deferred.exist.Store(len(deferred) > 0)
 		s.reported, err = selectReports(tx)
 		return err
 	})

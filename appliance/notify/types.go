@@ -127,7 +127,7 @@ type Filter struct {
 	ChannelID uuid.UUID
 }
 
-// Occurrence is one thing that happened.
+// Occurrence is one thing that happened. A deferred one is stored as JSON, under the names of these fields.
 type Occurrence struct {
 	ProjectNo  int64 // 0: the whole server
 	Trigger    Trigger
@@ -144,9 +144,10 @@ type Occurrence struct {
 	RoomID    uuid.UUID // if set, only the readers of this room may know of it
 	Label     string    // its name in the archive, for those who may read that
 	Routine   bool      // it needs nobody, or continues what was reported: catch-alls leave it out
-	Causes    []Cause   // a channel that is alerted of all these does not get this one too
+	Causes    []Cause   // a channel that is alerted of all these gets this one only if it outlasts them
 
 	sentTo []string // ids of the channels that an automation rule has notified itself
+	onlyTo int64    // if set, the number of the one channel that has yet to get it
 }
 
 // Message is what a channel delivers.

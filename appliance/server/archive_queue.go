@@ -3,8 +3,8 @@ package server
 import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/attention/condition"
-	"signalbox/appliance/notify"
 	"signalbox/store"
 )
 
@@ -19,11 +19,10 @@ func (p *archiveControl) buildQueue() {
 		Previews:  p.preflight,
 		Jobs:      p.jobs,
 		Routes:    p.routes,
-		Tell: func(tx *store.Tx, s batch.Setback) error {
-			return p.reportFailures(tx, labelled(condition.BatchFailed, s.ID, s.Title), s.Failures)
-		},
-		Trouble: func(err error) { p.metrics.Trouble("queue", err) },
+		Tell:      p.reportSetback,
+		Trouble:   func(err error) { p.metrics.Trouble("queue", err) },
 	})
+	p.notify.SetRecheck(condition.PolicyUnmet, recheckPolicy)
 	p.policies = policy.New(policy.Options{
 		Store:     p.db,
 		Upkeep:    p.db.Upkeep(),
@@ -32,9 +31,7 @@ func (p *archiveControl) buildQueue() {
 		Queue:     p.batches,
 		Inventory: p.inventory,
 		Routes:    p.routes,
-		Tell: func(tx *store.Tx, unmet *policy.Policy, failures []batch.Failure) error {
-			return p.reportFailures(tx, labelled(condition.PolicyUnmet, unmet.ID, unmet.Name), failures)
-		},
+		Tell:      p.reportUnmet,
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name))
 		},
@@ -42,11 +39,19 @@ func (p *archiveControl) buildQueue() {
 	})
 }
 
-// reportFailures alerts the channels that have not heard of the failures' causes.
-func (p *archiveControl) reportFailures(tx *store.Tx, c notify.Occurrence, failures []batch.Failure) (err error) {
-	c.Causes, err = causesOfFailures(tx, failures)
+// reportSetback takes no fault of storage for a cause, because a batch's items stay failed when that is fixed.
+func (p *archiveControl) reportSetback(tx *store.Tx, s batch.Setback) error {
+	o := labelled(condition.BatchFailed, s.ID, s.Title)
+	o.Causes = causesOfFailures(s.Failures, nil)
+	return p.notify.Began(tx, o)
+}
+
+func (p *archiveControl) reportUnmet(tx *store.Tx, unmet *policy.Policy, failures []batch.Failure) error {
+	storage, err := registry.StorageAlerts(tx)
 	if err != nil {
 		return err
 	}
-	return p.notify.Began(tx, c)
+	o := labelled(condition.PolicyUnmet, unmet.ID, unmet.Name)
+	o.Causes = causesOfFailures(failures, storage)
+	return p.notify.Began(tx, o)
 }

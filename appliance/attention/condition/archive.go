@@ -48,6 +48,12 @@ var (
 		Remedy: "signalbox jobs explain {id}",
 		Cause:  "a job failed in the last 24 hours, and has not been redone between the same daemons",
 	})
+	MoveUnfinished = declare(Condition{
+		Name: "move_unfinished", Level: Held, Scope: Archive, Of: "daemon",
+		Title:  "archive daemon {id} still has content that a move failed to evict",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a move's eviction failed, and has not been redone or [dismissed](archive-jobs.md#alerts); one entry per daemon",
+	})
 	BatchFailed = declare(Condition{
 		Name: "batch_failed", Level: Failing, Scope: Archive, Of: "batch", Timing: WithCause,
 		Title:  "archive batch {id} has failed items",
@@ -82,6 +88,19 @@ var (
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a daemon is offline and not forgotten",
 	})
+	StateMismatch = declare(Condition{
+		Name: "state_mismatch", Level: Failing, Scope: Archive, Of: "daemon",
+		Title:  "the records of archive daemon {id} did not match the server's",
+		Remedy: "signalbox daemons show {id}",
+		Cause: "a database turned out to be replaced, restored or inconsistent in the last 24 hours, " +
+			"and the [alert](archive-jobs.md#alerts) is open",
+	})
+	DaemonClock = declare(Condition{
+		Name: "daemon_clock", Level: Failing, Scope: Archive, Of: "daemon", Timing: AfterGrace,
+		Title:  "the clock of archive daemon {id} differs from the server's",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a daemon connected with a clock that is off by five minutes or more",
+	})
 	TorrentClient = declare(Condition{
 		Name: "torrent_client", Level: Failing, Scope: Archive, Of: "daemon", Timing: WithCause,
 		Title:  "archive daemon {id} cannot use its torrent client",
@@ -99,6 +118,12 @@ var (
 		Title:  "archive route {id} is broken",
 		Remedy: "signalbox routes show {id}",
 		Cause:  "a route does not work",
+	})
+	RouteQuarantined = declare(Condition{
+		Name: "route_quarantined", Level: Waiting, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: AfterGrace,
+		Title:  "archive route {id} is in quarantine, and its jobs wait",
+		Remedy: "signalbox routes show {id}",
+		Cause:  "an online daemon's reports on a route have a gap that it has not filled",
 	})
 	RouteFallback = declare(Condition{
 		Name: "route_fallback", Level: Waiting, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: WithCause,

@@ -316,6 +316,12 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 // itself is a reason for are raised after. A move whose source copy could not be given up is one until another eviction has.
 func (jt *jobTx) alertsOfEnd(was Job) error {
 	j := &jt.row
+	// A move needs nobody once its source is in the trash, though the eviction stays open for the retention.
+	if j.Operation == pb.JobOperation_JOB_OPERATION_EVICT && j.Committed && !was.Committed {
+		if err := jt.e.daemons.ClearAlert(jt.tx, archive.AlertMoveUnfinished, j.SourceNo, j.ParentNo); err != nil {
+			return err
+		}
+	}
 	if !isTerminal(j.State) || isTerminal(was.State) || j.Placeholder {
 		return nil
 	}

@@ -3,12 +3,20 @@ package policy
 import (
 	"time"
 
+	"github.com/google/uuid"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
+
+// IsUnmet reports whether the policy exists and cannot be met.
+func IsUnmet(tx store.Reader, id uuid.UUID) (unmet bool, err error) {
+	err = tx.QueryRow(`SELECT p.unmet > 0 FROM archive_policies p JOIN archive_batches b USING (batch_no) WHERE b.id = ?`, id).Scan(&unmet)
+	return unmet, store.NoRowIsZero(err)
+}
 
 // selectPolicies reads all of them, oldest first.
 func selectPolicies(tx store.Reader) ([]*Policy, error) {

@@ -24,7 +24,7 @@ const (
 // Heartbeat takes a sign of life and returns its acknowledgement (archive 2.5). Stale: the generation is not
 // current, or was released. Invalid: the sequence is not the next one. The first of a connection is written to the
 // database, for it proves that the daemon has stored its generation; the others cost no commit, unless they
-// have news of the torrent client.
+// have news of the torrent client, or show that the clock has been set right.
 func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Heartbeat) (*pb.HeartbeatAck, error) {
 	now := r.clock.Now()
 	r.mu.Lock()
@@ -45,6 +45,7 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 		m.seen.ClockSkew = skew(hb.SentAt.AsTime(), now)
 	}
 	m.dirty = true
+	clockFixed := !m.clockOK && hb.SentAt != nil && m.seen.ClockSkew.Abs() < SkewShown
 	arm, stored := r.flushAt.IsZero(), m.used && m.problem == hb.BackendProblem
 	if arm {
 		r.flushAt = now.Add(SeenEvery)
@@ -53,10 +54,15 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 	if arm {
 		r.rearm()
 	}
-	if !stored {
+	if !stored || clockFixed {
 		if err := r.store.Update(ctx, "archive.used", func(tx *store.Tx) error {
 			if err := r.Fence(tx, link); err != nil {
 				return err
+			}
+			if clockFixed {
+				if err := r.ClearAlert(tx, archive.AlertClockSkew, link.Daemon.No, 0); err != nil {
+					return err
+				}
 			}
 			return r.noteClient(tx, link.Daemon, hb)
 		}); err != nil {
@@ -64,6 +70,7 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 		}
 		r.mu.Lock()
 		m.used, m.problem = true, hb.BackendProblem
+		m.clockOK = m.clockOK || clockFixed
 		r.mu.Unlock()
 	}
 	return &pb.HeartbeatAck{Sequence: hb.Sequence, ServerTime: timestamppb.New(now)}, nil
@@ -213,6 +220,10 @@ func (r *Registry) resume(ctx context.Context, no int64, p pause, now time.Time)
 	err := r.store.Update(ctx, "archive.resume", func(tx *store.Tx) error {
 		done, err := endPause(tx, no, p.epoch)
 		if err != nil || !done {
+			return err
+		}
+		// The second database first looked like a replacement.
+		if err := r.ClearAlert(tx, archive.AlertEpochChanged, no, 0); err != nil {
 			return err
 		}
 		return r.ClearAlert(tx, archive.AlertDuplicateDaemon, no, 0)

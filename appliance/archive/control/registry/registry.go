@@ -48,6 +48,7 @@ type member struct {
 	dirty  bool // seen is not stored
 
 	problem string // of its torrent client, as stored
+	clockOK bool   // a heartbeat has shown the right time, and closed any alert about that
 }
 
 // pause is a daemon that gets no assignments until its epoch has been stable.

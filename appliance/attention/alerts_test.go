@@ -1,0 +1,56 @@
+package attention
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/notify"
+)
+
+func TestEveryKindOfAlertHasACondition(t *testing.T) {
+	files, err := filepath.Glob("../archive/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declaration := regexp.MustCompile(`AlertKind(?: += |\()"(\w+)"`)
+	kinds := 0
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range declaration.FindAllSubmatch(source, -1) {
+			kinds++
+			if alertRows[archive.AlertKind(match[1])] == nil {
+				t.Errorf("the alert %s reaches nobody: add it to alertRows", match[1])
+			}
+		}
+	}
+	if kinds != len(alertRows) {
+		t.Errorf("%d kinds are declared, and alertRows has %d", kinds, len(alertRows))
+	}
+}
+
+func TestAMismatchIsNoSecondAlert(t *testing.T) {
+	held := registry.Alert{Kind: archive.AlertStateLost, DaemonNo: 1, JobID: uuid.New()}
+	running := registry.Alert{Kind: archive.AlertStateLost, DaemonNo: 2, JobID: uuid.New()}
+	replaced := registry.Alert{Kind: archive.AlertEpochChanged, DaemonNo: 1}
+	f := alertFacts{[]registry.Alert{held, running, replaced}, []job.Stop{{ID: held.JobID, Held: true}}}
+	if f.needsEntry(held, false) || f.needsEntry(replaced, true) {
+		t.Error("a held job or a paused daemon has a second entry")
+	}
+	if !f.needsEntry(running, false) || f.concern(running, "").causes != nil {
+		t.Error("a mismatch that stops no job is left out")
+	}
+	causes := f.concern(replaced, "").causes
+	if len(causes) != 1 || causes[0].Trigger != notify.JobHeld {
+		t.Errorf("a new database that holds a job has the causes %v", causes)
+	}
+}
