@@ -746,12 +746,14 @@ CREATE TABLE room_runs (
   id            BLOB    UNIQUE CHECK (length(id) = 16),        -- NULL: never started
   token_hash    TEXT    UNIQUE CHECK (length(token_hash) = 64),
   started_at    INTEGER,
+  is_failing    INTEGER NOT NULL DEFAULT 0 CHECK (is_failing IN (0, 1)), -- it failed, and the agent has had no success since
   PRIMARY KEY (item_no, room_agent_no),
   FOREIGN KEY (room_no, room_agent_no) REFERENCES room_members (room_no, room_agent_no) ON DELETE CASCADE,
   CHECK ((id IS NULL) = (started_at IS NULL))
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX room_runs_by_member ON room_runs (room_no, room_agent_no, item_no);
 CREATE INDEX room_runs_by_thread ON room_runs (thread_no, item_no);
+CREATE INDEX room_runs_failing ON room_runs (room_agent_no, room_no, item_no) WHERE is_failing = 1;
 CREATE INDEX room_runs_queued ON room_runs (room_agent_no, item_no) WHERE state = 'queued';
 CREATE UNIQUE INDEX room_runs_running ON room_runs (room_agent_no, thread_no) WHERE state = 'running';
 

@@ -61,6 +61,7 @@ type Concern struct {
 	stage     string  // see notify.Case
 	causes    []notify.Cause
 	projectNo int64
+	notTo     uuid.UUID // see notify.Occurrence
 }
 
 // Sources are what a Service looks at.

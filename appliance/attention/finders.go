@@ -39,6 +39,7 @@ var finders = []finder{
 	{rows: rows(condition.ProposalPending), read: survey.proposals},
 	{rows: rows(condition.RoomAgentLoop, condition.TurnLimit), read: survey.agentLoops},
 	{rows: rows(condition.RoomAgentDeaf), read: survey.deafAgents},
+	{rows: rows(condition.RoomAgentFailing), read: survey.failingAgents},
 
 	{rows: rows(condition.CopyCorrupt), ask: survey.corruptCopies},
 	{rows: rows(condition.ContentLost, condition.CopyIncomplete), ask: survey.absences},

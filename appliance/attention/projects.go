@@ -102,9 +102,15 @@ func (v survey) queues() error {
 func (v survey) channels() error {
 	channels, err := selectUndelivered(v.tx, v.project.No, v.tx.Now().Add(-overFor))
 	for _, c := range channels {
-		v.add(condition.ChannelFailing, Concern{Key: "channel-" + c.id.String(), ID: c.oldest, Name: c.name,
+		failing := Concern{Key: "channel-" + c.id.String(), ID: c.oldest, Name: c.name,
 			Title: human.Plural(c.notifications, "notification has", "notifications have") + " not reached " + c.name, Detail: c.lastError,
-			Count: c.notifications, Since: c.since})
+			Count: c.notifications, Since: c.since}
+		if c.dropped > 0 {
+			failing.stage = "dropped"
+		} else {
+			failing.notTo = c.id // it would get the alert together with the messages that it is said to lack
+		}
+		v.add(condition.ChannelFailing, failing)
 	}
 	return err
 }

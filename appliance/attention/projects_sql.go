@@ -104,14 +104,14 @@ func selectBrokenSchedules(tx store.Reader, projectNo int64, limit int) ([]broke
 
 // undelivered are the notifications that a channel has not taken, and the oldest of them.
 type undelivered struct {
-	id, oldest      uuid.UUID
-	name, lastError string
-	notifications   int64
-	since           time.Time
+	id, oldest             uuid.UUID
+	name, lastError        string
+	notifications, dropped int64
+	since                  time.Time
 }
 
 // A test is left out: whoever sent it has seen how it went.
-const sqlUndelivered = `SELECT c.id, c.name, count(*), min(n.created_at), n.id, coalesce(n.last_error, '')
+const sqlUndelivered = `SELECT c.id, c.name, count(*), min(n.created_at), n.id, coalesce(n.last_error, ''), sum(n.state = 'dead')
 FROM notification_channels c CROSS JOIN notifications n ON n.notification_no IN (
 	SELECT notification_no FROM notifications INDEXED BY notifications_due
 		WHERE channel_no = c.channel_no AND state = 'pending' AND (attempts > 0 OR c.failures > 0)
@@ -121,7 +121,7 @@ WHERE c.project_no = ? AND c.is_enabled AND n.trigger <> 'test' GROUP BY c.name`
 // selectUndelivered finds, by channel, notifications that wait after a failure or were given up since the time.
 func selectUndelivered(tx store.Reader, projectNo int64, since time.Time) ([]undelivered, error) {
 	return store.All(tx, func(row *store.Row) (c undelivered, err error) {
-		err = row.Scan(&c.id, &c.name, &c.notifications, &c.since, &c.oldest, &c.lastError)
+		err = row.Scan(&c.id, &c.name, &c.notifications, &c.since, &c.oldest, &c.lastError, &c.dropped)
 		return c, err
 	}, sqlUndelivered, since, projectNo)
 }

@@ -95,3 +95,22 @@ func (v survey) unheard(agentNo int64, conns []connection.Info) (map[int64][]kep
 	}
 	return byRoom, err
 }
+
+// failingAfter is more than one, because a single failure may be the question's fault, and whoever asked has seen it.
+const failingAfter = 3
+
+func (v survey) failingAgents() error {
+	agents, err := selectFailingAgents(v.tx, failingAfter)
+	for _, a := range agents {
+		m, visible, err := selectMessage(v.tx, *v.query.InRooms, a.firstItemNo)
+		if err != nil {
+			return err
+		}
+		if visible {
+			v.add(condition.RoomAgentFailing, Concern{Key: "failing-" + a.id.String() + "-" + m.roomID.String(),
+				ID: m.roomID, RoomID: m.roomID, Position: m.position, Name: a.name, Title: a.name + " keeps failing in " + m.room,
+				Detail: "the details are in its runner's log", Count: a.runs, Since: a.since})
+		}
+	}
+	return err
+}

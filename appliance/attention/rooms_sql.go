@@ -83,3 +83,20 @@ func selectMessage(tx store.Reader, by room.Actor, itemNo int64) (m message, vis
 		Scan(&m.id, &m.roomID, &m.room, &m.position))
 	return m, visible, err
 }
+
+type failingAgent struct {
+	id                uuid.UUID
+	name              string
+	runs, firstItemNo int64
+	since             time.Time
+}
+
+// selectFailingAgents returns an agent once for each room in which it has failed at least so often.
+func selectFailingAgents(tx store.Reader, times int64) ([]failingAgent, error) {
+	return store.All(tx, func(row *store.Row) (a failingAgent, err error) {
+		err = row.Scan(&a.id, &a.name, &a.runs, &a.firstItemNo, &a.since)
+		return a, err
+	}, `SELECT a.id, a.name, count(*), min(n.item_no), n.started_at FROM room_runs n INDEXED BY room_runs_failing
+		CROSS JOIN room_agents a ON a.room_agent_no = n.room_agent_no
+		WHERE n.is_failing = 1 GROUP BY n.room_agent_no, n.room_no HAVING count(*) >= ?`, times)
+}

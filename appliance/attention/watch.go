@@ -37,6 +37,7 @@ type Watcher struct {
 	firstSeen         map[*condition.Condition]map[string]time.Duration
 	readAt, notBefore time.Duration
 	lastError         string
+	allClearPending   bool
 }
 
 // NewWatcher makes a Watcher. It passes a failure to trouble once, and keeps trying.
@@ -73,12 +74,16 @@ func (w *Watcher) Turn(ctx context.Context) {
 	if found.err != nil {
 		w.readAt = now
 	}
+	var cleared error
+	if reads || w.allClearPending {
+		w.allClearPending, cleared = src.Notifications.SendAllClears(ctx)
+	}
 	for _, row := range due {
 		w.record(row, found, now)
 	}
 	reconciled := src.Notifications.Reconcile(ctx, w.latest)
 	deferred := src.Notifications.SendDeferred(ctx)
-	w.report(cmp.Or(found.err, reconciled, deferred))
+	w.report(cmp.Or(found.err, cleared, reconciled, deferred))
 }
 
 // mayRead decides whether this turn reads the database, and if so, when the next read is due without a commit.
@@ -158,7 +163,7 @@ func (c *Concern) message() notify.Occurrence {
 	case condition.Project:
 		o.ProjectNo, o.Name, o.Title = c.projectNo, c.Name, c.Title
 		o.Detail = c.Detail + "\nNext step: `" + c.Next + "`"
-		o.GroupKey = c.Key
+		o.GroupKey, o.NotTo = c.Key, c.notTo
 	case condition.Archive:
 		o.Label = c.Name
 	case condition.Room:

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"testing"
 	"time"
 
 	"signalbox/appliance/appliancetest"
@@ -151,4 +152,43 @@ func (r *conditionRig) failCommand(ws *agentclient.WS) {
 func (r *conditionRig) schedule(every string) (path string) {
 	id := r.create("/schedules", map[string]any{"name": "often", "engine": "celery", "kind": "interval", "expression": every, "task_name": "t"})
 	return "/projects/default/schedules/" + id
+}
+
+func TestOnlyAReturnEndsAnOutage(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.AgentOffline}
+	r.start()
+	channel := r.create("/notifications/channels", map[string]any{"name": "slow", "kind": "webhook", "settings": map[string]any{"url": newHook(t).URL}})
+	r.create("/notifications/rules", map[string]any{"name": "slow", "trigger": "needs_attention", "group_seconds": 3600, "channels": []string{channel}})
+	m := r.Mint("web")
+	for outages := range 2 {
+		_ = r.CeleryWorker(m, "w@vm").Abort()
+		r.until("the outage", func() bool { return r.alerts() > outages })
+	}
+	r.Revoke(m)
+	r.until("the report is forgotten", func() bool {
+		return r.Count(`SELECT count(*) FROM notification_conditions WHERE condition = 'agent_offline'`) == 0
+	})
+	alerts, allClears := r.collected("slow", "agent_offline"), r.collected("slow", "resolved")
+	if alerts != 1 || allClears != 0 {
+		t.Errorf("%d alerts and %d all-clears, want one alert", alerts, allClears)
+	}
+}
+
+func TestAChannelHearsOfItsOwnDropsButNotOfItsDelays(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[int]int{http.StatusBadGateway: 0, http.StatusGone: 1} {
+		r := &conditionRig{t: t, row: condition.ChannelFailing}
+		r.start()
+		h := r.addRule("broken", "needs_attention")
+		h.mu.Lock()
+		h.status = status
+		h.mu.Unlock()
+		r.failTask()
+		r.awaitAlert()
+		got := r.collected("broken", "channel_failing")
+		if got != want {
+			t.Errorf("status %d: %d alerts, want %d", status, got, want)
+		}
+	}
 }

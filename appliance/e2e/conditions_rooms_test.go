@@ -31,9 +31,39 @@ var roomCases = map[*condition.Condition]conditionCase{
 		}
 		return func() { r.pass(proposal.Lifetime) }
 	},
-	condition.RoomAgentLoop: agentsTalk(0),
-	condition.TurnLimit:     agentsTalk(2),
-	condition.RoomAgentDeaf: deadRunner,
+	condition.RoomAgentLoop:    agentsTalk(0),
+	condition.TurnLimit:        agentsTalk(2),
+	condition.RoomAgentDeaf:    deadRunner,
+	condition.RoomAgentFailing: failingRunner,
+}
+
+func failingRunner(r *conditionRig) func() {
+	r.start()
+	bot := r.RoomAgent("bot")
+	ops, own := r.Room("ops", bot), "/agents/"+bot.AgentID.String()
+	start := func() *room.RunInput {
+		testkit.Must(r.Say(ops, "@bot work"))
+		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}
+		body := string(testkit.Must(json.Marshal(poll)))
+		got := request(r.t, r.Server, "POST", own+"/runs/poll", body, "Authorization", "Bearer "+bot.Token.Reveal())
+		var out room.RunPolled
+		must(r.t, json.Unmarshal([]byte(got.body), &out))
+		return out.Run
+	}
+	for _, reason := range []room.RunFailure{room.RunFailed, room.RunNoOutput, room.RunFailed, room.RunInterrupted, room.RunTimedOut, room.RunFailed} {
+		if r.entry() != nil {
+			r.t.Fatal("listed before the third failure in a row")
+		}
+		must(r.t, bot.Do(limit(r.t), "POST", own+"/runs/fail", room.RunReport{ID: start().ID, Reason: reason}, nil, nil))
+	}
+	return func() {
+		run := start()
+		reply := fmt.Sprintf(`{"room_id":%q,"thread_id":%q,"content":"done"}`, ops, run.ThreadID)
+		got := request(r.t, r.Server, "POST", own+"/message", reply, "Authorization", "Bearer "+bot.Token.Reveal(), room.HeaderRun, run.ID.String())
+		if got.status != http.StatusOK {
+			r.t.Fatalf("the reply: %d %s", got.status, got.body)
+		}
+	}
 }
 
 func agentsTalk(turnLimit int) conditionCase {

@@ -27,6 +27,9 @@ const (
 // message more than this in its group time.
 const maxGroups = 50
 
+// maxListed is how many different problems one message names.
+const maxListed = 10
+
 // Due is woken when a group or a message may be due earlier than the dispatcher sleeps.
 type Due struct{}
 
@@ -41,7 +44,8 @@ type sample struct {
 	Trigger  Trigger  `json:"trigger"`
 	Audience audience `json:"audience"`
 	Label    string   `json:"label,omitempty"`
-	Skip     []int64  `json:"skip,omitempty"` // channels that do not get it
+	Skip     []int64  `json:"skip,omitempty"`   // channels that do not get it
+	Titles   []string `json:"titles,omitempty"` // of the first problems since the last message
 }
 
 // index finds the rules of an occurrence without reading the database.
@@ -151,9 +155,9 @@ func (o *Occurrence) key() string {
 	return cutBytes(k, maxKey)
 }
 
-func (o *Occurrence) sample(skip ...int64) ([]byte, error) {
+func (o *Occurrence) sample(skip []int64, titles []string) ([]byte, error) {
 	s := sample{Name: cut(o.Name, maxTitle), Title: oneLine(cut(o.Title, maxTitle)), Detail: cut(o.Detail, maxDetail), At: o.At.UTC(),
-		Trigger: o.Trigger, Audience: o.audience(), Label: oneLine(cut(o.Label, maxTitle)), Skip: skip}
+		Trigger: o.Trigger, Audience: o.audience(), Label: oneLine(cut(o.Label, maxTitle)), Skip: skip, Titles: titles}
 	for k, v := range o.Links {
 		if len(s.Links) == maxLinks {
 			break

@@ -82,6 +82,9 @@ func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *
 			title = fmt.Sprintf("%s, and %d more like it", newest.Title, g.Collected-1)
 			intro = title + ". `signalbox status` lists what needs attention."
 		}
+		if len(newest.Titles) > 1 {
+			intro += "\n\nThey include:\n- " + strings.Join(newest.Titles, "\n- ")
+		}
 	case g.IsTold:
 		title = fmt.Sprintf("%d more of: %s", g.Collected, newest.Title)
 		intro = fmt.Sprintf("%d more since the last message. The newest: %s", g.Collected, newest.Title)

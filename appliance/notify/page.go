@@ -21,6 +21,10 @@ func Page(t Trigger, project string, data map[string]string) string {
 		}
 		return list + "/" + url.PathEscape(data[key])
 	}
+	row := condition.Named(data["condition"])
+	if t == Resolved && row != nil {
+		t = Trigger(row.Trigger)
+	}
 	switch t {
 	case TaskFailed:
 		if name := url.QueryEscape(data["task_name"]); data["failure_id"] == "" && len(name) <= maxNameInLink {

@@ -76,8 +76,18 @@ func (s *Service) collectFor(tx *store.Tx, r IndexRow, o Occurrence) error {
 	if len(skip) > 0 && len(skip) == len(r.Channels) {
 		return nil
 	}
+	var titles []string
+	if r.Trigger == NeedsAttention {
+		isNews, err := noteOutage(tx, r.RuleNo, &o)
+		if err != nil || !isNews {
+			return err
+		}
+		if trigger.Of(string(o.Trigger)).Bursts {
+			titles = []string{oneLine(cut(o.Title, maxTitle))}
+		}
+	}
 	return collectInGroup(tx, Collected{RuleNo: r.RuleNo, Key: r.groupKey(&o, skip), Most: maxGroups, At: o.At, Fresh: s.wakeDue,
-		Sample: func() ([]byte, error) { return o.sample(skip...) }})
+		Titles: titles, Sample: func(all []string) ([]byte, error) { return o.sample(skip, all) }})
 }
 
 // groupKey keeps apart occurrences that go to different channels, because a group sends one message for all of its own.
@@ -114,7 +124,7 @@ func (set ruleSet) sends(tx store.Reader, r *IndexRow, c *Channel, o *Occurrence
 		return false, nil
 	}
 	allowed, err := r.maySend(tx, c, o.audience())
-	if err != nil || !allowed || slices.Contains(o.sentTo, c.ID.String()) {
+	if err != nil || !allowed || o.NotTo == c.ID || slices.Contains(o.sentTo, c.ID.String()) {
 		return false, err
 	}
 	if r.Trigger == NeedsAttention {

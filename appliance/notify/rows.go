@@ -12,8 +12,9 @@ type Collected struct {
 	Key    string // never ""
 	Most   int    // groups of the rule
 	At     time.Time
-	Sample func() ([]byte, error) // the text of the occurrence; of those of one group only the last one's is called
-	Fresh  func()                 // called after the commit when the group is new
+	Titles []string                              // to list in the message, if the group holds different problems
+	Sample func(titles []string) ([]byte, error) // the text of the occurrence; of those of one group only the last one's is called
+	Fresh  func()                                // called after the commit when the group is new
 }
 
 // IndexRow is a rule as the index holds it.

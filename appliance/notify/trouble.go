@@ -60,7 +60,7 @@ func (s *Service) sendDirect(r *IndexRow, c *Channel, o *Occurrence) {
 	if err != nil {
 		return
 	}
-	text, err := o.sample()
+	text, err := o.sample(nil, nil)
 	if err != nil {
 		return
 	}

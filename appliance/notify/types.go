@@ -141,6 +141,7 @@ type Occurrence struct {
 
 	Scope     string // the resource that one must be allowed to read to know of it; "" is the trigger's
 	AdminOnly bool
+	NotTo     uuid.UUID // if set, this channel does not get it
 	RoomID    uuid.UUID // if set, only the readers of this room may know of it
 	Label     string    // its name in the archive, for those who may read that
 	Routine   bool      // it needs nobody, or continues what was reported: catch-alls leave it out

@@ -83,7 +83,7 @@ var (
 		Cause:  "two databases use one daemon id",
 	})
 	DaemonOffline = declare(Condition{
-		Name: "daemon_offline", Level: Waiting, Scope: Archive, Of: "daemon", Trigger: "daemon_offline", Timing: WithCause,
+		Name: "daemon_offline", Level: Waiting, Scope: Archive, Of: "daemon", Trigger: "daemon_offline", Timing: WithCause, AllClear: true,
 		Title:  "archive daemon {id} is offline",
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a daemon is offline and not forgotten",

@@ -22,7 +22,7 @@ var (
 		Kind:   "task_orphaned", Trigger: "task_lost",
 	})
 	AgentOffline = declare(Condition{
-		Name: "agent_offline", Level: Waiting, Scope: Project, Resource: "agents", Of: "agent", Timing: WithCause,
+		Name: "agent_offline", Level: Waiting, Scope: Project, Resource: "agents", Of: "agent", Timing: WithCause, AllClear: true,
 		Title:  "agent {id} is offline",
 		Remedy: "signalbox agents show {id}",
 		Cause:  "an agent has been offline for the grace period; `expiring` if commands are pending",
@@ -46,7 +46,7 @@ var (
 		Cause:  "a queue has no worker, and holds tasks or, with unknown depth, recently had a worker",
 	})
 	BrokerUnreachable = declare(Condition{
-		Name: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: WithCause,
+		Name: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: WithCause, AllClear: true,
 		Title:  "a broker is unreachable",
 		Remedy: "signalbox brokers show",
 		Cause:  "the server or an online agent cannot reach a broker",
@@ -95,6 +95,6 @@ var (
 		Name: "channel_failing", Level: Failing, Scope: Project, Resource: "notifications", Of: "notification", Timing: AfterGrace,
 		Title:  "notifications have not reached a channel",
 		Remedy: "signalbox notifications show {id}",
-		Cause:  "an enabled channel is retrying, or dropped messages in the last 24 hours",
+		Cause:  "an enabled channel is retrying, or dropped messages in the last 24 hours; the first drop notifies again, and that channel too",
 	})
 )

@@ -26,8 +26,8 @@ func TestRowsAreComplete(t *testing.T) {
 		if trigger.Of(c.Trigger).Name == "" {
 			t.Errorf("%s: no rule accepts the trigger %s", c.Name, c.Trigger)
 		}
-		if c.Scope != condition.Server && (c.Of == "" || c.AllClear) {
-			t.Errorf("%s: only the server's conditions can lack a subject or have an all-clear", c.Name)
+		if c.Scope != condition.Server && (c.Of == "" || c.AllClear && c.Timing != condition.WithCause) {
+			t.Errorf("%s: only the server's conditions can lack a subject or get an all-clear from Reconcile", c.Name)
 		}
 	}
 }
@@ -64,7 +64,8 @@ trigger, and ´needs_attention´ rules.
 | all-clear | ´needs_attention´ rules also send a message of the type ´resolved´ when it ends |
 
 - A condition notifies once, also across restarts. Unless it notifies *at once*, a rule that you create later gets it too.
-- An all-clear comes no sooner than the rule's ´--group´ time after the alert. If a restart ended the trouble, it comes 15 minutes later.
+- An all-clear comes no sooner than the rule's ´--group´ time after the alert. Trouble that returns before it is not reported again.
+  If a restart ended the server's own trouble, it comes 15 minutes later. A broker gets one only if it is [connected](../agents.md#connect-a-broker).
 - A check that fails ends nothing. It raises ´check_failed´, and its metric is -1.
 - ´doctor´ reports a condition as a note under ´attention´, unless the table names another check.
 `

@@ -20,6 +20,12 @@ var (
 		Remedy: "signalbox rooms tail {id}",
 		Cause:  "agents addressed each other 20 times without a person, the last time within 24 hours",
 	})
+	RoomAgentFailing = declare(Condition{
+		Name: "room_agent_failing", Level: Failing, Scope: Room, Of: "room", Trigger: "room_agent_deaf", Kind: "room_agent_failing",
+		Title:  "a room agent keeps failing; see its runner's log",
+		Remedy: "signalbox rooms tail {id}",
+		Cause:  "a runner's program has failed three times in a room since its last success",
+	})
 	RoomAgentDeaf = declare(Condition{
 		Name: "room_agent_deaf", Level: Expiring, Scope: Room, Of: "message", Timing: AfterGrace,
 		Title:  "messages wait for a room agent that is not listening",

@@ -110,6 +110,9 @@ func answerRun(tx *store.Tx, s *scene, d Draft) error {
 	if r.threadNo != s.root.no {
 		return fault.Field("thread_id", "must be %s, the thread of the run", r.ThreadID)
 	}
+	if err := clearFailing(tx, r.agentNo); err != nil {
+		return err
+	}
 	return finishRun(tx, r, "answered")
 }
 
@@ -147,6 +150,16 @@ func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunRe
 	}
 	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
 		r, err := openRun(tx, agentNo, report.ID)
+		if err != nil {
+			return err
+		}
+		switch report.Reason {
+		case room.RunInterrupted: // says nothing about the program
+		case room.RunNoOutput: // it may have replied through its tools
+			err = clearFailing(tx, agentNo)
+		default:
+			err = markFailing(tx, r)
+		}
 		if err != nil {
 			return err
 		}

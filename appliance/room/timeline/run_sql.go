@@ -141,3 +141,13 @@ func finishRun(tx *store.Tx, r Run, state string) error {
 	_, err := tx.Exec(`UPDATE room_runs SET state = ? WHERE item_no = ? AND room_agent_no = ?`, state, r.itemNo, r.agentNo)
 	return err
 }
+
+func markFailing(tx *store.Tx, r Run) error {
+	_, err := tx.Exec(`UPDATE room_runs SET is_failing = 1 WHERE item_no = ? AND room_agent_no = ?`, r.itemNo, r.agentNo)
+	return err
+}
+
+func clearFailing(tx *store.Tx, agentNo int64) error {
+	_, err := tx.Exec(`UPDATE room_runs INDEXED BY room_runs_failing SET is_failing = 0 WHERE room_agent_no = ? AND is_failing = 1`, agentNo)
+	return err
+}
