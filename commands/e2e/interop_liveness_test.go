@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -30,6 +29,9 @@ func TestInteropWorkerLiveness(t *testing.T) {
 	for _, trigger := range []string{"worker_offline", "queue_unserved"} {
 		r.says(cli.ExitOK, trigger, "notifications rules create %s --trigger %[1]s --channel ops", trigger)
 	}
+	// A channel that gets the dead worker is spared its queue, so only this one hears of that.
+	r.notifyChannel("queues", "webhook", map[string]any{"url": hook.URL})
+	r.says(cli.ExitOK, "queue_unserved", "notifications rules create queues --trigger queue_unserved --channel queues")
 	r.agent = r.mint(agentName)
 	r.startRedis()
 	r.startWorker()
@@ -86,10 +88,11 @@ func TestInteropWorkerLiveness(t *testing.T) {
 	r.look(&sent, "notifications", "list")
 	var subjects []string
 	for _, n := range sent.Items {
-		subjects = append(subjects, strings.TrimPrefix(n.Subject, "[default] "))
+		subjects = append(subjects, n.ChannelName+": "+strings.TrimPrefix(n.Subject, "[default] "))
 	}
 	slices.Sort(subjects)
-	if got := fmt.Sprintf("%q", subjects); got != `["queue alone has no worker" "worker killed@vm is offline" "worker paused@vm is offline"]` {
-		t.Errorf("notified: %s", got)
+	want := []string{"ops: worker killed@vm is offline", "ops: worker paused@vm is offline", "queues: queue alone has no worker"}
+	if !slices.Equal(subjects, want) {
+		t.Errorf("notified: %q, want %q", subjects, want)
 	}
 }
