@@ -32,7 +32,7 @@ var mayMatchText = map[string]string{
 	"transport/certs/authority.go":              "a file header",
 	"transport/console/pin.go":                  "HTML",
 	"transport/console/views.go":                "names of states",
-	"commands/admin/config.go":                        "names of the types of settings",
+	"commands/admin/config.go":                  "names of the types of settings",
 	`"did not store the original arguments"`:    "an error of z4j's agent",
 	`"Caught exception in"`:                     "a log line of qBittorrent",
 	`"SQLite format 3\x00"`:                     "a file header",
