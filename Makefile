@@ -18,13 +18,15 @@ ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
 
-# `make test` leaves these packages out: nearly each of their tests starts a whole server or daemon. Elsewhere they start first.
-SLOW_PACKAGES := ./appliance/e2e/... ./commands ./transport/console ./appliance/archive/daemon/work
+# `make test` leaves these packages out: nearly each of their tests starts a whole server or daemon, or in the last one loads
+# Go's type checker. Elsewhere they start first.
+SLOW_PACKAGES := ./appliance/e2e/... ./commands ./transport/console ./appliance/archive/daemon/work ./appliance/appliancetest/typecheck
 with_tests     = $(shell $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $1)
 
 # Which tests run, and for how long.
 PACKAGES    = $(if $(PKG),$(shell $(GO) list -e $(PKG)),$(call with_tests,$(SLOW_PACKAGES) ./...))
 SAMPLE     ?= 1
+ROUNDS     ?= 3
 KILLS      ?= 32
 SOAK       ?= 1h
 CLIENTS    ?= 1000
@@ -58,7 +60,7 @@ RACEFLAGS := -race -gcflags='all=-dwarf=false -d=checkptr=0' -gcflags=signalbox/
 .DEFAULT_GOAL := all
 include deploy/package/package.mk
 
-.PHONY: build run demo check release-check test test-all test-listed race kill soak fuzz interop trials bench screenshots
+.PHONY: build run demo check release-check test test-all test-listed stress race kill soak fuzz interop trials bench screenshots
 .PHONY: static fmt vet lint lint-scripts lint-workflows tidy vuln proto proto-lint proto-release clean
 
 ## build: the binary for this machine in bin/, and in dist/ those for Linux (amd64, arm64, armv7) and macOS (amd64, arm64)
@@ -81,7 +83,7 @@ check: static test-all race kill fuzz
 ## release-check: the same and more, with every loop long
 release-check:
 	ARCHIVE_SEEDS=10000 SIGNALBOX_TEST_TREES=20 SIGNALBOX_LONG=1 $(MAKE) static test-all packages packages-mac image
-	$(MAKE) race SAMPLE= PLAIN=None
+	$(MAKE) stress race SAMPLE= PLAIN=None
 	$(MAKE) kill fuzz trials soak KILLS=1000 FUZZTIME=500000x SIGNALBOX_LONG=1
 
 ## test: the quick tests of each package, and a journey of the real binary for each plane; with PKG or RUN, the same as test-all
@@ -100,6 +102,11 @@ test-all:
 # CI runs what an earlier run left out, and nothing twice. The report writes the file LIST.
 test-listed:
 	@$(call suite,$(shell awk '!seen[$$1]++ {print $$1}' '$(LIST)'),-exec "'$(CURDIR)/.ci/listed-tests' '$(abspath $(LIST))'")
+
+## stress: the end-to-end packages ROUNDS times beside a process that keeps a core busy, to find tests that run ahead of the server
+stress:
+	@while :; do :; done & hog=$$!; trap 'kill $$hog' EXIT; trap 'exit 1' HUP INT TERM; \
+	for round in $$(seq $(ROUNDS)); do $(call suite,$(call with_tests,./appliance/e2e/... ./commands/e2e),-count=1) || exit; done
 
 ## race: the tests under the race detector, without the slow ones unless PLAIN=None; needs a C compiler
 race:
@@ -156,10 +163,13 @@ fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 
 # Compiling for another platform takes minutes even without optimisation, so armv7 is only type-checked until a release.
-UNOPTIMISED := -gcflags='all=-N -l -dwarf=false'
+# Until then, vet for macOS also leaves out the packages whose files it has just seen for Linux.
+UNOPTIMISED  := -gcflags='all=-N -l -dwarf=false'
+MAC_PACKAGES  = $(if $(SIGNALBOX_LONG),./...,$(addprefix ./,$(sort $(dir $(shell git grep -lE '^//go:build.*(darwin|!linux)' -- '*.go'; git ls-files '*_darwin*.go')))))
 vet:
 	$(GO) vet -tags interop ./...
-	GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMISED) ./...
+	GOGC=100 $(GO) run ./appliance/appliancetest/typecheck darwin arm64
+	GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMISED) $(MAC_PACKAGES)
 	GOOS=darwin GOARCH=arm64 $(GO) build $(UNOPTIMISED) -ldflags '-s -w' -o /dev/null .
 	$(if $(SIGNALBOX_LONG),GOOS=linux GOARCH=arm GOARM=7 $(GO) vet ./...,GOGC=100 $(GO) run ./appliance/appliancetest/typecheck linux arm)
 

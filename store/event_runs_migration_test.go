@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -45,6 +46,7 @@ func TestUpgradeKeepsEveryEvent(t *testing.T) {
 }
 
 func TestUpgradeCountsEarlierMentionsAsHandled(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {

@@ -3,11 +3,13 @@ package store_test
 import (
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
 func TestUpgradeMakesNobodyAMemberAndNoKeyPersonal(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	old := storetest.Open(t, storetest.AtSchema7(t))
 	for _, statement := range []string{

@@ -3,6 +3,7 @@ package store_test
 import (
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
@@ -18,6 +19,7 @@ INSERT INTO notifications VALUES (1, randomblob(16), 1, 4, 3, 'task_failed', 'wa
 
 // TestUpgradeKeepsNotifications: channels and rules are rebuilt, and what depends on them must not be deleted with them.
 func TestUpgradeKeepsNotifications(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	old := storetest.Open(t, storetest.AtSchema7(t))
 	err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {

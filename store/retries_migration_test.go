@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
 // Agents write Python's JSON, which may nest deeper than SQLite reads.
 func TestUpgradeIndexesRetriesWhateverTheirResult(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {

@@ -3,11 +3,13 @@ package store_test
 import (
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
 func TestUpgradeLeavesRoomGroupsAtTheTop(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	old := storetest.Open(t, storetest.AtSchema7(t))
 	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {

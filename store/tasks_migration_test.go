@@ -3,11 +3,13 @@ package store_test
 import (
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
 func TestUpgradeMendsWaitingRetriesAndTasksSetBack(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	payload := func(task, priority string) string {
 		return `{"engine":"celery","override_args":[1.0,1e+100,123456789012345678901,"\u00e9\n"],"override_kwargs":{"priority":"normal"},` +

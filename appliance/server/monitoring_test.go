@@ -27,6 +27,7 @@ type monitoringQuery struct {
 
 // TestMonitoringFitsTheMetrics holds every expression in deploy/grafana and deploy/prometheus to what is registered.
 func TestMonitoringFitsTheMetrics(t *testing.T) {
+	needs.Time(t)
 	needs.Linux(t)
 	t.Parallel()
 	metrics := labelsAfterScrape(appliancetest.Start(t).Appliance().Collector())

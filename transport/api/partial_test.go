@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
 )
 
 // TestStretchesChangeNoAnswer holds pages that were put together from small stretches to those of a single read.
 func TestStretchesChangeNoAnswer(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	g := newRig(t, func(o *Options) { o.MaxPage = 500 })
 	g.online()
@@ -129,6 +131,7 @@ func TestWholeActionsCrossStretches(t *testing.T) {
 
 // TestManyOfWhatIsMostlyFew has more running tasks, events of one task and open commands than a list starts from.
 func TestManyOfWhatIsMostlyFew(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	g := newRig(t)
 	g.must(g.db.Update(t.Context(), "rows", func(tx *store.Tx) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/bind"
 )
 
@@ -28,6 +29,7 @@ func admitted(status int) bool {
 
 // TestRights asks every route with every role, and with every scope that is and is not its own.
 func TestRights(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	g := newRig(t)
 	type holder struct {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -18,6 +19,7 @@ func fill(p *clienttest.Program, n int) {
 }
 
 func TestListingManyTorrentsTakesOneCall(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	for _, name := range []string{"qbittorrent 5.3.0", "transmission 4.1.4"} {
 		r := newRig(t, mock(name), clienttest.Options{})
