@@ -113,7 +113,13 @@ q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`)
 	}
 
 	url := "rediss://reader:s3cret%2F%@127.0.0.1:" + port + "/1"
-	r.says(cli.ExitFailed, "certificate that is not trusted", "brokers set --url %s", url)
+	r.says(cli.ExitFailed, "not trusted: give its CA with --ca-file; ssl_cert_reqs=none", "brokers set --url %s", url)
+	r.says(cli.ExitFailed, "begin the URL with rediss://", "brokers set --url %s", strings.Replace(url, "rediss", "redis", 1))
+	otherName := strings.Replace(url, "127.0.0.1", "localhost", 1)
+	r.says(cli.ExitFailed, "ssl_check_hostname=false", "brokers set --ca-file %s --url %s", r.caFile, otherName)
+	otherName += "?ssl_cert_reqs=required&ssl_ca_certs=ca.pem&ssl_check_hostname=false"
+	r.says(cli.ExitFailed, "not trusted", "brokers set --url %s", otherName)
+	r.says(cli.ExitOK, "connected", "brokers set --ca-file %s --url %s", r.caFile, otherName)
 	r.says(cli.ExitOK, "Any certificate is accepted", "brokers set --url %s?ssl_cert_reqs=CERT_NONE", url)
 	r.says(cli.ExitFailed, "refuses the user name or password", "brokers set --ca-file %s --url %s", r.caFile, strings.Replace(url, "s3", "", 1))
 	r.says(cli.ExitOK, "No Celery queue was found", "brokers set --ca-file %s --key-prefix typo --url-file %s", r.caFile,
@@ -152,7 +158,7 @@ func (r *rig) writeFile(name, content string) string {
 	return path
 }
 
-// startRabbitMQ starts Debian's build with its own epmd, all on loopback. The user reader may neither configure nor write.
+// startRabbitMQ starts Debian's build with its own epmd, all on loopback. The user reader has no permission on any queue.
 func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	const program = "/usr/lib/rabbitmq/bin/rabbitmq-server" // the one in /usr/sbin switches to the service's user and files
 	if _, err := os.Stat(program); err != nil {
@@ -167,7 +173,7 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	definitions := r.writeFile("definitions.json", `{"vhosts":[{"name":"shop"}],
 		"users":[{"name":"app","password":"app","tags":""},{"name":"reader","password":"s3cret","tags":""}],
 		"permissions":[{"user":"app","vhost":"shop","configure":".*","write":".*","read":".*"},
-			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":".*"}]}`)
+			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":"^$"}]}`)
 	server = r.startDaemon("rabbitmq", program, append(env, "RABBITMQ_NODENAME=test@localhost", "RABBITMQ_LOGS=-",
 		"RABBITMQ_DIST_PORT="+strconv.Itoa(testkit.FreePort(r.t)), "RABBITMQ_MNESIA_BASE="+r.dir, "RABBITMQ_LOG_BASE="+r.dir,
 		"RABBITMQ_CONF_ENV_FILE="+r.writeFile("env.conf", ""), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.writeFile("plugins", "[]."),

@@ -15,6 +15,8 @@ import (
 // skipMissing is for how many reads a queue that does not exist is left alone: RabbitMQ logs an error for each attempt.
 const skipMissing = 5
 
+const errNotAMQP refusal = "does not speak AMQP there"
+
 // rabbit counts by passive declares, which create nothing. AMQP cannot list queues.
 type rabbit struct {
 	conn    *amqp.Connection
@@ -36,7 +38,7 @@ func (r *rabbit) begin(conn net.Conn, a broker.Address) (err error) {
 	case e.Code == amqp.AccessRefused:
 		return errLogin
 	}
-	return refusal("does not speak AMQP there")
+	return errNotAMQP
 }
 
 func (r *rabbit) count(names []string) (counts []broker.Count, warnings []string, err error) {

@@ -3,17 +3,15 @@
 package brokerread
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"time"
 
 	"signalbox/appliance/agent/broker"
-	"signalbox/transport/neterr"
 )
 
 // session speaks one protocol. It outlives its connections, so that it remembers what it has found.
@@ -37,8 +35,9 @@ var tooManyQueues = fmt.Sprintf("Only %d queues are counted.", broker.MaxQueues)
 type reader struct {
 	settings broker.Settings
 	session  session
-	conn     net.Conn // nil: not connected
-	insecure bool
+	conn     net.Conn       // nil: not connected
+	address  broker.Address // of the latest connection
+	atMaster bool           // that led through a Sentinel
 }
 
 // Open returns a reader that connects when it is first used.
@@ -51,7 +50,10 @@ func Open(s broker.Settings) broker.Reader {
 
 // Read tries the connection that it has, which may have been closed while idle, and then each address.
 func (r *reader) Read(ctx context.Context, names []string) broker.Reading {
-	var first error
+	if r.address.Sentinel != nil {
+		r.disconnect() // after a failover, a master that is cut off keeps its connections and its old counts
+	}
+	var first string
 	for i := -1; i < len(r.settings.Addresses); i++ {
 		if i < 0 && r.conn == nil {
 			continue
@@ -61,14 +63,18 @@ func (r *reader) Read(ctx context.Context, names []string) broker.Reading {
 			return reading
 		}
 		r.disconnect()
-		if first == nil && i >= 0 {
-			first = err
+		if first == "" && i >= 0 {
+			first = r.explain(err)
 		}
 	}
-	if known, ok := errors.AsType[refusal](first); ok {
-		return broker.Reading{Error: string(known)}
+	return broker.Reading{Error: first}
+}
+
+func (r *reader) explain(err error) string {
+	if r.atMaster {
+		return "has a master that " + describe(err, r.address)
 	}
-	return broker.Reading{Error: neterr.Describe(first)}
+	return describe(err, r.address)
 }
 
 // try reads through the address with that index, or with -1 through the open connection. It leaves time for those that follow.
@@ -79,15 +85,15 @@ func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.R
 		defer cancel()
 	}
 	if index >= 0 {
-		if err := r.dial(ctx, r.settings.Addresses[index]); err != nil {
-			return broker.Reading{}, err
+		if err := r.connect(ctx, r.settings.Addresses[index]); err != nil {
+			return broker.Reading{}, cmp.Or(ctx.Err(), err)
 		}
 	}
 	// Both libraries set deadlines of their own, so only closing the connection ends a call in time.
 	conn := r.conn
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if index >= 0 {
-		err = r.session.begin(conn, r.settings.Addresses[index])
+		err = r.session.begin(conn, r.address)
 	}
 	var (
 		counts   []broker.Count
@@ -99,27 +105,35 @@ func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.R
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	if r.insecure {
-		warnings = append(warnings, "Any certificate is accepted, because of ssl_cert_reqs in the URL.")
+	if warning := tlsWarning(r.address, r.settings.CA); warning != "" {
+		warnings = append(warnings, warning)
 	}
 	return broker.Reading{Counts: counts, Warning: strings.Join(warnings, " ")}, err
 }
 
-func (r *reader) dial(ctx context.Context, a broker.Address) (err error) {
-	var dialer interface {
-		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	} = new(net.Dialer)
-	if a.TLS {
-		config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: a.Insecure}
-		if r.settings.CA != "" {
-			config.RootCAs = x509.NewCertPool()
-			config.RootCAs.AppendCertsFromPEM([]byte(r.settings.CA))
+// connect opens a connection to the broker at the address, or to the master of the Sentinel there.
+func (r *reader) connect(ctx context.Context, a broker.Address) error {
+	r.address, r.atMaster = a, false
+	conn, err := r.dial(ctx, a.Host)
+	if err == nil && a.Sentinel != nil {
+		var master string
+		master, err = findMaster(ctx, conn, a.Sentinel)
+		if err != nil {
+			return err
 		}
-		dialer = &tls.Dialer{Config: config}
+		r.atMaster = true
+		conn, err = r.dial(ctx, master)
 	}
-	r.insecure = a.Insecure
-	r.conn, err = dialer.DialContext(ctx, a.Network, a.Host)
+	r.conn = conn
 	return err
+}
+
+func (r *reader) dial(ctx context.Context, host string) (net.Conn, error) {
+	if !r.address.TLS {
+		return new(net.Dialer).DialContext(ctx, r.address.Network, host)
+	}
+	dialer := tls.Dialer{Config: tlsConfig(r.address, r.settings.CA)}
+	return dialer.DialContext(ctx, r.address.Network, host)
 }
 
 func (r *reader) disconnect() {

@@ -14,16 +14,23 @@ import (
 // Whatever listens at the address, the error is in our own words, and the process survives.
 func TestOtherPeers(t *testing.T) {
 	t.Parallel()
+	const tryTLS = ": if your application uses TLS (broker_use_ssl), begin the URL with "
 	for _, c := range []struct{ scheme, reply, want string }{
-		{"redis", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak the Redis protocol there"},
+		{"redis", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak the Redis protocol there" + tryTLS + "rediss://"},
 		{"redis", "$2000000000\r\n", "sends more data than is read"},
-		{"redis", "*99999999999999\r\n", "does not speak the Redis protocol there"},
+		{"redis", "*99999999999999\r\n", "does not speak the Redis protocol there" + tryTLS + "rediss://"},
 		{"redis", strings.Repeat("*1\r\n", 200000), "sends more data than is read"},
 		{"redis", "-WRONGPASS s3cret is wrong\r\n", "refuses the user name or password"},
 		{"redis", "+OK\r\n-ERR something private\r\n", "refuses a read command"},
 		{"redis", "+OK\r\n-LOADING wait\r\n", "is loading its data"},
 		{"rediss", "-ERR this is no TLS\r\n", "does not speak TLS there"},
-		{"amqp", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak AMQP there"},
+		{"amqp", "HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak AMQP there" + tryTLS + "amqps://"},
+		{"sentinel", "-ERR unknown command s3cret\r\n", "is no Sentinel, or does not let the user list its masters"},
+		{"sentinel", "-NOAUTH s3cret\r\n", string(errSentinelLogin)},
+		{"sentinel", "*0\r\n", "monitors no master"},
+		{"sentinel", "*2\r\n*0\r\n*0\r\n", "monitors 2 masters: add ?master_name=NAME to the URL"},
+		{"sentinel", "$2000000000\r\n", "sends more data than is read"},
+		{"sentinel", "", "could not be reached"},
 		{"redis", "", "could not be reached"}, // silent until the read is cancelled
 		{"amqp", "", "could not be reached"},
 	} {

@@ -13,6 +13,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/kit/secret"
 )
 
 // redisSession reads the keys of Celery or of RQ.
@@ -32,16 +33,10 @@ func newRedis(s broker.Settings) *redisSession {
 }
 
 func (r *redisSession) begin(conn net.Conn, a broker.Address) error {
-	r.limit = &limitedConn{Conn: conn, in: bufio.NewReader(conn), budget: maxReplyBytes}
+	r.limit = newLimitedConn(conn)
 	r.conn = redis.NewConn(r.limit, 0, 0)
-	if !a.Password.IsZero() {
-		args := []any{a.Password.Reveal()}
-		if a.User != "" {
-			args = []any{a.User, a.Password.Reveal()}
-		}
-		if _, err := r.conn.Do("AUTH", args...); err != nil {
-			return refusedAs(err, errLogin)
-		}
+	if err := logIn(r.conn, a.User, a.Password); err != nil {
+		return refusedAs(err, errLogin)
 	}
 	if a.Database == "0" {
 		return nil
@@ -50,15 +45,33 @@ func (r *redisSession) begin(conn net.Conn, a broker.Address) error {
 	return refusedAs(err, "has no database with that number")
 }
 
+func logIn(conn redis.Conn, user string, password secret.Text) error {
+	if password.IsZero() {
+		return nil
+	}
+	args := []any{password.Reveal()}
+	if user != "" {
+		args = []any{user, password.Reveal()}
+	}
+	_, err := conn.Do("AUTH", args...)
+	return err
+}
+
 func (r *redisSession) end() {}
+
+// errorCode returns the first word of an error reply of Redis, and false for any other error.
+func errorCode(err error) (code string, isReply bool) {
+	reply, isReply := errors.AsType[redis.Error](err)
+	code, _, _ = strings.Cut(string(reply), " ")
+	return code, isReply
+}
 
 // refusedAs words an error reply of Redis, and leaves other errors as they are.
 func refusedAs(err error, otherwise refusal) error {
-	reply, ok := errors.AsType[redis.Error](err)
-	if !ok {
+	code, isReply := errorCode(err)
+	if !isReply {
 		return err
 	}
-	code, _, _ := strings.Cut(string(reply), " ")
 	return cmp.Or(map[string]refusal{"NOAUTH": "requires a password", "LOADING": "is loading its data",
 		"NOPERM": "refuses a read command: the user needs +@read and +select on the queues' keys",
 		"DENIED": "is in protected mode", "MOVED": "is part of a cluster, which is not supported"}[code], otherwise)
@@ -168,6 +181,10 @@ type limitedConn struct {
 	budget int64
 	header []byte // checked, and not yet passed on
 	body   int64  // bytes of a string that are still to come
+}
+
+func newLimitedConn(conn net.Conn) *limitedConn {
+	return &limitedConn{Conn: conn, in: bufio.NewReader(conn), budget: maxReplyBytes}
 }
 
 func (c *limitedConn) Read(p []byte) (n int, err error) {

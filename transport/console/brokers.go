@@ -40,7 +40,7 @@ func newBrokerForm(v *visit) (*form, error) {
 		return &form{Title: "Connect a broker", Text: []string{"Celery and RQ each have their broker already."}, Cancel: v.projectURL("queues")}, nil
 	}
 	f := v.brokerForm(shape.Broker{Engine: engines[0].Value}, field{Name: "engine", Label: "Engine", Kind: "select", Options: engines, Value: engines[0].Value},
-		field{Required: true, Help: "As in Celery's broker_url: redis://, rediss://, amqp:// or amqps://."})
+		field{Required: true, Help: "As in Celery's broker_url: redis://, rediss://, sentinel://, amqp:// or amqps://."})
 	f.Title, f.Verb = "Connect a broker", "Connect"
 	return f, nil
 }

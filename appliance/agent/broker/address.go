@@ -29,9 +29,27 @@ type Address struct {
 	Kind          Kind
 	Network, Host string // as net.Dial takes them
 	TLS, Insecure bool   // Insecure accepts any certificate
+	AnyName       bool   // accepts a trusted certificate for another name
 	User          string
 	Password      secret.Text
-	Database      string // the number of a Redis database, or a virtual host
+	Database      string    // the number of a Redis database, or a virtual host
+	Sentinel      *Sentinel // if set, Host is a Sentinel, and user, password and database are those of its master
+}
+
+// Sentinel holds what Celery takes from broker_transport_options. All addresses of a broker share one.
+type Sentinel struct {
+	Master   string // "": the only one
+	User     string
+	Password secret.Text
+}
+
+// read adds the options of one URL.
+func (s *Sentinel) read(query url.Values) {
+	s.Master = cmp.Or(query.Get("master_name"), s.Master)
+	s.User = cmp.Or(query.Get("sentinel_username"), s.User)
+	if query.Has("sentinel_password") {
+		s.Password = secret.NewText(query.Get("sentinel_password"))
+	}
 }
 
 // String is what may be shown: no user, password or option.
@@ -40,6 +58,8 @@ func (a Address) String() string {
 	switch {
 	case a.Network == "unix":
 		return "redis+socket://" + a.Host + "?virtual_host=" + a.Database
+	case a.Sentinel != nil:
+		scheme = "sentinel"
 	case a.TLS:
 		scheme += "s"
 	}
@@ -57,7 +77,7 @@ var schemes = map[string]struct {
 	port string // "": a Unix socket
 }{
 	"redis": {Redis, false, "6379"}, "rediss": {Redis, true, "6379"}, "valkey": {Redis, false, "6379"}, "valkeys": {Redis, true, "6379"},
-	"redis+socket": {Redis, false, ""}, "unix": {Redis, false, ""},
+	"redis+socket": {Redis, false, ""}, "unix": {Redis, false, ""}, "sentinel": {Redis, false, "26379"},
 	"amqp": {AMQP, false, "5672"}, "pyamqp": {AMQP, false, "5672"}, "librabbitmq": {AMQP, false, "5672"}, "amqps": {AMQP, true, "5671"},
 }
 
@@ -79,6 +99,7 @@ func ParseURL(text string) ([]Address, error) {
 		text = strings.TrimSuffix(strings.TrimSuffix(text[1:], ","), quote)
 	}
 	var all []Address
+	sentinel := new(Sentinel)
 	for text != "" {
 		one := text
 		if at := nextURL.FindStringIndex(text); at != nil {
@@ -86,7 +107,7 @@ func ParseURL(text string) ([]Address, error) {
 		} else {
 			text = ""
 		}
-		a, err := parseAddress(one)
+		a, err := parseAddress(one, sentinel)
 		if err != nil {
 			return nil, err
 		}
@@ -97,19 +118,18 @@ func ParseURL(text string) ([]Address, error) {
 		return nil, fault.Field("url", "must not be empty")
 	case len(all) > maxAddresses || slices.ContainsFunc(all, func(a Address) bool { return a.Kind != all[0].Kind }):
 		return nil, fault.Field("url", "must list at most %d URLs, all of Redis or all of RabbitMQ", maxAddresses)
+	case slices.ContainsFunc(all, func(a Address) bool { return a.Sentinel != all[0].Sentinel }):
+		return nil, fault.Field("url", "must list only Sentinels or none")
 	}
 	return all, nil
 }
 
 // parseAddress does without url.Parse, which refuses passwords that Python accepts and quotes them in its errors.
-func parseAddress(text string) (Address, error) {
+func parseAddress(text string, sentinel *Sentinel) (Address, error) {
 	name, rest, found := strings.Cut(text, "://")
 	scheme, known := schemes[strings.ToLower(name)]
-	switch {
-	case strings.EqualFold(name, "sentinel"):
-		return Address{}, fault.Field("url", "must name Redis itself: Sentinel is not supported")
-	case !found || !known:
-		return Address{}, fault.Field("url", "must begin with redis://, rediss://, redis+socket://, amqp:// or amqps://")
+	if !found || !known {
+		return Address{}, fault.Field("url", "must begin with redis://, rediss://, redis+socket://, sentinel://, amqp:// or amqps://")
 	}
 	query := url.Values{}
 	if at := options.FindStringIndex(rest); at != nil {
@@ -123,7 +143,13 @@ func parseAddress(text string) (Address, error) {
 	}
 	host, path, _ := strings.Cut(rest, "/")
 	a := Address{Kind: scheme.kind, Network: "tcp", TLS: scheme.tls, Database: unescape(path)}
+	if strings.EqualFold(name, "sentinel") {
+		sentinel.read(query)
+		a.Sentinel = sentinel
+		a.TLS = query.Has("ssl_cert_reqs") // there is no scheme for it
+	}
 	a.Insecure = a.TLS && slices.Contains([]string{"none", "cert_none", "0"}, strings.ToLower(query.Get("ssl_cert_reqs")))
+	a.AnyName = a.TLS && strings.EqualFold(query.Get("ssl_check_hostname"), "false")
 	if scheme.port == "" {
 		a.Network, a.Host, a.Database = "unix", "/"+a.Database, ""
 		if host != "" || path == "" {

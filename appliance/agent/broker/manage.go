@@ -130,7 +130,7 @@ func (s *Service) changeURL(who access.Principal, b *Broker, c Change) error {
 		return fault.Field("url", "must be that of Redis for the engine rq")
 	case c.CA == "":
 	case !slices.ContainsFunc(addresses, func(a Address) bool { return a.TLS }):
-		return fault.Field("ca", "needs a URL with TLS: rediss:// or amqps://")
+		return fault.Field("ca", "needs a URL with TLS: rediss://, amqps://, or sentinel:// with ssl_cert_reqs=required")
 	case len(c.CA) > maxCA || strings.Contains(c.CA, "PRIVATE KEY") || !x509.NewCertPool().AppendCertsFromPEM([]byte(c.CA)):
 		return fault.Field("ca", "must hold only certificates in PEM, at most %d bytes", maxCA)
 	}

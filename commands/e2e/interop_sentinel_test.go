@@ -1,0 +1,60 @@
+//go:build interop
+
+package e2e
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+
+	"github.com/gomodule/redigo/redis"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands/cli"
+)
+
+func TestInteropBrokerSentinel(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	startNode := func(name string, more ...string) (port string) {
+		port = strconv.Itoa(testkit.FreePort(t))
+		r.startDaemon(name, r.tools.redis, nil, append([]string{"--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", r.dir,
+			"--dbfilename", name + ".rdb", "--requirepass", "s3cret", "--masterauth", "s3cret", "--repl-diskless-sync-delay", "0"}, more...)...)
+		r.awaitPort("127.0.0.1:" + port)
+		return port
+	}
+	first := startNode("first")
+	second := startNode("second", "--replicaof", "127.0.0.1", first)
+	port, down := testkit.FreePort(t), testkit.FreePort(t)
+	r.startDaemon("sentinel", r.tools.redis, nil, r.writeFile("sentinel.conf", fmt.Sprintf(
+		"bind 127.0.0.1\nport %d\nrequirepass guard3d\nsentinel monitor shop 127.0.0.1 %s 1\nsentinel auth-pass shop s3cret\n", port, first)),
+		"--sentinel")
+	address := fmt.Sprint("127.0.0.1:", port)
+	r.awaitPort(address)
+	sentinel := testkit.Must(redis.Dial("tcp", address, redis.DialPassword("guard3d")))
+	defer sentinel.Close()
+
+	url := "sentinel://:s3cret@" + address + "/1"
+	app := []string{"INTEROP_BROKER=" + url, `INTEROP_OPTIONS={"master_name":"shop","sentinel_kwargs":{"password":"guard3d"}}`}
+	r.produce(app, `{"queue":"mail"}`, `{"queue":"mail"}`)
+	r.says(cli.ExitFailed, "sentinel_password", "brokers set --url %s", url)
+	r.says(cli.ExitFailed, "no master with", "brokers set --url %s?sentinel_password=guard3d&master_name=typo", url)
+	r.says(cli.ExitFailed, "has a master that requires a password", "brokers set --url sentinel://%s?sentinel_password=guard3d", address)
+	r.says(cli.ExitOK, "connected", "brokers set --url sentinel://127.0.0.1:%d;%s?sentinel_password=guard3d", down, url)
+	r.awaitQueues("celery", "mail 2 0 0 -")
+
+	// The old master stays up with the old count, as one does that is cut off from the Sentinels.
+	replica := testkit.Must(redis.Dial("tcp", "127.0.0.1:"+second, redis.DialPassword("s3cret"), redis.DialDatabase(1)))
+	defer replica.Close()
+	r.eventually("the replica has the tasks", func() (bool, any) {
+		n, err := redis.Int(replica.Do("LLEN", "mail"))
+		return n == 2, err
+	})
+	testkit.Must(sentinel.Do("SENTINEL", "REMOVE", "shop"))
+	testkit.Must(replica.Do("REPLICAOF", "NO", "ONE"))
+	testkit.Must(sentinel.Do("SENTINEL", "MONITOR", "shop", "127.0.0.1", second, 1))
+	testkit.Must(sentinel.Do("SENTINEL", "SET", "shop", "auth-pass", "s3cret"))
+	r.produce(app, `{"queue":"mail"}`)
+	r.awaitOutput(`"pending_count":3`, "queues") // without a request to read it, which would connect anew
+	r.expectNotStored("s3cret", "guard3d")
+}
