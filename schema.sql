@@ -1957,6 +1957,14 @@ CREATE TABLE notification_groups (
 ) STRICT;
 CREATE INDEX notification_groups_due ON notification_groups (due_at);
 
+-- Failures whose notification waits a few seconds for the name of their task.
+CREATE TABLE notification_unnamed (
+  event_no   INTEGER PRIMARY KEY,
+  due_at     INTEGER NOT NULL,
+  occurrence TEXT    NOT NULL -- JSON
+) STRICT;
+CREATE INDEX notification_unnamed_due ON notification_unnamed (due_at);
+
 -- The outbox: one row for each message and channel.
 CREATE TABLE notifications (
   notification_no INTEGER PRIMARY KEY AUTOINCREMENT,

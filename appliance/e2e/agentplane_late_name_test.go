@@ -52,7 +52,7 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 		"later in one commit":    {batches: []upload{{started}}, together: []upload{{failed}, {received}}},
 		"in order in one commit": {batches: []upload{{started}}, together: []upload{{received}, {failed}}},
 		"twice in one commit":    {batches: []upload{{failed}}, together: []upload{{received}, {receivedNext}}},
-		"its name is ignored":    {ignored: "mail.send", batches: []upload{{failed}, {received}}, runs: "any 1,retry 1", collects: "any 1", group: "none"},
+		"its name is ignored":    {ignored: "mail.send", batches: []upload{{failed}, {received}}, runs: "any 1,retry 1", collects: "none", group: "none"},
 		"unknown is ignored":     {ignored: "<unknown:t0>", batches: []upload{{failed}, {received}}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,9 +86,12 @@ func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
 				sqlCollectedByRule: cmp.Or(c.collects, "any 1,by-name 1"),
 				sqlOpenGroups:      cmp.Or(c.group, "mail.send"),
 			} {
-				if got := s.Text(query); got != want {
+				if got := cmp.Or(s.Text(query), "none"); got != want {
 					t.Errorf("%s: %q, want %q", query, got, want)
 				}
+			}
+			if n := s.Count(`SELECT count(*) FROM notification_unnamed`); n != 0 {
+				t.Errorf("%d failures still wait for their name", n)
 			}
 		})
 	}

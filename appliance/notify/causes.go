@@ -3,7 +3,6 @@ package notify
 import (
 	"cmp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -20,17 +19,31 @@ const unnamedTask = "unknown"
 // problem, which alone reaches catch-alls.
 func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string, group uuid.UUID, isNews bool) error {
 	rules, err := s.rules(tx)
-	if err != nil || !isNews && len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 {
+	if err != nil {
 		return err
 	}
 	name, formerName := cmp.Or(f.TaskName, unnamedTask), ""
-	if f.Before != nil && !f.Before.Ignored {
-		formerName = cmp.Or(f.Before.TaskName, unnamedTask)
+	if f.Before != nil {
+		if f.TaskName == "" { // only its queue is new
+			return nil
+		}
+		waited, err := deleteUnnamed(tx, f.EventNo)
+		if err != nil {
+			return err
+		}
+		isNews = isNews && waited
+		if !waited && !f.Before.Ignored {
+			formerName = cmp.Or(f.Before.TaskName, unnamedTask)
+		}
+	}
+	catchAll := len(rules[indexKey{0, NeedsAttention}]) > 0 || s.automates(string(NeedsAttention))
+	if len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 && !(isNews && catchAll) {
+		return nil
 	}
 	if groupKey == "" {
 		groupKey = f.Engine + "\n" + name
 	}
-	exception, _, _ := strings.Cut(strings.TrimSpace(f.Exception), "\n")
+	exception := task.Headline(f.Exception)
 	title := "task " + name + " failed"
 	if exception != "" {
 		title += ": " + exception
@@ -42,8 +55,12 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string,
 	if f.Queue != "" {
 		links["queue"] = f.Queue
 	}
-	return s.Collect(tx, Occurrence{ProjectNo: f.ProjectNo, Trigger: TaskFailed, Name: name, FormerName: formerName, GroupKey: groupKey,
-		Title: title, Detail: f.Exception, At: f.OccurredAt, Links: links, Routine: !isNews})
+	o := Occurrence{ProjectNo: f.ProjectNo, Trigger: TaskFailed, Name: name, FormerName: formerName, GroupKey: groupKey,
+		Title: title, Detail: f.Exception, At: f.OccurredAt, Links: links, Routine: !isNews}
+	if f.TaskName == "" {
+		return s.awaitName(tx, f.EventNo, &o)
+	}
+	return s.Collect(tx, o)
 }
 
 // CommandEnded implements command.Hook: commands that had no result in time are collected. The commands of a bulk

@@ -132,6 +132,9 @@ func (s *Service) speak(ctx context.Context) (next time.Time, err error) {
 }
 
 func (s *Service) speakBatch(tx *store.Tx) error {
+	if err := s.collectUnnamed(tx); err != nil {
+		return err
+	}
 	groups, err := dueGroups(tx, tx.Now(), groupBatch)
 	if err != nil {
 		return err

@@ -10,12 +10,12 @@ import (
 	"signalbox/store"
 )
 
-const sqlNextGroup = `SELECT min(due_at) FROM notification_groups`
+const sqlNextGroup = `SELECT due_at FROM notification_groups UNION ALL SELECT due_at FROM notification_unnamed ORDER BY 1 LIMIT 1`
 
-// nextGroup is when the first group is due; the zero time when there is none.
+// nextGroup is when the first group or unnamed failure is due; the zero time when there is none.
 func nextGroup(tx store.Reader) (at time.Time, err error) {
 	err = tx.QueryRow(sqlNextGroup).Scan(&at)
-	return at, err
+	return at, store.NoRowIsZero(err)
 }
 
 const sqlDueGroups = `SELECT g.rule_no, r.id, r.name, r.project_no, p.id, p.slug, r.trigger, r.group_seconds, g.group_key,
@@ -204,6 +204,7 @@ func boundWaits(tx *store.Tx, latest time.Time) error {
 	for _, statement := range []string{
 		`UPDATE notification_groups SET due_at = ?1 WHERE due_at > ?1 AND due_at > ?1 + 1000000 *
 			(SELECT group_seconds FROM notification_rules r WHERE r.rule_no = notification_groups.rule_no)`,
+		`UPDATE notification_unnamed SET due_at = ?1 WHERE due_at > ?1 + 60000000`,
 		`UPDATE notifications SET next_attempt_at = ?1 WHERE state = 'pending' AND next_attempt_at > ?2`,
 		`UPDATE notification_channels SET retry_at = ?1 WHERE retry_at > ?2`,
 	} {

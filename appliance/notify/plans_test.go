@@ -20,7 +20,8 @@ func TestPlansOfNotifications(t *testing.T) {
 	t.Parallel()
 	db := storetest.Open(t)
 	want := map[string][]string{
-		"next group": {"SEARCH notification_groups USING COVERING INDEX notification_groups_due"},
+		"next group": {"MERGE (UNION ALL)", "LEFT", "SCAN notification_groups USING COVERING INDEX notification_groups_due",
+			"RIGHT", "SCAN notification_unnamed USING COVERING INDEX notification_unnamed_due"},
 		"due groups": {"SEARCH g USING INDEX notification_groups_due (due_at<?)", "SEARCH r USING INTEGER PRIMARY KEY (rowid=?)",
 			"SEARCH p USING INTEGER PRIMARY KEY (rowid=?)"},
 		"groups of a rule": {"SEARCH notification_groups USING COVERING INDEX sqlite_autoindex_notification_groups_1 (rule_no=?)"},

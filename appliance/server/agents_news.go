@@ -42,6 +42,9 @@ func (p *agents) onNamedLate(tx *store.Tx, again []task.FailedTask) error {
 func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*failure.Group) error {
 	for i, g := range groups {
 		if g.State == failure.Ignored { // nobody is told of what people chose to ignore
+			if err := p.notify.OnFailureIgnored(tx, failed[i]); err != nil {
+				return err
+			}
 			continue
 		}
 		key, id := g.Fingerprint, g.ID
@@ -51,7 +54,7 @@ func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*f
 		if failed[i].TaskName == "" {
 			id = uuid.Nil // the group goes away if the name still comes
 		}
-		isNews := g.IsNews && failed[i].Before == nil && slices.Index(groups, g) == i
+		isNews := g.IsNews && slices.Index(groups, g) == i
 		if err := p.notify.OnTaskFailed(tx, failed[i], key, id, isNews); err != nil {
 			return err
 		}
