@@ -3,10 +3,15 @@
 package e2e
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
@@ -68,4 +73,32 @@ func TestInteropBeat(t *testing.T) {
 		r.rest("GET", "/projects/default/registered-tasks", nil, &registered)
 		return len(registered) > 0 && registered[0] == shape.RegisteredTask{Engine: "celery", Name: "app.add", Workers: 1}, registered
 	})
+}
+
+func TestInteropBeatEntriesAreDueWhenCeleryRunsThem(t *testing.T) {
+	t.Parallel()
+	tools := findTools(t)
+	out, err := runProgram(t.Context(), nil, tools.python, "-B", filepath.Join(tools.source, "beat_forms.py"))
+	var forms []struct {
+		Expression string
+		Runs       []time.Time
+	}
+	if err != nil || json.Unmarshal(out, &forms) != nil || len(forms) == 0 {
+		t.Fatalf("%v: %.2000s", err, out)
+	}
+	for _, form := range forms {
+		entry := schedule.Schedule{Scheduler: "celery-beat", ReportedBy: new(uuid.New()),
+			Spec: schedule.Spec{Kind: schedule.Cron, Expression: form.Expression, Timezone: "UTC", DayRule: schedule.BothDays}}
+		timing, err := entry.Timing()
+		if err != nil {
+			t.Errorf("%q: %v", form.Expression, err)
+			continue
+		}
+		for i, want := range form.Runs[1:] {
+			got, _ := timing.Next(form.Runs[i])
+			if !got.Equal(want) {
+				t.Errorf("%q after %v: due at %v, but Celery runs it at %v", form.Expression, form.Runs[i], got, want)
+			}
+		}
+	}
 }

@@ -91,6 +91,9 @@ func scheduleState(v *shape.Schedule) string {
 	if v.OverdueSince != nil {
 		return "overdue"
 	}
+	if v.Unmonitored {
+		return "enabled (not monitored)"
+	}
 	return cli.EnabledText(v.IsEnabled)
 }
 

@@ -35,7 +35,7 @@ type scheduleFile struct {
 // printedOnly are the fields of a printed schedule that tell its state and cannot be set.
 var printedOnly = []string{"id", "project_id", "last_run_at", "next_run_at", "total_runs", "consecutive_failures", "skipped_slots_24h",
 	"disabled_reason", "created_at", "updated_at", "misfires", "fire", "warnings", "notes", "command_id", "pending", "reported_by",
-	"last_task_state", "last_task_lost", "expected_by", "overdue_since"}
+	"last_task_state", "last_task_lost", "expected_by", "unmonitored", "overdue_since"}
 
 // readSchedules reads a file of schedules, or stdin for "-".
 func readSchedules(o *cli.Options, path string) (*scheduleFile, error) {

@@ -111,6 +111,7 @@ func showSchedule(s *schedule.Shown) shape.Schedule {
 		ReportedBy: maybeID(s.ReportedBy), LastTaskState: s.LastTaskState, LastTaskLost: s.LastTaskLost, OverdueSince: maybe(s.OverdueAt)}
 	if !s.Ours() {
 		out.ExpectedBy = maybe(s.DueAt)
+		out.Unmonitored = s.IsEnabled && s.Unmonitored(s.At)
 	}
 	return out
 }

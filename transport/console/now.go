@@ -185,7 +185,9 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		l.URL = url("agents", l.ID)
 	case "schedule":
 		l.leadTo("See why", url("schedules", l.ID))
-		offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
+		if l.Trigger == "circuit_breaker" { // an overdue schedule is enabled already
+			offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
+		}
 	case "project": // its lost or orphaned tasks
 		l.leadTo("View tasks", query(url("tasks"), "state", strings.TrimPrefix(l.Trigger, "task_")))
 	case "rule":

@@ -25,6 +25,8 @@ func (r scheduleRun) State() runState {
 	switch {
 	case r.TaskLost:
 		return runState{Word: task.Lost}
+	case r.TaskExpired:
+		return runState{Word: "expired"}
 	case r.TaskState != nil:
 		return runState{Word: cmp.Or(taskOutcomes[*r.TaskState], *r.TaskState)}
 	case r.Held:

@@ -103,3 +103,32 @@ func TestScheduleEditorNamesTheKindOfATiming(t *testing.T) {
 		is(http.StatusUnprocessableEntity, "“At a fixed interval”. Cron:").lacks("five fields")
 	v.fillIn(editor, "kind", "interval").shows("Saved often")
 }
+
+func TestSchedulesSayWhatBecameOfThem(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.Mint("web")
+	create := func(name, kind, expression string) (made shape.Schedule) {
+		s.Do("POST", "/projects/default/schedules", map[string]any{"name": name, "engine": "celery", "task_name": "t", "kind": kind,
+			"expression": expression, "scheduler": "celery-beat"}, http.StatusCreated, &made)
+		return made
+	}
+	hourly := create("hourly", "interval", "3600")
+	s.Stop()
+	now := s.Now().UnixMicro()
+	s.Write(`UPDATE schedules SET seen_at = ?1, due_at = ?1, overdue_at = ?1`, now)
+	s.Write(`INSERT INTO tasks (id, project_no, engine, task_id, name, priority, state, created_at, updated_at)
+		VALUES (randomblob(16), 1, 'celery', 'late', 'other', 'normal', 'revoked', ?1, ?1)`, now)
+	s.Write(`INSERT INTO events (id, project_no, agent_no, task_no, engine, task_id, kind, occurred_at, time_replaced, payload)
+		SELECT randomblob(16), 1, 1, task_no, engine, task_id, 'task.revoked', ?1, 0, '{"expired":true}' FROM tasks`, now)
+	s.Write(`INSERT INTO fires (id, fire_id, schedule_no, project_no, origin, status, scheduled_for, fired_at, acked_at, finished_at, task_id)
+		SELECT randomblob(16), randomblob(16), schedule_no, 1, 'trigger', 'acked_success', ?1, ?1, ?1, ?1, 'late' FROM schedules`, now)
+	s.Restart()
+
+	v := signedIn(t, s, "operator")
+	v.get("/").shows("hourly is overdue", "See why").lacks("Enable")
+	v.get("/p/default/schedules/" + hourly.ID).shows("expired").lacks("cancelled")
+	v.get("/p/default/schedules").lacks("not monitored")
+	create("dusk", "solar", "sunset")
+	v.get("/p/default/schedules").shows("not monitored")
+}

@@ -275,6 +275,9 @@ func (f *Fire) outcome() string {
 	if f.TaskLost {
 		return "Task " + *f.TaskID + " is lost: it started, but its worker no longer runs it."
 	}
+	if f.TaskExpired {
+		return "Task " + *f.TaskID + " expired before a worker could start it."
+	}
 	switch state := optional.Value(f.TaskState); state {
 	case "":
 		return "There is no report on task " + *f.TaskID + " from a worker."

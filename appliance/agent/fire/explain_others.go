@@ -84,10 +84,10 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
 	switch {
 	case s.Ours() || !s.IsEnabled || s.DueAt != nil:
+	case s.Unmonitored(now):
+		e.say("Signalbox cannot compute its timing, so a run that does not come raises no alert.")
 	case s.SeenAt == nil:
 		e.say("No worker has reported its task yet. Once one has, a run that does not come raises an alert.")
-	case s.Kind != schedule.Clocked && s.ExpectedAfter(now) == nil:
-		e.say("Signalbox cannot compute its timing, so a run that does not come raises no alert.")
 	}
 	if w := unowned(s.Scheduler, agents); !s.Ours() && w != "" {
 		e.Sentences.Add(w)

@@ -40,8 +40,8 @@ type Fire struct {
 	Sent         bool    // it has failed, and its command had been sent to an agent: it may have run all the same
 	TaskID       *string // of the task that was submitted; nil: not known
 	// TaskState and TaskError are that task's; nil until a worker has reported it, and after its retention.
-	TaskState, TaskError *string
-	TaskLost             bool
+	TaskState, TaskError  *string
+	TaskLost, TaskExpired bool
 }
 
 // Foreign reports whether another scheduler sent the task, so that the run is known only from its worker's report.

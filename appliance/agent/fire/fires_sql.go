@@ -18,7 +18,7 @@ const fireColumns = `f.fire_no, f.id, f.fire_id, f.schedule_no, s.id, s.name, f.
 	f.status = 'buffered' AND EXISTS (SELECT 1 FROM pending_fires h WHERE h.fire_no = f.fire_no AND h.on_hold),
 	f.status = 'failed' AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = f.command_no),
 	f.task_id, (SELECT t.state` + taskOfFire + `), (SELECT substr(t.exception, 1, 500)` + taskOfFire + `),
-	EXISTS (SELECT 1` + taskOfFire + ` AND ` + task.SQLLost + `)`
+	EXISTS (SELECT 1` + taskOfFire + ` AND ` + task.SQLLost + `), EXISTS (SELECT 1` + taskOfFire + ` AND ` + task.SQLIsExpired + `)`
 
 const taskOfFire = ` FROM tasks t WHERE t.project_no = f.project_no AND t.engine = s.engine AND t.task_id = f.task_id`
 
@@ -38,7 +38,7 @@ func (r *fireRow) dest() []any {
 	f := &r.f
 	return []any{&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &r.slot,
 		&f.CommandNo, &r.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &r.acked, &f.LatencyMS, &r.finished,
-		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.TaskID, &f.TaskState, &f.TaskError, &f.TaskLost}
+		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.TaskID, &f.TaskState, &f.TaskError, &f.TaskLost, &f.TaskExpired}
 }
 
 func (r *fireRow) fire() Fire {

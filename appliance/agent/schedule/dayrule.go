@@ -48,7 +48,7 @@ func (s *Schedule) Notes(now time.Time) (notes term.Sentences) {
 		return nil
 	}
 	fields := strings.Fields(s.Expression)
-	if checkLists(s.Expression) != nil {
+	if !s.fromBeat() && checkLists(s.Expression) != nil {
 		notes = append(notes, w.withNextRuns(now, term.Say("The expression has a list with an empty entry and is read as %d fields; "+
 			"write it without that entry.", len(fields))))
 	}

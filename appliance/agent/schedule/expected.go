@@ -47,6 +47,10 @@ func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
 		}
 		return new(seen.Add(every))
 	}
+	every, isInterval := beatInterval(s.Expression)
+	if isInterval && s.fromBeat() {
+		return new(seen.Add(every))
+	}
 	t, err := s.Timing()
 	if err != nil || s.Kind != Cron {
 		return nil
@@ -69,6 +73,11 @@ func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
 		longest += time.Hour
 	}
 	return new(seen.Add(longest))
+}
+
+// Unmonitored reports whether a missing run of another scheduler would go unnoticed, because nothing says when it is due.
+func (s *Schedule) Unmonitored(now time.Time) bool {
+	return !s.Ours() && s.DueAt == nil && s.ExpectedAfter(now) == nil
 }
 
 // WhyOverdue says what is known of an overdue schedule, and where to look.

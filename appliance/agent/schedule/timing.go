@@ -31,7 +31,14 @@ func (s *Schedule) Timing() (Timing, error) {
 	}
 	switch s.Kind {
 	case Cron:
-		return parseCron(s.Expression, s.DayRule, loc)
+		if !s.fromBeat() {
+			return parseCron(s.Expression, s.DayRule, loc)
+		}
+		crontab, ok := beatCrontab(s.Expression)
+		if !ok {
+			return nil, malformed("an entry of Celery beat", "must have the five arguments of crontab()")
+		}
+		return parseCron(crontab, s.DayRule, loc)
 	case Interval:
 		every, err := parseInterval(s.Expression)
 		if err != nil {

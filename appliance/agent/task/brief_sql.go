@@ -24,7 +24,7 @@ THEN CAST(e.payload ->> 'exception_message' AS TEXT) END FROM events e WHERE e.t
 	sqlRuntime = `coalesce(t.runtime_ms, CASE WHEN t.finished_at >= t.started_at THEN (t.finished_at - t.started_at) / 1000 END)`
 
 	sqlBrief = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, coalesce(t.worker_name, ''), ` + sqlException + `,
-` + sqlRuntime + `, t.received_at, t.started_at, t.created_at, ` + SQLArguments + `, ` + sqlRunning + `, ` + sqlIsExpired + ` FROM tasks t`
+` + sqlRuntime + `, t.received_at, t.started_at, t.created_at, ` + SQLArguments + `, ` + sqlRunning + `, ` + SQLIsExpired + ` FROM tasks t`
 )
 
 func scanBrief(row *store.Row) (b Brief, err error) {

@@ -127,7 +127,7 @@ func relinkEvents(tx *store.Tx, from, to int64) error {
 
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
 t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
-t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + sqlIsExpired + `
+t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + SQLIsExpired + `
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
 // MatchTasks adds the conditions of a filter.

@@ -11,7 +11,8 @@ OR EXISTS (SELECT 1 FROM tasks s WHERE s.project_no = t.project_no AND s.root_ta
 const sqlExpired = `iif(t.state = 'revoked', (SELECT max(iif(json_valid(e.payload), json_type(e.payload, '$.expired') = 'true', NULL))
 FROM events e WHERE e.task_no = t.task_no AND e.kind = 'task.revoked'), NULL)`
 
-const sqlIsExpired = `coalesce(` + sqlExpired + `, 0)`
+// SQLIsExpired holds when the task t is known to have been revoked because it expired.
+const SQLIsExpired = `coalesce(` + sqlExpired + `, 0)`
 
 // stepAndExpiry reads SQLIsStep and sqlExpired of a task.
 func stepAndExpiry(tx store.Reader, taskNo int64) (isStep bool, expired *bool, err error) {

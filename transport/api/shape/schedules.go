@@ -30,6 +30,7 @@ type Fire struct {
 	TaskID       *string `json:"task_id" doc:"The task that it submitted"`
 	TaskState    *string `json:"task_state" doc:"How the run went: that task's state. Null without a report from a worker"`
 	TaskLost     bool    `json:"task_lost,omitempty" doc:"That task is lost; its state stays started"`
+	TaskExpired  bool    `json:"task_expired,omitempty" doc:"That task was revoked because it expired"`
 	TaskError    *string `json:"task_error" doc:"The beginning of that task's exception; needs tasks:read"`
 }
 
@@ -122,6 +123,7 @@ type Schedule struct {
 	LastTaskState       *string         `json:"last_task_state" doc:"The task_state of its newest run"`
 	LastTaskLost        bool            `json:"last_task_lost,omitempty" doc:"The task_lost of its newest run"`
 	ExpectedBy          *Time           `json:"expected_by" doc:"When another scheduler should have sent the next run"`
+	Unmonitored         bool            `json:"unmonitored,omitempty" doc:"Its timing cannot be computed, so a missing run raises no alert"`
 	OverdueSince        *Time           `json:"overdue_since" doc:"Set while its runs have stopped coming"`
 }
 
