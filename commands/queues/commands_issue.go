@@ -234,9 +234,22 @@ func waitFor(ctx context.Context, o *cli.Options, s *cli.Scope, c cli.Record[sha
 	return outcome(c.V, timeout)
 }
 
-// awaitCommand follows a command until it has ended or ctx has. The row is read again each time the stream has been opened: what
-// happened before that the stream does not tell.
+// awaitCommand follows a command until it has ended or ctx has. If the server replaces it, c becomes the replacement.
 func awaitCommand(ctx context.Context, o *cli.Options, s *cli.Scope, c *cli.Record[shape.Command]) error {
+	if err := awaitEnd(ctx, o, s, c); err != nil || c == nil {
+		return err
+	}
+	fallback, err := findFallback(ctx, s, c.V)
+	if err != nil || fallback == nil {
+		return err
+	}
+	o.Out.Say("Celery has not kept the arguments; command %s retries with the recorded ones", fallback.V.ID)
+	*c = *fallback
+	return awaitEnd(ctx, o, s, c)
+}
+
+// awaitEnd reads the row again each time the stream has been opened: what happened before that the stream does not tell.
+func awaitEnd(ctx context.Context, o *cli.Options, s *cli.Scope, c *cli.Record[shape.Command]) error {
 	if c == nil || c.V.Terminal() || ctx.Err() != nil {
 		return nil
 	}

@@ -51,6 +51,7 @@ func mustRequire(cmd *cobra.Command, names ...string) {
 type retryFlags struct {
 	args, kwargs cli.JSONFlag
 	delay        time.Duration
+	recorded     bool
 }
 
 func (f *retryFlags) add(cmd *cobra.Command) {
@@ -58,11 +59,15 @@ func (f *retryFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(&f.args, "args", "positional arguments instead of the original ones; needs --kwargs too")
 	cmd.Flags().Var(&f.kwargs, "kwargs", "keyword arguments instead of the original ones; needs --args too")
 	cli.DurationVar(cmd.Flags(), &f.delay, "delay", 0, "run it this much later, whole seconds up to 24h")
+	cmd.Flags().BoolVar(&f.recorded, "recorded-arguments", false,
+		"if Celery has not kept the task's arguments, use the recorded ones unless they are masked or truncated")
 	cmd.MarkFlagsRequiredTogether("args", "kwargs")
+	cmd.MarkFlagsMutuallyExclusive("args", "recorded-arguments")
 }
 
 func (f *retryFlags) fill(cmd *cobra.Command, body *shape.RetryTask) error {
 	body.OverrideArgs, body.OverrideKwargs = f.args.Raw, f.kwargs.Raw
+	body.RecordedArguments = f.recorded
 	if cmd.Flags().Changed("delay") {
 		if f.delay < 0 || f.delay > 24*time.Hour || f.delay%time.Second != 0 {
 			return cli.Usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))

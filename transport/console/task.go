@@ -177,7 +177,7 @@ func (view *taskView) lead() string {
 
 // argumentsGone stands in for the agent's error, which speaks of fields of the protocol.
 const argumentsGone = "Celery did not keep this task’s arguments, so they have to be entered to retry it. " +
-	"Set result_extended = True in your Celery app to keep them from now on."
+	command.WhenArgumentsAreKept + "."
 
 // retrier names the rule, user or key behind a retry.
 func retrier(r *shape.TaskRetry) string {

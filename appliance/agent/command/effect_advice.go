@@ -14,8 +14,8 @@ const bulkNeedsIDs = "the agent retries only the tasks named in filter.task_ids;
 var errorAdvice = [...]struct{ part, advice string }{
 	{"arq abort was not confirmed", "an arq worker aborts jobs only with allow_abort_jobs = True"},
 	{"arq did not confirm", "an arq worker aborts jobs only with allow_abort_jobs = True, and only those that have not ended"},
-	{"could not resolve task name", "Celery keeps a task's name and arguments only with result_extended = True"},
-	{"did not store the original arguments", "for a task that has not ended, such as a lost one, Celery also needs task_track_started = True"},
+	{"could not resolve task name", WhenArgumentsAreKept},
+	{"did not store the original arguments", WhenArgumentsAreKept},
 	{"requires an explicit task_ids list", bulkNeedsIDs},
 	{"purge confirm_token missing or stale", "if this is Dramatiq 2.2 on Redis, its agent counts each message twice"},
 	{"no engine adapter registered for None", "the agent runs several engines, or none: name the engine"},

@@ -19,6 +19,10 @@ import (
 // fieldRecorded is the field of a retry that allows it.
 const fieldRecorded = "recorded_arguments"
 
+// WhenArgumentsAreKept names every condition, because no agent reports which of them is not met.
+const WhenArgumentsAreKept = "Celery keeps a task's arguments only with result_extended = True and without ignore_result, until " +
+	"result_expires; for a task that has not ended, such as a lost one, it also needs task_track_started = True"
+
 // LacksArguments reports whether an agent's error says that it queued nothing because the original arguments are gone.
 func LacksArguments(errText string) bool {
 	return strings.Contains(errText, "did not store the original arguments")

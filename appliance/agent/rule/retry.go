@@ -134,11 +134,8 @@ func (t turn) retryRefused(cmd command.Command) error {
 		return t.fail("the agent could not retry it" + clause(": ", text))
 	}
 	const lacks = "Celery has not kept the task's arguments"
-	if settings := "result_extended"; !t.rule.RecordedArguments {
-		if t.rule.Trigger == TaskLost {
-			settings += " and task_track_started"
-		}
-		return t.fail(lacks + ": set " + settings + ", or let the rule use recorded_arguments")
+	if !t.rule.RecordedArguments {
+		return t.fail(lacks + ", and the rule does not use recorded_arguments. " + command.WhenArgumentsAreKept)
 	}
 	if why, err := t.settled(); err != nil {
 		return err
