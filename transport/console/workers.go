@@ -177,6 +177,11 @@ type workerData struct {
 	MayAdd, MayRemove bool // a queue
 }
 
+// RunsAllStarted reports whether the tasks that it has started and not ended may all be running.
+func (d *workerData) RunsAllStarted() bool {
+	return d.State == "online" && !slices.ContainsFunc(d.Started.Items, func(t shape.Task) bool { return t.LostAt != nil || t.Orphaned })
+}
+
 func workerPage(v *visit) (*page, error) {
 	w, err := v.findWorker()
 	if err != nil {

@@ -199,3 +199,16 @@ func TestQueuePages(t *testing.T) {
 		secret.PurgeToken(m.ProjectSecret, "mail", 12))
 	d.issued(admin.post(purge, "agent_id", agent, "confirm", "mail", "force", "true"), "purge_queue", `"force":true`)
 }
+
+func TestALostTaskIsNotListedAsRunning(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	m := s.Mint("web")
+	d := deployment{t, s, s.CeleryWorker(m, "zeta")}
+	d.report(d.ended("started", "pdf.render", "zeta", 0))
+	s.Stop()
+	s.Write(`UPDATE tasks SET lost_run = started_at, lost_at = started_at, lost_reason = 'worker_restarted'`)
+	s.Restart()
+	s.CeleryWorker(m, "zeta")
+	signedIn(t, s, "viewer").get("/p/default/workers/zeta").shows("Tasks without a result", "pdf.render").lacks("Running tasks")
+}
