@@ -47,6 +47,15 @@ func (a *Agent) VersionStatus(known string) string {
 	return VersionCurrent
 }
 
+// VersionBefore reports whether an agent's software is known to be older than major.minor.
+func VersionBefore(version string, major, minor int) bool {
+	itsMajor, itsMinor, ok := majorMinor(version)
+	if !ok || strings.HasPrefix(version, "0.0.0") {
+		return false
+	}
+	return itsMajor < major || itsMajor == major && itsMinor < minor
+}
+
 // majorMinor reads the first two numbers of a version such as "1.13.0", "v1.13" or "1.13.0rc1".
 func majorMinor(v string) (major, minor int, ok bool) {
 	first, rest, found := strings.Cut(strings.TrimPrefix(v, "v"), ".")

@@ -15,10 +15,10 @@ import (
 
 // slot is a connection of an agent.
 type slot struct {
-	no        int64 // 0: none
-	pid       *int64
-	web       bool
-	startedAt time.Time // by the agent's clock; zero: not reported
+	no          int64 // 0: none
+	pid         *int64
+	listsOthers bool      // it may describe other processes as fully as a worker describes itself
+	startedAt   time.Time // by the agent's clock; zero: not reported
 }
 
 // binding is how a stored worker relates to a slot.
@@ -71,7 +71,7 @@ func (d *WorkerDetails) detailed() bool { return d.Queues != nil || d.Active != 
 // processes and workers all have pid 1.
 func (s slot) ownWorker(listed []WorkerDetails) (own *WorkerDetails) {
 	for i := range listed {
-		if d := &listed[i]; !s.web && d.detailed() && samePID(d.PID, s.pid) {
+		if d := &listed[i]; !s.listsOthers && d.detailed() && samePID(d.PID, s.pid) {
 			if own != nil {
 				return nil
 			}

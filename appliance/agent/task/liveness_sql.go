@@ -11,8 +11,13 @@ func selectSlot(tx store.Reader, p agent.Peer) (s slot, err error) {
 	if p.Worker == "" {
 		return s, nil
 	}
-	err = tx.QueryRow(`SELECT agent_worker_no, pid, role IS 'web', started_at FROM agent_workers WHERE agent_no = ? AND worker_id = ?`,
-		p.AgentNo, p.Worker).Scan(&s.no, &s.pid, &s.web, &s.startedAt)
+	var web bool
+	var version string
+	err = tx.QueryRow(`SELECT w.agent_worker_no, w.pid, w.role IS 'web', w.started_at, coalesce(a.agent_version, '')
+FROM agent_workers w JOIN agents a USING (agent_no) WHERE w.agent_no = ? AND w.worker_id = ?`,
+		p.AgentNo, p.Worker).Scan(&s.no, &s.pid, &web, &s.startedAt, &version)
+	// The role proves little: with z4j-django installed, workers announce "web" too. Since 1.8 only a worker sends details.
+	s.listsOthers = web && agent.VersionBefore(version, 1, 8)
 	return s, store.NoRowIsZero(err)
 }
 

@@ -171,16 +171,24 @@ func TestOthersDoNotReviveAWorker(t *testing.T) {
 }
 
 func TestWhichHeartbeatBinds(t *testing.T) {
+	asWeb := func(version string) func(*process) {
+		return func(p *process) {
+			p.hello.WorkerRole, p.hello.AgentVersion = "web", version
+			p.connect()
+		}
+	}
 	for name, c := range map[string]struct {
 		change        func(*process)
 		details, want string
 	}{
-		"its own":       {nil, ownDetails("w", 7), "w online"},
-		"another pid":   {nil, ownDetails("w", 8), "w online unbound"},
-		"stats only":    {nil, `{"w":{"stats":{"pid":7}}}`, "w online unbound"},
-		"one pid twice": {nil, `{"v":{"stats":{"pid":7},"active":[]},"w":{"stats":{"pid":7},"active":[]}}`, "v online unbound | w online unbound"},
-		"web process":   {func(p *process) { p.hello.WorkerRole = "web"; p.connect() }, ownDetails("w", 7), "w online unbound"},
-		"long-poll":     {func(p *process) { p.peer.Transport, p.peer.Worker = agent.LongPoll, "" }, ownDetails("w", 7), "w online unbound"},
+		"its own":         {nil, ownDetails("w", 7), "w online"},
+		"another pid":     {nil, ownDetails("w", 8), "w online unbound"},
+		"stats only":      {nil, `{"w":{"stats":{"pid":7}}}`, "w online unbound"},
+		"one pid twice":   {nil, `{"v":{"stats":{"pid":7},"active":[]},"w":{"stats":{"pid":7},"active":[]}}`, "v online unbound | w online unbound"},
+		"under Django":    {asWeb("1.13.0"), ownDetails("w", 7), "w online"},
+		"web process":     {asWeb("1.13.0"), `{"w":{"stats":{"pid":7}}}`, "w online unbound"},
+		"old web process": {asWeb("1.7.0"), ownDetails("w", 7), "w online unbound"},
+		"long-poll":       {func(p *process) { p.peer.Transport, p.peer.Worker = agent.LongPoll, "" }, ownDetails("w", 7), "w online unbound"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newFleetRig(t)
