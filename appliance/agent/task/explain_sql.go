@@ -16,16 +16,18 @@ func workersAreObserved(tx store.Reader, projectNo int64) (observed bool, err er
 }
 
 // queuesWithNamelessWorkers finds, in the newest events, the queues whose tasks run although no worker is named: some engines
-// never name one.
+// never name one. The event counts too, because a task that failed before it started has no worker of its own.
 func queuesWithNamelessWorkers(tx store.Reader, projectNo int64) (queueSet, error) {
 	return store.All(tx, func(row *store.Row) (rowKey, error) {
 		var engine, queue string
 		err := row.Scan(&engine, &queue)
 		return rowKey{engine, queue}, err
 	}, `SELECT DISTINCT t.engine, coalesce(t.queue, '') FROM
-		(SELECT task_no, kind FROM events WHERE project_no = ? AND occurred_at > ? ORDER BY occurred_at DESC LIMIT 500) e
+		(SELECT event_no, task_no, kind FROM events WHERE project_no = ? AND occurred_at > ? ORDER BY occurred_at DESC LIMIT 500) e
 		CROSS JOIN tasks t ON t.task_no = e.task_no
-		WHERE e.kind IN ('task.started', 'task.succeeded', 'task.failed') AND t.worker_name IS NULL`, projectNo, tx.Now().Add(-workerSilence))
+		WHERE e.kind IN ('task.started', 'task.succeeded', 'task.failed') AND t.worker_name IS NULL
+		AND NOT EXISTS (SELECT 1 FROM events n WHERE n.event_no = e.event_no AND iif(json_valid(n.payload), n.payload ->> 'worker' <> '', 0))`,
+		projectNo, tx.Now().Add(-workerSilence))
 }
 
 // news is the newest event of a task, and the agent that sent it.
