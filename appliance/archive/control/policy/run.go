@@ -20,8 +20,8 @@ const (
 	restEach = 10 * time.Millisecond
 	// slice is how many items one transaction adds or drops.
 	slice = 250
-	// tellEvery is the least time between two messages about one policy.
-	tellEvery = day
+	// tellEvery is the least time between two messages about one policy. Trouble that returns sooner is reported then.
+	tellEvery = time.Hour
 )
 
 // Run carries out the enabled policies until ctx ends.
