@@ -20,7 +20,8 @@ NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
 
 # `make test` leaves these packages out: nearly each of their tests starts a whole server or daemon, or in the last one loads
 # Go's type checker. Elsewhere they start first.
-SLOW_PACKAGES := ./appliance/e2e/... ./commands ./transport/console ./appliance/archive/daemon/work ./appliance/appliancetest/typecheck
+SLOW_PACKAGES := ./appliance/e2e/... ./commands ./transport/console ./appliance/archive/daemon/work ./appliance/ops/recovery/rebuild \
+  ./appliance/appliancetest/typecheck
 with_tests     = $(shell $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $1)
 
 # Which tests run, and for how long.
