@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/store"
 )
 
 const (
@@ -119,6 +120,23 @@ func (g openFailure) recovery(s successCounter, now time.Time) (r recovery, err 
 	before, err := s.Between(g.task, g.lastAt, then)
 	r.recent = before < needed || then.Sub(g.lastAt) < recoveryQuiet
 	return r, err
+}
+
+// HadRecovered reports whether a group that has just failed again was listed as recovered until then.
+func HadRecovered(tx store.Reader, group *failure.Group, failedAt time.Time) (bool, error) {
+	if group.FailedBefore.IsZero() || failedAt.Sub(group.FailedBefore) < recoveryQuiet {
+		return false, nil
+	}
+	g := openFailure{task: group.TaskName, fingerprint: group.Fingerprint, lastAt: group.FailedBefore}
+	if err := g.readRecent(tx, group.No); err != nil {
+		return false, err
+	}
+	successes, err := trend.ReadSuccesses(tx, group.ProjectNo, g.recentFrom)
+	if err != nil {
+		return false, err
+	}
+	r, err := g.recovery(successes, failedAt)
+	return r.recovered, err
 }
 
 func (g openFailure) concern(weight int64) Concern {

@@ -36,6 +36,13 @@ func selectOpenFailures(tx store.Reader, projectNo int64) ([]openFailure, error)
 	}, sqlOpenFailures, projectNo, recentFailures)
 }
 
+// readRecent reads the group's latest failures up to lastAt.
+func (g *openFailure) readRecent(tx store.Reader, groupNo int64) error {
+	return tx.QueryRow(`SELECT count(*), coalesce(min(occurred_at), ?2) FROM (SELECT occurred_at FROM failures
+		WHERE failure_group_no = ?1 AND occurred_at <= ?2 ORDER BY occurred_at DESC LIMIT ?3)`,
+		groupNo, g.lastAt, recentFailures).Scan(&g.recent, &g.recentFrom)
+}
+
 // awaitedAgent is an agent with its pending commands, and the oldest of them.
 type awaitedAgent struct {
 	id, oldest                     uuid.UUID

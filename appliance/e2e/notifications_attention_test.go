@@ -111,6 +111,30 @@ func TestOneRuleCoversLaterProjectsWithoutAFlood(t *testing.T) {
 	r.got("ops", first, "[later] task d failed")
 }
 
+func TestAFailureThatReturnsAfterARecoveryIsNews(t *testing.T) {
+	r, clock := newAlertRig(t)
+	r.channel("ops", "local", "needs_attention")
+	ends := func(kind, name string) {
+		agent := r.Mint(uuid.NewString())
+		send(t, dial(t, agent.Config), batchID(), agentclient.AppendEventBatch(nil, []agentclient.Event{{ID: uuid.New(), Kind: kind,
+			Engine: "celery", TaskID: uuid.NewString(), OccurredAt: r.Now(), Data: fmt.Sprintf(`{"exception":"ValueError","task_name":%q}`, name)}}))
+		r.Revoke(agent)
+	}
+	for _, name := range []string{"fixed", "broken"} {
+		ends("task.failed", name)
+		clock.By(6 * time.Minute)
+	}
+	r.got("ops", "task fixed failed", "task broken failed")
+	ends("task.succeeded", "fixed")
+	clock.By(6 * time.Minute)
+	ends("task.failed", "broken")
+	ends("task.failed", "fixed")
+	r.Eventually("a third alert", func() bool { return len(r.subjects("ops")) == 3 })
+	if got := r.subjects("ops")[2]; got != "[default] task fixed failed: ValueError" {
+		t.Errorf("the third alert is %q", got)
+	}
+}
+
 func TestOneRuleSendsOnlyWhatItsOwnersMayRead(t *testing.T) {
 	r, _ := newAlertRig(t)
 	r.apiKey("leaver", "local", `"role":"admin"`)

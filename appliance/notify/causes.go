@@ -14,6 +14,11 @@ import (
 
 const unnamedTask = "unknown"
 
+// HasCatchAll reports whether a rule of either kind may have the trigger NeedsAttention.
+func (s *Service) HasCatchAll() bool {
+	return s.index.stale.Load() || len(s.index.current()[indexKey{0, NeedsAttention}]) > 0 || s.automates(string(NeedsAttention))
+}
+
 // OnTaskFailed collects a failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
 // name. group is the id of its failure group, or uuid.Nil when it has none of its own. isNews marks the failure that starts a
 // problem, which alone reaches catch-alls.
@@ -36,8 +41,7 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string,
 			formerName = cmp.Or(f.Before.TaskName, unnamedTask)
 		}
 	}
-	catchAll := len(rules[indexKey{0, NeedsAttention}]) > 0 || s.automates(string(NeedsAttention))
-	if len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 && !(isNews && catchAll) {
+	if len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 && !(isNews && s.HasCatchAll()) {
 		return nil
 	}
 	if groupKey == "" {

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/attention"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -54,12 +55,26 @@ func (p *agents) showToRules(tx *store.Tx, failed []task.FailedTask, groups []*f
 		if failed[i].TaskName == "" {
 			id = uuid.Nil // the group goes away if the name still comes
 		}
-		isNews := g.IsNews && slices.Index(groups, g) == i
+		isNews, err := p.isNews(tx, g, &failed[i], slices.Index(groups, g) == i)
+		if err != nil {
+			return err
+		}
 		if err := p.notify.OnTaskFailed(tx, failed[i], key, id, isNews); err != nil {
 			return err
 		}
 	}
 	return p.rules.OnFailures(tx, failed, groups)
+}
+
+// isNews reports whether a failure begins a problem. Of a group's failures in one transaction only the first can.
+func (p *agents) isNews(tx *store.Tx, g *failure.Group, f *task.FailedTask, first bool) (bool, error) {
+	if !first || g.IsNews {
+		return first, nil
+	}
+	if !p.notify.HasCatchAll() { // nobody else asks, and the answer takes a read of the trends
+		return false, nil
+	}
+	return attention.HadRecovered(tx, g, f.OccurredAt)
 }
 
 // timedOutCommands collects commands that had no result in time.

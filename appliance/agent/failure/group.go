@@ -45,6 +45,8 @@ type Group struct {
 
 	// IsNews is set by a Recorder alone: the failures began the group, reopened it, or ended a quiet day.
 	IsNews bool
+	// FailedBefore is set by a Recorder alone: when the group had last failed until then. It is zero for a new group.
+	FailedBefore time.Time
 }
 
 // CatchAll reports whether the group takes what lies beyond the cap of groups.

@@ -201,6 +201,7 @@ func (c *counted) addTo(tx *store.Tx, head *Head) error {
 	}
 	c.group.No, c.group.ID, c.group.State = head.No, head.ID, head.State
 	c.group.IsNews = change.Reopen || c.last.Sub(head.LastSeen) >= quietFor
+	c.group.FailedBefore = head.LastSeen
 	if change.Reopen {
 		c.group.State = Open
 	}
