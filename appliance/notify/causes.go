@@ -163,5 +163,9 @@ func outageBehindSchedule(tx store.Reader, t Trigger, projectNo int64, f schedul
 	if err != nil || len(causes) > 0 || t != ScheduleOverdue {
 		return causes, err
 	}
+	causes, err = outageOfBroker(tx, projectNo, f.engine)
+	if err != nil || len(causes) > 0 {
+		return causes, err
+	}
 	return outageOfQueue(tx, projectNo, f.engine, f.queue)
 }

@@ -120,6 +120,21 @@ func TestAnEffectNotifiesOnlyIfItOutlastsItsCause(t *testing.T) {
 	}
 }
 
+func TestAnUnreachableBrokerExplainsAnOverdueScheduleForADay(t *testing.T) {
+	g := newOutageRig(t, notify.ScheduleOverdue)
+	g.rule("broker", notify.BrokerUnreachable, "", time.Minute, g.informed)
+	g.online(g.peer)
+	g.write(`UPDATE workers SET state = 'online'`)
+	g.write(`INSERT INTO brokers VALUES (?1, ?2, 'celery', 'redis', 'redis://mq:6379/0', x'', '{}', 1, ?3, 'is down', '', ?3, 1, ?3, ?3)`,
+		g.subject, g.project.No, g.clock.Now())
+	g.update(g.overdue)
+	g.wait(20)
+	g.want(0, 1, 1)
+	g.clock.Advance(notify.CauseLifetime)
+	g.wait(10)
+	g.want(1, 1, 0)
+}
+
 func TestADeadWorkerExplainsForADay(t *testing.T) {
 	g := newOutageRig(t, notify.ScheduleOverdue)
 	g.rule("workers", notify.WorkerOffline, "", time.Minute, g.informed)

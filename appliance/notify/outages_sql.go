@@ -6,7 +6,7 @@ import (
 	"signalbox/store"
 )
 
-// These queries find the outage of an agent or a worker that explains an occurrence. Each returns one cause or none.
+// These queries find the outage of an agent, a broker or a worker that explains an occurrence. Each returns one cause or none.
 
 const (
 	sqlOfflineAgents = `SELECT a.name, a.offline_since FROM agents a WHERE a.state = 'offline' AND a.revoked_at IS NULL AND `
@@ -35,6 +35,17 @@ func outageOfEngine(tx store.Reader, projectNo int64, engine string, inGrace boo
 	return agentOutages(tx, `(?3 OR `+sqlReported+`) AND a.agent_no = (SELECT b.agent_no FROM agents b
 		WHERE b.project_no = ?1 AND b.revoked_at IS NULL AND ?2 IN (SELECT value FROM json_each(b.engine_adapters))
 		ORDER BY b.state = 'online' DESC, b.offline_since DESC LIMIT 1)`, projectNo, engine, inGrace)
+}
+
+// outageOfBroker finds the engine's connected broker, if it was reported as unreachable. That explains nothing for long, since only
+// the server may be unable to reach it.
+func outageOfBroker(tx store.Reader, projectNo int64, engine string) ([]Cause, error) {
+	return store.All(tx, func(row *store.Row) (Cause, error) {
+		c := Cause{Trigger: BrokerUnreachable}
+		err := row.Scan(&c.Name, &c.Since)
+		return c, err
+	}, `SELECT target, failing_since FROM brokers WHERE project_no = ? AND engine = ? AND alerted AND failing_since > ?`,
+		projectNo, engine, tx.Now().Add(-CauseLifetime))
 }
 
 // outageOfQueue finds the queue's last worker to leave, if none is online. The queue "" stands for any, and a worker that lists no

@@ -89,7 +89,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	case s.SeenAt == nil:
 		e.say("No worker has reported its task yet. Once one has, a run that does not come raises an alert.")
 	}
-	if w := unowned(s.Scheduler, agents); !s.Ours() && w != "" {
+	// The scheduler of a reported schedule exists, even if the agent's latest process does not list it.
+	if w := unowned(s.Scheduler, agents); !s.Ours() && !s.Reported() && w != "" {
 		e.Sentences.Add(w)
 	}
 	if n := len(last); n > 0 {
