@@ -109,10 +109,11 @@ stress:
 	@while :; do :; done & hog=$$!; trap 'kill $$hog' EXIT; trap 'exit 1' HUP INT TERM; \
 	for round in $$(seq $(ROUNDS)); do $(call suite,$(call with_tests,./appliance/e2e/... ./commands/e2e),-count=1) || exit; done
 
-## race: the tests under the race detector, without the slow ones unless PLAIN=None; needs a C compiler
+## race: the packages of `make test` under the race detector, or those of PKG; without the slow tests unless PLAIN=None; needs a C compiler
+race: slow = $(if $(PLAIN)$(PKG),,$(call with_tests,$(SLOW_PACKAGES)))
 race:
 	@$(IN_MEMORY) SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 \
-	  $(REPORT) env CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(if $(PLAIN),,-short) $(SUITE) $(PACKAGES)
+	  $(REPORT) env CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(if $(PLAIN),,-short) $(SUITE) $(filter-out $(slow),$(PACKAGES))
 
 ## kill: kill -9 the real binary KILLS times under load and compare it with the clients' ledgers
 kill:
