@@ -61,7 +61,7 @@ def next_run(arguments: dict[str, object], after: datetime) -> datetime:
 
 
 def main() -> None:
-    forms = []
+    forms: list[dict[str, object]] = []
     while len(forms) < FORMS:
         arguments = {name: argument(*bounds) for name, bounds in FIELDS.items()}
         runs = [START]
