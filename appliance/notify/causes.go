@@ -41,7 +41,8 @@ func (s *Service) OnTaskFailed(tx *store.Tx, f task.FailedTask, groupKey string,
 			formerName = cmp.Or(f.Before.TaskName, unnamedTask)
 		}
 	}
-	if len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 && !(isNews && s.HasCatchAll()) {
+	mayBeNews := isNews || f.TaskName == ""
+	if len(rules[indexKey{f.ProjectNo, TaskFailed}]) == 0 && !(mayBeNews && s.HasCatchAll()) {
 		return nil
 	}
 	if groupKey == "" {

@@ -45,14 +45,14 @@ func TestAFailureWaitsForItsName(t *testing.T) {
 	}
 }
 
-// Without a name, each failure begins a group of its own.
+// Only the group that a failure has under its name shows whether it is new.
 func TestAKnownFailureIsNoNewsWhenItsNameComesLate(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
 	g.rule("all", notify.NeedsAttention, "", time.Minute, g.channel("ops"))
 	g.failsAs(1, "", "known", nil, true)
 	g.failsAs(1, "mail", "known", &task.Known{}, false)
-	g.failsAs(2, "", "new", nil, true)
+	g.failsAs(2, "", "new", nil, false) // another task has just failed in the same way
 	g.failsAs(2, "mail", "new", &task.Known{}, true)
 	g.clock.Advance(10 * time.Second)
 	g.run(g.s.Run)
