@@ -51,51 +51,34 @@ func (j *Jump) By(d time.Duration) {
 	defer j.mu.Unlock()
 	j.ahead += d
 	for t := range j.timers {
-		if t.timer.Stop() { // one that has been received from stays as it is
-			t.timer.Reset(t.at.Sub(j.now()))
-		} else {
-			delete(j.timers, t)
-		}
+		t.check()
 	}
 }
 
 // NewTimer implements clock.Clock.
 func (j *Jump) NewTimer(d time.Duration) clock.Timer {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	t := &jumpTimer{jump: j, timer: time.NewTimer(d), at: j.now().Add(d)}
-	j.sweep()
-	j.timers[t] = struct{}{}
+	t := &jumpTimer{jump: j, fired: make(chan time.Time, 1)}
+	t.Reset(d)
 	return t
 }
 
-// sweep forgets timers that fired long ago, so that a long test does not collect them.
-func (j *Jump) sweep() {
-	if len(j.timers)&1023 != 1023 {
-		return
-	}
-	for t := range j.timers {
-		if j.now().Sub(t.at) > time.Minute {
-			delete(j.timers, t)
-		}
-	}
-}
-
+// jumpTimer has a channel of its own, which holds the value by the time a jump returns. A time.Timer that is due gets its
+// value only when the runtime comes round to it, and a loop that looks sooner would report that it has nothing to do.
 type jumpTimer struct {
 	jump  *Jump
-	timer *time.Timer
+	fired chan time.Time
+	wake  *time.Timer // calls check when the system's clock gets there
 	at    time.Time
 }
 
 // C implements clock.Timer.
-func (t *jumpTimer) C() <-chan time.Time { return t.timer.C }
+func (t *jumpTimer) C() <-chan time.Time { return t.fired }
 
 // Stop implements clock.Timer.
 func (t *jumpTimer) Stop() bool {
 	t.jump.mu.Lock()
 	defer t.jump.mu.Unlock()
-	delete(t.jump.timers, t)
-	return t.timer.Stop()
+	return t.disarm()
 }
 
 // Reset implements clock.Timer.
@@ -112,9 +95,47 @@ func (t *jumpTimer) ResetAt(at time.Time) bool {
 	return t.arm(at)
 }
 
-// arm runs under the clock's lock.
-func (t *jumpTimer) arm(at time.Time) bool {
+// arm, disarm and check run under the clock's lock.
+func (t *jumpTimer) arm(at time.Time) (wasArmed bool) {
+	wasArmed = t.disarm()
 	t.at = at
 	t.jump.timers[t] = struct{}{}
-	return t.timer.Reset(at.Sub(t.jump.now()))
+	t.check()
+	return wasArmed
+}
+
+// disarm takes back a value that nobody has received, as time.Timer does.
+func (t *jumpTimer) disarm() (wasArmed bool) {
+	_, wasArmed = t.jump.timers[t]
+	delete(t.jump.timers, t)
+	if t.wake != nil {
+		t.wake.Stop()
+	}
+	select {
+	case <-t.fired:
+		return true
+	default:
+		return wasArmed
+	}
+}
+
+// check fires an armed timer that is due, and otherwise waits for the rest of its time.
+func (t *jumpTimer) check() {
+	if _, armed := t.jump.timers[t]; !armed {
+		return
+	}
+	now := t.jump.now()
+	switch left := t.at.Sub(now); {
+	case left <= 0:
+		t.disarm()
+		t.fired <- now
+	case t.wake != nil:
+		t.wake.Reset(left)
+	default:
+		t.wake = time.AfterFunc(left, func() {
+			t.jump.mu.Lock()
+			defer t.jump.mu.Unlock()
+			t.check()
+		})
+	}
 }

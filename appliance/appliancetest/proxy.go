@@ -128,10 +128,14 @@ func (p *Proxy) Link(t testing.TB, n int) *Link {
 	}
 }
 
-// CutAll cuts every connection that is open, on both ways at once.
+// CutAll cuts every connection that is open, on both ways at once. All fall silent first: a client that hears of one cut
+// must not get a request through on another connection that it had kept open.
 func (p *Proxy) CutAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for l := range p.live {
+		l.mute()
+	}
 	for l := range p.live {
 		l.Break()
 	}
@@ -185,6 +189,7 @@ type Link struct {
 	plan     Plan
 	client   *net.TCPConn
 	passed   [2]atomic.Int64
+	muted    atomic.Bool
 	released chan struct{}
 	done     chan struct{}
 	free     sync.Once // of released
@@ -215,6 +220,9 @@ func (l *Link) Break() {
 	reset(l.client)
 	reset(l.server)
 }
+
+// mute passes nothing more on, in either way, and ends nothing yet.
+func (l *Link) mute() { l.muted.Store(true) }
 
 func reset(c *net.TCPConn) {
 	if c != nil {
@@ -281,7 +289,7 @@ func (l *Link) carry(w Way, from, to *net.TCPConn, f Fault) {
 			}
 		}
 		n, err := from.Read(buf[:room])
-		if n > 0 {
+		if n > 0 && !l.muted.Load() {
 			if _, err := to.Write(buf[:n]); err != nil {
 				_, _ = io.Copy(io.Discard, from) // until its peer has seen the end that the other way brings
 				return

@@ -3,7 +3,11 @@ package services
 import (
 	"bytes"
 	"context"
+	"io"
+	"net"
 	"net/http"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -179,5 +183,67 @@ func TestFixtureSampleStartsAtAFixedHour(t *testing.T) {
 	hour := s.Text(`SELECT strftime('%H', max(occurred_at) / 1000000, 'unixepoch') FROM events`)
 	if hour != "14" {
 		t.Errorf("the sample's last event is in hour %s", hour)
+	}
+}
+
+// A jump must put the value into the channel itself, also after a select has waited on it, because Settle looks only once.
+func TestJumpFiresTimersBeforeItReturns(t *testing.T) {
+	t.Parallel()
+	jump := appliancetest.NewJump(0)
+	for round := range 2000 {
+		timer := jump.NewTimer(time.Hour)
+		jumped := make(chan struct{})
+		go func() {
+			jump.By(time.Hour)
+			close(jumped)
+		}()
+		select {
+		case <-timer.C():
+			<-jumped
+			continue
+		case <-jumped:
+		}
+		select {
+		case <-timer.C():
+		default:
+			t.Fatalf("round %d: the timer is due and has not fired", round)
+		}
+	}
+}
+
+// A client that loses its stream opens the next one over a connection that it has kept. Were that cut a moment later, the
+// server would issue a generation that the client never reads.
+func TestCutAllPassesNothingOnceAClientHasNoticed(t *testing.T) {
+	t.Parallel()
+	server := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
+	defer server.Close()
+	p := appliancetest.StartProxy(t, server.Addr().String())
+	for round := range 20 {
+		clients := make([]net.Conn, 32)
+		var ends sync.WaitGroup
+		var passed atomic.Int64
+		for i := range clients {
+			clients[i] = testkit.Must(net.Dial("tcp", strings.TrimPrefix(p.URL(), "http://")))
+			accepted := testkit.Must(server.Accept())
+			ends.Go(func() {
+				defer accepted.Close()
+				n, _ := io.Copy(io.Discard, accepted)
+				passed.Add(n)
+			})
+		}
+		for _, lost := range clients {
+			ends.Go(func() {
+				defer lost.Close()
+				_, _ = io.Copy(io.Discard, lost)
+				for _, kept := range clients {
+					_, _ = kept.Write([]byte("open"))
+				}
+			})
+		}
+		p.CutAll()
+		ends.Wait()
+		if passed.Load() > 0 {
+			t.Fatalf("round %d: %d bytes reached the server after the cut began", round, passed.Load())
+		}
 	}
 }
