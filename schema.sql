@@ -53,6 +53,8 @@ CREATE TABLE agents (
   created_at         INTEGER NOT NULL,
   updated_at         INTEGER NOT NULL,
   offline_told       INTEGER,               -- the offline_since that notifications have looked at: each period once
+  -- No agent, but the reporter of a project's Celery events. It is revoked from the start, so it gets no session and no command.
+  is_stream          INTEGER NOT NULL DEFAULT 0 CHECK (is_stream IN (0, 1)),
   CHECK ((state = 'offline') = (offline_since IS NOT NULL))
 ) STRICT;
 
@@ -260,7 +262,11 @@ CREATE TABLE workers (
   offline_since    INTEGER,                 -- set while it is not online
   offline_reason   TEXT,                    -- an agent.EndReason
   offline_notified INTEGER NOT NULL DEFAULT 0,
-  replaced_by      INTEGER,                 -- the slot of the worker that took its place under another name
+  replaced_by      INTEGER,                 -- the worker_no of the one that took its place under another name
+  by_stream        INTEGER NOT NULL DEFAULT 0 CHECK (by_stream IN (0, 1)), -- it follows its heartbeats among Celery's events
+  events_off_since INTEGER,                 -- set while it runs tasks and sends no task events
+  crashes          INTEGER NOT NULL DEFAULT 0, -- processes in a row that died within two minutes, its predecessors' included
+  crashed_at       INTEGER,                 -- of the last of them
   UNIQUE (project_no, engine, name)
 ) STRICT;
 CREATE INDEX workers_by_slot ON workers (slot_no) WHERE slot_no IS NOT NULL;
@@ -270,13 +276,15 @@ CREATE INDEX workers_recent ON workers (project_no, offline_since);
 CREATE TRIGGER worker_disconnected AFTER UPDATE OF state, end_reason ON agent_workers WHEN NEW.state = 'offline' BEGIN
   UPDATE workers SET state = iif(NEW.end_reason = 'server_restart', 'unknown', 'offline'), offline_reason = NEW.end_reason,
     offline_since = iif(NEW.end_reason = 'not_reconnected', OLD.updated_at, NEW.updated_at),
-    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at
+    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at,
+    crashes = iif(NEW.end_reason = 'connection_lost' AND NEW.updated_at < NEW.created_at + 120000000, crashes + 1, 0),
+    crashed_at = NEW.updated_at
   WHERE slot_no = NEW.agent_worker_no;
 END;
 
 CREATE TRIGGER worker_reconnected AFTER UPDATE OF state ON agent_workers WHEN NEW.state = 'online' AND OLD.state = 'offline' BEGIN
   UPDATE workers SET state = 'online', offline_since = NULL, offline_reason = NULL, offline_notified = 0, replaced_by = NULL,
-    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at
+    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at, crashes = 0
   WHERE slot_no = NEW.agent_worker_no AND pid IS NEW.pid;
 END;
 
@@ -316,8 +324,30 @@ CREATE TABLE brokers (
   alerted       INTEGER NOT NULL CHECK (alerted IN (0, 1)), -- the outage has outlasted the grace period
   created_at    INTEGER NOT NULL,
   updated_at    INTEGER NOT NULL,
+  events        INTEGER NOT NULL DEFAULT 0 CHECK (events IN (0, 1)), -- the server listens to Celery's events
   UNIQUE (project_no, engine)
 ) STRICT;
+
+-- Whether the server listens to the Celery events of a project's broker. The row outlives the broker, as its events do.
+CREATE TABLE event_streams (
+  project_no  INTEGER PRIMARY KEY REFERENCES projects (project_no),
+  agent_no    INTEGER NOT NULL REFERENCES agents (agent_no), -- the reporter that its events name
+  state       TEXT    NOT NULL CHECK (state IN ('listening', 'interrupted', 'off')),
+  since       INTEGER NOT NULL,             -- of the state
+  heard_until INTEGER,                      -- what was published before this has been read; NULL: it has never listened
+  cause       TEXT    NOT NULL,             -- why the open gap began
+  problem     TEXT    NOT NULL,             -- why the last attempt to subscribe failed
+  unreadable  INTEGER NOT NULL DEFAULT 0    -- messages of this subscription that were no JSON
+) STRICT;
+
+-- The times in which it did not listen, but for one that is still going on.
+CREATE TABLE event_stream_gaps (
+  project_no INTEGER NOT NULL REFERENCES projects (project_no),
+  until      INTEGER NOT NULL,
+  since      INTEGER NOT NULL,
+  cause      TEXT    NOT NULL,
+  PRIMARY KEY (project_no, until, since)
+) STRICT, WITHOUT ROWID;
 
 -- Outages of brokers that agents report in their heartbeats. A row ends with evidence that the broker works.
 CREATE TABLE broker_reports (

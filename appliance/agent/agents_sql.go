@@ -101,7 +101,8 @@ func agentNameTaken(tx store.Reader, projectNo int64, name string) (taken bool, 
 // ListAgents returns the agents of the project by name.
 func ListAgents(tx store.Reader, projectNo int64, includeRevoked bool) ([]Agent, error) {
 	if includeRevoked {
-		return queryAgents(tx, `SELECT `+agentColumns+FromAgents+` WHERE a.project_no = ? ORDER BY a.name, a.agent_no`, projectNo)
+		return queryAgents(tx, `SELECT `+agentColumns+FromAgents+
+			` WHERE a.project_no = ? AND NOT a.is_stream ORDER BY a.name, a.agent_no`, projectNo)
 	}
 	return queryAgents(tx, `SELECT `+agentColumns+FromAgents+
 		` WHERE a.project_no = ? AND a.revoked_at IS NULL ORDER BY a.name`, projectNo)

@@ -61,6 +61,8 @@ type Peer struct {
 	Session   string // WS: session id; LP: session nonce ("" for the legacy session). Shown in the ledger.
 	Worker    string // worker slot; "" is the legacy slot. Always "" over long-poll.
 
+	Host             string    // WS: the name that its hello gives for its machine, or else the agent's
+	PID              int       // WS: 0 when its hello does not say
 	ProcessStartedAt time.Time // WS: by the agent's clock; zero when its hello does not say
 	SessionStartedAt time.Time // LP: by our clock
 }
@@ -92,6 +94,8 @@ const (
 	EndRevoked        EndReason = "revoked"           // the agent was revoked or its project archived
 	EndServerRestart  EndReason = "server_restart"    // the agent still has time to reconnect
 	EndNotReconnected EndReason = "not_reconnected"   // that time is over
+	EndNotListening   EndReason = "not_listening"     // its heartbeats came with Celery's events, which are or were just interrupted
+	EndInGap          EndReason = "left_in_gap"       // it has not been heard since
 )
 
 // Text explains the reason to a user.
@@ -103,6 +107,8 @@ func (r EndReason) Text() string {
 		EndRevoked:        "its agent was revoked or its project archived",
 		EndServerRestart:  "it has yet to reconnect after the server's restart",
 		EndNotReconnected: "it did not reconnect after the server's restart",
+		EndNotListening:   "it has yet to be heard after a gap in Celery's events",
+		EndInGap:          "it left during a gap in Celery's events",
 	}[r]
 }
 

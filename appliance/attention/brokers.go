@@ -34,3 +34,15 @@ func (v survey) brokers() error {
 	}
 	return err
 }
+
+// eventStream leaves a broker that cannot be reached at all to brokers.
+func (v survey) eventStream() error {
+	b, err := broker.Listened(v.tx, v.project.No)
+	if b == nil || b.Error != "" || !v.outlastsRestart(b.Stream.Since) {
+		return err
+	}
+	if trouble := b.StreamTrouble(); trouble != "" {
+		v.add(condition.EventsInterrupted, Concern{ID: b.ID, Name: b.Target, Detail: trouble, Since: b.Stream.Since})
+	}
+	return nil
+}

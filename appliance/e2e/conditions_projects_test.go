@@ -29,6 +29,31 @@ var projectCases = map[*condition.Condition]conditionCase{
 		r.keepOnline(r.Mint("other")) // queues are checked only while some agent is
 		return cure
 	},
+	condition.WorkerCrashLoop: func(r *conditionRig) func() {
+		r.start()
+		m := r.Mint("web")
+		for range 3 {
+			r.Abort(r.CeleryWorker(m, "w@vm"))
+		}
+		r.CeleryWorker(m, "w@vm")
+		r.step = time.Second
+		return func() { r.Disconnect(r.CeleryWorker(m, "w@vm")) }
+	},
+	condition.WorkerEventsOff: func(r *conditionRig) func() {
+		r.start()
+		b, processed := r.ListenToCelery(), 0
+		r.repeat = func() {
+			processed++
+			b.Publish("w@vm", "worker-heartbeat", map[string]any{"freq": 3600, "active": 1, "processed": processed})
+		}
+		return func() { b.Publish("w@vm", "task-started", map[string]any{"uuid": "t"}) }
+	},
+	condition.EventsInterrupted: func(r *conditionRig) func() {
+		r.start()
+		b := r.ListenToCelery()
+		b.Refuses.Store(true)
+		return func() { b.Refuses.Store(false) }
+	},
 	condition.CommandWaiting: func(r *conditionRig) func() {
 		r.start(func(c *config.Config) { c.Agent.CommandTimeout = config.Duration(10 * time.Minute) })
 		m := r.Mint("web")

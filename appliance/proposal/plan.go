@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/bulkretry"
-	"signalbox/appliance/agent/command"
+	published "signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	pb "signalbox/appliance/archive/archivepb"
@@ -145,7 +145,12 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		return p, fault.Field("task_ids", "must have at most %d different task names", maxNames)
 	}
 	p.describeTasks(in, names, counts)
-	if action != Cancel && command.AdmitRetry(nil, p.Engine) != nil {
+	switch e := published.Of(p.Engine); {
+	case action == Cancel && !e.Cancel:
+		return p, fault.New(fault.Conflict, "the agent of %s cannot cancel tasks", e.Title)
+	case action != Cancel && e.Retry == published.NoRetry:
+		return p, fault.New(fault.Conflict, "%s", e.RetryAdvice())
+	case action != Cancel && !e.RetriesInBulk():
 		return p, fault.New(fault.Conflict, "a retry on %s needs the task's arguments, which a user must enter on the task's page", line(p.Engine))
 	}
 	if action == BulkRetry {

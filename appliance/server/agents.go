@@ -250,5 +250,8 @@ func (p *agents) prepare(ctx context.Context) error {
 	} else if n > 0 {
 		p.log.Info().Int("workers", n).Msg("the last run left workers connected; waiting for them to reconnect")
 	}
+	if err := p.brokers.Prepare(ctx); err != nil {
+		return fmt.Errorf("record the gap in Celery's events: %w", err)
+	}
 	return p.logRulesToReview(ctx)
 }

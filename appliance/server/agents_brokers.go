@@ -24,6 +24,7 @@ func (p *agents) buildBrokers(ctx context.Context) error {
 		return fmt.Errorf("key of brokers: %w", err)
 	}
 	p.brokers = broker.New(broker.Options{Store: p.db, Sealer: sealer, Audit: p.auditLog, Hub: p.hub, Clock: p.clock, Open: brokerread.Open,
+		Subscribe: brokerread.Subscribe, Router: p.router,
 		Grace: p.cfg.Agent.OfflineAlertGrace.Std(), OnDepths: p.onDepths, OnOutage: p.onBrokerOutage, Observer: p.metrics, Trouble: p.trouble})
 	if err := p.brokers.Reseal(ctx); err != nil {
 		return fmt.Errorf("encrypt brokers with the current master secret: %w", err)

@@ -46,6 +46,7 @@ var all = []Trigger{
 	{Name: "room_agent_deaf", Event: "a room agent is not listening", Scope: "public-rooms", Global: true},
 	{Name: "room_agent_loop", Event: "room agents talk in a loop", Scope: "public-rooms", Global: true},
 	{Name: "proposal_pending", Event: "a proposal awaits approval", Scope: "public-rooms", Global: true},
+	{Name: "worker_events_off", Event: "a worker sends no task events", Scope: "workers"},
 	{Name: NeedsAttention, Event: "anything needs attention", Scope: "notifications"},
 }
 

@@ -158,7 +158,8 @@ func (r *rig) writeFile(name, content string) string {
 	return path
 }
 
-// startRabbitMQ starts Debian's build with its own epmd, all on loopback. The user reader has no permission on any queue.
+// startRabbitMQ starts Debian's build with its own epmd, all on loopback. The user reader has no permission on any queue, and
+// listener has those that the manual gives for Celery's events.
 func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	const program = "/usr/lib/rabbitmq/bin/rabbitmq-server" // the one in /usr/sbin switches to the service's user and files
 	if _, err := os.Stat(program); err != nil {
@@ -170,10 +171,13 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 		"ERL_FLAGS=+S 1:1 +SDcpu 1:1 +SDio 1 +sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}"}
 	r.startDaemon("epmd", "epmd", env)
 	r.awaitPort("127.0.0.1:" + epmd) // or RabbitMQ would start one that outlives the test
+	granted := manualCommand(r.t, "rabbitmqctl set_permissions -p VHOST signalbox")
+	listener := fmt.Sprintf(`{"user":"listener","vhost":"shop","configure":%q,"write":%q,"read":%q}`, granted[0], granted[1], granted[2])
 	definitions := r.writeFile("definitions.json", `{"vhosts":[{"name":"shop"}],
-		"users":[{"name":"app","password":"app","tags":""},{"name":"reader","password":"s3cret","tags":""}],
+		"users":[{"name":"app","password":"app","tags":""},{"name":"reader","password":"s3cret","tags":""},
+			{"name":"listener","password":"s3cret","tags":""}],
 		"permissions":[{"user":"app","vhost":"shop","configure":".*","write":".*","read":".*"},
-			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":"^$"}]}`)
+			{"user":"reader","vhost":"shop","configure":"^$","write":"^$","read":"^$"}, `+listener+`]}`)
 	server = r.startDaemon("rabbitmq", program, append(env, "RABBITMQ_NODENAME=test@localhost", "RABBITMQ_LOGS=-",
 		"RABBITMQ_DIST_PORT="+strconv.Itoa(testkit.FreePort(r.t)), "RABBITMQ_MNESIA_BASE="+r.dir, "RABBITMQ_LOG_BASE="+r.dir,
 		"RABBITMQ_CONF_ENV_FILE="+r.writeFile("env.conf", ""), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.writeFile("plugins", "[]."),
@@ -219,7 +223,18 @@ func TestInteropBrokerRabbitMQ(t *testing.T) {
 	r.awaitQueues("celery", "mail 2 - - 1, pdf 1 - - 0")
 	kill()
 	r.awaitQueues("celery", "mail 4 - - 0, pdf 1 - - 0")
+
+	r.says(cli.ExitFailed, "refuses the subscription: the user needs", "brokers set --events --url %s/shop", url)
+	r.says(cli.ExitOK, `"state":"listening"`, "brokers set --url amqp://listener:s3cret@%s/shop", address)
+	r.showsTasksWithoutAnAgent(app)
+	conn = testkit.Must(amqp.Dial("amqp://listener:s3cret@" + address + "/shop"))
+	if _, err := testkit.Must(conn.Channel()).QueuePurge("pdf", false); err == nil {
+		t.Error("the manual's user can purge a queue")
+	}
+	conn.Close()
+
 	_ = syscall.Kill(-server.cmd.Process.Pid, syscall.SIGKILL)
-	r.awaitQueues("celery", "mail - - - -, pdf - - - -")
+	r.awaitQueues("celery", "mail - - - -, mute - - - -, orders - - - -, pdf - - - -")
 	r.awaitOutput("the celery broker is unreachable", "status")
+	r.awaitOutput(`"until":null`, "brokers show")
 }

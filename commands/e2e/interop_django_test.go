@@ -5,8 +5,6 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -38,12 +36,7 @@ CELERY_BROKER_URL = CELERY_RESULT_BACKEND = os.environ["INTEROP_REDIS"]
 // djangoRecipe returns the lines that the console and the guide give for settings.py.
 func djangoRecipe(t *testing.T) string {
 	t.Helper()
-	page := testkit.Must(os.ReadFile("../../transport/console/view/agent-setup.html"))
-	quoted := regexp.MustCompile(`(?s)id="for-django".*?\{\{template "copy" (".*?")\}\}`).FindSubmatch(page)
-	if quoted == nil {
-		t.Fatal("the console has no recipe for Django")
-	}
-	recipe := testkit.Must(strconv.Unquote(string(quoted[1])))
+	recipe := consoleRecipes(t, "django")[0]
 	if !strings.Contains(string(testkit.Must(os.ReadFile("../../docs/agents.md"))), recipe) {
 		t.Errorf("the guide lacks the console's recipe:\n%s", recipe)
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // outageLength is how long the server is down in the outage scenario; SIGNALBOX_INTEROP_OUTAGE sets it.
-func outageLength(t *testing.T) time.Duration {
+func outageLength(t testing.TB) time.Duration {
 	t.Helper()
 	value := os.Getenv("SIGNALBOX_INTEROP_OUTAGE")
 	if value == "" {

@@ -36,7 +36,7 @@ const (
 
 // rig is a server and a worker of a task queue whose agent is to find it.
 type rig struct {
-	t           *testing.T
+	t           testing.TB
 	transport   string
 	engine      string   // celery or rq
 	workerEnv   []string // added to the worker's environment

@@ -40,7 +40,7 @@ func TestInteropBrokerSentinel(t *testing.T) {
 	r.says(cli.ExitFailed, "sentinel_password", "brokers set --url %s", url)
 	r.says(cli.ExitFailed, "no master with", "brokers set --url %s?sentinel_password=guard3d&master_name=typo", url)
 	r.says(cli.ExitFailed, "has a master that requires a password", "brokers set --url sentinel://%s?sentinel_password=guard3d", address)
-	r.says(cli.ExitOK, "connected", "brokers set --url sentinel://127.0.0.1:%d;%s?sentinel_password=guard3d", down, url)
+	r.says(cli.ExitOK, "listening", "brokers set --events --url sentinel://127.0.0.1:%d;%s?sentinel_password=guard3d", down, url)
 	r.awaitQueues("celery", "mail 2 0 0 -")
 
 	// The old master stays up with the old count, as one does that is cut off from the Sentinels.
@@ -56,5 +56,8 @@ func TestInteropBrokerSentinel(t *testing.T) {
 	testkit.Must(sentinel.Do("SENTINEL", "SET", "shop", "auth-pass", "s3cret"))
 	r.produce(app, `{"queue":"mail"}`)
 	r.awaitOutput(`"pending_count":3`, "queues") // without a request to read it, which would connect anew
+	r.awaitOutput("the broker has a new master", "brokers show")
+	r.startPlainWorker(app, "plain")
+	r.awaitWorkers("heartbeats online")
 	r.expectNotStored("s3cret", "guard3d")
 }

@@ -35,7 +35,7 @@ type tools struct {
 }
 
 // findTools builds the product and, unless an earlier run left it in the user's cache, the virtual environment.
-func findTools(t *testing.T) tools {
+func findTools(t testing.TB) tools {
 	t.Helper()
 	source, err := filepath.Abs("testdata/interop")
 	if err != nil {

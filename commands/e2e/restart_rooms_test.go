@@ -197,7 +197,7 @@ func (p *process) storeFigures(t *testing.T) (writes, waiting int) {
 }
 
 // metrics scrapes the process.
-func (p *process) metrics(t *testing.T) string {
+func (p *process) metrics(t testing.TB) string {
 	t.Helper()
 	var addresses map[string]string
 	content, err := os.ReadFile(filepath.Join(p.dir, "addresses.json"))

@@ -27,7 +27,8 @@ func theAgent(ctx context.Context, s *cli.Scope, arg string) (string, error) {
 	}
 	switch len(agents) {
 	case 0:
-		return "", cli.NotFound("project %s has no agent; create one with `signalbox agents create NAME`", s.Slug)
+		return "", cli.NotFound("project %s has no agent, which commands such as retry and cancel need; create one with"+
+			" `signalbox agents create NAME`", s.Slug)
 	case 1:
 		return agents[0].V.ID, nil
 	}

@@ -5,9 +5,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
@@ -17,8 +20,8 @@ import (
 func NewBrokersCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "brokers",
-		Short:   "Read queue depths from Redis or RabbitMQ",
-		Example: "  signalbox brokers set\n  signalbox brokers show",
+		Short:   "Read queue depths and Celery's events from Redis or RabbitMQ",
+		Example: "  signalbox brokers set --events\n  signalbox brokers show",
 	}
 	cmd.AddCommand(newBrokersSetCommand(opts), newBrokersShowCommand(opts), newBrokersRemoveCommand(opts))
 	return cmd
@@ -28,14 +31,18 @@ func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 	var (
 		body                               shape.SetBroker
 		urlFile, caFile, prefix, separator string
+		events                             bool
 	)
 	cmd := &cobra.Command{
 		Use:   "set",
 		Short: "Set up or change the broker of an engine",
 		Long: `Set up the broker of an engine, and read it once. The server only reads; the URL is stored encrypted and never shown again.
 Give the URL as it is in Celery's broker_url. For a new broker, a terminal asks for it. What you leave out stays as it is.
-A broker that cannot be read is saved too, and the exit code is 1. Needs the admin role.`,
-		Example: `  signalbox brokers set
+A broker that cannot be read is saved too, and the exit code is 1. Needs the admin role.
+
+With --events the server also listens to Celery's events. They show tasks, failures and workers without an agent, if the
+workers run with -E. It takes no task and sends nothing to a worker.`,
+		Example: `  signalbox brokers set --events
   printenv CELERY_BROKER_URL | signalbox brokers set --url-file - --key-prefix shop:
   signalbox brokers set --url-file rabbitmq.url --ca-file ca.pem --queue mail --queue reports
   signalbox brokers set --engine rq --url-file redis.url`,
@@ -47,6 +54,7 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
 		},
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			body.KeyPrefix, body.Separator = cli.IfChanged(cmd, "key-prefix", prefix), cli.IfChanged(cmd, "separator", separator)
+			body.Events = cli.IfChanged(cmd, "events", events)
 			s := opts.Scope(cmd.Context())
 			if err := s.Err(); err != nil {
 				return err
@@ -70,33 +78,49 @@ A broker that cannot be read is saved too, and the exit code is 1. Needs the adm
 				return err
 			}
 			err = opts.Print(cli.Doc("broker", b), func() error { return showBroker(opts, &b.V) })
-			if err == nil && b.V.Error != nil {
-				return cli.Exitf(cli.ExitFailed, "saved, but %s", cli.OneLine(*b.V.Error))
+			if err != nil {
+				return err
 			}
-			return err
+			return brokerOutcome(opts, &b.V, body.Events != nil)
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&body.Engine, "engine", "celery", "celery or rq")
+	fs.StringVar(&body.Engine, "engine", "celery", engine.Choices())
+	fs.BoolVar(&events, "events", false, "listen to Celery's events; --events=false stops that")
 	fs.StringVar(&urlFile, "url-file", "", "file with the URL; - is stdin")
 	fs.StringVar(&body.URL, "url", "", "the URL; other users of the machine can see arguments, so prefer --url-file for one with a password")
 	fs.StringVar(&caFile, "ca-file", "", "file with the certificates (PEM) to trust instead of the system's CAs; goes with the URL")
-	fs.StringVar(&prefix, "key-prefix", "", "Redis: Celery's global_keyprefix, or RQ_KEY_PREFIX")
+	fs.StringVar(&prefix, "key-prefix", "", "Redis: Celery's global_keyprefix, RQ_KEY_PREFIX or Dramatiq's namespace")
 	fs.StringVar(&separator, "separator", "", "Redis: Celery's sep, if it is not recognised")
 	fs.StringSliceVar(&body.Queues, "queue", nil, "count this queue even if no agent has reported it; repeatable; replaces the list")
 	cmd.MarkFlagsMutuallyExclusive("url", "url-file")
-	_ = cmd.RegisterFlagCompletionFunc("engine", cobra.FixedCompletions([]string{"celery", "rq"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("engine", cobra.FixedCompletions(engine.Names(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
+// brokerOutcome fails if what was saved does not work.
+func brokerOutcome(o *cli.Options, b *shape.Broker, eventsChosen bool) error {
+	switch {
+	case b.Error != nil:
+		return cli.Exitf(cli.ExitFailed, "saved, but %s", cli.OneLine(*b.Error))
+	case b.Events != nil && b.Events.State != "listening":
+		return cli.Exitf(cli.ExitFailed, "saved, but Celery's events are not read: %s", cli.OneLine(cli.Text(b.Events.Problem)))
+	case b.Events != nil && eventsChosen:
+		o.Out.Say("Workers appear within seconds, and their tasks if they run with -E: see `signalbox workers` and `signalbox tasks list`.")
+	case b.Events == nil && !eventsChosen && b.Engine == engine.Celery:
+		o.Out.Say("To see tasks and workers without an agent, run `signalbox brokers set --events`.")
+	}
+	return nil
+}
+
 // askBrokerURL asks on a terminal. It returns "" to keep the URL of a broker that is set up already.
-func askBrokerURL(o *cli.Options, cmd *cobra.Command, s *cli.Scope, engine string) (string, error) {
+func askBrokerURL(o *cli.Options, cmd *cobra.Command, s *cli.Scope, name string) (string, error) {
 	var all shape.Brokers
 	if err := s.Get(cmd.Context(), s.Path("brokers"), nil, &all); err != nil {
 		return "", err
 	}
 	switch {
-	case slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == engine }):
+	case slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == name }):
 		return "", nil
 	case !o.Stdio.InIsTerminal || o.Stdio.In == nil:
 		return "", cli.Usagef("--url-file: is required for a new broker; - is stdin")
@@ -111,7 +135,33 @@ func showBroker(o *cli.Options, b *shape.Broker) error {
 	}
 	facts := [][2]string{{"engine", b.Engine}, {"broker", b.Target}, {"state", state}, {"checked", o.Out.When(&b.CheckedAt)},
 		{"key prefix", b.KeyPrefix}, {"separator", b.Separator}, {"queues", strings.Join(b.Queues, ", ")}, {"warning", cli.Text(b.Warning)}}
+	if b.Events != nil {
+		facts = append(facts, eventFacts(o, b.Events)...)
+	}
 	return o.Out.Facts(slices.DeleteFunc(facts, func(f [2]string) bool { return f[1] == "" })...)
+}
+
+func eventFacts(o *cli.Options, e *shape.BrokerEvents) [][2]string {
+	state := e.State + " since " + o.Out.Stamp(e.Since)
+	if e.Problem != nil {
+		state += ": " + *e.Problem
+	}
+	facts := [][2]string{{"events", state}}
+	if e.Gaps.Count > int64(len(e.Gaps.Latest)) {
+		facts = append(facts, [2]string{"gaps", gapsText(&e.Gaps) + "; the latest follow"})
+	}
+	for _, g := range e.Gaps.Latest {
+		until := "now"
+		if g.Until != nil {
+			until = o.Out.Stamp(g.Until)
+		}
+		facts = append(facts, [2]string{"gap", o.Out.Stamp(&g.Since) + " to " + until + ": " + g.Cause})
+	}
+	return facts
+}
+
+func gapsText(g *shape.EventGaps) string {
+	return human.Count(g.Count, "gap") + " of " + human.Span(max(time.Duration(g.Seconds)*time.Second, time.Second)) + " in all"
 }
 
 func newBrokersShowCommand(opts *cli.Options) *cobra.Command {
@@ -140,7 +190,7 @@ func newBrokersShowCommand(opts *cli.Options) *cobra.Command {
 					opts.Out.Text("%s since %s: %s", cli.OneLine(r.Title), opts.Out.Stamp(&r.FailingSince), cli.OneLine(r.Detail))
 				}
 				if len(all.Items) == 0 {
-					opts.Out.Say("No broker is set up. To see queue depths, run `signalbox brokers set`.")
+					opts.Out.Say("No broker is set up. To see queue depths, run `signalbox brokers set`; with --events, Celery's tasks too.")
 				}
 				return nil
 			})

@@ -3,12 +3,12 @@ package queues
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	published "signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/commands/cli"
@@ -49,14 +49,11 @@ func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
 			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }
 
-// retryable are the engines that a bulk retry knows.
-var retryable = []string{"celery", "rq", "dramatiq"}
-
 // bareTaskIDs takes the engine off ids that are written as `tasks list` shows them, ENGINE:TASK_ID.
 func bareTaskIDs(engine string, args []string) (string, []string, error) {
 	var ids []string
 	for _, arg := range args {
-		if head, tail, ok := strings.Cut(arg, ":"); ok && tail != "" && slices.Contains(retryable, head) {
+		if head, tail, ok := strings.Cut(arg, ":"); ok && tail != "" && published.IsPublished(head) {
 			if engine != "" && engine != head {
 				return "", nil, cli.Usagef("--task-id: %q is not of the engine %s; all tasks must be of one", arg, engine)
 			}

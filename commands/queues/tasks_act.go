@@ -289,12 +289,17 @@ func agentFor(ctx context.Context, s *cli.Scope, agents []cli.Record[shape.Agent
 	if len(agents) == 1 {
 		return agents[0].V.ID, nil
 	}
-	events, _, err := cli.List[shape.Event](ctx, s, s.Path("events"), bind.Values(shape.EventFilter{Engine: task.Engine, TaskID: task.TaskID}), 1)
+	const latest = 20 // those of Celery's own stream name no agent
+	filter := bind.Values(shape.EventFilter{Engine: task.Engine, TaskID: task.TaskID})
+	events, _, err := cli.List[shape.Event](ctx, s, s.Path("events"), filter, latest)
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return "", err
 	}
 	online := func(a shape.Agent) bool { return a.State == "online" }
-	witness := cli.Keep(agents, 1, func(a shape.Agent) bool { return len(events) > 0 && a.ID == events[0].V.AgentID })
+	var witness []cli.Record[shape.Agent]
+	for i := 0; i < len(events) && len(witness) == 0; i++ {
+		witness = cli.Keep(agents, 1, func(a shape.Agent) bool { return a.ID == events[i].V.AgentID })
+	}
 	able := cli.Keep(agents, len(agents), func(a shape.Agent) bool { return slices.Contains(a.Capabilities[task.Engine], action) })
 	for _, choice := range [][]cli.Record[shape.Agent]{cli.Keep(witness, 1, online), cli.Keep(able, len(able), online), witness, able} {
 		if len(choice) == 1 {

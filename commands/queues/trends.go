@@ -44,6 +44,9 @@ func NewTrendsCommand(opts *cli.Options) *cobra.Command {
 				if t.V.CountedSince != nil {
 					opts.Out.Say("counted since %s: earlier tasks were stored by a version without trends", opts.Out.Stamp(t.V.CountedSince))
 				}
+				if g := t.V.Gaps; g != nil {
+					opts.Out.Say("Celery's events had %s; what workers without an agent did then is not counted", gapsText(g))
+				}
 				if f.points {
 					return showTrendPoints(opts, &t.V)
 				}

@@ -35,7 +35,7 @@ func newWorkersListCommand(opts *cli.Options) *cobra.Command {
 		Long: `List workers: those online, then the others, the last to leave first.
 
 The table leaves out departed workers, which have been gone for over an hour or down for over a day. --all, --state and --json
-include them. "last seen" marks a state that does not come from the worker's own connection.`,
+include them. "last seen" marks a state that does not come from the worker's own connection or heartbeats.`,
 		Example: `  signalbox workers list
   signalbox workers list --queue mail --state online --json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -81,6 +81,8 @@ func workerState(w shape.Worker) string {
 	switch {
 	case w.OfflineReason != nil:
 		return w.State + " (" + strings.ReplaceAll(*w.OfflineReason, "_", " ") + ")"
+	case w.EventsOff:
+		return w.State + " (no task events: needs -E)"
 	case w.Liveness == shape.ByLastSeen:
 		return w.State + " (last seen)"
 	}

@@ -1,6 +1,7 @@
 package agentconn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -71,6 +72,10 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 		c.role = *h.WorkerRole
 	}
 	c.peer = peerOf(id, agent.WebSocket, sessionID.String(), worker)
+	c.peer.Host = cmp.Or(h.HostName, id.Agent.Name)
+	if h.WorkerPID != nil {
+		c.peer.PID = int(*h.WorkerPID)
+	}
 	if h.WorkerStartedAt != nil {
 		c.peer.ProcessStartedAt = *h.WorkerStartedAt
 	}

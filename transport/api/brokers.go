@@ -1,8 +1,11 @@
 package api
 
 import (
+	"time"
+
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/secret"
 	"signalbox/transport/api/shape"
@@ -27,7 +30,21 @@ func showBroker(b *broker.Broker) shape.Broker {
 	if b.Error != "" {
 		out.State, out.Error, out.FailingSince = "unreachable", new("the broker "+b.Error), maybe(&b.FailingSince)
 	}
+	if b.Events {
+		out.Events = &shape.BrokerEvents{State: task.StreamInterrupted, Since: maybe(optional.Of(b.Stream.Since)),
+			Problem: optional.Of(b.StreamTrouble()), Gaps: showGaps(b.Gaps)}
+		if b.Stream.State == task.StreamListening {
+			out.Events.State = task.StreamListening
+		}
+	}
 	return out
+}
+
+func showGaps(gaps task.Gaps) shape.EventGaps {
+	return shape.EventGaps{Count: gaps.Count, Seconds: gaps.Duration.Round(time.Millisecond).Seconds(),
+		Latest: each(gaps.Latest, func(g *task.Gap) shape.EventGap {
+			return shape.EventGap{Since: shape.Time(g.Since), Until: maybe(optional.Of(g.Until)), Cause: g.Cause}
+		})}
 }
 
 func showBrokerReport(o *broker.Outage) shape.BrokerReport {
@@ -45,7 +62,7 @@ func (a *API) setBroker(c *call, in shape.SetBroker) (shape.Broker, error) {
 		return shape.Broker{}, err
 	}
 	b, err := a.Brokers.Set(c.Context(), c.who, c.project, broker.Change{Engine: in.Engine, URL: secret.NewText(in.URL), CA: in.CA,
-		KeyPrefix: in.KeyPrefix, Separator: in.Separator, Queues: in.Queues})
+		KeyPrefix: in.KeyPrefix, Separator: in.Separator, Queues: in.Queues, Events: in.Events})
 	return showBroker(&b), err
 }
 

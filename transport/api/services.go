@@ -76,6 +76,7 @@ type Records interface {
 	ExplainTask(ctx context.Context, projectNo int64, engine, taskID string) (task.Explanation, error)
 	TaskTree(ctx context.Context, projectNo int64, engine, taskID string) (task.Tree, error)
 	BulkDeleteTasks(ctx context.Context, projectNo int64, d task.BulkDelete) (int, error)
+	Gaps(ctx context.Context, projectNo int64, from, to time.Time) (task.Gaps, error)
 	ListWorkers(ctx context.Context, projectNo int64, q task.FleetQuery) ([]task.Worker, error)
 	CountWorkers(ctx context.Context, projectNo int64) (task.WorkerCounts, error)
 	GetWorker(ctx context.Context, projectNo int64, id uuid.UUID) (task.Worker, error)

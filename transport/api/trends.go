@@ -43,8 +43,12 @@ func (a *API) getTrend(c *call, q shape.TrendQuery) (out shape.Trend, err error)
 		return out, err
 	}
 	show := func(s *trend.Series) shape.TrendSeries { return showSeries(s, noDepths == nil) }
-	return shape.Trend{TrendWindow: showWindow(t.Window), Total: show(&t.Total),
-		Series: each(t.Series, show), Names: t.Names}, nil
+	out = shape.Trend{TrendWindow: showWindow(t.Window), Total: show(&t.Total), Series: each(t.Series, show), Names: t.Names}
+	gaps, err := a.Records.Gaps(c.Context(), c.project.No, out.From.Std(), out.Until.Std())
+	if gaps.Count > 0 {
+		out.Gaps = new(showGaps(gaps))
+	}
+	return out, err
 }
 
 func (a *API) getFailureTrends(c *call, query deferred[shape.FailureTrendsQuery]) (out shape.FailureTrends, err error) {

@@ -83,13 +83,16 @@ func showWorker(w *task.Worker) shape.Worker {
 	liveness := shape.ByLastSeen
 	if w.Bound {
 		liveness = shape.ByConnection
+	} else if w.ByStream {
+		liveness = shape.ByHeartbeats
 	}
 	return shape.Worker{ID: w.ID.String(), ProjectID: w.ProjectID.String(), Engine: w.Engine, Name: w.Name,
 		Hostname: w.Hostname, PID: w.PID, Concurrency: w.Concurrency, Queues: texts(w.Queues), State: w.State,
 		LastHeartbeat: maybe(w.LastHeartbeat), LoadAverage: raw(w.LoadAverage), ActiveTasks: w.ActiveTasks,
 		Processed: w.Processed, Failed: w.Failed, Succeeded: w.Succeeded, Retried: w.Retried,
 		CreatedAt: shape.Time(w.CreatedAt), LastFinishedAt: maybe(w.LastFinishedAt), LastFinishedTaskID: w.LastFinishedTaskID,
-		Liveness: liveness, OfflineSince: maybe(w.OfflineSince), OfflineReason: optional.Of(string(w.OfflineReason)), IsDown: w.Down()}
+		Liveness: liveness, OfflineSince: maybe(w.OfflineSince), OfflineReason: optional.Of(string(w.OfflineReason)), IsDown: w.Down(),
+		EventsOff: w.OfflineSince == nil && !w.EventsOffSince.IsZero()}
 }
 
 func (a *API) getWorker(c *call) (shape.WorkerDetail, error) {

@@ -26,19 +26,24 @@ type rabbit struct {
 
 func (r *rabbit) begin(conn net.Conn, a broker.Address) (err error) {
 	r.channel, r.missing = nil, map[string]int{}
-	r.conn, err = amqp.Open(conn, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: a.User, Password: a.Password.Reveal()}},
+	r.conn, err = openAMQP(conn, a, "signalbox (read-only)")
+	return err
+}
+
+func openAMQP(socket net.Conn, a broker.Address, name string) (*amqp.Connection, error) {
+	conn, err := amqp.Open(socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: a.User, Password: a.Password.Reveal()}},
 		Vhost: a.Database, Locale: "en_US", FrameSize: 128 << 10, Heartbeat: 30 * time.Second,
-		Properties: amqp.Table{"connection_name": "signalbox (read-only)"}})
+		Properties: amqp.Table{"connection_name": name}})
 	switch e, ok := errors.AsType[*amqp.Error](err); {
 	case err == nil:
-		return nil
+		return conn, nil
 	case !ok:
 	case e.Code == amqp.NotAllowed || e == amqp.ErrVhost:
-		return refusal("has no such virtual host, or does not let the user connect to it")
+		return nil, refusal("has no such virtual host, or does not let the user connect to it")
 	case e.Code == amqp.AccessRefused:
-		return errLogin
+		return nil, errLogin
 	}
-	return errNotAMQP
+	return nil, errNotAMQP
 }
 
 func (r *rabbit) count(names []string) (counts []broker.Count, warnings []string, err error) {
@@ -74,7 +79,7 @@ func (r *rabbit) count(names []string) (counts []broker.Count, warnings []string
 	}
 	switch {
 	case len(names) == 0:
-		warnings = append(warnings, "No queue is known yet, and AMQP cannot list them: name the queues, or start a worker with an agent.")
+		warnings = append(warnings, "No queue is known yet, and AMQP cannot list them: name them, as in `signalbox brokers set --queue celery`.")
 	case len(unread) > 0:
 		list := strings.Join(unread, ", ")
 		if short := truncate.Runes(list, 200); short != list {

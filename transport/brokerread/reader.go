@@ -1,5 +1,5 @@
-// Package brokerread counts the queues of Redis and RabbitMQ. It sends no command that writes, declares or consumes, and passes
-// on no text of a broker or a library.
+// Package brokerread counts the queues of Redis and RabbitMQ, and listens to Celery's events. It takes no task and publishes nothing,
+// and passes on no text of a broker or a library.
 package brokerread
 
 import (
@@ -37,7 +37,7 @@ type reader struct {
 	session  session
 	conn     net.Conn       // nil: not connected
 	address  broker.Address // of the latest connection
-	atMaster bool           // that led through a Sentinel
+	master   string         // its host, if it led through a Sentinel
 }
 
 // Open returns a reader that connects when it is first used.
@@ -71,19 +71,24 @@ func (r *reader) Read(ctx context.Context, names []string) broker.Reading {
 }
 
 func (r *reader) explain(err error) string {
-	if r.atMaster {
+	if r.master != "" {
 		return "has a master that " + describe(err, r.address)
 	}
 	return describe(err, r.address)
 }
 
-// try reads through the address with that index, or with -1 through the open connection. It leaves time for those that follow.
-func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.Reading, err error) {
+// shareOfTime leaves time for the addresses after the one with that index.
+func (r *reader) shareOfTime(ctx context.Context, index int) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok && index < len(r.settings.Addresses)-1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
-		defer cancel()
+		return context.WithTimeout(ctx, time.Until(deadline)/2)
 	}
+	return context.WithCancel(ctx)
+}
+
+// try reads through the address with that index, or with -1 through the open connection.
+func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.Reading, err error) {
+	ctx, cancel := r.shareOfTime(ctx, index)
+	defer cancel()
 	if index >= 0 {
 		if err := r.connect(ctx, r.settings.Addresses[index]); err != nil {
 			return broker.Reading{}, cmp.Or(ctx.Err(), err)
@@ -108,21 +113,23 @@ func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.R
 	if warning := tlsWarning(r.address, r.settings.CA); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	return broker.Reading{Counts: counts, Warning: strings.Join(warnings, " ")}, err
+	reading := broker.Reading{Counts: counts, Warning: strings.Join(warnings, " ")}
+	if redis, ok := r.session.(*redisSession); ok {
+		reading.Hosts = redis.hosts
+	}
+	return reading, err
 }
 
 // connect opens a connection to the broker at the address, or to the master of the Sentinel there.
 func (r *reader) connect(ctx context.Context, a broker.Address) error {
-	r.address, r.atMaster = a, false
+	r.address, r.master = a, ""
 	conn, err := r.dial(ctx, a.Host)
 	if err == nil && a.Sentinel != nil {
-		var master string
-		master, err = findMaster(ctx, conn, a.Sentinel)
+		r.master, err = findMaster(ctx, conn, a.Sentinel)
 		if err != nil {
 			return err
 		}
-		r.atMaster = true
-		conn, err = r.dial(ctx, master)
+		conn, err = r.dial(ctx, r.master)
 	}
 	r.conn = conn
 	return err

@@ -13,23 +13,26 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/secret"
 )
 
-// redisSession reads the keys of Celery or of RQ.
+// redisSession reads the keys of one engine.
 type redisSession struct {
 	broker.Settings
 	conn  redis.Conn
 	limit *limitedConn
 
-	// The search for Celery's exchanges goes on from read to read, since a result backend may fill the database with keys.
-	cursor    string
-	searched  bool // to the end, at least once
-	exchanges map[string]bool
+	// The search for queues, or Celery's exchanges, goes on from read to read, since a result backend may fill the database with keys.
+	cursor   string
+	searched bool // to the end, at least once
+	found    map[string]bool
+
+	hosts map[string]string // of RQ's workers, by name
 }
 
 func newRedis(s broker.Settings) *redisSession {
-	return &redisSession{Settings: s, cursor: "0", exchanges: map[string]bool{}}
+	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}}
 }
 
 func (r *redisSession) begin(conn net.Conn, a broker.Address) error {
@@ -79,20 +82,29 @@ func refusedAs(err error, otherwise refusal) error {
 
 func (r *redisSession) count(names []string) (counts []broker.Count, warnings []string, err error) {
 	r.limit.budget = maxReplyBytes
-	if r.Engine == broker.RQ {
+	switch r.Engine {
+	case engine.RQ:
 		counts, warnings, err = r.countRQ()
-	} else {
+	case engine.Dramatiq:
+		counts, warnings, err = r.countDramatiq(names)
+	case engine.Huey:
+		counts, warnings, err = r.countHuey(names)
+	case engine.Arq:
+		counts, err = r.countArq()
+	case engine.Taskiq:
+		counts, warnings, err = r.countTaskiq()
+	default:
 		counts, warnings, err = r.countCelery(names)
 	}
 	return counts, warnings, refusedAs(err, "refuses a read command")
 }
 
 // each sends one command for each key in a pipeline. A key that holds another type than the command's counts as absent.
-func (r *redisSession) each(command string, keys []string) (replies []any, err error) {
+func (r *redisSession) each(command string, keys []string, args ...any) (replies []any, err error) {
 	// In parts, so that neither side blocks writing while the other does.
 	for part := range slices.Chunk(keys, 500) {
 		for _, key := range part {
-			if err := r.conn.Send(command, key); err != nil {
+			if err := r.conn.Send(command, append([]any{key}, args...)...); err != nil {
 				return nil, err
 			}
 		}
@@ -123,6 +135,29 @@ func (r *redisSession) scan(command string, args ...any) (cursor string, items [
 	}
 	return cursor, items, err
 }
+
+// search adds the names that some more keys stand for to those found.
+func (r *redisSession) search(pattern string, nameOf func(key string) string) error {
+	for range scanSteps {
+		cursor, keys, err := r.scan("SCAN", r.cursor, "MATCH", pattern, "COUNT", 1000)
+		if err != nil {
+			r.cursor = "0"
+			return err
+		}
+		for _, key := range keys {
+			if name := nameOf(string(key)); broker.IsQueueName(name) && len(r.found) <= broker.MaxQueues {
+				r.found[name] = true
+			}
+		}
+		if r.cursor = cursor; cursor == "0" {
+			r.searched = true
+			break
+		}
+	}
+	return nil
+}
+
+func keysOf[V any](m map[string]V) []string { return slices.Collect(maps.Keys(m)) }
 
 // firstQueues sorts the names and cuts them to what is counted.
 func firstQueues[T any](queues map[string]T) (names, warnings []string) {
@@ -162,7 +197,26 @@ func (r *redisSession) countRQ() (counts []broker.Count, warnings []string, err 
 	for i, name := range names {
 		counts = append(counts, broker.Count{Queue: name, Waiting: length(waiting[i]), Scheduled: new(length(scheduled[i]))})
 	}
-	return counts, warnings, nil
+	return counts, warnings, r.readRQHosts(prefix)
+}
+
+// readRQHosts finds the machines of RQ's workers, whose names are random. A user that may read only the queues goes without.
+func (r *redisSession) readRQHosts(prefix string) error {
+	r.hosts = map[string]string{}
+	keys, err := redis.Strings(r.conn.Do("SMEMBERS", prefix+":workers"))
+	var hosts []any
+	if err == nil {
+		hosts, err = r.each("HGET", keys[:min(len(keys), broker.MaxQueues)], "hostname")
+	}
+	for i, reply := range hosts {
+		if host, _ := redis.String(reply, nil); broker.IsQueueName(host) {
+			r.hosts[strings.TrimPrefix(keys[i], prefix+":worker:")] = host
+		}
+	}
+	if _, refused := errorCode(err); refused {
+		return nil
+	}
+	return err
 }
 
 const (

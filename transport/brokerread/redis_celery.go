@@ -91,25 +91,13 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 
 func (r *redisSession) findExchanges() error {
 	prefix := r.KeyPrefix + bindingKey
-	for range scanSteps {
-		cursor, keys, err := r.scan("SCAN", r.cursor, "MATCH", globEscaper.Replace(prefix)+"*", "COUNT", 1000)
-		if err != nil {
-			r.cursor = "0"
-			return err
+	return r.search(globEscaper.Replace(prefix)+"*", func(key string) string {
+		// Remote control and events have exchanges too, but no tasks.
+		if name := strings.TrimPrefix(key, prefix); name != "celeryev" && !strings.HasSuffix(name, ".pidbox") {
+			return name
 		}
-		for _, key := range keys {
-			name := strings.TrimPrefix(string(key), prefix)
-			// Remote control and events have exchanges too, but no tasks.
-			if name != "celeryev" && !strings.HasSuffix(name, ".pidbox") && broker.IsQueueName(name) && len(r.exchanges) <= broker.MaxQueues {
-				r.exchanges[name] = true
-			}
-		}
-		if r.cursor = cursor; cursor == "0" {
-			r.searched = true
-			break
-		}
-	}
-	return nil
+		return ""
+	})
 }
 
 func (r *redisSession) readBindings(known []string) (bindings, error) {
@@ -118,7 +106,7 @@ func (r *redisSession) readBindings(known []string) (bindings, error) {
 		return b, err
 	}
 	// An exchange usually has the name of its queue, so known queues need not wait for the search.
-	exchanges := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(known), maps.Keys(r.exchanges)))))
+	exchanges := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(known), maps.Keys(r.found)))))
 	keys := make([]string, len(exchanges))
 	for i, name := range exchanges {
 		keys[i] = r.KeyPrefix + bindingKey + name
@@ -127,7 +115,7 @@ func (r *redisSession) readBindings(known []string) (bindings, error) {
 	for i, reply := range replies {
 		members, _ := redis.Strings(reply, nil) // a key of another type has none
 		if len(members) == 0 {
-			delete(r.exchanges, exchanges[i])
+			delete(r.found, exchanges[i])
 		}
 		for _, member := range members {
 			separator := cmp.Or(r.Separator, separatorOf(member, exchanges[i]))

@@ -58,3 +58,23 @@ func chooseMaster(masters []any, name string) (host string, err error) {
 	}
 	return "", refusal("monitors no master with the URL's master_name")
 }
+
+// askAnySentinel returns the present master as the first Sentinel that responds knows it; "" if none does.
+func (r *reader) askAnySentinel(ctx context.Context) (master string) {
+	for _, a := range r.settings.Addresses {
+		if master = r.askSentinel(ctx, a); master != "" {
+			break
+		}
+	}
+	return master
+}
+
+func (r *reader) askSentinel(ctx context.Context, a broker.Address) (master string) {
+	ctx, cancel := context.WithTimeout(ctx, broker.Interval/2)
+	defer cancel()
+	conn, err := (&reader{settings: r.settings, address: a}).dial(ctx, a.Host)
+	if err == nil {
+		master, _ = findMaster(ctx, conn, a.Sentinel)
+	}
+	return master
+}

@@ -56,7 +56,12 @@ func newAgentForm(v *visit) (*form, error) {
 	name := freeName("web-1", "web", func(name string) bool {
 		return slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.Name == name })
 	})
-	return &form{Title: "New agent", Verb: "Create agent", Cancel: v.projectURL("agents"), CLI: v.cli("agents", "create", name, "--out", name+".env"),
+	offer, err := v.eventsOffer()
+	if err != nil {
+		return nil, err
+	}
+	return &form{Title: "New agent", View: "agent-new", Data: offer, Verb: "Create agent", Cancel: v.projectURL("agents"),
+		CLI: v.cli("agents", "create", name, "--out", name+".env"),
 		Text: []string{"An agent is the name and token that your workers connect with. Next you get the lines to copy, and an " +
 			"example to try."},
 		Fields: []field{

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
@@ -33,13 +34,17 @@ func newBrokerForm(v *visit) (*form, error) {
 	if err := v.get(v.api("brokers"), &all); err != nil {
 		return nil, err
 	}
-	engines := slices.DeleteFunc([]option{{Value: "celery", Label: "Celery"}, {Value: "rq", Label: "RQ"}}, func(o option) bool {
-		return slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == o.Value })
-	})
-	if len(engines) == 0 {
-		return &form{Title: "Connect a broker", Text: []string{"Celery and RQ each have their broker already."}, Cancel: v.projectURL("queues")}, nil
+	var engines []option
+	for _, e := range engine.All() {
+		if !slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == e.Name }) {
+			engines = append(engines, option{Value: e.Name, Label: e.Title})
+		}
 	}
-	f := v.brokerForm(shape.Broker{Engine: engines[0].Value}, field{Name: "engine", Label: "Engine", Kind: "select", Options: engines, Value: engines[0].Value},
+	if len(engines) == 0 {
+		return &form{Title: "Connect a broker", Text: []string{"Each engine has its broker already."}, Cancel: v.projectURL("queues")}, nil
+	}
+	f := v.brokerForm(shape.Broker{Engine: engines[0].Value}, true,
+		field{Name: "engine", Label: "Engine", Kind: "select", Options: engines, Value: engines[0].Value},
 		field{Required: true, Help: "As in Celery's broker_url: redis://, rediss://, sentinel://, amqp:// or amqps://."})
 	f.Title, f.Verb = "Connect a broker", "Connect"
 	return f, nil
@@ -50,25 +55,36 @@ func editBrokerForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := v.brokerForm(b, field{Name: "engine", Kind: "hidden", Value: b.Engine}, field{Help: "Leave empty to keep " + b.Target + " and its password."})
+	f := v.brokerForm(b, b.Events != nil || v.value("events") != "", field{Name: "engine", Kind: "hidden", Value: b.Engine},
+		field{Help: "Leave empty to keep " + b.Target + " and its password."})
 	f.Title, f.Verb = "Edit the "+b.Engine+" broker", "Save"
 	return f, nil
 }
 
-func (v *visit) brokerForm(b shape.Broker, engine, url field) *form {
+func (v *visit) brokerForm(b shape.Broker, events bool, choice, url field) *form {
 	url.Name, url.Label, url.Kind, url.Autocomplete = "url", "Broker URL", "password", "new-password"
 	f := &form{Cancel: v.projectURL("queues"), CLI: v.cli("brokers", "set", "--engine", b.Engine),
-		Text: []string{"Signalbox counts the queues every 10 seconds. It only reads, and stores no message. The URL is encrypted and never shown again."},
-		Fields: []field{engine, url,
-			{Name: "key_prefix", Label: "Key prefix", Value: b.KeyPrefix, Help: "Redis only: Celery's global_keyprefix, or RQ_KEY_PREFIX, if you set one."},
+		Text: []string{"Signalbox counts the queues every 10 seconds. It takes no task and sends nothing. The URL is encrypted and never shown again."},
+		Fields: []field{choice, url,
+			{Name: "key_prefix", Label: "Key prefix", Value: b.KeyPrefix,
+				Help: "Redis only: Celery's global_keyprefix, RQ_KEY_PREFIX or Dramatiq's namespace, if you set one."},
 			{Name: "queues", Label: "More queues", Kind: "textarea", Value: strings.Join(b.Queues, "\n"), Advanced: true,
 				Help: "One per line. RabbitMQ cannot list its queues, so name those that no agent has reported."},
 			{Name: "ca", Label: "CA certificates", Kind: "textarea", Advanced: true,
 				Help: "PEM, to trust instead of the system's CAs. Enter them again whenever you enter the URL."},
 			{Name: "separator", Label: "Separator", Value: b.Separator, Advanced: true, Help: "Redis only: Celery's sep, if it is not recognised."}}}
+	if b.Engine == engine.Celery {
+		f.Fields = slices.Insert(f.Fields, 2, field{Name: "events", Kind: "checkbox", Value: tickedIf(events), Label: "Listen to Celery’s events",
+			Help: "Celery only. Shows tasks, failures and workers without an agent, if the workers run with -E. Arguments are stored, " +
+				"with recognizable secrets and email addresses masked."})
+		f.CLI = v.cli("brokers", "set", "--events")
+	}
 	f.Do = func() (*page, error) {
 		body := shape.SetBroker{Engine: v.value("engine"), URL: v.secret("url").Reveal(), CA: v.value("ca"), KeyPrefix: new(v.value("key_prefix")),
 			Separator: new(v.value("separator")), Queues: []string{}}
+		if body.Engine == engine.Celery {
+			body.Events = new(v.value("events") != "")
+		}
 		for line := range strings.Lines(v.lines("queues")) {
 			if name := strings.TrimSpace(line); name != "" {
 				body.Queues = append(body.Queues, name)
@@ -76,8 +92,11 @@ func (v *visit) brokerForm(b shape.Broker, engine, url field) *form {
 		}
 		var saved shape.Broker
 		err := v.call(http.MethodPost, v.api("brokers"), body, &saved)
-		if saved.Error != nil {
+		switch {
+		case saved.Error != nil, saved.Events != nil && saved.Events.Problem != nil:
 			return goTo(f.Cancel), err // which shows the error
+		case saved.Events != nil && b.Events == nil:
+			return done(v.projectURL("workers"), "Listening to "+saved.Target+". Workers appear within seconds."), err
 		}
 		return done(f.Cancel, "Connected to "+saved.Target+"."), err
 	}

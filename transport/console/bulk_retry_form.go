@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
@@ -167,6 +168,8 @@ func (v *visit) cannotRetryInBulk(err error, back string) (*form, error) {
 	details := fault.Details(err)
 	engines, mixed := details["engines"].([]string)
 	switch {
+	case details["error"] == "override_arguments_required" && engine.Of(plain(details["engine"])).Retry == engine.NoRetry:
+		return &form{Title: "These tasks cannot be retried", Cancel: back, Text: []string{sentence(fault.Message(err))}}, nil
 	case details["error"] == "override_arguments_required":
 		return &form{Title: "Retry these tasks one by one", Cancel: back, Text: []string{"The agent of " + plain(details["engine"]) +
 			" cannot look up a task’s arguments. Open a task and choose Retry to enter them."}}, nil

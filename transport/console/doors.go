@@ -29,7 +29,7 @@ func (v *visit) doors() (all []door) {
 		}
 	}
 	if v.project.Slug != "" {
-		add(door{"list-checks", "Watch a task queue", "See what your Celery, RQ or Django workers do, and retry what fails.",
+		add(door{"list-checks", "Watch a task queue", "See what your Celery, RQ or other Python workers do, and retry what fails.",
 			v.cli("agents", "create", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}},
 			v.api("agents"), v.api("agents"), action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})
 	}

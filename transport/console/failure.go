@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
@@ -25,6 +26,8 @@ type failureView struct {
 	Connected string // how the beginning relates to the agent's last start
 	Rows      []failureTaskRow
 	More      string
+
+	NeedsAgent *agentOffer
 }
 
 // failureTrait is how the tasks are spread over workers or queues.
@@ -73,6 +76,9 @@ func (view *failureView) describe(v *visit) error {
 	for _, n := range hours.Groups[view.ID] {
 		view.LastDay += n
 	}
+	if view.NeedsAgent, err = v.withoutAgent(); err != nil {
+		return err
+	}
 	return view.noteDeployment(v)
 }
 
@@ -117,8 +123,13 @@ func (view *failureView) lead() string {
 	return text + "."
 }
 
+// RetryAdvice stands in place of the button, where the engine cannot retry in bulk.
+func (view *failureView) RetryAdvice() string { return sentence(engine.Of(view.Engine).RetryAdvice()) }
+
 func (view *failureView) actions(v *visit) (actions []action) {
-	if c := view.InCommon; (c.Retryable > 0 || c.More) && v.may(http.MethodPost, v.api("bulk-retry-requests")) {
+	can := engine.Of(view.Engine)
+	if c := view.InCommon; (c.Retryable > 0 || c.More) && (view.CatchAll || can.RetriesInBulk()) && view.NeedsAgent == nil &&
+		v.may(http.MethodPost, v.api("bulk-retry-requests")) {
 		label := "Retry " + count(c.Retryable, "failed task") + "…"
 		if c.More { // only the dialog counts them all
 			label = "Retry failed tasks…"
@@ -130,7 +141,7 @@ func (view *failureView) actions(v *visit) (actions []action) {
 		actions = append(actions, action{Label: "Notify me when it happens again…", Icon: "bell",
 			URL: query(v.projectURL("notifications", "rules", "new"), "trigger", "task_failed", "task", view.TaskName)})
 	}
-	if !view.CatchAll && v.may(http.MethodPost, v.api("rules")) {
+	if !view.CatchAll && can.RuleObstacle(true) == "" && view.NeedsAgent == nil && v.may(http.MethodPost, v.api("rules")) {
 		actions = append(actions, action{Label: "Retry automatically…", Icon: "play", Link: true,
 			URL: query(v.projectURL("automation", "new"), "task", view.TaskName, "exception", view.ExceptionClass)})
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
@@ -118,7 +119,13 @@ func (c concernLines) countRetries(v *visit) error {
 		if g == nil {
 			continue
 		}
+		var agents *[]shape.Agent
+		if err := v.getIfAllowed(path("projects", *l.Project, "agents"), &agents); err != nil {
+			return err
+		}
 		switch failures -= g.InCommon.Tasks; {
+		case !g.CatchAll && !engine.Of(g.Engine).RetriesInBulk(), agents != nil && len(*agents) == 0: // its page says why
+			l.Actions = slices.Delete(l.Actions, retry, retry+1)
 		case g.InCommon.More: // only the dialog counts them all
 		case g.InCommon.Retryable > 0:
 			l.Actions[retry].Label = "Retry " + count(g.InCommon.Retryable, "task") + "…"

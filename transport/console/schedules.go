@@ -142,7 +142,11 @@ func schedulesPage(v *visit) (*page, error) {
 	p := &page{View: "schedules", Title: "Schedules", Lead: schedulesLead(l), Tabs: v.scheduleTabs(), Live: true,
 		CLI: v.cliWith("schedules list", "state", map[string]string{"true": "enabled", "false": "disabled"}[v.value("enabled")],
 			"engine", v.value("engine"), "scheduler", v.value("scheduler"), "source", v.value("source"))}
-	if v.may(http.MethodPost, v.api("schedules")) {
+	noAgent, err := v.withoutAgent()
+	if err != nil {
+		return nil, err
+	}
+	if noAgent == nil && v.may(http.MethodPost, v.api("schedules")) {
 		p.Actions = []action{{Label: "New schedule", URL: v.projectURL("schedules", "new"), Icon: "plus", Link: true, Tone: "primary"}}
 	}
 	p.Data = struct {
@@ -150,7 +154,8 @@ func schedulesPage(v *visit) (*page, error) {
 		Filters       filters
 		List          list[scheduleRow]
 		Create        []action
-	}{v.project.Slug, v.scheduleExample(), f, l, p.Actions}
+		NeedsAgent    *agentOffer
+	}{v.project.Slug, v.scheduleExample(), f, l, p.Actions, noAgent}
 	return p, nil
 }
 

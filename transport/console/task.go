@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
@@ -30,6 +31,10 @@ type taskView struct {
 	OlderCLI string        // shows the events that the page leaves out
 	Workflow *workflow
 	TagNames []string
+
+	// In place of buttons.
+	NeedsAgent *agentOffer
+	NoRetry    string
 }
 
 type taskRetryView struct {
@@ -54,14 +59,21 @@ func taskPage(v *visit) (*page, error) {
 	}
 	p := &page{View: "task", Data: view, Title: t.Name, State: shownState(t.State, t.LostAt, t.Orphaned, t.Expired), Lead: view.lead(), Live: true,
 		Crumbs: []link{{Label: "Tasks", URL: v.projectURL("tasks")}}, CLI: v.cli("tasks", "show", t.Engine+":"+t.TaskID)}
-	if v.may(http.MethodPost, v.api("commands", "retry-task")) {
+	if view.NeedsAgent, err = v.withoutAgent(); view.NeedsAgent != nil || err != nil {
+		return p, err
+	}
+	can := engine.Of(t.Engine)
+	if t.State == task.Failure && can.Retry == engine.NoRetry {
+		view.NoRetry = sentence(can.RetryAdvice())
+	}
+	if can.Retry != engine.NoRetry && v.may(http.MethodPost, v.api("commands", "retry-task")) {
 		retry := action{Label: "Retry…", Icon: "rotate-cw", URL: v.here() + "/retry"}
 		if t.State == task.Failure && (len(view.Retries) == 0 || view.Retries[0].Tone == "bad") {
 			retry.Tone = "primary"
 		}
 		p.Actions = append(p.Actions, retry)
 	}
-	if !task.Terminal(t.State) && v.may(http.MethodPost, v.api("commands", "cancel-task")) {
+	if can.Cancel && !task.Terminal(t.State) && v.may(http.MethodPost, v.api("commands", "cancel-task")) {
 		p.Actions = append(p.Actions, action{Label: "Cancel task…", Icon: "x", Tone: "danger", URL: v.here() + "/cancel"})
 	}
 	return p, nil
@@ -140,7 +152,10 @@ func (view *taskView) addValue(label string, raw json.RawMessage) (err error) {
 	if text == "" || text == "null" {
 		return nil
 	}
-	if len(text) > oneLine {
+	var printed string
+	if view.Engine == engine.Celery && label != "Result" && json.Unmarshal(raw, &printed) == nil {
+		text, label = printed, label+", as Celery prints them"
+	} else if len(text) > oneLine {
 		text, err = indentJSON(raw)
 	}
 	folded := strings.Count(text, "\n") >= unfoldedLines || len(text) > unfoldedBytes

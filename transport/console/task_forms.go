@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
@@ -43,17 +44,24 @@ func (v *visit) newTaskOrder(verb, action string) (*taskOrder, error) {
 // agentsFor lists the agents that offer an action, or have not said what they offer. Agents may use different brokers, so the one
 // that reported the task comes first even while it is offline.
 func (v *visit) agentsFor(engine, taskID, action string) (agents []shape.Agent, err error) {
+	const latest = 20 // those of Celery's own stream name no agent
 	var events shape.Page[shape.Event]
 	if err := cmp.Or(v.get(v.api("agents"), &agents),
-		v.get(firstRows(v.api("events"), shape.EventFilter{Engine: engine, TaskID: taskID}, 1), &events)); err != nil {
+		v.get(firstRows(v.api("events"), shape.EventFilter{Engine: engine, TaskID: taskID}, latest), &events)); err != nil {
 		return nil, err
+	}
+	witness := ""
+	for _, e := range slices.Backward(events.Items) {
+		if slices.ContainsFunc(agents, func(a shape.Agent) bool { return a.ID == e.AgentID }) {
+			witness = e.AgentID
+		}
 	}
 	agents = slices.DeleteFunc(agents, func(a shape.Agent) bool {
 		return a.RevokedAt != nil || len(a.EngineAdapters)+len(a.SchedulerAdapters) > 0 && !slices.Contains(a.Capabilities[engine], action)
 	})
 	rank := func(a shape.Agent) int {
 		switch {
-		case len(events.Items) > 0 && events.Items[0].AgentID == a.ID:
+		case a.ID == witness:
 			return 0
 		case a.State == string(agent.Online):
 			return 1
@@ -191,15 +199,15 @@ type retryArguments struct {
 func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 	editable := func(raw json.RawMessage) string {
 		const most = 1000 // both must fit into the form's body, escaped
-		if text := string(raw); text != "null" && len(text) <= most && readable(text) == text {
+		if text := string(raw); strings.IndexAny(text, "[{") == 0 && len(text) <= most && readable(text) == text {
 			return text
 		}
 		return ""
 	}
 	a := retryArguments{args: editable(t.Args), kwargs: editable(t.Kwargs), advice: "It keeps its arguments unless you change them here."}
-	switch {
-	case t.Engine == "rq":
-	case t.Engine != "celery":
+	switch e := engine.Of(t.Engine); {
+	case e.Retry == engine.ByReference && !e.ReportsArgs:
+	case e.Retry != engine.ByReference:
 		a.needed, a.advice = true, "The agent of "+t.Engine+" cannot look up the original arguments. Check or enter them here."
 	case command.WholeArguments(t.Args, t.Kwargs):
 		a.fallback = true

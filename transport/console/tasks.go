@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -41,6 +42,9 @@ type tasksView struct {
 	Totals   taskTotals
 	Exports  []link
 	Errors   bool // some row has one
+
+	Events     eventNotes
+	NeedsAgent *agentOffer
 }
 
 // taskRow has its texts ready: calling functions from the template would take most of the page's time.
@@ -68,10 +72,17 @@ func tasksPage(v *visit) (*page, error) {
 	}
 	view.Exports = v.taskExports()
 	mayRetry := (task.Terminal(view.State) || task.IsMissing(view.State)) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
+	if view.Events, err = v.eventNotes(); err != nil {
+		return nil, err
+	}
+	noAgent, err := v.withoutAgent()
+	if err != nil {
+		return nil, err
+	}
 	failed := 0
 	for _, t := range view.List.Items {
 		row := v.taskRow(t)
-		if row.Selectable = mayRetry && row.State == view.State; row.Selectable {
+		if row.Selectable = mayRetry && noAgent == nil && row.State == view.State && engine.Of(t.Engine).RetriesInBulk(); row.Selectable {
 			view.Selected = v.projectURL("bulk-retries", "new")
 		}
 		if t.State == task.Failure {
@@ -79,6 +90,9 @@ func tasksPage(v *visit) (*page, error) {
 		}
 		view.Errors = view.Errors || row.Exception != ""
 		view.Rows = append(view.Rows, row)
+	}
+	if mayRetry && f.Query.Has("state") && view.State != task.Success {
+		view.NeedsAgent = noAgent
 	}
 	chosen := v.chosenTaskFilters()
 	line := append([]any{"tasks", "list"}, taskFilterFlags(chosen)...)
@@ -95,7 +109,9 @@ func tasksPage(v *visit) (*page, error) {
 		}
 		p.Actions = []action{{Label: label, Icon: "rotate-cw", URL: withQuery(view.Selected, chosen)}}
 	}
-	p.Actions = append(p.Actions, v.runTaskActions()...)
+	if noAgent == nil {
+		p.Actions = append(p.Actions, v.runTaskActions()...)
+	}
 	if v.may(http.MethodPost, v.api("agents")) {
 		view.Connect = []action{{Label: "Connect a worker…", Icon: "plug", Tone: "primary", URL: v.projectURL("agents", "new")}}
 	}

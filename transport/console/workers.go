@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
@@ -249,6 +250,8 @@ func (w workerRow) lead() string {
 		return fmt.Sprintf("It sends heartbeats, but has finished nothing for over %s while tasks wait in its queues.", seconds(stalledAfter.Seconds()))
 	case w.OfflineReason != nil:
 		return sentence(agent.EndReason(*w.OfflineReason).Text())
+	case w.EventsOff:
+		return sentence("it sends heartbeats but no task events, so " + task.EventsOffAdvice)
 	case w.State != "online":
 		return "Nothing has been reported of it lately. It has no connection of its own, so it may be idle or gone."
 	case w.ActiveTasks == 0:

@@ -1,5 +1,5 @@
 // Package broker knows how a project's brokers are: by reading those that the project names, and from what agents report of
-// their own connections. Nothing here writes to a broker or consumes from it.
+// their own connections. It also listens to Celery's events. Nothing here publishes to a broker or takes a task from it.
 package broker
 
 import (
@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -16,11 +17,8 @@ import (
 	"signalbox/store"
 )
 
-// The engines whose queues can be read.
-const (
-	Celery = "celery"
-	RQ     = "rq"
-)
+// Celery is the engine of a broker that names none, and the only one with events.
+const Celery = engine.Celery
 
 const (
 	// MaxQueues is how many queues of one broker are counted.
@@ -33,7 +31,7 @@ func IsQueueName(name string) bool { return name != "" && isLine(name, maxName) 
 
 // Layout says where the queues are in a broker. It holds no secret.
 type Layout struct {
-	KeyPrefix string   `json:"key_prefix"` // Celery's global_keyprefix, or RQ_KEY_PREFIX
+	KeyPrefix string   `json:"key_prefix"` // Celery's global_keyprefix, RQ_KEY_PREFIX or Dramatiq's namespace
 	Separator string   `json:"separator"`  // Celery's sep; "": found in the broker
 	Queues    []string `json:"queues"`     // counted even if no agent has reported them
 }
@@ -52,6 +50,10 @@ type Broker struct {
 	FailingSince         time.Time
 	Alerted              bool // the outage has outlasted the grace period
 	CreatedAt, UpdatedAt time.Time
+
+	Events bool              // the server is to listen to Celery's events
+	Stream task.StreamStatus // read only with Events, and only by Listened, Set and Status
+	Gaps   task.Gaps         // likewise, by Set and Status
 
 	projectID uuid.UUID
 	active    bool // the project is not archived
@@ -76,9 +78,10 @@ type Count struct {
 
 // Reading is the outcome of one read. Its texts quote neither the broker nor a library.
 type Reading struct {
-	Counts  []Count // of the queues that the broker has
-	Error   string  // as in Broker
-	Warning string  // whole sentences
+	Counts  []Count           // of the queues that the broker has
+	Hosts   map[string]string // of workers, by name
+	Error   string            // as in Broker
+	Warning string            // whole sentences
 }
 
 // Reader reads one broker. It may keep a connection from one call to the next, and is used by one goroutine at a time.
@@ -113,6 +116,9 @@ type Options struct {
 	Hub    *wake.Hub
 	Clock  clock.Clock
 	Open   func(Settings) Reader
+	// Subscribe's context bounds only the subscribing. The events go to Router.
+	Subscribe func(context.Context, Settings) (Subscription, error)
+	Router    *task.Router
 	// Grace is how long an outage must last before it raises an alert.
 	Grace time.Duration
 	// OnDepths and OnOutage run in the transaction that stores their cause. OnOutage is called once for each outage.
@@ -131,10 +137,13 @@ type Observer interface {
 }
 
 // Service keeps the brokers of all projects. Safe for concurrent use.
-type Service struct{ o Options }
+type Service struct {
+	o         Options
+	listeners listeners
+}
 
 // New returns a Service. Run reads the brokers.
-func New(o Options) *Service { return &Service{o} }
+func New(o Options) *Service { return &Service{o: o} }
 
 // Status returns the project's brokers, and the outages that its agents report.
 func (s *Service) Status(ctx context.Context, projectNo int64) (brokers []Broker, reported []Outage, err error) {
@@ -142,9 +151,22 @@ func (s *Service) Status(ctx context.Context, projectNo int64) (brokers []Broker
 		if brokers, err = brokersOf(tx, projectNo); err == nil {
 			reported, err = reportedOutages(tx, projectNo)
 		}
+		for i := 0; err == nil && i < len(brokers); i++ {
+			err = brokers[i].readStream(tx)
+		}
 		return err
 	})
 	return brokers, reported, err
+}
+
+func (b *Broker) readStream(tx store.Reader) (err error) {
+	if !b.Events {
+		return nil
+	}
+	if b.Stream, err = task.SelectStream(tx, b.ProjectNo); err == nil {
+		b.Gaps, err = task.SelectGaps(tx, b.ProjectNo, time.Time{}, time.Time{})
+	}
+	return err
 }
 
 // Outages lists the project's present ones, the server's own first.

@@ -8,12 +8,12 @@ import (
 )
 
 const sqlBrokers = `SELECT b.id, b.project_no, b.engine, b.kind, b.target, b.sealed, b.layout, b.revision, b.checked_at, b.error, b.warning,
-b.failing_since, b.alerted, b.created_at, b.updated_at, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
+b.failing_since, b.alerted, b.created_at, b.updated_at, b.events, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
 
 func scanBroker(row *store.Row) (b Broker, err error) {
 	var kind, layout string
 	if err := row.Scan(&b.ID, &b.ProjectNo, &b.Engine, &kind, &b.Target, &b.sealed, &layout, &b.revision, &b.CheckedAt, &b.Error, &b.Warning,
-		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.projectID, &b.active); err != nil {
+		&b.FailingSince, &b.Alerted, &b.CreatedAt, &b.UpdatedAt, &b.Events, &b.projectID, &b.active); err != nil {
 		return b, err
 	}
 	b.Kind = Kind(kind)
@@ -37,13 +37,25 @@ func putBroker(tx *store.Tx, b *Broker) error {
 		return err
 	}
 	_, err = tx.Exec(`REPLACE INTO brokers (id, project_no, engine, kind, target, sealed, layout, revision, checked_at, error, warning,
-failing_since, alerted, created_at, updated_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.ProjectNo, b.Engine, string(b.Kind),
-		b.Target, b.sealed, layout, b.revision, b.CheckedAt, b.Error, b.Warning, b.FailingSince, b.Alerted, b.CreatedAt, b.UpdatedAt)
+failing_since, alerted, created_at, updated_at, events) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, b.ID, b.ProjectNo, b.Engine,
+		string(b.Kind), b.Target, b.sealed, layout, b.revision, b.CheckedAt, b.Error, b.Warning, b.FailingSince, b.Alerted, b.CreatedAt,
+		b.UpdatedAt, b.Events)
 	return err
 }
 
 func deleteBroker(tx *store.Tx, id uuid.UUID) error {
 	_, err := tx.Exec(`DELETE FROM brokers WHERE id = ?`, id)
+	return err
+}
+
+// streamProjects lists the projects whose events are not recorded as off.
+func streamProjects(tx store.Reader) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT project_no FROM event_streams WHERE state <> 'off'`)
+}
+
+func setWorkerHost(tx *store.Tx, b *Broker, worker, host string) error {
+	_, err := tx.Exec(`UPDATE workers SET hostname = ?4 WHERE project_no = ?1 AND engine = ?2 AND name = ?3 AND hostname IS NOT ?4`,
+		b.ProjectNo, b.Engine, worker, host)
 	return err
 }
 

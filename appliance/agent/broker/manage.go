@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -30,6 +32,7 @@ type Change struct {
 	CA                   string // goes with the URL
 	KeyPrefix, Separator *string
 	Queues               []string
+	Events               *bool
 }
 
 // credentials are what is sealed.
@@ -53,8 +56,8 @@ func (s *Service) settings(b *Broker) (_ Settings, ok bool) {
 // too: it may only be down.
 func (s *Service) Set(ctx context.Context, who access.Principal, p access.Project, c Change) (Broker, error) {
 	b := Broker{ID: uuid.New(), ProjectNo: p.No, projectID: p.ID, Engine: cmp.Or(strings.ToLower(strings.TrimSpace(c.Engine)), Celery)}
-	if b.Engine != Celery && b.Engine != RQ {
-		return b, fault.Field("engine", "must be celery or rq")
+	if !engine.IsPublished(b.Engine) {
+		return b, fault.Field("engine", "must be %s", engine.Choices())
 	}
 	var names []string
 	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
@@ -99,9 +102,28 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 			return err
 		}
 		tx.Hint(func() { s.o.Hub.Wake(changed{}) })
+		if err := b.readStream(tx); err != nil {
+			return err
+		}
 		return s.audit(tx, who, action, &b)
 	})
-	return b, err
+	if err != nil || b.Engine != Celery {
+		return b, err
+	}
+	return b, s.tryEvents(ctx, &b)
+}
+
+// tryEvents subscribes at once, so that a missing permission shows as soon as a mistake in the URL does.
+func (s *Service) tryEvents(ctx context.Context, b *Broker) error {
+	var retry int64
+	if b.Stream.State == task.StreamInterrupted {
+		retry = b.ProjectNo
+	}
+	if err := s.syncListeners(ctx, retry); err != nil {
+		return err
+	}
+	s.awaitListener(ctx, b.ProjectNo)
+	return s.o.Store.View(ctx, b.readStream)
 }
 
 func (s *Service) changeURL(who access.Principal, b *Broker, c Change) error {
@@ -126,8 +148,8 @@ func (s *Service) changeURL(who access.Principal, b *Broker, c Change) error {
 		targets = append(targets, a.String())
 	}
 	switch {
-	case b.Engine == RQ && addresses[0].Kind != Redis:
-		return fault.Field("url", "must be that of Redis for the engine rq")
+	case b.Engine != Celery && addresses[0].Kind != Redis:
+		return fault.Field("url", "must be that of Redis for the engine %s", b.Engine)
 	case c.CA == "":
 	case !slices.ContainsFunc(addresses, func(a Address) bool { return a.TLS }):
 		return fault.Field("ca", "needs a URL with TLS: rediss://, amqps://, or sentinel:// with ssl_cert_reqs=required")
@@ -144,6 +166,7 @@ func (b *Broker) changeLayout(c Change) error {
 		b.KeyPrefix, b.Separator = "", ""
 	}
 	b.KeyPrefix, b.Separator = *cmp.Or(c.KeyPrefix, &b.KeyPrefix), *cmp.Or(c.Separator, &b.Separator)
+	b.Events = *cmp.Or(c.Events, &b.Events)
 	if c.Queues != nil {
 		b.Queues = slices.Compact(slices.Sorted(slices.Values(c.Queues)))
 	}
@@ -154,6 +177,10 @@ func (b *Broker) changeLayout(c Change) error {
 		return fault.Field("separator", "must be one line of at most %d bytes", maxName)
 	case b.KeyPrefix != "" && b.Kind != Redis:
 		return fault.Field("key_prefix", "applies only to Redis")
+	case b.KeyPrefix != "" && !slices.Contains([]string{Celery, engine.RQ, engine.Dramatiq}, b.Engine):
+		return fault.Field("key_prefix", "applies only to celery, rq and dramatiq; name the queues instead")
+	case b.Events && b.Engine != Celery:
+		return fault.Field("events", "applies only to Celery")
 	case b.Separator != "" && (b.Kind != Redis || b.Engine != Celery):
 		return fault.Field("separator", "applies only to Celery on Redis")
 	case len(c.Queues) > maxNamedQueues || slices.ContainsFunc(b.Queues, func(name string) bool { return !IsQueueName(name) }):
@@ -164,7 +191,7 @@ func (b *Broker) changeLayout(c Change) error {
 
 // Remove forgets a broker and what was counted in it.
 func (s *Service) Remove(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) error {
-	return s.o.Store.Update(ctx, "remove broker", func(tx *store.Tx) error {
+	err := s.o.Store.Update(ctx, "remove broker", func(tx *store.Tx) error {
 		all, err := brokersOf(tx, projectNo)
 		if err != nil {
 			return err
@@ -184,10 +211,14 @@ func (s *Service) Remove(ctx context.Context, who access.Principal, projectNo in
 		tx.Hint(func() { s.o.Hub.Wake(changed{}) })
 		return s.audit(tx, who, "broker.deleted", b)
 	})
+	if err != nil {
+		return err
+	}
+	return s.syncListeners(ctx, 0)
 }
 
 func (s *Service) audit(tx *store.Tx, who access.Principal, action string, b *Broker) error {
-	metadata, err := json.Marshal(map[string]string{"engine": b.Engine, "target": b.Target})
+	metadata, err := json.Marshal(map[string]any{"engine": b.Engine, "target": b.Target, "events": b.Events})
 	if err != nil {
 		return err
 	}

@@ -31,10 +31,12 @@ type readerKey struct {
 	revision int64
 }
 
-// Run reads the brokers of all active projects until ctx ends.
+// Run reads the brokers of all active projects, and listens to their events, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	watch := s.o.Hub.Watch(changed{})
 	defer watch.Stop()
+	s.allowListeners(ctx)
+	defer s.stopListeners()
 	readers := map[readerKey]Reader{}
 	loop.Loop{Clock: s.o.Clock, Hint: watch.C(), Pause: Interval,
 		Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.pollAll(ctx, readers) },
@@ -48,6 +50,9 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) pollAll(ctx context.Context, readers map[readerKey]Reader) (next time.Time, err error) {
 	began := s.o.Clock.Elapsed()
+	if err := s.syncListeners(ctx, 0); err != nil {
+		return next, err
+	}
 	all, err := s.all(ctx)
 	if err != nil {
 		return next, err
@@ -108,11 +113,13 @@ func (s *Service) open(b *Broker) Reader {
 	return undecryptable{}
 }
 
+const undecryptableURL = "has a URL that the master secret cannot decrypt: add the old one to secret.previous_secrets, or set the URL again"
+
 type undecryptable struct{}
 
 func (undecryptable) Close() {}
 func (undecryptable) Read(context.Context, []string) Reading {
-	return Reading{Error: "has a URL that the master secret cannot decrypt: add the old one to secret.previous_secrets, or set the URL again"}
+	return Reading{Error: undecryptableURL}
 }
 
 func read(ctx context.Context, reader Reader, b *Broker, known []string) Reading {
@@ -138,6 +145,11 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 	}
 	if err := putBroker(tx, b); err != nil {
 		return err
+	}
+	for worker, host := range r.Hosts {
+		if err := setWorkerHost(tx, b, worker, host); err != nil {
+			return err
+		}
 	}
 	tx.AfterCommit(func() { s.o.Observer.BrokerRead(b.projectID, b.Engine, r) })
 	if err := s.storeCounts(tx, b, r.Counts); err != nil || len(r.Counts) == 0 {

@@ -67,12 +67,7 @@ func bulkRetryMatches(tx store.Reader, projectNo int64, f Filter, id uuid.UUID) 
 
 // WitnessOf finds the agent that last told of a task; the nil UUID when all that did are revoked.
 func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid.UUID, err error) {
-	var taskNo int64
-	err = tx.QueryRow(`SELECT task_no FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).Scan(&taskNo)
-	if err != nil {
-		return id, store.NoRowIsZero(err)
-	}
-	last, err := task.LastReporter(tx, taskNo, false)
+	last, err := task.Witness(tx, projectNo, engine, taskID)
 	return last.AgentID, err
 }
 

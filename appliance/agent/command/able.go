@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	published "signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -113,9 +114,8 @@ func AdmitRetry(a *Agent, engine string) error {
 			return err
 		}
 	}
-	if !slices.Contains(byReference, engine) {
-		return fault.New(fault.Conflict, "%s cannot find the original arguments of a task: its tasks are retried one by one, with "+
-			"override_args and override_kwargs", engine).With("error", "override_arguments_required").With("engine", engine)
+	if e := published.Of(engine); !e.RetriesInBulk() {
+		return fault.New(fault.Conflict, "%s", e.RetryAdvice()).With("error", "override_arguments_required").With("engine", engine)
 	}
 	return nil
 }

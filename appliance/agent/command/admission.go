@@ -14,7 +14,7 @@ import (
 // enginePattern is what an engine name must match (agents E.5).
 var enginePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 
-// byReference lists the engines whose agents find the original arguments of a retried task themselves.
+// byReference lists the engines for which the protocol admits a retry without arguments. Dramatiq's agent then refuses it itself.
 var byReference = []string{"celery", "rq", "dramatiq"}
 
 // admit applies the checks of agents E.5 that look at the agent and the payload, in their order. An inventory

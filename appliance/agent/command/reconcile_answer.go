@@ -79,6 +79,13 @@ func (c *Commands) reconcile(tx *store.Tx, from agent.Peer, cmd Command, result 
 		asked = *cmd.DispatchedAt
 	}
 	state := t.answeredState(result)
+	if state == task.Success {
+		if trusted, err := c.trustsSuccess(tx, cmd, engine); err != nil {
+			return err
+		} else if !trusted {
+			state = task.Unknown
+		}
+	}
 	if err := setBackendState(tx, t.No, state); err != nil {
 		return err
 	}

@@ -26,8 +26,8 @@ func startedTasks(tx store.Reader, before, at time.Time, after int64, limit int)
 		if err := row.Scan(&t.No, &t.ProjectNo, &t.Engine, &t.TaskID, &t.StartedAt, &t.Wait.Run, &t.Wait.Answers, &t.Wait.Until); err != nil {
 			return t, err
 		}
-		last, err := task.LastReporter(tx, t.No, true)
-		t.ReporterNo, t.Revoked = last.AgentNo, last.Revoked
+		last, err := task.LastReporter(tx, t.No, false)
+		t.ReporterNo = last.AgentNo
 		if errors.Is(err, eventblock.ErrDamaged) { // as if those events had expired: the sweep must reach the other tasks
 			err = nil
 		}
@@ -106,4 +106,12 @@ func setReconcileWait(tx *store.Tx, taskNo int64, w ReconcileWait) error {
 	_, err := tx.Exec(`UPDATE tasks SET reconcile_run = ?, reconcile_answers = ?, reconcile_next_at = ? WHERE task_no = ?`,
 		w.Run, w.Answers, w.Until, taskNo)
 	return err
+}
+
+// latestProbe finds the last question about a target that went to the probe's agent since the time and has not failed; 0 if there is none.
+func latestProbe(tx store.Reader, probe Command, target string, since time.Time) (no int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(max(command_no), 0) FROM (SELECT command_no, agent_no, action, target_id, status, issued_at FROM commands
+		WHERE project_no = ? ORDER BY command_no DESC LIMIT 5000) WHERE action = 'reconcile_task' AND agent_no = ? AND target_id = ?
+		AND issued_at > ? AND status IN ('pending', 'dispatched', 'completed')`, probe.ProjectNo, probe.AgentNo, target, since).Scan(&no)
+	return no, err
 }

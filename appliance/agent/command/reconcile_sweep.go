@@ -25,9 +25,8 @@ type StartedTask struct {
 	TaskID    string
 	StartedAt time.Time
 	Wait      ReconcileWait
-	// ReporterNo is the agent that last told of the task; 0: no event of it is kept. Revoked tells that it is not to come back.
+	// ReporterNo is the agent in service that last told of the task; 0: there is none.
 	ReporterNo int64
-	Revoked    bool
 }
 
 // startedPlace is where the next sweep goes on, so that tasks that truly run for long do not keep others from being asked
@@ -141,7 +140,7 @@ func whoAnswers(list []Standing, t *StartedTask) (Standing, bool) {
 		}
 		able = append(able, a)
 	}
-	if len(able) == 1 && (t.ReporterNo == 0 || t.Revoked) {
+	if len(able) == 1 && t.ReporterNo == 0 {
 		return able[0], true
 	}
 	return Standing{}, false

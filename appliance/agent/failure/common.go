@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/store"
 )
 
@@ -28,9 +29,9 @@ type Share struct {
 
 // trait is where one task failed.
 type trait struct {
-	taskNo               int64 // 0: the task is gone
-	worker, queue, agent string
-	retryable            bool
+	taskNo                       int64 // 0: the task is gone
+	engine, worker, queue, agent string
+	retryable                    bool
 }
 
 // InCommon sums up the latest failures of a group.
@@ -52,7 +53,7 @@ func (s *Service) InCommon(ctx context.Context, g *Group) (c Common, err error) 
 		workers[t.worker]++
 		queues[t.queue]++
 		agents[t.agent]++
-		if t.retryable {
+		if t.retryable && engine.Of(t.engine).RetriesInBulk() {
 			c.Retryable++
 		}
 	}

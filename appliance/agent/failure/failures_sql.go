@@ -177,7 +177,7 @@ func failuresOf(tx store.Reader, groupNo int64, limit int) ([]Failure, error) {
 	}, sqlFailuresOf, groupNo, limit)
 }
 
-const sqlTraitsOf = `SELECT coalesce(t.task_no, 0), coalesce(t.worker_name, ''), coalesce(t.queue, ''), a.name,
+const sqlTraitsOf = `SELECT coalesce(t.task_no, 0), e.engine, coalesce(t.worker_name, ''), coalesce(t.queue, ''), iif(a.is_stream, '', a.name),
 t.state IS 'failure' AND NOT ` + task.SQLRetried + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no CROSS JOIN agents a ON a.agent_no = e.agent_no
 LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
@@ -185,7 +185,7 @@ LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? ORDER BY
 // traitsOf returns where the latest failures of a group happened.
 func traitsOf(tx store.Reader, groupNo int64, limit int) ([]trait, error) {
 	return store.All(tx, func(row *store.Row) (t trait, err error) {
-		err = row.Scan(&t.taskNo, &t.worker, &t.queue, &t.agent, &t.retryable)
+		err = row.Scan(&t.taskNo, &t.engine, &t.worker, &t.queue, &t.agent, &t.retryable)
 		return t, err
 	}, sqlTraitsOf, groupNo, limit)
 }

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -66,6 +67,11 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 	if out.Warnings, err = warnings(tx, &r); err != nil {
 		return out, err
 	}
+	obstacles, err := retryObstacles(tx, &r)
+	if err != nil {
+		return out, err
+	}
+	out.Warnings = append(out.Warnings, obstacles...)
 	if r.NeedsReview {
 		out.Warnings = append(out.Warnings, ReviewNotice)
 	}
@@ -86,6 +92,20 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 	}
 	out.Rule, err = s.withChannelNames(tx, r)
 	return out, err
+}
+
+// retryObstacles says which of the project's engines a rule matches and cannot retry.
+func retryObstacles(tx store.Reader, r *Rule) (obstacles []string, err error) {
+	if r.Action != Retry {
+		return nil, nil
+	}
+	engines, err := task.Engines(tx, r.project.No)
+	for _, name := range engines {
+		if why := engine.Of(name).RuleObstacle(r.RecordedArguments); why != "" && r.fitsEngine(name) {
+			obstacles = append(obstacles, "It skips the tasks of "+name+": "+why+".")
+		}
+	}
+	return obstacles, err
 }
 
 // warnings say why a rule cannot fire as things are.
@@ -249,6 +269,9 @@ func (s *Service) remove(tx *store.Tx, who access.Principal, r *Rule) error {
 func (s *Service) save(tx *store.Tx, who access.Principal, r *Rule, did string) error {
 	if err := s.maySave(tx, who, r); err != nil {
 		return err
+	}
+	if why := engine.Of(r.Engine).RuleObstacle(r.RecordedArguments); why != "" && r.Action == Retry && engine.IsPublished(r.Engine) {
+		return fault.Field("engine", "%s", why)
 	}
 	others, err := rulesOf(tx, r.project.No)
 	switch {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
@@ -24,6 +25,9 @@ const (
 // retry counts, waits and issues. All is decided anew each time, in the transaction that issues.
 func (t turn) retry() error {
 	run, now := t.run, t.tx.Now()
+	if why := engine.Of(run.Engine).RuleObstacle(t.rule.RecordedArguments); why != "" {
+		return t.end(Skipped, why) // a failure would stop a rule that works for other engines
+	}
 	if t.o.Backlog.Pending() { // the task may have run again
 		return t.wait(now.Add(lookAgain), "waiting for events that were held back for lack of disk space")
 	}
@@ -60,8 +64,7 @@ func (t turn) retry() error {
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode a retry")
 	}
-	// Only the agents of Celery and RQ look for the original arguments.
-	recorded := t.rule.RecordedArguments && run.Engine != "celery" && run.Engine != "rq"
+	recorded := t.rule.RecordedArguments && engine.Of(run.Engine).Retry != engine.ByReference
 	if recorded {
 		if payload, err = command.WithRecordedArguments(t.tx, run.ProjectNo, payload); err != nil {
 			return err

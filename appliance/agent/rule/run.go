@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
@@ -369,8 +370,15 @@ func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do fun
 			return err
 		}
 		at := slices.IndexFunc(agents, func(a command.Standing) bool { return a.No == t.run.agentNo })
+		if at < 0 && t.run.Action == Retry { // Celery's events told of it before any agent did
+			witness, err := task.Witness(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target)
+			if err != nil {
+				return err
+			}
+			at = slices.IndexFunc(agents, func(a command.Standing) bool { return a.No == witness.AgentNo })
+		}
 		if at < 0 && onlyWitness && len(agents) > 1 { // any of the others may serve another application
-			return t.fail("the agent that reported it was revoked")
+			return t.fail("the agent that reported it was revoked, or none did")
 		}
 		if at < 0 || !agents[at].Able && !onlyWitness && agents[0].Able {
 			at = 0

@@ -57,3 +57,6 @@ func (w *Worker) Advice() (advice []Advice) {
 		"The worker reserves more tasks than it can run, and they wait behind long ones while other workers are idle. Set this to 1 if tasks run long.")
 	return advice
 }
+
+// EventsOffAdvice goes with a worker whose heartbeats count tasks of which no event comes.
+const EventsOffAdvice = "its tasks are not shown; start it with -E, or set worker_send_task_events = True"

@@ -50,7 +50,9 @@ func attemptsOf(tx store.Reader, projectNo int64, engine, taskID string) (Attemp
 	if t.State == Unknown && len(list) > 0 {
 		list[len(list)-1].State = Unknown
 	}
-	return Attempts{List: list, Receipts: c.receipts, Ambiguous: hasCopies(engine) && (h.guessed || unused > 0 && !h.seeded)}, nil
+	interrupted, err := hasGapWithin(tx, projectNo, h)
+	ambiguous := hasCopies(engine) && (h.guessed || interrupted || unused > 0 && !h.seeded)
+	return Attempts{List: list, Receipts: c.receipts, Ambiguous: ambiguous}, err
 }
 
 // RunsAgain reports whether the engine has taken the task up again after its last failure.
@@ -81,10 +83,17 @@ func (h *history) inOrder() []*step {
 	for i := range h.steps {
 		steps[i] = &h.steps[i]
 		for _, r := range steps[i].reports {
+			if r.process == streamReporter || steps[i].kind == stepReceived && len(steps[i].reports) > 1 {
+				continue
+			}
 			if reports[r.process]++; reports[r.process] > reports[witness] {
 				witness = r.process
 			}
 		}
+	}
+	// The stream's times are from the clocks of all workers. They serve only to place the reports of agents that heard less.
+	if len(reports) > 0 && h.heardBy(streamReporter) > h.heardBy(witness) {
+		witness = streamReporter
 	}
 	var offset int64 // from the witness's clock to the server's
 	if s := h.last(func(s *step) bool { return s.reportOf(witness) != nil }); s != nil {

@@ -61,6 +61,8 @@ func (b *Backlog) Pending() bool {
 	return len(b.senders) > 0 || b.hold()
 }
 
+func (b *Backlog) holding() bool { return b != nil && b.hold() }
+
 // screen returns the outcomes of the frames that are not to be stored; the others have none yet.
 func (b *Backlog) screen(p agent.Peer, frames []agent.Frame) (out []agent.Outcome, reconnect bool) {
 	out = make([]agent.Outcome, len(frames))

@@ -44,8 +44,10 @@ func consumersOf(workers []Worker, engine, queue string) (c consumers) {
 
 func (c consumers) none() bool { return len(c.taking)+len(c.maybe) == 0 }
 
-// reconnecting reports whether the worker was connected when the server stopped, and still has time to come back.
-func (w *Worker) reconnecting() bool { return w.OfflineReason == agent.EndServerRestart }
+// reconnecting reports whether the worker was there when the server stopped listening, and still has time to be heard again.
+func (w *Worker) reconnecting() bool {
+	return w.OfflineReason == agent.EndServerRestart || w.OfflineReason == agent.EndNotListening
+}
 
 // UnservedQueue is a queue that no worker is known to take from.
 type UnservedQueue struct {

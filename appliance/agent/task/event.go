@@ -86,8 +86,9 @@ type ingestEvent struct {
 	queue string    // "" when absent or unusable
 	wrk   string    // data.worker, likewise
 
-	sighting sighting
-	verdict  verdict
+	fromStream bool // of Celery's own events
+	sighting   sighting
+	verdict    verdict
 }
 
 // eventDecoder turns the events of one peer into rows. It is used by one goroutine; it holds scratch memory.
@@ -99,6 +100,7 @@ type eventDecoder struct {
 	scratch []byte
 	name    []byte
 
+	fromStream  bool
 	process     uint32
 	newest      int64         // see streams
 	clockOffset time.Duration // from the peer's clock to ours: an agent dates a frame when it sends it
@@ -151,6 +153,8 @@ func (d *eventDecoder) decode(v rawjson.Value) (ev ingestEvent, ok bool) {
 	d.when(&ev, occurred)
 	agentID := d.identify(&ev, id)
 	d.content(&ev, data)
+	d.nameWorker(&ev)
+	ev.fromStream = d.fromStream
 	d.sight(&ev, agentID)
 	return ev, true
 }

@@ -182,3 +182,11 @@ func SelectRetention(tx store.Reader) ([]ProjectRetention, error) {
 		return p, err
 	}, sqlRetention)
 }
+
+// replaceStreamEvent gives the place in the log to an agent's event, if the event stream has taken it. The agent's has what the
+// application allows to be kept, and shows which agent to ask about the task.
+func replaceStreamEvent(tx *store.Tx, e *NewEvent) error {
+	_, err := tx.Exec(`UPDATE events SET agent_no = ?4, payload = ?5 WHERE project_no = ?1 AND occurred_at = ?2 AND id = ?3
+AND agent_no = (SELECT s.agent_no FROM event_streams s WHERE s.project_no = ?1)`, e.ProjectNo, e.OccurredAt, e.ID, e.AgentNo, e.Payload)
+	return err
+}

@@ -62,6 +62,7 @@ type explanation struct {
 	moving  queueSet
 	expired *bool
 	missing LostTask
+	gap     *Gap // in Celery's events, since the task's last one
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -82,6 +83,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.missing, err = SelectMissing(tx, projectNo, engine, taskID); store.NoRowIsZero(err) != nil {
 			return err
 		}
+		if e.gap, err = gapOfTask(tx, projectNo, &e.Task); err != nil {
+			return err
+		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
 			return err
 		}
@@ -98,6 +102,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		return Explanation{}, err
 	}
 	e.history()
+	if e.gap != nil {
+		e.say("%s", e.gap.Sentence())
+	}
 	if !Terminal(e.Task.State) && e.Task.LostAt.IsZero() && r.backlog.Pending() {
 		e.conclude(WaitsForUnknown, "Its state may be out of date: events were held back for lack of disk space, and have not all arrived.")
 		e.Advice = "Do not retry it yet. Check the server: `signalbox status`."
@@ -165,6 +172,8 @@ func (e *explanation) started() {
 	w := e.worker
 	const lookFirst = "Check the worker. Before you retry the task, make sure that it is not running and did not finish."
 	switch {
+	case e.missing.reason == workerStopping:
+		e.conclude(WaitsForResult, "Its worker %s is shutting down, and reports results only when its last task has ended.", w.Name)
 	case w.State == "offline":
 		e.conclude(WaitsForWorker, "Its worker %s went offline%s without reporting a result.", w.Name, atTime(w.LastHeartbeat))
 		e.Advice = lookFirst
@@ -195,7 +204,7 @@ func (e *explanation) unstarted() {
 		unserved = *n == 0
 	}
 	e.sayCounts(queue)
-	switch due := parseETA(e.news.eta); {
+	switch due := later(parseETA(e.news.eta), optional.Value(e.Task.ETA)); {
 	case due.After(e.now):
 		e.DueAt = &due
 		e.conclude(WaitsForETA, "It is not due yet: it is set to run%s.", atTime(&due))
@@ -210,7 +219,7 @@ func (e *explanation) unstarted() {
 	case unserved:
 		e.conclude(WaitsForConsumer, "There is no worker for %s.", queue)
 		if e.broker.consumers == nil {
-			e.say("Signalbox sees only the workers that an agent reports.")
+			e.say("Signalbox sees only the workers that an agent or Celery's events report.")
 		}
 		e.Advice = "Start a worker for " + queue + "."
 	case e.Task.State == Retry:

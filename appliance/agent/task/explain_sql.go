@@ -6,10 +6,11 @@ import (
 	"signalbox/store"
 )
 
-// workersAreObserved reports whether the lack of a worker means something: an agent is online that could report one, or a worker's
-// own connection is known to have ended.
+// workersAreObserved reports whether the lack of a worker means something: an agent is online that could report one, the server
+// listens to Celery's events, or a worker's own connection is known to have ended.
 func workersAreObserved(tx store.Reader, projectNo int64) (observed bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND state = 'online')
+		OR EXISTS (SELECT 1 FROM event_streams WHERE project_no = ?1 AND state = 'listening')
 		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND state = 'offline' AND offline_reason <> 'revoked')`, projectNo).
 		Scan(&observed)
 	return observed, err
@@ -52,7 +53,7 @@ func selectNews(tx store.Reader, taskNo int64) (n news, err error) {
 		packed = b.payloadAt(last.eventNo)
 	}
 	err = tx.QueryRow(`SELECT CASE WHEN json_valid(e.payload) THEN CAST(coalesce(e.payload ->> 'eta', '') AS TEXT) ELSE '' END,
-		a.name, coalesce(a.offline_since, a.revoked_at)
+		a.name, iif(a.is_stream, NULL, coalesce(a.offline_since, a.revoked_at))
 		FROM (SELECT coalesce(?, (SELECT payload FROM events WHERE event_no = ?)) AS payload) e, agents a WHERE a.agent_no = ?`,
 		taskJSON(packed), last.eventNo, last.AgentNo).Scan(&n.eta, &n.agent, &n.goneAt)
 	return n, store.NoRowIsZero(err)

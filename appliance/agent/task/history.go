@@ -3,6 +3,8 @@ package task
 import (
 	"slices"
 	"time"
+
+	"signalbox/appliance/agent/engine"
 )
 
 // A task's history is what happened to it, each thing once: receipts, starts and ends. An attempt is a start with its end.
@@ -12,6 +14,8 @@ import (
 // its second "retried on worker A" is the second one that happened there. A step therefore remembers which processes have reported
 // it, and a report belongs to the first step of its kind and worker that its process has not reported yet. Each count is then the
 // highest that any one process has seen, in whatever order the reports arrive.
+//
+// Celery's event stream is one more such process. It also hears receipts, dates everything at the source, and has gaps.
 type history struct {
 	steps []step // in order of arrival
 
@@ -81,8 +85,10 @@ const (
 	formerReporter = 1
 	// backendReporter is the result backend, which is asked for ends that no event has brought.
 	backendReporter = 2
+	// streamReporter is Celery's event stream, in all its subscriptions: none of them hears what another has heard.
+	streamReporter = 3
 	// firstProcess is the least hash of a real process.
-	firstProcess = 3
+	firstProcess = 4
 )
 
 // sighting is an event as the history takes it.
@@ -145,8 +151,8 @@ func (h *history) last(fits func(*step) bool) *step {
 }
 
 // dating is the report that gives a step its time, so that one worker with a wrong clock does not misdate the tasks of all others.
-// The workers that took the task come first, and then the clock nearest to the server's. The counted report stays if it is within a
-// second of that.
+// The event stream has the time of the source. After it come the workers that took the task, and then the clock nearest to the server's.
+// The counted report stays if it is within a second of that.
 func (h *history) dating(s *step) *report {
 	apart := func(a, b int64) int64 { return max(a-b, b-a) }
 	took := func(r *report) bool {
@@ -159,6 +165,9 @@ func (h *history) dating(s *step) *report {
 		if a, b := took(r), took(best); a && !b || a == b && apart(r.at, s.heard) < apart(best.at, s.heard) {
 			best = r
 		}
+	}
+	if source := s.reportOf(streamReporter); source != nil && counted.process != backendReporter {
+		best = source
 	}
 	if apart(best.at, counted.at) <= time.Second.Microseconds() {
 		return counted
@@ -225,11 +234,11 @@ func (h *history) add(in *sighting) effect {
 	return effect{step: &h.steps[len(h.steps)-1], added: true, located: in.worker != ""}
 }
 
-// match finds the step that a sighting is a copy of. Only the process that takes a task reports its receipt, so that has no copies.
-// Such a process cannot have heard what happened before it began: a restarted worker under its old name runs a new attempt.
+// match finds the step that a sighting is a copy of.
+// A process that takes a task cannot have heard what happened before it began: a restarted worker under its old name runs a new attempt.
 func (h *history) match(in *sighting) (found *step, passedOver bool) {
 	if in.kind == stepReceived {
-		return nil, false
+		return h.sameReceipt(in), false
 	}
 	received := h.last(func(s *step) bool { return s.kind == stepReceived }) != nil
 	owns := !in.backlog && h.last(func(s *step) bool { return s.kind == stepReceived && s.reportOf(in.sender) != nil }) != nil
@@ -238,7 +247,8 @@ func (h *history) match(in *sighting) (found *step, passedOver bool) {
 		case s.kind != in.kind || s.reportOf(in.process) != nil || s.onlyReconciled():
 		case in.worker != "" && s.worker != "" && s.worker != in.worker:
 		case received && s.reports[0].process == formerReporter:
-		case owns && s.heard < in.since:
+		case in.process == streamReporter && s.precedes(in):
+		case in.process != streamReporter && owns && s.heard < in.since:
 			passedOver = true
 		case in.worker == "" || s.worker == in.worker:
 			return s, false
@@ -340,4 +350,4 @@ func seedHistory(engine string, t *Head) *history {
 }
 
 // hasCopies reports whether several agents of the engine report the same start or end.
-func hasCopies(engine string) bool { return engine == "celery" }
+func hasCopies(name string) bool { return engine.Of(name).Worker == engine.NamedByAll }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
 )
@@ -166,7 +167,7 @@ func (w *ingest) insert(linked []waitingEvent) error {
 // event applies what an event says. One whose identity is stored already says nothing new, unless it is another process's report or
 // a second attempt within the same second, which only the task's history can tell.
 func (w *ingest) event(ev *ingestEvent, row *taskRow) {
-	if ev.No == 0 && (row == nil || row.unborn || ev.sighting.kind == 0 || !hasCopies(ev.Engine) || row.history().knows(ev.sighting.event)) {
+	if ev.No == 0 && (row == nil || row.unborn || !ev.mayBeAnother() || row.history().knows(ev.sighting.event)) {
 		return
 	}
 	w.applied, ev.verdict = append(w.applied, ev), verdict{tallied: true}
@@ -180,6 +181,16 @@ func (w *ingest) event(ev *ingestEvent, row *taskRow) {
 		w.counts[countKey{ev.Engine, ev.Kind}]++
 		w.touch(ev)
 	}
+}
+
+// mayBeAnother reports whether an event can be news although one of its kind is stored for that second. A task can be retried many
+// times in a second, and the published agents keep an event's id when they send it again.
+func (ev *ingestEvent) mayBeAnother() bool {
+	kind := ev.sighting.kind
+	if hasCopies(ev.Engine) {
+		return kind != 0
+	}
+	return engine.IsPublished(ev.Engine) && (kind == stepStarted || kind == stepRetried)
 }
 
 // isTaskName tells a name from what stands in place of one: ours, or that of an agent that was not told it, which is made
@@ -219,13 +230,18 @@ func (w *ingest) noteEnd(ev *ingestEvent, name string) {
 
 // flush writes what was collected.
 func (w *ingest) flush() error {
-	if err := w.storeEvents(); err != nil {
-		return err
-	}
-	if err := w.flushTasks(); err != nil {
+	if err := w.storeTasks(); err != nil {
 		return err
 	}
 	return w.flushWorkers()
+}
+
+// storeTasks writes the events that wait, and their tasks.
+func (w *ingest) storeTasks() error {
+	if err := w.storeEvents(); err != nil {
+		return err
+	}
+	return w.flushTasks()
 }
 
 // report tells the observer what was committed.

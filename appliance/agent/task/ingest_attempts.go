@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/trend"
 )
 
@@ -33,6 +34,11 @@ func (d *eventDecoder) sight(ev *ingestEvent, id uuid.UUID) {
 	s.event, s.worker, s.sender = crc32.ChecksumIEEE(d.name), ev.wrk, d.process
 	s.at, s.heard = ev.at.UnixMicro(), ev.at.UnixMicro()
 	if s.celery = hasCopies(ev.Engine); !s.celery {
+		return
+	}
+	if ev.fromStream {
+		s.process, s.sender = streamReporter, streamReporter
+		s.heard, s.since = d.now.UnixMicro(), d.peer.SessionStartedAt.UnixMicro()
 		return
 	}
 	if s.kind == stepReceived || s.worker != "" {
@@ -59,11 +65,44 @@ type verdict struct {
 	tallied  bool // it counts for the worker that it names
 	ended    bool // it ends the attempt below
 	attempt  trend.Attempt
+	// implied is the retry that a start shows, where the agent reports none. It is not stored.
+	implied *ingestEvent
+	// joined marks an agent's report of a receipt that the event stream has reported first.
+	joined bool
 }
 
 // project applies an event to its task.
 func (w *ingest) project(row *taskRow, ev *ingestEvent) {
 	row.events = append(row.events, ev)
+	retry := row.retryBefore(ev)
+	if retry != nil {
+		w.advance(row, retry)
+	}
+	w.advance(row, ev)
+	ev.verdict.implied = retry
+}
+
+// retryBefore returns the end of the attempt that a start follows, if the engine's agent is silent about retries; otherwise nil.
+func (row *taskRow) retryBefore(start *ingestEvent) *ingestEvent {
+	if start.sighting.kind != stepStarted || engine.Of(start.Engine).ReportsRetries {
+		return nil
+	}
+	h := row.history()
+	if c := h.counts(); c.starts <= c.ends || h.knows(start.sighting.event) || h.seeded && start.No == 0 {
+		return nil
+	}
+	retry := &ingestEvent{NewEvent: start.NewEvent, known: true, at: start.at, queue: start.queue, wrk: h.startedOn(len(h.steps))}
+	retry.Kind = kindRetried
+	retry.task = TaskEvent{Kind: kindRetried, At: start.at}
+	retry.sighting = start.sighting
+	retry.sighting.kind, retry.sighting.worker, retry.sighting.event = stepRetried, retry.wrk, ^start.sighting.event
+	return retry
+}
+
+func (w *ingest) advance(row *taskRow, ev *ingestEvent) {
+	if ev.fromStream && row.history().hasAgentReceipt() {
+		ev.task.Args, ev.task.Kwargs = nil, nil
+	}
 	ev.sighting.stored, ev.task.Order = ev.No != 0, ByTime
 	ev.verdict = verdict{happened: true, tallied: true}
 	if ev.sighting.kind != 0 {
@@ -75,6 +114,8 @@ func (w *ingest) project(row *taskRow, ev *ingestEvent) {
 		}
 		if e.details && e.step == row.log.last(func(s *step) bool { return s.kind.ends() }) {
 			row.addDetails(e.step, ev)
+		} else if e.step != nil && !e.added {
+			row.complete(e.step, ev)
 		}
 	}
 	if ev.verdict.happened {
@@ -85,6 +126,24 @@ func (w *ingest) project(row *taskRow, ev *ingestEvent) {
 	// Also by a copy: a task that expires has no receipt, and only one report of its end has its name.
 	if t := &row.task; isTaskName(ev.task.Name, t.TaskID) && !isTaskName(t.Name, t.TaskID) {
 		t.Name, row.set = ev.task.Name, row.set|FieldReceived|FieldHistory
+	}
+}
+
+// complete adds what a copy knows better. Only an agent has a task's queue and exact arguments, and only the stream its ETA and
+// the whole traceback.
+func (row *taskRow) complete(s *step, ev *ingestEvent) {
+	t := &row.task
+	switch {
+	case s.kind == stepReceived:
+		var set Fields
+		details := ev.task
+		details.Kind = kindSent // which describes the task, and leaves its state and times alone
+		*t, set = ProjectTask(*t, details, details.At)
+		row.set |= set
+		ev.verdict.joined = !ev.fromStream
+	case ev.fromStream && s.kind == stepFailed && t.State == Failure && s == row.log.last(func(s *step) bool { return s.kind.ends() }):
+		t.Exception, t.Traceback = ev.task.Exception, ev.task.Traceback
+		row.set |= FieldException
 	}
 }
 
@@ -208,6 +267,16 @@ type labeledAttempt struct {
 func (w *ingest) count() error {
 	var failed []FailedTask
 	for _, ev := range w.applied {
+		if ev.verdict.implied != nil {
+			w.applied = append(w.applied, ev.verdict.implied)
+		}
+	}
+	for _, ev := range w.applied {
+		if ev.verdict.joined && ev.No == 0 {
+			if err := replaceStreamEvent(w.tx, &ev.NewEvent); err != nil {
+				return err
+			}
+		}
 		if ev.verdict.tallied {
 			if ev.No == 0 { // the stored event of that second may name another worker
 				w.touch(ev)

@@ -1,6 +1,10 @@
 package task
 
-import "github.com/google/uuid"
+import (
+	"slices"
+
+	"github.com/google/uuid"
+)
 
 // heartbeat stores the gauges of a heartbeat (agents D.3).
 func (w *ingest) heartbeat(h *Heartbeat) error {
@@ -9,6 +13,9 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 	}
 	project := w.g.peer.ProjectNo
 	if err := w.brokerHealth(h.Health); err != nil {
+		return err
+	}
+	if err := w.dropCountedDepths(h); err != nil {
 		return err
 	}
 	for i := range h.Depths {
@@ -35,6 +42,17 @@ func (w *ingest) heartbeat(h *Heartbeat) error {
 		return setTelemetryLoss(w.tx, w.g.peer.AgentNo, h.Loss)
 	}
 	return nil
+}
+
+// dropCountedDepths leaves out the queues that the server counts in the broker. An agent's figure would alternate with that, and
+// Dramatiq's is twice the true one.
+func (w *ingest) dropCountedDepths(h *Heartbeat) error {
+	if len(h.Depths) == 0 {
+		return nil
+	}
+	counted, err := countedQueues(w.tx, w.g.peer.ProjectNo)
+	h.Depths = slices.DeleteFunc(h.Depths, func(d QueueDepth) bool { return counted[rowKey{d.Engine, d.Queue}] })
+	return err
 }
 
 // status appends to the history of an agent.

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/engine"
 )
 
 // touch notes the worker and the queue that an event names. The newest event of the transaction decides the worker's
@@ -32,9 +33,9 @@ func (w *ingest) touch(ev *ingestEvent) {
 			t.State = "offline"
 		}
 	}
-	if ev.Engine == "rq" && ev.Kind == kindStarted {
+	if !hasCopies(ev.Engine) && engine.IsPublished(ev.Engine) && ev.Kind == kindStarted {
 		t.start = ev
-		if ev.queue != "" && !slices.Contains(t.jobQueues, ev.queue) {
+		if ev.Engine == engine.RQ && ev.queue != "" && !slices.Contains(t.jobQueues, ev.queue) {
 			t.jobQueues = append(t.jobQueues, ev.queue)
 		}
 	}

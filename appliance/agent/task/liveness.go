@@ -11,7 +11,8 @@ import (
 // A worker whose own agent has a WebSocket is bound to that connection's slot, and triggers in the schema copy the slot's state to
 // it. A hello does not name the worker, so this file finds out which one it is. What others report of a bound worker is ignored:
 // every Celery agent repeats the events of all workers, web processes list workers from a cache, and a new process sends what a
-// dead one left in its buffer. A worker without a slot is judged by when it was last seen.
+// dead one left in its buffer. A worker without a slot follows its heartbeats among Celery's events (see Stream), and
+// without those is judged by when it was last seen.
 
 // slot is a connection of an agent.
 type slot struct {
@@ -27,6 +28,7 @@ type binding struct {
 	state        string
 	pid          *int64
 	offlineSince time.Time
+	byStream     bool
 }
 
 // storeWorkers stores what a heartbeat says of workers.
@@ -46,7 +48,7 @@ func (w *ingest) storeWorkers(h *Heartbeat) error {
 		d.slotNo = 0
 		if d == own && from.takes(known, h.FlushedAt) {
 			d.slotNo = from.no
-		} else if known.slotNo != 0 && !known.runsUnbound(d, w.g.peer.Transport, w.now) {
+		} else if known.outweighs(d, w.g.peer.Transport, w.now) {
 			continue
 		}
 		if err := SetWorkerDetails(w.tx, project, uuid.New(), d); err != nil {
@@ -86,6 +88,14 @@ func (s slot) ownWorker(listed []WorkerDetails) (own *WorkerDetails) {
 func (s slot) takes(b binding, flushedAt time.Time) bool {
 	inherited := !flushedAt.IsZero() && flushedAt.Before(s.startedAt) // from the buffer of an earlier process
 	return b.slotNo == s.no || !inherited && (b.state != "online" || b.slotNo < s.no)
+}
+
+// outweighs reports whether the worker's own connection or heartbeats say more than somebody's list of workers.
+func (b binding) outweighs(d *WorkerDetails, over agent.Transport, now time.Time) bool {
+	if b.byStream {
+		return b.state != "online"
+	}
+	return b.slotNo != 0 && !b.runsUnbound(d, over, now)
 }
 
 // runsUnbound reports whether a worker whose connection has ended runs again without one: over long-poll, or without an agent.

@@ -1,7 +1,11 @@
 package task
 
 import (
+	"strconv"
+	"strings"
+
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/store"
 )
@@ -23,8 +27,9 @@ FROM agent_workers w JOIN agents a USING (agent_no) WHERE w.agent_no = ? AND w.w
 
 // selectBinding returns the zero value for an unknown worker.
 func selectBinding(tx store.Reader, projectNo int64, engine, name string) (b binding, err error) {
-	err = tx.QueryRow(`SELECT coalesce(slot_no, 0), state, pid, offline_since FROM workers WHERE project_no = ? AND engine = ? AND name = ?`,
-		projectNo, engine, name).Scan(&b.slotNo, &b.state, &b.pid, &b.offlineSince)
+	err = tx.QueryRow(`SELECT coalesce(slot_no, 0), state, pid, offline_since, by_stream FROM workers
+WHERE project_no = ? AND engine = ? AND name = ?`,
+		projectNo, engine, name).Scan(&b.slotNo, &b.state, &b.pid, &b.offlineSince, &b.byStream)
 	return b, store.NoRowIsZero(err)
 }
 
@@ -36,30 +41,47 @@ func setBoundWorkersHeard(tx *store.Tx, slotNo int64) error {
 // backOnline is the part of an UPDATE that ends a worker's absence.
 const backOnline = `state = 'online', offline_since = NULL, offline_reason = NULL, offline_notified = 0, replaced_by = NULL`
 
-const sqlBindByStart = `UPDATE workers SET slot_no = s.agent_worker_no, pid = s.pid, last_heartbeat = ?9, updated_at = ?9, ` + backOnline + `
+const sqlBindByStart = `UPDATE workers SET slot_no = s.agent_worker_no, pid = s.pid, hostname = coalesce(hostname, nullif(?7, '')),
+last_heartbeat = ?8, updated_at = ?8, ` + backOnline + `
 FROM agent_workers s WHERE s.agent_no = ?1 AND s.worker_id = ?2 AND workers.project_no = ?3 AND workers.engine = ?4 AND workers.name = ?5
-AND NOT EXISTS (SELECT 1 FROM workers o WHERE o.slot_no = s.agent_worker_no)
-AND coalesce(s.started_at, 0) <= ?6 AND (workers.slot_no IS NULL OR s.created_at >= workers.last_heartbeat)
-AND NOT EXISTS (SELECT 1 FROM events WHERE task_no = ?7 AND event_no < ?8 AND kind = 'task.started')`
+AND NOT EXISTS (SELECT 1 FROM workers o WHERE o.slot_no = s.agent_worker_no AND o.engine = ?4)
+AND coalesce(s.started_at, 0) <= ?6 AND (workers.slot_no IS NULL OR s.created_at >= workers.last_heartbeat)`
 
-// bindByStart binds an RQ worker, which sends no details, to the connection that reports the start of its job. Three starts prove
-// nothing: one from before the process began, one that names a worker which ran beside this process (both come from an inherited
-// buffer), and that of a job which ran before, because the job keeps the name of its former worker.
+// bindByStart binds a worker that sends no details to the connection that reports the start of its task. Some starts prove nothing:
+// one from before the process began, and one that names a worker which ran beside this process. Both come from an inherited buffer.
 func bindByStart(tx *store.Tx, p agent.Peer, start *ingestEvent) error {
-	ranBefore := false
-	err := eachPacked(tx, start.TaskNo, 0, 0, func(_ int64, e *eventblock.Event) error {
-		if ranBefore = e.Kind == kindStarted; ranBefore {
+	host := p.Host
+	switch engine.Of(start.Engine).Worker {
+	case engine.NamedByProcess:
+		var isOwn bool
+		if host, isOwn = strings.CutSuffix(start.wrk, "@"+strconv.Itoa(p.PID)); !isOwn {
+			return nil
+		}
+	case engine.NamedByItself: // an RQ job can keep the name of its former worker
+		if ranBefore, err := startedBefore(tx, start); ranBefore || err != nil {
+			return err
+		}
+	}
+	_, err := tx.Exec(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, host, tx.Now())
+	return err
+}
+
+// startedBefore reports whether the task may have an earlier start.
+func startedBefore(tx store.Reader, start *ingestEvent) (found bool, err error) {
+	err = eachPacked(tx, start.TaskNo, 0, 0, func(_ int64, e *eventblock.Event) error {
+		if found = e.Kind == kindStarted; found {
 			return store.ErrStop
 		}
 		return nil
 	})
-	if ranBefore || isDamaged(err) {
-		return nil
+	if found || isDamaged(err) || start.No == 0 {
+		return true, nil
 	} else if err != nil {
-		return err
+		return false, err
 	}
-	_, err = tx.Exec(sqlBindByStart, p.AgentNo, p.Worker, p.ProjectNo, start.Engine, start.wrk, start.at, start.TaskNo, start.No, tx.Now())
-	return err
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM events WHERE task_no = ? AND event_no < ? AND kind = 'task.started')`,
+		start.TaskNo, start.No).Scan(&found)
+	return found, err
 }
 
 // addJobQueue records that an RQ worker took a job from the queue, for the first 100 queues.

@@ -35,6 +35,8 @@ const (
 	workerGone      = "worker_gone"      // its worker is offline for any other reason
 	notActive       = "not_active"       // it left a living worker
 	missedOnce      = "missed_once"      // not missing yet: one list of a living worker's active tasks lacked it
+	workerStopping  = "worker_stopping"  // Celery's events say that its worker shuts down, which they do while tasks still run
+	processReplaced = "process_replaced" // they come from a new process under its worker's name
 )
 
 // LostRetryWarning goes with every way of retrying a lost or orphaned task.
@@ -111,6 +113,8 @@ type watchedTask struct {
 	workerIsBack  bool     // its worker is online through a connection that it had before the task went missing
 }
 
+func (t *watchedTask) steps() *history { return historyOf(t.Engine, &Head{History: t.history}) }
+
 // lost explains a task that is lost or orphaned.
 func (e *explanation) lost() {
 	t := &e.missing
@@ -125,6 +129,11 @@ func (e *explanation) lost() {
 }
 
 func (e *explanation) withoutResult() {
+	if e.gap != nil {
+		e.conclude(WaitsForNothing, "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
+		e.Advice = "Check your application's log or result backend before you run it again."
+		return
+	}
 	e.conclude(WaitsForNothing, "It ended without a result: it left its worker while that was still running.")
 	e.say("Celery reports no end for a task that raises `Ignore` or replaces itself. It is not lost, and no rule retries it.")
 }

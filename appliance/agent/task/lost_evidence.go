@@ -24,8 +24,8 @@ type processFinder struct {
 
 // of goes by the task's receipt, which only the process that took it reports. The worker's name may have passed to a successor.
 func (f *processFinder) of(t *watchedTask) (p process, err error) {
-	receipt := historyOf(t.Engine, &Head{History: t.history}).last(func(s *step) bool { return s.kind == stepReceived })
-	if receipt == nil {
+	report := t.steps().taker()
+	if report == nil {
 		return p, nil
 	}
 	if f.known == nil {
@@ -33,7 +33,6 @@ func (f *processFinder) of(t *watchedTask) (p process, err error) {
 			return p, err
 		}
 	}
-	report := receipt.reports[0]
 	p = f.known[report.process]
 	if time.UnixMicro(report.at).Before(p.startedAt) { // from the buffer of an earlier process
 		return process{}, nil
@@ -63,6 +62,10 @@ func (e *Evidence) Objection(acceptUnknown bool) string {
 		return "the process that started it is still running"
 	case e.reason == notActive:
 		return "it left a running worker, so it has ended"
+	case e.reason == workerStopping:
+		return "its worker began to shut down, and was either killed or is still running it"
+	case e.reason == processReplaced:
+		return "a new process has its worker's name, and nothing proves that the old one has ended"
 	case e.reason == workerShutDown, e.process.end == agent.EndShutdown:
 		return "its worker was shut down in order, so it has probably finished"
 	case e.acksLate:

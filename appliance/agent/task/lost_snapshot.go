@@ -128,7 +128,7 @@ func (w *ingest) findMissing(h *Heartbeat) error {
 		return err
 	}
 	peer := w.g.peer
-	tasks, err := startedOn(w.tx, peer.ProjectNo, snapshots)
+	tasks, err := startedOn(w.tx, peer.ProjectNo, keysOf(snapshots))
 	if err != nil || len(tasks) == 0 {
 		return err
 	}

@@ -2,8 +2,6 @@ package task
 
 import (
 	"encoding/json"
-	"maps"
-	"slices"
 	"time"
 
 	"signalbox/appliance/agent"
@@ -41,7 +39,8 @@ iif(t.missing_at IS NULL, 0, EXISTS (SELECT 1` + sqlOnlineSlot + ` AND s.created
 AND t.worker_name IN (SELECT value FROM json_each(?)) AND t.project_no = ? AND t.engine = 'celery'`
 
 	// A worker that is known only from its events has no pid, and is silent during every long task.
-	sqlDeparted = `w.offline_since > ?1 AND (w.state = 'offline' OR w.slot_no IS NULL AND w.pid IS NOT NULL)`
+	sqlDeparted = `w.offline_since > ?1
+AND (w.state = 'offline' OR w.slot_no IS NULL AND w.pid IS NOT NULL AND w.offline_reason IS NOT 'not_listening')`
 	sqlToFollow = sqlWatched + `INDEXED BY tasks_missing WHERE t.missing_at IS NOT NULL UNION ALL ` +
 		sqlWatched + `INDEXED BY tasks_started WHERE t.state = 'started' AND t.started_at IS NOT NULL
 AND t.worker_name IN (SELECT w.name FROM workers w WHERE ` + sqlDeparted + `) AND t.missing_at IS NULL AND NOT ` + SQLMissing + `
@@ -64,8 +63,8 @@ func scanWatched(row *store.Row) (t watchedTask, err error) {
 }
 
 // startedOn lists the started tasks of the workers.
-func startedOn(tx store.Reader, projectNo int64, workers map[string]*snapshot) ([]watchedTask, error) {
-	names, _ := json.Marshal(slices.Collect(maps.Keys(workers))) // strings cannot fail
+func startedOn(tx store.Reader, projectNo int64, workers []string) ([]watchedTask, error) {
+	names, _ := json.Marshal(workers) // strings cannot fail
 	return store.All(tx, scanWatched, sqlStartedOn, string(names), projectNo)
 }
 

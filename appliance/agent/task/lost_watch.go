@@ -13,6 +13,8 @@ import (
 const (
 	// missingGrace is how long a worker has to come back, or an agent to become available, before a task is judged without them.
 	missingGrace = time.Minute
+	// stoppingGrace is how long a worker without an agent has to finish its tasks. Its end cannot be seen, so this is a guess.
+	stoppingGrace = 5 * time.Minute
 	// followMissingFor bounds the questions about one task, and how old an outage may be when it is noticed.
 	followMissingFor = 24 * time.Hour
 	// probeBackoff spaces those questions: at once, then after 1, 5, 25, 125 and 625 minutes.
@@ -142,7 +144,7 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 	case m.missingAt.After(now) || m.probedAt.After(now): // the clock was set back
 		m.missingAt, m.probedAt = now, time.Time{}
 	case m.lostAt.IsZero():
-	case m.reason == notActive && m.backend != "", now.Sub(m.missingAt) >= followMissingFor:
+	case m.reason == notActive && (m.backend != "" || t.steps().restsOnStream()), now.Sub(m.missingAt) >= followMissingFor:
 		m.missingAt = time.Time{}
 	}
 	return m
@@ -167,6 +169,8 @@ func (w *LossWatch) verdictDue(t *watchedTask, now time.Time) bool {
 		return t.state == Started && m.endedWithoutResult() // the response came after the verdict
 	case m.backend != "" && !m.probedAt.IsZero() && (m.reason == WorkerRestarted || m.reason == notActive):
 		return true
+	case m.reason == workerStopping && now.Sub(m.missingAt) < stoppingGrace:
+		return false
 	}
 	return now.Sub(m.missingAt) >= missingGrace && w.clock.Elapsed()-w.start >= missingGrace
 }
@@ -186,11 +190,17 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 	}
 	lost := map[int64][]watchedTask{}
 	for _, c := range changes {
+		var gap *Gap
+		if c.judged {
+			if gap, err = gapOf(tx, c.projectNo, c.steps()); err != nil {
+				return err
+			}
+		}
 		switch {
 		case c.ask != uuid.Nil:
 			c.mark.probedAt = tx.Now()
 			err = w.prober.SendProbe(tx, c.probe(), c.ask)
-		case c.judged && c.mark.endedWithoutResult():
+		case c.judged && (c.mark.endedWithoutResult() || gap != nil):
 			c.mark.lostAt = tx.Now()
 			err = endWithoutResult(tx, c.no)
 		case c.judged:

@@ -92,26 +92,44 @@ func (o *OutageWatch) changes(tx store.Reader, projectNo int64) ([]outageChange,
 }
 
 func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bool) (changes []outageChange, err error) {
-	down, err := DownWorkers(tx, projectNo)
+	fleet, err := selectFleet(tx, projectNo)
 	if err != nil {
 		return nil, err
 	}
-	taken := map[int64]bool{}
+	replaced := map[uuid.UUID]bool{}
+	for _, s := range successions(fleet) {
+		replaced[s.old.id] = true
+		changes = append(changes, func(tx *store.Tx) error { return setWorkerReplaced(tx, s) })
+	}
+	down, err := DownWorkers(tx, projectNo)
+	if err != nil || !settled {
+		return changes, err
+	}
 	for _, w := range down {
-		slots, err := successorSlots(tx, w.ID)
-		if err != nil {
-			return nil, err
+		if w.notified || replaced[w.ID] {
+			continue
 		}
-		away := tx.Now().Sub(*w.OfflineSince) // below zero after the clock was set back: then better early than never
-		if i := slices.IndexFunc(slots, func(no int64) bool { return !taken[no] }); i >= 0 {
-			taken[slots[i]] = true
-			changes = append(changes, func(tx *store.Tx) error { return setWorkerReplaced(tx, w.ID, slots[i]) })
-		} else if settled && !w.notified && (away >= o.grace || away < 0) {
+		if due, err := w.IsOutage(tx, o.grace); err != nil {
+			return nil, err
+		} else if due {
 			changes = append(changes, func(tx *store.Tx) error { return setWorkerNotified(tx, w.ID) },
 				func(tx *store.Tx) error { return o.notifier.WorkerOffline(tx, projectNo, w) })
 		}
 	}
 	return changes, nil
+}
+
+// IsOutage reports whether a worker that is down has had its time to come back or be replaced.
+func (w *Worker) IsOutage(tx store.Reader, grace time.Duration) (bool, error) {
+	away := tx.Now().Sub(*w.OfflineSince)
+	switch {
+	case away < 0, away >= grace+min(grace, introduceWithin): // after the clock was set back, better early than never
+		return true, nil
+	case away < grace:
+		return false, nil
+	}
+	waits, err := hasUnknownNewcomer(tx, w)
+	return !waits, err
 }
 
 func (o *OutageWatch) queueChanges(tx store.Reader, projectNo int64) (changes []outageChange, err error) {

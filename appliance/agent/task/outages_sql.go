@@ -15,29 +15,69 @@ func DownWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 	return slices.DeleteFunc(workers, func(w Worker) bool { return !w.Down() }), err
 }
 
-// A successor appears after the worker's end. Without a closed socket that is known only to a heartbeat's interval. An RQ worker
-// reports no queues, so those of its jobs are compared.
-const sqlSuccessorSlots = `SELECT n.agent_worker_no FROM
-(SELECT *, iif(offline_reason = 'connection_lost', offline_since, last_heartbeat + 10000000) AS ended_at FROM workers WHERE id = ?) w
-CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
-CROSS JOIN agent_workers n ON n.agent_no = s.agent_no CROSS JOIN workers o ON o.slot_no = n.agent_worker_no
-WHERE n.state = 'online' AND n.created_at > w.ended_at
-AND o.engine = w.engine AND o.created_at > w.ended_at
-AND NOT EXISTS (SELECT value FROM json_each(w.queues) EXCEPT SELECT value FROM json_each(o.queues))
-AND iif(w.engine = 'rq', NOT EXISTS (SELECT value FROM json_each(w.metadata, '$.job_queues')
-	EXCEPT SELECT value FROM json_each(o.metadata, '$.job_queues')), 1)
-AND NOT EXISTS (SELECT 1 FROM workers r WHERE r.project_no = w.project_no AND r.replaced_by = n.agent_worker_no)
-ORDER BY n.agent_worker_no`
-
-// successorSlots finds the connections that may have taken a worker's place under another name: new workers of its agent that
-// consume all its queues and have replaced nobody else.
-func successorSlots(tx store.Reader, worker uuid.UUID) ([]int64, error) {
-	return store.Column[int64](tx, sqlSuccessorSlots, worker)
+// CrashLoops lists the workers whose processes keep dying soon after their start, under one name or a new one each time.
+func CrashLoops(tx store.Reader, projectNo int64) ([]Worker, error) {
+	workers, err := recentWorkers(tx, projectNo)
+	return slices.DeleteFunc(workers, func(w Worker) bool {
+		return w.Crashes < crashLoopAt || w.Replaced || tx.Now().Sub(w.CrashedAt) > crashLoopFor
+	}), err
 }
 
-func setWorkerReplaced(tx *store.Tx, worker uuid.UUID, slotNo int64) error {
-	_, err := tx.Exec(`UPDATE workers SET replaced_by = ? WHERE id = ?`, slotNo, worker)
+// A worker's row may appear long after its connection. Without a closed socket, its end is known only to a heartbeat's interval.
+const sqlMembers = `SELECT w.worker_no, w.id, w.engine, coalesce(s.agent_no, 0),
+iif(w.engine = 'rq', coalesce(w.metadata -> '$.job_queues', '[]'), w.queues), min(w.created_at, coalesce(s.created_at, w.created_at)),
+iif(w.slot_no IS NOT NULL AND w.offline_reason IN ('missed_heartbeats', 'not_reconnected'), w.last_heartbeat + 10000000, w.offline_since),
+w.state = 'offline' AND coalesce(w.offline_reason, '') IN ('connection_lost', 'missed_heartbeats', 'not_reconnected'),
+w.replaced_by, w.state = 'unknown' AND w.offline_reason IS NOT 'left_in_gap'
+FROM workers w LEFT JOIN agent_workers s ON s.agent_worker_no = w.slot_no WHERE w.project_no = ?1 AND (w.slot_no IS NOT NULL OR w.by_stream)`
+
+// selectFleet returns the workers of the last day that have a connection or heartbeats, but for those that may still come back.
+func selectFleet(tx store.Reader, projectNo int64) (fleet []member, err error) {
+	successors := map[int64]bool{}
+	err = store.Each(tx, func(row *store.Row) error {
+		var (
+			m          member
+			queues     string
+			replacedBy *int64
+			undecided  bool
+		)
+		if err := row.Scan(&m.no, &m.id, &m.engine, &m.agentNo, &queues, &m.arrivedAt, &m.leftAt, &m.isDown, &replacedBy, &undecided); err != nil {
+			return err
+		}
+		if m.replaced = replacedBy != nil; m.replaced {
+			successors[*replacedBy] = true
+		}
+		err := store.FromJSON(queues, &m.queues)
+		if !undecided {
+			fleet = append(fleet, m)
+		}
+		return err
+	}, sqlMembers+` AND w.offline_since IS NULL UNION ALL `+sqlMembers+` AND w.offline_since > ?2 ORDER BY 1`, projectNo, tx.Now().Add(-outageShown))
+	for i := range fleet {
+		fleet[i].replaces = successors[fleet[i].no]
+	}
+	return fleet, err
+}
+
+// setWorkerReplaced passes a crash count on to a worker that came after the old one's death.
+func setWorkerReplaced(tx *store.Tx, s succession) error {
+	_, err := tx.Exec(`UPDATE workers SET replaced_by = ? WHERE worker_no = ?`, s.next.no, s.old.no)
+	if err != nil || !s.next.arrivedAt.After(s.old.leftAt) {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE workers SET crashes = workers.crashes + old.crashes, crashed_at = coalesce(workers.crashed_at, old.crashed_at)
+FROM workers old WHERE workers.worker_no = ? AND old.worker_no = ?`, s.next.no, s.old.no)
 	return err
+}
+
+// hasUnknownNewcomer reports whether the worker's agent has a process that came about the time of the worker's end, and has not said
+// which worker it is. Celery's agent can take a minute for that.
+func hasUnknownNewcomer(tx store.Reader, w *Worker) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
+CROSS JOIN agent_workers n ON n.agent_no = s.agent_no WHERE w.id = ? AND n.state = 'online' AND n.created_at > max(?, s.created_at + ?)
+AND NOT EXISTS (SELECT 1 FROM workers o WHERE o.slot_no = n.agent_worker_no))`,
+		w.ID, w.OfflineSince.Add(-introduceWithin), siblingsWithin.Microseconds()).Scan(&found)
+	return found, err
 }
 
 func setWorkerNotified(tx *store.Tx, worker uuid.UUID) error {

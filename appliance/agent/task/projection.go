@@ -33,8 +33,9 @@ func States() []string {
 func Priorities() []string { return []string{"critical", "high", "normal", "low"} }
 
 const (
-	// maxFailureChars is where exception and traceback are cut (agents D.6).
-	maxFailureChars = 8192
+	// maxFailureChars and maxTracebackChars are where exception and traceback are cut (agents D.6).
+	maxFailureChars   = 8192
+	maxTracebackChars = 65536
 	// maxTaskNameChars is where a task name is cut: a name is a label, not a place for data.
 	maxTaskNameChars = 500
 	// maxTagsBytes bounds the list of tags in a task's row. A longer one stays in its event only.
@@ -66,6 +67,7 @@ type TaskEvent struct {
 	Traceback  *string
 	RetryCount int // 0: not reported, as by all published agents
 	RuntimeMS  *int64
+	ETA        *time.Time
 	Order      Order
 }
 
@@ -85,7 +87,7 @@ type Fields uint16
 // The groups of columns.
 const (
 	FieldState     Fields = 1 << iota // state
-	FieldReceived                     // received_at, args, kwargs, tags, queue, name, parent_task_id, root_task_id
+	FieldReceived                     // received_at, args, kwargs, tags, queue, name, parent_task_id, root_task_id, eta
 	FieldStarted                      // started_at, worker_name
 	FieldFinished                     // finished_at
 	FieldOutcome                      // result, runtime_ms
@@ -145,6 +147,9 @@ func ProjectTask(t Task, e TaskEvent, now time.Time) (Task, Fields) {
 	}
 	at := e.At
 	switch e.Kind {
+	case kindSent:
+		set |= FieldReceived
+		projectReceived(&t, &e)
 	case kindReceived:
 		t.ReceivedAt = &at
 		set |= FieldReceived
@@ -189,6 +194,9 @@ func projectReceived(t *Task, e *TaskEvent) {
 	if e.Tags != nil {
 		t.Tags = e.Tags
 	}
+	if e.ETA != nil {
+		t.ETA = e.ETA
+	}
 }
 
 // keepString sets *p unless s is empty.
@@ -228,6 +236,7 @@ func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEv
 	if taskID == "" || kind == kindUnknown {
 		return e
 	}
+	describes := kind == kindSent || kind == kindReceived
 	for key, v := range data.EachRawMember() {
 		switch string(key) {
 		case "task_name":
@@ -244,19 +253,24 @@ func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEv
 		case "root_task_id":
 			e.RootID = relatedTask(v, taskID)
 		case "args":
-			e.Args = keepJSON(kind == kindReceived, v)
+			e.Args = keepJSON(describes, v)
 		case "kwargs":
-			e.Kwargs = keepJSON(kind == kindReceived, v)
+			e.Kwargs = keepJSON(describes, v)
+		case "eta":
+			text, _ := v.Str()
+			if at, ok := ParseTime(text); ok && describes {
+				e.ETA = &at
+			}
 		case "tags":
 			e.Tags = keepJSON(kind == kindReceived && v.Kind() == rawjson.Array && len(v.Raw()) <= maxTagsBytes, v)
 		case "result":
 			e.Result = keepJSON(kind == kindSucceeded, v)
 		case "exception":
-			e.Exception = failureText(kind == kindFailed, v)
+			e.Exception = failureText(kind == kindFailed, v, maxFailureChars)
 		case "exception_message":
-			e.Message = failureText(kind == kindFailed, v)
+			e.Message = failureText(kind == kindFailed, v, maxFailureChars)
 		case "traceback":
-			e.Traceback = failureText(kind == kindFailed, v)
+			e.Traceback = failureText(kind == kindFailed, v, maxTracebackChars)
 		case "retry_count":
 			if n, ok := v.Int64(); ok && n >= 0 && n <= math.MaxInt32 {
 				e.RetryCount = int(n)
@@ -297,7 +311,7 @@ func keepJSON(want bool, v rawjson.Value) []byte {
 }
 
 // failureText reads an exception or traceback. What is not a string is kept as its JSON text.
-func failureText(want bool, v rawjson.Value) *string {
+func failureText(want bool, v rawjson.Value, maxChars int) *string {
 	if !want || v.IsAbsent() {
 		return nil
 	}
@@ -305,7 +319,7 @@ func failureText(want bool, v rawjson.Value) *string {
 	if !ok {
 		s = string(v.Raw())
 	}
-	s = truncate.Runes(s, maxFailureChars)
+	s = truncate.Runes(s, maxChars)
 	return &s
 }
 

@@ -114,8 +114,8 @@ func TestReadTaskEvent(t *testing.T) {
 		string(e.Args) != "[1.0, 2]" || e.Kwargs != nil || e.Result != nil {
 		t.Errorf("received: %+v", e)
 	}
-	e = read(kindFailed, `{"exception":{"type":"E"},"traceback":"`+strings.Repeat("é", 9000)+`","priority":"urgent"}`)
-	if *e.Exception != `{"type":"E"}` || len([]rune(*e.Traceback)) != maxFailureChars || e.Priority != "" {
+	e = read(kindFailed, `{"exception":{"type":"E"},"traceback":"`+strings.Repeat("é", 70000)+`","priority":"urgent"}`)
+	if *e.Exception != `{"type":"E"}` || len([]rune(*e.Traceback)) != maxTracebackChars || e.Priority != "" {
 		t.Errorf("failed: %v %d", *e.Exception, len([]rune(*e.Traceback)))
 	}
 	for data, want := range map[string]int64{`{"runtime_ms":12}`: 12, `{"runtime_ms":12.5}`: 13, `{"runtime_ms":-1}`: -1,

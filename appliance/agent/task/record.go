@@ -92,11 +92,16 @@ type Worker struct {
 	LastFinishedAt     *time.Time
 	LastFinishedTaskID *string
 
-	Bound         bool            // its state is that of its own connection; otherwise it follows from when it was last seen
+	Bound         bool            // its state is that of its own connection
+	ByStream      bool            // or it follows its heartbeats among Celery's events; otherwise, when it was last seen
 	OfflineSince  *time.Time      // set while it is not online
 	OfflineReason agent.EndReason // "": not known
 	Replaced      bool            // a new worker took its place
 	notified      bool            // of this outage
+
+	EventsOffSince time.Time // zero unless it runs tasks without sending their events
+	Crashes        int       // processes in a row that died soon after their start
+	CrashedAt      time.Time
 
 	Report *WorkerReport // read by GetWorker alone; nil: the worker sent none
 }

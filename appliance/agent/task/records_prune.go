@@ -218,7 +218,7 @@ func (r *Records) PruneAgentStatus(ctx context.Context) (removed int, more bool,
 	cutoff := r.cutoff(ProjectRetention{})
 	err = r.st.Update(ctx, "prune agent status", func(tx *store.Tx) error {
 		removed, more = 0, false
-		for _, prune := range []func(*store.Tx, time.Time, int) (int, error){pruneAgentStatus, pruneTelemetryLosses, pruneWorkers} {
+		for _, prune := range []func(*store.Tx, time.Time, int) (int, error){pruneAgentStatus, pruneTelemetryLosses, pruneWorkers, pruneGaps} {
 			n, err := prune(tx, cutoff, pruneSlice)
 			if err != nil {
 				return err

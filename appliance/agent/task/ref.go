@@ -7,12 +7,10 @@ import (
 
 	"github.com/google/uuid"
 
+	published "signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
-
-// publishedEngines are recognised in front of an id even before a task of theirs is stored.
-var publishedEngines = []string{"celery", "rq", "dramatiq", "huey", "arq", "taskiq"}
 
 // Ref identifies a task.
 type Ref struct {
@@ -33,14 +31,14 @@ func Resolve(tx store.Reader, projectNo int64, engine, text string) (Ref, error)
 			return ref, err
 		}
 	}
-	engines, err := taskEngines(tx, projectNo)
+	engines, err := Engines(tx, projectNo)
 	if err != nil {
 		return Ref{}, err
 	}
 	guess := Ref{Engine: engine, TaskID: text}
 	var found Ref
 	if head, tail, _ := strings.Cut(text, ":"); head != "" && tail != "" {
-		if head == engine || slices.Contains(engines, head) || slices.Contains(publishedEngines, head) {
+		if head == engine || slices.Contains(engines, head) || published.IsPublished(head) {
 			guess = Ref{Engine: head, TaskID: tail}
 			found, err = taskRefOf(tx, projectNo, head, tail)
 		}

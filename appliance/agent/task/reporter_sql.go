@@ -37,3 +37,12 @@ func LastReporter(tx store.Reader, taskNo int64, evenRevoked bool) (last Reporte
 	})
 	return last, err
 }
+
+// Witness finds the agent in service that last told of a task; the zero value when there is none.
+func Witness(tx store.Reader, projectNo int64, engine, taskID string) (Reporter, error) {
+	t, err := findTask(tx, projectNo, engine, taskID)
+	if err != nil || t.No == 0 {
+		return Reporter{}, err
+	}
+	return LastReporter(tx, t.No, false)
+}

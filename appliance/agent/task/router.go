@@ -61,8 +61,8 @@ type WorkerTouch struct {
 	At     time.Time
 	TaskNo int64 // of the event; 0: none
 
-	start     *ingestEvent // the latest task.started of an RQ worker
-	jobQueues []string     // of all its starts
+	start     *ingestEvent // the latest task.started, where only the worker's own process reports that
+	jobQueues []string     // of all its starts, in RQ
 }
 
 // Head is what the projection has to know of a stored task.

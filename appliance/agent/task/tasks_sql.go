@@ -58,10 +58,11 @@ type taskColumn struct {
 var taskColumns = []taskColumn{
 	{FieldState, "state = ?", func(t *Task, a []any) []any { return append(a, t.State) }},
 	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs), tags = coalesce(?, tags),
-queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id)`,
+queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id),
+eta = coalesce(?, eta)`,
 		func(t *Task, a []any) []any {
 			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Tags), t.Queue, t.Name,
-				t.ParentTaskID, t.RootTaskID)
+				t.ParentTaskID, t.RootTaskID, store.TimeOrNull(t.ETA))
 		}},
 	{FieldStarted, "started_at = ?, worker_name = coalesce(?, worker_name)",
 		func(t *Task, a []any) []any { return append(a, store.TimeOrNull(t.StartedAt), t.WorkerName) }},
@@ -277,9 +278,9 @@ func taskJSON(b []byte) any {
 	return string(b)
 }
 
-// taskEngines lists the engines that a project's tasks run on. It steps from one engine to the next through the index of
+// Engines lists the engines that a project's tasks run on. It steps from one engine to the next through the index of
 // task identities.
-func taskEngines(tx store.Reader, projectNo int64) ([]string, error) {
+func Engines(tx store.Reader, projectNo int64) ([]string, error) {
 	var out []string
 	for last := ""; ; {
 		var engine string

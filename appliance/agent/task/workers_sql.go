@@ -11,17 +11,19 @@ import (
 	"signalbox/store"
 )
 
-// An older touch changes nothing, and neither does one that repeats what the row says to the second. Events do not touch a bound
-// worker, with one exception: a task that first appears long after the connection ended (?9) shows that the worker runs without it.
+// An older touch changes nothing, and neither does one that repeats what the row says to the second. Events do not touch a worker
+// that has a connection or heartbeats, with one exception: a task that first appears long after those ended (?9) shows that the worker
+// runs without them.
 const sqlTouchWorker = `INSERT INTO workers (id, project_no, engine, name, state, last_heartbeat, offline_since, offline_reason,
 created_at, updated_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, iif(?5 = 'offline', ?6, NULL), iif(?5 = 'offline', 'shutdown', NULL), ?7, ?7)
 ON CONFLICT (project_no, engine, name) DO UPDATE SET state = excluded.state, last_heartbeat = excluded.last_heartbeat,
 offline_since = excluded.offline_since, offline_reason = excluded.offline_reason, offline_notified = 0, replaced_by = NULL,
-slot_no = NULL, updated_at = excluded.updated_at
-WHERE iif(slot_no IS NULL,
+slot_no = NULL, by_stream = 0, updated_at = excluded.updated_at
+WHERE iif(slot_no IS NULL AND NOT by_stream,
 	last_heartbeat IS NULL OR excluded.last_heartbeat >= last_heartbeat + 1000000
 	OR (excluded.last_heartbeat >= last_heartbeat AND excluded.state <> state),
-	state = 'offline' AND (SELECT min(t.created_at, ?6) FROM tasks t WHERE t.task_no = ?8) > offline_since + ?9)`
+	(state = 'offline' OR offline_reason = 'left_in_gap')
+	AND (SELECT min(t.created_at, ?6) FROM tasks t WHERE t.task_no = ?8) > offline_since + ?9)`
 
 // touchWorker creates the row of a worker or moves its heartbeat forward.
 func touchWorker(tx *store.Tx, projectNo int64, id uuid.UUID, w WorkerTouch) error {
@@ -48,7 +50,7 @@ last_heartbeat, active_tasks, metadata, created_at, updated_at, slot_no)
 VALUES (?1, ?2, ?3, ?4, ?4, ?5, ?6, coalesce(?7, '[]'), 'online', ?8, coalesce(?9, 0), coalesce(?10, '{}'), ?8, ?8, nullif(?11, 0))
 ON CONFLICT (project_no, engine, name) DO UPDATE SET hostname = excluded.hostname, pid = coalesce(?5, pid),
 concurrency = coalesce(?6, concurrency), queues = coalesce(?7, queues), slot_no = excluded.slot_no, ` + backOnline + `,
-last_heartbeat = ?8, active_tasks = coalesce(?9, active_tasks),
+by_stream = by_stream AND excluded.slot_no IS NULL, last_heartbeat = ?8, active_tasks = coalesce(?9, active_tasks),
 metadata = coalesce(?10, metadata), updated_at = ?8`
 
 // SetWorkerDetails creates or updates the row of a worker as online now; what was not reported stays as it is.
@@ -84,7 +86,7 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
 w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, w.metadata, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
-w.replaced_by IS NOT NULL, w.offline_notified
+w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
 
 // recentWorkers returns the workers that are online or were within the last day, by engine and name. It does not read the others.
@@ -101,7 +103,7 @@ func selectWorkerNamed(tx store.Reader, projectNo int64, engine, name string) (W
 
 // anyWorkerSilent reports whether an online worker without a connection was last heard before the time, or is said to be heard in the future.
 func anyWorkerSilent(tx store.Reader, before time.Time) (any bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND slot_no IS NULL
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND slot_no IS NULL AND NOT by_stream
 		AND last_heartbeat NOT BETWEEN ? AND ?)`, before, tx.Now()).Scan(&any)
 	return any, err
 }
@@ -114,7 +116,8 @@ func SilenceWorkers(tx *store.Tx, before time.Time, limit int) (int, error) {
 		return 0, err
 	}
 	res, err := tx.Exec(`UPDATE workers SET state = 'unknown', offline_since = last_heartbeat, updated_at = ? WHERE worker_no IN
-		(SELECT worker_no FROM workers WHERE state = 'online' AND slot_no IS NULL AND last_heartbeat < ? LIMIT ?)`, tx.Now(), before, limit)
+		(SELECT worker_no FROM workers WHERE state = 'online' AND slot_no IS NULL AND NOT by_stream AND last_heartbeat < ? LIMIT ?)`,
+		tx.Now(), before, limit)
 	return int(res.RowsAffected()), err
 }
 
@@ -135,7 +138,8 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 	var reason string
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
-		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.notified)
+		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.notified, &w.ByStream,
+		&w.EventsOffSince, &w.Crashes, &w.CrashedAt)
 	if err != nil {
 		return w, err
 	}
@@ -155,6 +159,17 @@ func scanQueue(row *store.Row) (q Queue, err error) {
 	err = row.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
 		&q.LastSeenAt, &q.CreatedAt, &q.ReservedCount, &q.ScheduledCount, &q.ConsumerCount, &q.CountedAt)
 	return q, err
+}
+
+// countedQueues are those whose depth the server has read from the broker.
+func countedQueues(tx store.Reader, projectNo int64) (map[rowKey]bool, error) {
+	counted := map[rowKey]bool{}
+	return counted, store.Each(tx, func(row *store.Row) error {
+		var key rowKey
+		err := row.Scan(&key.engine, &key.name)
+		counted[key] = true
+		return err
+	}, `SELECT engine, name FROM queues WHERE project_no = ? AND counted_at IS NOT NULL`, projectNo)
 }
 
 func queuesSeenSince(tx store.Reader, projectNo int64, since time.Time) ([]Queue, error) {

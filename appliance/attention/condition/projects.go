@@ -39,6 +39,24 @@ var (
 		Remedy: "signalbox workers show {id}",
 		Cause:  "a worker is [offline without a shutdown](task-queues.md#outage-alerts), for up to 24 hours",
 	})
+	WorkerCrashLoop = declare(Condition{
+		Name: "worker_crash_loop", Trigger: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker",
+		Title:  "worker {id} keeps dying",
+		Remedy: "signalbox workers show {id}",
+		Cause:  "a worker is in a [crash loop](task-queues.md#outage-alerts); one entry per engine",
+	})
+	WorkerEventsOff = declare(Condition{
+		Name: "worker_events_off", Level: Waiting, Scope: Project, Resource: "workers", Of: "worker", Timing: AfterGrace,
+		Title:  "worker {id} sends no task events",
+		Remedy: "signalbox workers show {id}",
+		Cause:  "a Celery worker's heartbeats count tasks of which [no event](task-queues.md#celerys-events) comes",
+	})
+	EventsInterrupted = declare(Condition{
+		Name: "events_interrupted", Trigger: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker",
+		Title:  "Celery's events are not being read",
+		Remedy: "signalbox brokers show",
+		Cause:  "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some are no JSON",
+	})
 	QueueUnserved = declare(Condition{
 		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue", Timing: WithCause,
 		Title:  "queue {id} has no worker",

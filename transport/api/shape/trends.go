@@ -21,6 +21,7 @@ type Trend struct {
 	Total  TrendSeries   `json:"total"`
 	Series []TrendSeries `json:"series" doc:"A last series without a name holds the remainder"`
 	Names  int           `json:"names"`
+	Gaps   *EventGaps    `json:"gaps,omitempty" doc:"In Celery's events, within the window. Workers without an agent may have run more"`
 }
 
 // TrendSeries is the numbers of a whole window, and of each step. Finished is succeeded plus failed.

@@ -22,6 +22,7 @@ type WorkersQuery struct {
 // The values of Worker.Liveness.
 const (
 	ByConnection = "connection"
+	ByHeartbeats = "heartbeats"
 	ByLastSeen   = "last_seen"
 )
 
@@ -48,10 +49,11 @@ type Worker struct {
 	LastFinishedAt     *Time   `json:"last_finished_at"`
 	LastFinishedTaskID *string `json:"last_finished_task_id"`
 
-	Liveness      string  `json:"liveness" limit:"enum=connection|last_seen" doc:"What state rests on: the worker's own connection, or when it was last reported"`
+	Liveness      string  `json:"liveness" limit:"enum=connection|heartbeats|last_seen" doc:"What state rests on: its own connection, its heartbeats among Celery's events, or when it was last reported"`
 	OfflineSince  *Time   `json:"offline_since" doc:"Set while it is not online"`
-	OfflineReason *string `json:"offline_reason" doc:"shutdown, connection_lost, missed_heartbeats, revoked, server_restart or not_reconnected"`
+	OfflineReason *string `json:"offline_reason" doc:"shutdown, connection_lost, missed_heartbeats, revoked, server_restart, not_reconnected, not_listening or left_in_gap"`
 	IsDown        bool    `json:"is_down" doc:"Offline without a shutdown, and not replaced by a new worker"`
+	EventsOff     bool    `json:"events_off,omitempty" doc:"It runs tasks and sends no task events: start it with -E"`
 }
 
 // WorkerPage is a page of workers.

@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"signalbox/appliance/agent/celeryevent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
+)
+
+const (
+	// probeEvery is how often the broker is asked for a sign of life, and so how long a task's events wait for others to share a commit.
+	probeEvery = 500 * time.Millisecond
+	// maxBatchEvents and maxBatchBytes bound one commit, and with queuedMessages the memory of a subscription.
+	maxBatchEvents = 1000
+	maxBatchBytes  = 8 << 20
+	queuedMessages = 8
+	// maxEventRate is how many events are read in a second. The rest waits in the broker, which drops a subscriber that stays behind.
+	maxEventRate = 10000
+)
+
+// subscriptionError is the broker's doing, and not the database's.
+type subscriptionError struct{ error }
+
+// pump moves the messages of one subscription into its stream.
+type pump struct {
+	clock  clock.Clock
+	sub    Subscription
+	stream *task.Stream
+
+	batch      []task.Heard
+	bytes      int
+	batchBegan time.Duration
+
+	probing       bool
+	probedAt      time.Time
+	probedElapsed time.Duration
+}
+
+type arrival struct {
+	Message
+	at  time.Time
+	err error
+}
+
+func newPump(c clock.Clock, sub Subscription, stream *task.Stream) *pump {
+	return &pump{clock: c, sub: sub, stream: stream, batchBegan: c.Elapsed()}
+}
+
+// run returns the error that ended the subscription, after it has stored what had arrived.
+func (p *pump) run(ctx context.Context) error {
+	arrivals := make(chan arrival, queuedMessages)
+	go p.receive(arrivals)
+	defer func() {
+		p.sub.Close()
+		for range arrivals {
+		}
+	}()
+	defer context.AfterFunc(ctx, p.sub.Close)()
+	storing := context.WithoutCancel(ctx)
+	timer := p.clock.NewTimer(probeEvery)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C():
+			timer.Reset(probeEvery)
+			if err := p.flush(storing); err != nil {
+				return err
+			}
+			p.probe()
+		case a := <-arrivals:
+			if err := p.take(storing, a); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// receive ends with an arrival that has an error.
+func (p *pump) receive(arrivals chan<- arrival) {
+	defer close(arrivals)
+	for {
+		m, err := p.sub.Next()
+		arrivals <- arrival{m, p.clock.Now(), err}
+		if err != nil {
+			return
+		}
+	}
+}
+
+func (p *pump) probe() {
+	if p.probing {
+		return
+	}
+	p.probing, p.probedAt, p.probedElapsed = true, p.clock.Now(), p.clock.Elapsed()
+	if p.sub.Probe() != nil {
+		p.sub.Close() // Next then brings what had arrived, and the error
+	}
+}
+
+func (p *pump) take(ctx context.Context, a arrival) error {
+	if a.err == nil && !a.Probed {
+		return p.add(ctx, a)
+	}
+	if err := p.flush(ctx); err != nil {
+		return err
+	}
+	if a.err != nil {
+		return subscriptionError{a.err}
+	}
+	if p.probing = false; a.Behind {
+		return nil
+	}
+	return p.stream.CaughtUp(ctx, p.probedAt, p.probedElapsed)
+}
+
+// add stores a failure at once. It then comes before an agent's copy, whose traceback may be cut and would make another failure group.
+func (p *pump) add(ctx context.Context, a arrival) error {
+	events, err := celeryevent.Parse(a.Body)
+	if err != nil {
+		p.stream.Unreadable()
+	}
+	for _, e := range events {
+		p.batch = append(p.batch, task.Heard{Event: e, Arrived: a.at})
+	}
+	p.bytes += len(a.Body)
+	hasFailure := slices.ContainsFunc(events, func(e celeryevent.Event) bool { return e.Type == celeryevent.TaskFailed })
+	if hasFailure || len(p.batch) >= maxBatchEvents || p.bytes >= maxBatchBytes {
+		return p.flush(ctx)
+	}
+	return nil
+}
+
+func (p *pump) flush(ctx context.Context) error {
+	err := p.stream.Hear(ctx, p.batch)
+	if len(p.batch) >= maxBatchEvents {
+		loop.Sleep(ctx, p.clock, p.batchBegan+time.Second*maxBatchEvents/maxEventRate-p.clock.Elapsed())
+	}
+	clear(p.batch)
+	p.batch, p.bytes, p.batchBegan = p.batch[:0], 0, p.clock.Elapsed()
+	return err
+}

@@ -1,0 +1,45 @@
+package task
+
+import (
+	"fmt"
+	"time"
+
+	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/kit/truncate"
+)
+
+// orderSlack is how far the threads of one process can report out of order.
+const orderSlack = 5 * time.Second
+
+// nameWorker settles which worker an event is of, where the engine's agent names none, or names processes that only send tasks.
+func (d *eventDecoder) nameWorker(ev *ingestEvent) {
+	kind := stepKindOf(ev.Kind)
+	switch engine.Of(ev.Engine).Worker {
+	case engine.NamedByProcess:
+		if kind == stepReceived {
+			ev.wrk, ev.task.Worker = "", ""
+		}
+	case engine.Unnamed:
+		// Any process can cancel a task. Other ends count where the task started.
+		if kind == stepStarted && ev.wrk == "" && d.peer.Worker != "" && d.isOwn(ev) {
+			ev.wrk = d.processName()
+			ev.task.Worker = ev.wrk
+		}
+	}
+}
+
+// isOwn reports whether the peer's process made the event itself. An agent also sends what dead processes left in their buffers.
+func (d *eventDecoder) isOwn(ev *ingestEvent) bool {
+	at := ev.at.UnixMicro()
+	if ev.at.Before(d.peer.ProcessStartedAt) || at < d.newest-orderSlack.Microseconds() {
+		return false
+	}
+	d.newest = max(d.newest, at)
+	return true
+}
+
+// processName has a part of the process's hash, because all containers of a deployment have the same host name and pid.
+func (d *eventDecoder) processName() string {
+	const maxHostChars = 200
+	return fmt.Sprintf("%s@%d-%06x", truncate.Runes(d.peer.Host, maxHostChars), d.peer.PID, d.process&0xffffff)
+}

@@ -1,0 +1,153 @@
+package task
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/celeryevent"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// streamSaveEvery is how often a subscription stores how far it has read, and the heartbeats that changed nothing.
+const streamSaveEvery = 10 * time.Second
+
+// ErrHeldBack ends a subscription while the disk is too full for events. Unlike an agent, a broker does not keep them.
+var ErrHeldBack = fault.New(fault.Unavailable, "the server is low on disk space")
+
+// Heard is an event of the stream with the time of its arrival.
+type Heard struct {
+	celeryevent.Event
+	Arrived time.Time
+}
+
+// Stream is one unbroken subscription to the Celery events of a project. Task events take the path of an agent's. After an error it
+// must not be used again, because what it remembers may not have been stored. One caller at a time.
+type Stream struct {
+	r       *Router
+	peer    agent.Peer
+	decoder *eventDecoder
+	scratch []byte
+	workers map[string]*streamWorker
+
+	began, savedAt time.Duration // by Clock.Elapsed
+	heardUntil     time.Time
+	unreadable     int64
+	settled        bool // the workers from before the gap have had their time to be heard
+	gapTasks       []gapTask
+}
+
+// Subscribed records that the server listens from now on, which closes the open gap.
+func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid.UUID) (*Stream, error) {
+	if r.backlog.holding() {
+		return nil, ErrHeldBack
+	}
+	now := r.clock.Now()
+	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.clock.Elapsed(), savedAt: r.clock.Elapsed(), heardUntil: now,
+		peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
+	err := r.st.Update(ctx, "listen to Celery's events", func(tx *store.Tx) (err error) {
+		s.peer.AgentNo, err = setStreamListening(tx, projectNo, now)
+		return err
+	})
+	s.decoder = newEventDecoder(s.peer, now, r.redact)
+	s.decoder.fromStream = true
+	return s, err
+}
+
+// Interrupted records that the server does not listen, and why. The gap begins at heardUntil, or if that is zero at the stored time.
+func (r *Router) Interrupted(ctx context.Context, projectNo int64, heardUntil time.Time, problem string) error {
+	return r.st.Update(ctx, "interrupt Celery's events", func(tx *store.Tx) error {
+		return setStreamInterrupted(tx, projectNo, heardUntil, problem)
+	})
+}
+
+// HeardUntil is the time before which all that was published has been stored.
+func (s *Stream) HeardUntil() time.Time { return s.heardUntil }
+
+// Unreadable counts a message that was no event.
+func (s *Stream) Unreadable() { s.unreadable++ }
+
+// Hear stores events in their order. A heartbeat that changes nothing costs no commit.
+func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
+	var steps []streamStep
+	for i := range heard {
+		e := &heard[i]
+		if e.Type.OfWorker() {
+			steps = append(steps, s.workerEvent(e)...)
+			continue
+		}
+		steps = append(steps, s.workerIsBusy(e)...)
+		if ev, ok := s.decode(e); ok {
+			steps = append(steps, streamStep{event: &ev})
+		}
+	}
+	return s.store(ctx, steps)
+}
+
+// CaughtUp says that Hear has had all that was published before a moment, which is given by both of the clock's scales. Only then
+// does the silence of a worker mean something.
+func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Duration) error {
+	steps := s.silences(at)
+	if !s.settled && elapsed-s.began >= agent.ReconnectWithin {
+		s.settled = true
+		if err := s.findGapTasks(ctx); err != nil {
+			return err
+		}
+		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return giveUpUnheardWorkers(tx, s.peer.ProjectNo) }})
+	}
+	if elapsed-s.savedAt >= streamSaveEvery {
+		s.savedAt = elapsed
+		steps = append(steps, s.heartbeats()...)
+		steps = append(steps, streamStep{change: s.settleGapTasks},
+			streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at, s.unreadable) }})
+	}
+	if err := s.store(ctx, steps); err != nil {
+		return err
+	}
+	s.heardUntil = at
+	return nil
+}
+
+// streamStep is a task event or another change.
+type streamStep struct {
+	event  *ingestEvent
+	change func(*store.Tx) error
+}
+
+func (s *Stream) store(ctx context.Context, steps []streamStep) error {
+	if len(steps) == 0 {
+		return nil
+	}
+	if s.r.backlog.holding() {
+		return ErrHeldBack
+	}
+	var w *ingest
+	err := s.r.st.Update(ctx, "store Celery's events", func(tx *store.Tx) error {
+		w = newIngest(s.r, tx, &group{peer: s.peer})
+		frame := &preparedFrame{}
+		for _, step := range steps {
+			if step.event != nil {
+				w.waiting = append(w.waiting, waitingEvent{ev: step.event, from: frame})
+				continue
+			}
+			if err := w.storeTasks(); err != nil {
+				return err
+			}
+			if err := step.change(tx); err != nil {
+				return err
+			}
+		}
+		if err := w.flush(); err != nil {
+			return err
+		}
+		w.afterCommit()
+		return nil
+	})
+	if err == nil {
+		w.report(s.r.obs)
+	}
+	return err
+}

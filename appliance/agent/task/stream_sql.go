@@ -1,0 +1,169 @@
+package task
+
+import (
+	"math"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+// SelectStream returns how the server listens to the project's Celery events.
+func SelectStream(tx store.Reader, projectNo int64) (StreamStatus, error) {
+	s := StreamStatus{State: StreamOff}
+	err := tx.QueryRow(`SELECT state, since, problem, unreadable, agent_no, heard_until, cause FROM event_streams WHERE project_no = ?`, projectNo).
+		Scan(&s.State, &s.Since, &s.Problem, &s.Unreadable, &s.agentNo, &s.heardUntil, &s.cause)
+	return s, store.NoRowIsZero(err)
+}
+
+// ensureStream returns the project's stream, which it creates with its reporter if there is none. No token has the reporter's hash.
+func ensureStream(tx *store.Tx, projectNo int64) (StreamStatus, error) {
+	s, err := SelectStream(tx, projectNo)
+	if err != nil || s.agentNo != 0 {
+		return s, err
+	}
+	res, err := tx.Exec(`INSERT INTO agents (id, project_no, name, token_hash, protocol_version, framework_adapter, engine_adapters,
+scheduler_adapters, capabilities, state, host, revoked_at, created_at, updated_at, is_stream)
+VALUES (?1, ?2, 'Celery events', 'none' || hex(randomblob(30)), '0', 'unknown', '[]', '[]', '{}', 'unknown', '{}', ?3, ?3, ?3, 1)`,
+		uuid.New(), projectNo, tx.Now())
+	if err != nil {
+		return s, err
+	}
+	s.agentNo = res.LastInsertID()
+	_, err = tx.Exec(`INSERT INTO event_streams (project_no, agent_no, state, since, cause, problem) VALUES (?, ?, 'off', ?, '', '')`,
+		projectNo, s.agentNo, tx.Now())
+	return s, err
+}
+
+func setStreamListening(tx *store.Tx, projectNo int64, since time.Time) (agentNo int64, err error) {
+	s, err := ensureStream(tx, projectNo)
+	if err == nil && s.State == StreamListening { // the end of the last subscription could not be stored
+		s.cause = "the server could not store them"
+		err = setStreamInterrupted(tx, projectNo, time.Time{}, s.cause)
+	}
+	if err == nil && !s.heardUntil.IsZero() {
+		_, err = tx.Exec(`REPLACE INTO event_stream_gaps (project_no, until, since, cause) VALUES (?1, ?2, min(?3, ?2), ?4)`,
+			projectNo, since, s.heardUntil, s.cause)
+	}
+	if err != nil {
+		return 0, err
+	}
+	_, err = tx.Exec(`UPDATE event_streams SET state = 'listening', since = ?2, heard_until = ?2, cause = '', problem = '', unreadable = 0
+WHERE project_no = ?1`, projectNo, since)
+	return s.agentNo, err
+}
+
+func setStreamProgress(tx *store.Tx, projectNo int64, heardUntil time.Time, unreadable int64) error {
+	_, err := tx.Exec(`UPDATE event_streams SET heard_until = ?, unreadable = ? WHERE project_no = ?`, heardUntil, unreadable, projectNo)
+	return err
+}
+
+// A worker that was silent for less than the grace of an alert may have been heard again in the gap.
+const sqlStreamWorkersUnheard = `UPDATE workers SET state = 'unknown', offline_since = coalesce(offline_since, last_heartbeat),
+offline_reason = 'not_listening', updated_at = ?2 WHERE project_no = ?1 AND by_stream
+AND (state = 'online' OR offline_reason = 'missed_heartbeats' AND NOT offline_notified AND replaced_by IS NULL)`
+
+func setStreamInterrupted(tx *store.Tx, projectNo int64, heardUntil time.Time, problem string) error {
+	if _, err := ensureStream(tx, projectNo); err != nil {
+		return err
+	}
+	_, err := tx.Exec(`UPDATE event_streams SET since = iif(state = 'interrupted', since, ?2), heard_until = coalesce(?3, heard_until),
+cause = iif(state = 'listening', ?4, cause), problem = ?4, state = 'interrupted' WHERE project_no = ?1`, projectNo, tx.Now(), heardUntil, problem)
+	if err == nil {
+		_, err = tx.Exec(sqlStreamWorkersUnheard, projectNo, tx.Now())
+	}
+	return err
+}
+
+// RestartStream records, at the server's start, that it has not been listening. The wait for an alert begins again.
+func RestartStream(tx *store.Tx, projectNo int64) error {
+	if err := setStreamInterrupted(tx, projectNo, time.Time{}, ServerStopped); err != nil {
+		return err
+	}
+	_, err := tx.Exec(`UPDATE event_streams SET since = ? WHERE project_no = ?`, tx.Now(), projectNo)
+	return err
+}
+
+// ServerStopped is a cause of a gap.
+const ServerStopped = "the server was not running"
+
+// TurnStreamOff records that the server is not meant to listen. The workers are judged by when they were last seen again.
+func TurnStreamOff(tx *store.Tx, projectNo int64) error {
+	_, err := tx.Exec(`UPDATE event_streams SET state = 'off', since = ?2, cause = 'they were turned off', problem = ''
+WHERE project_no = ?1 AND state <> 'off'`, projectNo, tx.Now())
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE workers SET by_stream = 0, offline_reason = nullif(offline_reason, 'not_listening'), events_off_since = NULL
+WHERE project_no = ? AND (by_stream OR events_off_since IS NOT NULL)`, projectNo)
+	return err
+}
+
+// sqlGaps has the open gap too, which ends at ?2. Turning the events off opens one only for the tasks that were under way.
+const sqlGaps = `WITH gaps AS (SELECT since, until, cause, 0 AS is_open, 0 AS is_off FROM event_stream_gaps WHERE project_no = ?1
+UNION ALL SELECT heard_until, ?2, cause, 1, state = 'off' FROM event_streams
+WHERE project_no = ?1 AND state <> 'listening' AND heard_until IS NOT NULL) `
+
+func scanGap(row *store.Row) (g Gap, err error) {
+	err = row.Scan(&g.Since, &g.Until, &g.Cause)
+	return g, err
+}
+
+// SelectGaps returns the gaps that overlap a period. Zero times do not bound it.
+func SelectGaps(tx store.Reader, projectNo int64, from, to time.Time) (gaps Gaps, err error) {
+	const within = ` FROM gaps WHERE NOT is_off AND until > ?3 AND since < ?4`
+	args := []any{projectNo, tx.Now(), int64(0), int64(math.MaxInt64)}
+	if !from.IsZero() {
+		args[2] = from
+	}
+	if !to.IsZero() {
+		args[3] = to
+	}
+	var micros int64
+	err = tx.QueryRow(sqlGaps+`SELECT count(*), coalesce(sum(max(min(until, ?4) - max(since, ?3), 0)), 0)`+within, args...).
+		Scan(&gaps.Count, &micros)
+	if err != nil || gaps.Count == 0 {
+		return gaps, err
+	}
+	gaps.Duration = time.Duration(micros) * time.Microsecond
+	gaps.Latest, err = store.All(tx, scanGap, sqlGaps+`SELECT since, iif(is_open, NULL, until), cause`+within+` ORDER BY until DESC LIMIT ?5`,
+		append(args, listedGaps)...)
+	return gaps, err
+}
+
+// gapAfter returns the first gap that had not ended at the time; nil if there is none.
+func gapAfter(tx store.Reader, projectNo int64, at time.Time) (*Gap, error) {
+	gap, err := scanGap(tx.QueryRow(sqlGaps+`SELECT since, iif(is_open, NULL, until), cause FROM gaps WHERE until > ?3 OR is_open
+ORDER BY until LIMIT 1`, projectNo, tx.Now(), at))
+	if err != nil {
+		return nil, store.NoRowIsZero(err)
+	}
+	return &gap, nil
+}
+
+// pruneGaps removes at most limit gaps that ended before the cutoff.
+func pruneGaps(tx *store.Tx, cutoff time.Time, limit int) (int, error) {
+	res, err := tx.Exec(`DELETE FROM event_stream_gaps WHERE (project_no, until, since) IN
+(SELECT g.project_no, g.until, g.since FROM event_streams s CROSS JOIN event_stream_gaps g USING (project_no) WHERE g.until < ? LIMIT ?)`,
+		cutoff, limit)
+	return int(res.RowsAffected()), err
+}
+
+// eachWaitingTask visits the tasks that were waiting and due at the time, and have not changed since.
+func eachWaitingTask(tx store.Reader, projectNo int64, at time.Time, visit func(t gapTask, history []byte)) error {
+	return store.Each(tx, func(row *store.Row) error {
+		var t gapTask
+		var history []byte
+		err := row.Scan(&t.no, &t.queue, &t.updatedAt, &history)
+		visit(t, history)
+		return err
+	}, `SELECT task_no, coalesce(queue, ''), updated_at, history FROM tasks NOT INDEXED
+WHERE task_no > (SELECT max(task_no) FROM tasks) - ?3 AND project_no = ?1 AND engine = 'celery'
+AND state IN ('pending', 'received', 'retry') AND updated_at < ?2 AND coalesce(eta, 0) < ?2`, projectNo, at, gapTaskWindow)
+}
+
+func endUnheard(tx *store.Tx, t gapTask) error {
+	_, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ? WHERE task_no = ? AND updated_at = ?`, tx.Now(), t.no, t.updatedAt)
+	return err
+}

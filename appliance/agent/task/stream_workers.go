@@ -1,0 +1,271 @@
+package task
+
+import (
+	"maps"
+	"time"
+	"unicode/utf8"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/celeryevent"
+	"signalbox/appliance/kit/optional"
+	"signalbox/store"
+)
+
+const (
+	// A worker is offline when it has been silent for minSilence, and for missedHeartbeats of its intervals. Busy workers reach
+	// that too, which is why an alert waits longer.
+	minSilence       = 7 * time.Second
+	missedHeartbeats = 3
+	// eventsOffAfter is how long a task event may take after a heartbeat has counted the task.
+	eventsOffAfter = 10 * time.Second
+	// maxStreamWorkers bounds the workers whose heartbeats a subscription follows. Further ones are judged by when they were last seen.
+	maxStreamWorkers = 10000
+	// forgetWorkerAfter is when a subscription forgets a worker that has gone.
+	forgetWorkerAfter = time.Hour
+)
+
+// streamWorker is what a subscription has heard of the process that has a worker's name.
+type streamWorker struct {
+	name      string
+	pid       int64
+	interval  time.Duration
+	active    int64
+	processed int64
+
+	gone      agent.EndReason // "": it is online
+	startedAt time.Time       // zero: its start was not heard
+	sentAt    time.Time       // of its latest worker event, by its own clock
+	heardAt   time.Time
+	unsaved   bool
+
+	idleAt         time.Time // of the latest unsaved heartbeat without a running task
+	sendsEvents    bool
+	unreportedFrom time.Time // when it first counted a task without having sent a task event
+}
+
+func (w *streamWorker) eventsOff() bool {
+	return !w.sendsEvents && !w.unreportedFrom.IsZero() && w.heardAt.Sub(w.unreportedFrom) >= eventsOffAfter
+}
+
+func (w *streamWorker) diesYoung(at time.Time) bool {
+	return !w.startedAt.IsZero() && at.Sub(w.startedAt) < youngFor
+}
+
+// isOther reports whether the event comes from another process. A pid repeats in containers, but a new process counts its tasks anew.
+func (w *streamWorker) isOther(e *Heard) bool {
+	countsAnew := e.Processed != nil && (*e.Processed < w.processed || *e.Processed == 0 && e.Type == celeryevent.WorkerOnline)
+	return e.PID != w.pid || countsAnew
+}
+
+func (s *Stream) workerEvent(e *Heard) []streamStep {
+	w := s.workers[e.Hostname]
+	switch {
+	case w == nil && (len(s.workers) >= maxStreamWorkers || utf8.RuneCountInString(e.Hostname) > maxRowNameChars):
+		return nil
+	case w == nil, w.isOther(e) && (w.gone != "" || e.Type == celeryevent.WorkerOnline):
+		return s.newProcess(w, e)
+	case w.isOther(e): // of two live processes with one name, the newer one counts
+		if e.Type != celeryevent.WorkerOffline {
+			return nil
+		}
+		return []streamStep{s.remark(w.name, formerStopsMark)}
+	case e.At.Before(w.sentAt): // from its buffer, after it had lost the broker
+		return nil
+	}
+	w.note(e)
+	if e.Type == celeryevent.WorkerOffline {
+		return s.stops(w)
+	}
+	if w.gone != "" {
+		return s.resumes(w)
+	}
+	return nil
+}
+
+func (w *streamWorker) note(e *Heard) {
+	w.sentAt, w.heardAt, w.unsaved = e.At, e.Arrived, true
+	w.interval, w.active = e.Interval, optional.Value(e.Active)
+	if e.Active != nil && w.active == 0 {
+		w.idleAt = e.Arrived
+	}
+	if n := optional.Value(e.Processed); n > w.processed {
+		w.processed = n
+		if w.unreportedFrom.IsZero() {
+			w.unreportedFrom = e.Arrived
+		}
+	}
+}
+
+// newProcess handles the first event that this subscription hears of a process. former is nil if it has heard none of that name.
+func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
+	w := &streamWorker{name: e.Hostname, pid: e.PID, processed: optional.Value(e.Processed)}
+	w.note(e)
+	s.workers[w.name] = w
+	isFresh := e.Processed != nil && w.processed == 0
+	if isFresh && e.Type == celeryevent.WorkerOnline {
+		w.startedAt = e.Arrived
+	}
+	crashed := former != nil && former.gone == "" && former.diesYoung(e.Arrived)
+	project, snapshot := s.peer.ProjectNo, *w
+	steps := []streamStep{{change: func(tx *store.Tx) error {
+		stored, err := selectBinding(tx, project, streamEngine, snapshot.name)
+		if err != nil {
+			return err
+		}
+		mark := resumeMark
+		if former != nil || isFresh || stored.pid != nil && *stored.pid != snapshot.pid {
+			mark = replaceMark
+		}
+		if err := s.remark(snapshot.name, mark).change(tx); err != nil {
+			return err
+		}
+		if former != nil && former.gone == "" {
+			if err := setStreamWorkerGone(tx, project, former, agent.EndNoHeartbeat, crashed); err != nil {
+				return err
+			}
+		}
+		return setStreamWorkerOnline(tx, project, &snapshot)
+	}}}
+	if e.Type == celeryevent.WorkerOffline {
+		return append(steps, s.stops(w)...)
+	}
+	return steps
+}
+
+// stops handles the beginning of a shutdown. Its tasks run on, and no further heartbeat comes.
+func (s *Stream) stops(w *streamWorker) []streamStep {
+	w.gone = agent.EndShutdown
+	snapshot := *w
+	return []streamStep{
+		{change: func(tx *store.Tx) error {
+			return setStreamWorkerGone(tx, s.peer.ProjectNo, &snapshot, agent.EndShutdown, false)
+		}},
+		s.remark(w.name, func(t *watchedTask, now time.Time) lossMark {
+			if t.mark.reason == "" || t.mark.reason == workerGone && t.mark.lostAt.IsZero() {
+				return t.mark.missing(workerStopping, now)
+			}
+			return t.mark
+		}),
+	}
+}
+
+// resumes handles a process that was only paused, or had lost the broker.
+func (s *Stream) resumes(w *streamWorker) []streamStep {
+	w.gone = ""
+	snapshot := *w
+	return []streamStep{
+		{change: func(tx *store.Tx) error { return setStreamWorkerResumed(tx, s.peer.ProjectNo, &snapshot) }},
+		s.remark(w.name, resumeMark),
+	}
+}
+
+// workerIsBusy takes a task event as a sign of life, since a busy worker is late with its heartbeats.
+func (s *Stream) workerIsBusy(e *Heard) []streamStep {
+	w := s.workers[e.Hostname]
+	if w == nil || e.Type == celeryevent.TaskSent || e.PID != w.pid || w.gone == agent.EndShutdown {
+		return nil
+	}
+	w.sendsEvents, w.heardAt, w.unsaved = true, e.Arrived, true
+	if w.gone != "" {
+		return s.resumes(w)
+	}
+	return nil
+}
+
+// silences finds the workers that had stopped sending by the time.
+func (s *Stream) silences(at time.Time) (steps []streamStep) {
+	maps.DeleteFunc(s.workers, func(_ string, w *streamWorker) bool { return w.gone != "" && at.Sub(w.heardAt) > forgetWorkerAfter })
+	for _, w := range s.workers {
+		if w.heardAt.After(at.Add(minSilence)) { // the clock was set back
+			w.heardAt = at
+		}
+		if w.gone != "" || at.Sub(w.heardAt) < max(minSilence, missedHeartbeats*w.interval) {
+			continue
+		}
+		w.gone = agent.EndNoHeartbeat
+		steps = append(steps, streamStep{change: func(tx *store.Tx) error {
+			return setStreamWorkerGone(tx, s.peer.ProjectNo, w, agent.EndNoHeartbeat, w.diesYoung(w.heardAt))
+		}})
+	}
+	return steps
+}
+
+// heartbeats stores what the online workers have said since the last time. A task that was started before its worker was idle has left it.
+func (s *Stream) heartbeats() (steps []streamStep) {
+	idle := map[string]time.Time{}
+	for _, w := range s.workers {
+		if w.gone != "" || !w.unsaved {
+			continue
+		}
+		if !w.idleAt.IsZero() {
+			idle[w.name] = w.idleAt
+		}
+		w.unsaved, w.idleAt = false, time.Time{}
+		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return setStreamWorkerOnline(tx, s.peer.ProjectNo, w) }})
+	}
+	if len(idle) == 0 {
+		return steps
+	}
+	return append(steps, s.remarkAll(keysOf(idle), func(t *watchedTask, now time.Time) lossMark {
+		if t.mark.reason == "" && t.updatedAt.Before(idle[t.Worker]) {
+			return t.mark.missing(notActive, now)
+		}
+		return t.mark
+	}))
+}
+
+// A marker returns the new mark of a started task.
+type marker func(t *watchedTask, now time.Time) lossMark
+
+// resumeMark takes back what followed from the silence of a process that is still there.
+func resumeMark(t *watchedTask, _ time.Time) lossMark {
+	if t.mark.reason == workerGone || t.mark.reason == workerStopping {
+		return lossMark{}
+	}
+	return t.mark
+}
+
+// replaceMark is for the tasks of an earlier process. That may still be finishing them, so they are never lost.
+func replaceMark(t *watchedTask, now time.Time) lossMark {
+	m := t.mark
+	switch m.reason {
+	case "":
+		return m.missing(processReplaced, now)
+	case workerGone:
+		m.reason = processReplaced
+	}
+	return m
+}
+
+// formerStopsMark gives the tasks of an earlier process their time, once that turns out to be shutting down in order.
+func formerStopsMark(t *watchedTask, now time.Time) lossMark {
+	if t.mark.reason == processReplaced && t.mark.lostAt.IsZero() {
+		return t.mark.missing(workerStopping, now)
+	}
+	return t.mark
+}
+
+func (s *Stream) remark(worker string, mark marker) streamStep {
+	return s.remarkAll([]string{worker}, mark)
+}
+
+// remarkAll marks the started tasks of workers without an agent. An agent's connection and lists are the better evidence.
+func (s *Stream) remarkAll(workers []string, mark marker) streamStep {
+	return streamStep{change: func(tx *store.Tx) error {
+		tasks, err := startedOn(tx, s.peer.ProjectNo, workers)
+		if err != nil {
+			return err
+		}
+		for i := range tasks {
+			t := &tasks[i]
+			next := mark(t, tx.Now())
+			if next == t.mark || !t.steps().restsOnStream() {
+				continue
+			}
+			if err := setLossMark(tx, t.no, next); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+}

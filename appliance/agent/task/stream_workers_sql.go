@@ -1,0 +1,61 @@
+package task
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// heartbeatDelay is how much later than the end of a worker's connection its last heartbeat may arrive through the broker.
+const heartbeatDelay = 3 * time.Second
+
+// A worker with a live connection follows that. One whose connection has ended follows its heartbeats, if they go on.
+const sqlStreamWorkerOnline = `INSERT INTO workers (id, project_no, engine, name, hostname, pid, state, last_heartbeat, active_tasks,
+created_at, updated_at, by_stream) VALUES (?1, ?2, 'celery', ?3, ?3, ?4, 'online', ?5, ?6, ?7, ?7, 1)
+ON CONFLICT (project_no, engine, name) DO UPDATE SET hostname = ?3, pid = ?4, last_heartbeat = ?5, active_tasks = ?6, updated_at = ?7,
+slot_no = NULL, by_stream = 1, ` + backOnline + ` WHERE slot_no IS NULL OR offline_since < ?8`
+
+func setStreamWorkerOnline(tx *store.Tx, projectNo int64, w *streamWorker) error {
+	outlived := later(w.heardAt.Add(-heartbeatDelay), w.startedAt)
+	_, err := tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, w.name, w.pid, w.heardAt, w.active, tx.Now(), outlived)
+	if err != nil {
+		return err
+	}
+	// Until it has run a task, a new process shows nothing about the flag.
+	if !w.eventsOff() && !w.sendsEvents {
+		return nil
+	}
+	_, err = tx.Exec(`UPDATE workers SET events_off_since = iif(?3, ?4, NULL) WHERE project_no = ?1 AND engine = 'celery' AND name = ?2
+AND ?3 = (events_off_since IS NULL)`, projectNo, w.name, w.eventsOff(), tx.Now())
+	return err
+}
+
+func setStreamWorkerResumed(tx *store.Tx, projectNo int64, w *streamWorker) error {
+	_, err := tx.Exec(`UPDATE workers SET crashes = 0 WHERE project_no = ? AND engine = 'celery' AND name = ? AND by_stream`, projectNo, w.name)
+	if err != nil {
+		return err
+	}
+	return setStreamWorkerOnline(tx, projectNo, w)
+}
+
+func setStreamWorkerGone(tx *store.Tx, projectNo int64, w *streamWorker, why agent.EndReason, crashed bool) error {
+	_, err := tx.Exec(`UPDATE workers SET state = 'offline', offline_reason = ?3, offline_since = ?4, last_heartbeat = ?4, active_tasks = ?5,
+crashes = iif(?6, crashes + 1, 0), crashed_at = ?4, events_off_since = NULL, updated_at = ?7
+WHERE project_no = ?1 AND engine = 'celery' AND name = ?2 AND by_stream`, projectNo, w.name, string(why), w.heardAt, w.active, crashed, tx.Now())
+	return err
+}
+
+// giveUpUnheardWorkers ends the wait for the workers from before a gap. They may have shut down in it, so this is no outage.
+func giveUpUnheardWorkers(tx *store.Tx, projectNo int64) error {
+	_, err := tx.Exec(`UPDATE workers SET offline_reason = 'left_in_gap', updated_at = ? WHERE project_no = ? AND offline_reason = 'not_listening'`,
+		tx.Now(), projectNo)
+	return err
+}
+
+// WorkersWithoutEvents lists the online workers that run tasks and send no task events.
+func WorkersWithoutEvents(tx store.Reader, projectNo int64) ([]Worker, error) {
+	return store.All(tx, scanWorker, sqlWorkerSelect+` AND w.offline_since IS NULL AND w.events_off_since IS NOT NULL ORDER BY w.name`, projectNo)
+}

@@ -1,0 +1,76 @@
+package appliancetest
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gomodule/redigo/redis"
+
+	"signalbox/appliance/appliancetest/testkit"
+)
+
+// CeleryBroker is an empty Redis that carries Celery's events.
+type CeleryBroker struct {
+	// Refuses makes it deny subscriptions, as Redis does to a user without that permission.
+	Refuses atomic.Bool
+
+	server      *Server
+	mu          sync.Mutex // of all writes to connections
+	subscribers map[net.Conn]bool
+	clock       int
+}
+
+// ListenToCelery connects the default project to a new broker, with its events.
+func (s *Server) ListenToCelery() *CeleryBroker {
+	s.t.Helper()
+	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
+	s.t.Cleanup(func() { listener.Close() })
+	b := &CeleryBroker{server: s, subscribers: map[net.Conn]bool{}}
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go b.serve(conn)
+		}
+	}()
+	s.Do("POST", "/projects/default/brokers", map[string]any{"url": "redis://" + listener.Addr().String(), "events": true}, http.StatusOK, nil)
+	return b
+}
+
+func (b *CeleryBroker) serve(conn net.Conn) {
+	defer conn.Close()
+	replies := map[string]string{"SCAN": "*2\r\n+0\r\n*0", "SMEMBERS": "*0", "LLEN": ":0", "HLEN": ":0", "PSUBSCRIBE": "*3\r\n+psubscribe\r\n+*\r\n:1"}
+	for in := redis.NewConn(conn, 0, 0); ; {
+		command, err := redis.Strings(in.Receive())
+		if err != nil {
+			return
+		}
+		reply := replies[command[0]]
+		b.mu.Lock()
+		if command[0] == "PSUBSCRIBE" && b.Refuses.Load() {
+			reply = "-NOPERM"
+		} else if command[0] == "PSUBSCRIBE" {
+			b.subscribers[conn] = true
+		}
+		_, _ = io.WriteString(conn, reply+"\r\n")
+		b.mu.Unlock()
+	}
+}
+
+// Publish sends an event of a worker, dated by the server's clock.
+func (b *CeleryBroker) Publish(worker, kind string, fields map[string]any) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.clock++
+	event := map[string]any{"type": kind, "hostname": worker, "pid": 1, "clock": b.clock, "timestamp": float64(b.server.Now().UnixMicro()) / 1e6}
+	maps.Copy(event, fields)
+	message := testkit.Must(json.Marshal(map[string]any{"body": testkit.Must(json.Marshal(event)), "content-type": "application/json",
+		"properties": map[string]string{"body_encoding": "base64"}}))
+	for conn := range b.subscribers {
+		_, _ = fmt.Fprintf(conn, "*4\r\n+pmessage\r\n+*\r\n+/0.celeryev/event\r\n$%d\r\n%s\r\n", len(message), message)
+	}
+}

@@ -1,0 +1,111 @@
+//go:build interop
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gomodule/redigo/redis"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// manualCommand returns the words after the prefix of the manual's last line that has it.
+func manualCommand(t testing.TB, prefix string) []string {
+	t.Helper()
+	lines := regexp.MustCompile(`(?m)^`+prefix+`(.*)$`).FindAllStringSubmatch(string(testkit.Must(os.ReadFile("../../docs/celery-events.md"))), -1)
+	if len(lines) == 0 {
+		t.Fatalf("the manual has no line %q", prefix)
+	}
+	return strings.Fields(strings.ReplaceAll(lines[len(lines)-1][1], "'", ""))
+}
+
+// startPlainWorker starts a Celery worker that has no agent.
+func (r *rig) startPlainWorker(env []string, name string, args ...string) *daemon {
+	return r.startDaemon(name, filepath.Join(filepath.Dir(r.tools.python), "celery"), append(r.pythonEnv(), env...),
+		append([]string{"-A", "events", "worker", "--concurrency", "1", "--hostname", name + "@vm", "--without-mingle"}, args...)...)
+}
+
+// showsTasksWithoutAnAgent needs a broker whose events the server listens to. It returns the worker.
+func (r *rig) showsTasksWithoutAnAgent(env []string) *daemon {
+	t := r.t
+	if out, err := runProgram(t.Context(), append(r.pythonEnv(), env...), r.tools.python, filepath.Join(r.tools.source, "events.py")); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	r.awaitOutput(`"state":"pending"`, "tasks show flaky")
+	worker := r.startPlainWorker(env, "plain", "-E", "--queues", "orders")
+	r.awaitOutput(`"state":"success"`, "tasks show flaky")
+	r.awaitOutput(`"state":"failure"`, "tasks show deep")
+	r.says(cli.ExitOK, "It is not due yet", "tasks explain later")
+	tasks := r.tasks()
+	flaky, deep := tasks["flaky"], tasks["deep"]
+	if got := fmt.Sprint(flaky.Name, " ", *flaky.Queue, " ", flaky.RetryCount, " ", string(flaky.Kwargs)); got != `flaky orders 1 "{'to': '[REDACTED]', 'api_key': '[REDACTED]'}"` {
+		t.Error(got)
+	}
+	if text := *deep.Traceback; len(text) < 9000 || !strings.HasSuffix(text, "KeyError: 'no order of [REDACTED]'\n") {
+		t.Errorf("a traceback of %d bytes: %s", len(text), tail([]byte(text), 200))
+	}
+	r.says(cli.ExitOK, "KeyError", "failures list")
+	r.awaitOutput(`"liveness":"heartbeats"`, "workers --search plain --state online")
+	r.expectNotStored("ada@example.com", "hunter2")
+	return worker
+}
+
+func TestInteropCeleryEventsOnRedis(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	r.says(cli.ExitOK, "", "agents revoke %s --yes", agentName)
+	url := strings.TrimSuffix(r.startRedisOnPort("--user", "signalbox", "on", ">PASSWORD", "~*", "+@read", "+select"), "0") + "2"
+	admin := testkit.Must(redis.DialURL(url))
+	defer admin.Close()
+	own := strings.Replace(url, "//", "//signalbox:PASSWORD@", 1)
+	r.says(cli.ExitOK, `"events":null`, "brokers set --key-prefix shop: --url %s", own)
+	r.says(cli.ExitFailed, "the user needs +psubscribe and ", "brokers set --events")
+	r.awaitOutput("Celery's events are not being read", "status")
+	grant := strings.Join(manualCommand(t, "redis-cli ACL SETUSER"), " ")
+	testkit.Must(admin.Do("ACL", redis.Args{"SETUSER"}.AddFlat(strings.Fields(strings.Replace(grant, "&/0.", "&shop:/2.", 1)))...))
+	testkit.Must(admin.Do("ACL", "LOG", "RESET"))
+	r.says(cli.ExitOK, `"state":"listening"`, "brokers set")
+
+	env := []string{"INTEROP_BROKER=" + url, `INTEROP_OPTIONS={"global_keyprefix":"shop:"}`}
+	r.startPlainWorker(env, "mute", "--queues", "mute")
+	worker := r.showsTasksWithoutAnAgent(env)
+	r.says(cli.ExitNotFound, "has no agent", "tasks retry celery:deep")
+	r.says(cli.ExitOK, `"items":[]`, "agents list")
+	r.awaitOutput("worker mute@vm sends no task events", "status")
+	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
+		t.Errorf("Redis has denied commands: %s", denied)
+	}
+
+	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGSTOP))
+	r.awaitWorkers("heartbeats offline missed_heartbeats", "heartbeats online")
+	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGCONT))
+	r.awaitWorkers("heartbeats online", "heartbeats online")
+
+	r.says(cli.ExitOK, `"count":0`, "brokers set --queue orders")
+	testkit.Must(admin.Do("CLIENT", "KILL", "USER", "signalbox"))
+	r.awaitOutput(`"count":1`, "brokers show")
+	r.awaitOutput(`"state":"listening"`, "brokers show")
+	r.server.kill(0)
+	r.server.start()
+	r.awaitWorkers("heartbeats online", "heartbeats online")
+	var brokers shape.Brokers
+	r.look(&brokers, "brokers", "show")
+	if gaps := brokers.Items[0].Events.Gaps.Latest; len(gaps) != 2 || gaps[0].Cause != "the server was not running" || gaps[0].Until == nil ||
+		gaps[1].Cause != "the broker closed the connection" {
+		t.Errorf("gaps: %+v", gaps)
+	}
+	r.says(cli.ExitOK, `"gaps":{"count":2`, "trends")
+	worker.stop()
+	r.awaitWorkers("heartbeats offline shutdown", "heartbeats online")
+	r.says(cli.ExitOK, `"events":null`, "brokers set --events=false")
+	r.awaitWorkers("last_seen offline shutdown", "last_seen unknown")
+}
