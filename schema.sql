@@ -267,6 +267,7 @@ CREATE TABLE workers (
   events_off_since INTEGER,                 -- set while it runs tasks and sends no task events
   crashes          INTEGER NOT NULL DEFAULT 0, -- processes in a row that died within two minutes, its predecessors' included
   crashed_at       INTEGER,                 -- of the last of them
+  idle_at          INTEGER,                 -- of its latest heartbeat without a running task
   UNIQUE (project_no, engine, name)
 ) STRICT;
 CREATE INDEX workers_by_slot ON workers (slot_no) WHERE slot_no IS NOT NULL;
@@ -277,14 +278,15 @@ CREATE TRIGGER worker_disconnected AFTER UPDATE OF state, end_reason ON agent_wo
   UPDATE workers SET state = iif(NEW.end_reason = 'server_restart', 'unknown', 'offline'), offline_reason = NEW.end_reason,
     offline_since = iif(NEW.end_reason = 'not_reconnected', OLD.updated_at, NEW.updated_at),
     last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at,
-    crashes = iif(NEW.end_reason = 'connection_lost' AND NEW.updated_at < NEW.created_at + 120000000, crashes + 1, 0),
-    crashed_at = NEW.updated_at
+    crashes = CASE WHEN NEW.end_reason = 'server_restart' THEN crashes
+      WHEN NEW.end_reason = 'connection_lost' AND NEW.updated_at < NEW.created_at + 120000000 THEN crashes + 1 ELSE 0 END,
+    crashed_at = iif(NEW.end_reason = 'connection_lost', NEW.updated_at, crashed_at)
   WHERE slot_no = NEW.agent_worker_no;
 END;
 
 CREATE TRIGGER worker_reconnected AFTER UPDATE OF state ON agent_workers WHEN NEW.state = 'online' AND OLD.state = 'offline' BEGIN
   UPDATE workers SET state = 'online', offline_since = NULL, offline_reason = NULL, offline_notified = 0, replaced_by = NULL,
-    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at, crashes = 0
+    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at, crashes = iif(OLD.end_reason = 'server_restart', crashes, 0)
   WHERE slot_no = NEW.agent_worker_no AND pid IS NEW.pid;
 END;
 
@@ -304,6 +306,7 @@ CREATE TABLE queues (
   scheduled_count INTEGER,                  -- not due yet
   consumer_count  INTEGER,
   counted_at      INTEGER,                  -- when the server read the counts from the broker; NULL: it did not, or no longer can
+  still_since     INTEGER,                  -- set while tasks wait in it and the counts show none being taken
   UNIQUE (project_no, engine, name)
 ) STRICT;
 

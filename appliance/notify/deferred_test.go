@@ -125,7 +125,7 @@ func TestAnUnreachableBrokerExplainsAnOverdueScheduleForADay(t *testing.T) {
 	g.rule("broker", notify.BrokerUnreachable, "", time.Minute, g.informed)
 	g.online(g.peer)
 	g.write(`UPDATE workers SET state = 'online'`)
-	g.write(`INSERT INTO brokers VALUES (?1, ?2, 'celery', 'redis', 'redis://mq:6379/0', x'', '{}', 1, ?3, 'is down', '', ?3, 1, ?3, ?3)`,
+	g.write(`INSERT INTO brokers VALUES (?1, ?2, 'celery', 'redis', 'redis://mq:6379/0', x'', '{}', 1, ?3, 'is down', '', ?3, 1, ?3, ?3, 0)`,
 		g.subject, g.project.No, g.clock.Now())
 	g.update(g.overdue)
 	g.wait(20)

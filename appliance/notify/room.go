@@ -46,8 +46,9 @@ var headlines = map[Trigger]string{
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
 	"command_waiting": "Command waiting", "channel_failing": "Notifications not delivered", "automation_review": "Automation rule needs review",
 	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", "proposal_pending": "Proposal awaits approval",
-	NeedsAttention: "Something needs attention",
-	QueueDeep:      "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
+	"worker_events_off": "Worker sends no task events",
+	NeedsAttention:      "Something needs attention",
+	QueueDeep:           "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
 }
 
 // Post takes the message apart.

@@ -81,6 +81,8 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	r.says(cli.ExitNotFound, "has no agent", "tasks retry celery:deep")
 	r.says(cli.ExitOK, `"items":[]`, "agents list")
 	r.awaitOutput("worker mute@vm sends no task events", "status")
+	r.produce(env, `{"queue":"forgotten"}`)
+	r.awaitOutput("queue forgotten has no worker", "status") // although two are online, and name no queues
 	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
 		t.Errorf("Redis has denied commands: %s", denied)
 	}

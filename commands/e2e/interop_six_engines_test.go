@@ -181,9 +181,12 @@ func TestInteropSixEngines(t *testing.T) {
 			if w := workers[0]; w.Succeeded != 4 || w.Retried != 8 || w.Failed != 1 || w.Hostname == nil {
 				t.Errorf("the survivor: %+v", w)
 			}
+			if e.Name == engine.RQ {
+				s.awaitOutput(fmt.Sprintf(`"hostname":%q`, testkit.Must(os.Hostname())), "workers --state online")
+			}
 			s.awaitOutput("worker "+workers[1].Name+" is offline", "status")
 			s.checkFailure(taskIn(tasks, "failure"))
-			survivor.stop()
+			s.shutDown(survivor)
 			s.awaitWorkers("connection offline connection_lost", "connection offline shutdown")
 		})
 	}
@@ -197,6 +200,11 @@ func (s *shop) countsWaitingTasks() {
 	conn := testkit.Must(redis.DialURL(s.redis))
 	defer conn.Close()
 	testkit.Must(conn.Do("FLUSHALL"))
+	if s.engine.Name == engine.Taskiq { // the list of its other Redis broker
+		testkit.Must(conn.Do("LPUSH", "taskiq", "one", "two"))
+		s.awaitQueues(engine.Taskiq, "taskiq 2 - - -")
+		testkit.Must(conn.Do("FLUSHALL"))
+	}
 }
 
 // startBothWorkers starts them together, so that neither replaces the other. One of them gets an endless task.
@@ -216,6 +224,20 @@ func (s *shop) startBothWorkers() (busy, idle *daemon) {
 		return workers["one"], workers["two"]
 	}
 	return workers["two"], workers["one"]
+}
+
+// shutDown sends tasks meanwhile, because an idle taskiq worker on Python 3.11 notices the signal only with its next message.
+func (s *shop) shutDown(worker *daemon) {
+	testkit.NoError(s.t, worker.cmd.Process.Signal(syscall.SIGTERM))
+	s.eventually("the worker has ended", func() (bool, any) {
+		select {
+		case <-worker.done:
+			return true, nil
+		default:
+			s.send("last")
+			return false, nil
+		}
+	})
 }
 
 // killWithChildren also kills the children that have a process group of their own, as RQ's have.

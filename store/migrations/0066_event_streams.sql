@@ -4,6 +4,8 @@ ALTER TABLE workers ADD COLUMN by_stream INTEGER NOT NULL DEFAULT 0 CHECK (by_st
 ALTER TABLE workers ADD COLUMN events_off_since INTEGER;
 ALTER TABLE workers ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE workers ADD COLUMN crashed_at INTEGER;
+ALTER TABLE workers ADD COLUMN idle_at INTEGER;
+ALTER TABLE queues ADD COLUMN still_since INTEGER;
 
 -- A successor need not have a connection any more, so it is named by its own number.
 UPDATE workers SET replaced_by = coalesce((SELECT o.worker_no FROM workers o WHERE o.slot_no = workers.replaced_by), 0)
@@ -15,14 +17,15 @@ CREATE TRIGGER worker_disconnected AFTER UPDATE OF state, end_reason ON agent_wo
   UPDATE workers SET state = iif(NEW.end_reason = 'server_restart', 'unknown', 'offline'), offline_reason = NEW.end_reason,
     offline_since = iif(NEW.end_reason = 'not_reconnected', OLD.updated_at, NEW.updated_at),
     last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at,
-    crashes = iif(NEW.end_reason = 'connection_lost' AND NEW.updated_at < NEW.created_at + 120000000, crashes + 1, 0),
-    crashed_at = NEW.updated_at
+    crashes = CASE WHEN NEW.end_reason = 'server_restart' THEN crashes
+      WHEN NEW.end_reason = 'connection_lost' AND NEW.updated_at < NEW.created_at + 120000000 THEN crashes + 1 ELSE 0 END,
+    crashed_at = iif(NEW.end_reason = 'connection_lost', NEW.updated_at, crashed_at)
   WHERE slot_no = NEW.agent_worker_no;
 END;
 
 CREATE TRIGGER worker_reconnected AFTER UPDATE OF state ON agent_workers WHEN NEW.state = 'online' AND OLD.state = 'offline' BEGIN
   UPDATE workers SET state = 'online', offline_since = NULL, offline_reason = NULL, offline_notified = 0, replaced_by = NULL,
-    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at, crashes = 0
+    last_heartbeat = NEW.last_seen_at, updated_at = NEW.updated_at, crashes = iif(OLD.end_reason = 'server_restart', crashes, 0)
   WHERE slot_no = NEW.agent_worker_no AND pid IS NEW.pid;
 END;
 

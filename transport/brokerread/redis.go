@@ -28,7 +28,9 @@ type redisSession struct {
 	searched bool // to the end, at least once
 	found    map[string]bool
 
-	hosts map[string]string // of RQ's workers, by name
+	hosts          map[string]string // of RQ's workers, by name
+	unacked        []string          // ids of Celery's tasks
+	reservedBefore map[string]uint32 // a checksum of those that were due, by queue
 }
 
 func newRedis(s broker.Settings) *redisSession {

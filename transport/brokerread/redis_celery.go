@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strconv"
@@ -148,8 +149,9 @@ func separatorOf(binding, exchange string) string {
 	return usualSeparator
 }
 
-// countUnacked adds the tasks that workers hold. Their queue and time are only in the messages, which are read and dropped.
+// countUnacked adds the tasks that workers hold. Their ids, queues and times are only in the messages, which are read and dropped.
 func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) error {
+	r.unacked = nil
 	n, err := redis.Int(r.conn.Do("HLEN", r.KeyPrefix+unackedKey))
 	if err != nil {
 		return err
@@ -158,6 +160,7 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 		return errTooMuch
 	}
 	reserved, scheduled, seen, now := map[string]int64{}, map[string]int64{}, map[string]bool{}, time.Now()
+	checksums := map[string]uint32{}
 	for cursor := "0"; n > 0; {
 		var items [][]byte
 		if cursor, items, err = r.scan("HSCAN", r.KeyPrefix+unackedKey, cursor, "COUNT", 200); err != nil {
@@ -165,7 +168,7 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 		}
 		for i := 0; i+1 < len(items); i += 2 {
 			var (
-				message struct{ Headers struct{ ETA string } }
+				message struct{ Headers struct{ ID, ETA string } }
 				to      route
 			)
 			if seen[string(items[i])] || json.Unmarshal(items[i+1], &[]any{&message, &to.exchange, &to.key}) != nil {
@@ -177,7 +180,9 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 				scheduled[queue]++
 			} else {
 				reserved[queue]++
+				checksums[queue] ^= crc32.ChecksumIEEE(items[i])
 			}
+			r.unacked = append(r.unacked, message.Headers.ID)
 		}
 		if cursor == "0" {
 			break
@@ -186,6 +191,8 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 	for i := range counts {
 		c := &counts[i]
 		c.Reserved, c.Scheduled = new(reserved[c.Queue]), new(scheduled[c.Queue])
+		c.Moving = r.reservedBefore != nil && checksums[c.Queue] != r.reservedBefore[c.Queue]
 	}
+	r.reservedBefore = checksums
 	return nil
 }

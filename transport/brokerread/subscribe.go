@@ -11,7 +11,10 @@ import (
 // probeTimeout is how long a broker may stay silent after a probe.
 const probeTimeout = 10 * time.Second
 
-const errSilent refusal = "stopped responding"
+const (
+	errSilent refusal = "stopped responding"
+	errClosed refusal = "closed the connection"
+)
 
 // Subscribe subscribes to Celery's events at the first address that allows it. ctx bounds only that.
 func Subscribe(ctx context.Context, s broker.Settings) (broker.Subscription, error) {

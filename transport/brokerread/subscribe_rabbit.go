@@ -26,7 +26,6 @@ const (
 	errEventRights refusal = `refuses the subscription: the user needs configure, write and read on ^celeryev\.signalbox\., and read on celeryev`
 	errNoExchange  refusal = "has no exchange celeryev yet: start a worker"
 	errBehind      refusal = "sends events faster than they are stored"
-	errClosed      refusal = "closed the connection"
 )
 
 // rabbitEvents consumes a queue of its own, which gets copies of Celery's events and goes with the connection.

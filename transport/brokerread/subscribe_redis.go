@@ -3,6 +3,7 @@ package brokerread
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"time"
@@ -103,6 +104,9 @@ func (e *redisEvents) explain(err error) refusal {
 	}
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return errSilent
+	}
+	if errors.Is(err, io.EOF) {
+		return errClosed
 	}
 	return refusal(neterr.Describe(err))
 }

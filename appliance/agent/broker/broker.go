@@ -74,12 +74,14 @@ type Count struct {
 	Queue                          string
 	Waiting                        int64
 	Reserved, Scheduled, Consumers *int64
+	Moving                         bool // workers have reserved other tasks than at the last read
 }
 
 // Reading is the outcome of one read. Its texts quote neither the broker nor a library.
 type Reading struct {
 	Counts  []Count           // of the queues that the broker has
 	Hosts   map[string]string // of workers, by name
+	Unacked []string          // ids of the Celery tasks that workers have taken and not acknowledged
 	Error   string            // as in Broker
 	Warning string            // whole sentences
 }

@@ -76,6 +76,14 @@ counted_at = NULL`+which, projectNo, engine, ofServer)
 	return names, err
 }
 
+// noteStillness compares a count with the stored one, so it comes before that is replaced.
+func noteStillness(tx *store.Tx, b *Broker, c *Count) error {
+	_, err := tx.Exec(`UPDATE queues SET still_since = iif(?4 > 0 AND ?4 >= coalesce(pending_count, 0) AND NOT ?5, coalesce(still_since, ?6), NULL)
+WHERE project_no = ?1 AND engine = ?2 AND name = ?3 AND (?4 > 0 OR still_since IS NOT NULL)`, b.ProjectNo, b.Engine, c.Queue, c.Waiting, c.Moving,
+		tx.Now())
+	return err
+}
+
 func putCount(tx *store.Tx, b *Broker, c *Count) error {
 	_, err := tx.Exec(`INSERT INTO queues (id, project_no, engine, name, broker_type, pending_count, reserved_count, scheduled_count,
 consumer_count, counted_at, last_seen_at, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?10, ?10)

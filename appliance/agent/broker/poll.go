@@ -146,6 +146,9 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 	if err := putBroker(tx, b); err != nil {
 		return err
 	}
+	if err := task.NoteUnacknowledged(tx, b.ProjectNo, r.Unacked); err != nil {
+		return err
+	}
 	for worker, host := range r.Hosts {
 		if err := setWorkerHost(tx, b, worker, host); err != nil {
 			return err
@@ -178,6 +181,11 @@ func (s *Service) becomesAlert(since *time.Time, alerted *bool, now time.Time) b
 
 // storeCounts replaces what was counted in the broker. A queue that is missing now has an unknown depth, not its last one.
 func (s *Service) storeCounts(tx *store.Tx, b *Broker, counts []Count) error {
+	for i := range counts {
+		if err := noteStillness(tx, b, &counts[i]); err != nil {
+			return err
+		}
+	}
 	before, err := clearCounts(tx, b.ProjectNo, b.Engine, true)
 	if err != nil {
 		return err

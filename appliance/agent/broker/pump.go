@@ -13,7 +13,7 @@ import (
 
 const (
 	// probeEvery is how often the broker is asked for a sign of life, and so how long a task's events wait for others to share a commit.
-	probeEvery = 500 * time.Millisecond
+	probeEvery = time.Second
 	// maxBatchEvents and maxBatchBytes bound one commit, and with queuedMessages the memory of a subscription.
 	maxBatchEvents = 1000
 	maxBatchBytes  = 8 << 20

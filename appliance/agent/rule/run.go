@@ -378,7 +378,7 @@ func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do fun
 			at = slices.IndexFunc(agents, func(a command.Standing) bool { return a.No == witness.AgentNo })
 		}
 		if at < 0 && onlyWitness && len(agents) > 1 { // any of the others may serve another application
-			return t.fail("the agent that reported it was revoked, or none did")
+			return t.fail("the agent that reported it was revoked")
 		}
 		if at < 0 || !agents[at].Able && !onlyWitness && agents[0].Able {
 			at = 0

@@ -28,7 +28,7 @@ func consumersOf(workers []Worker, engine, queue string) (c consumers) {
 		case w.reconnecting() && (lists || open):
 			c.maybe = append(c.maybe, w)
 		case w.State != "online":
-			if lists || open {
+			if (lists || open) && !w.Replaced {
 				c.gone = append(c.gone, w)
 			}
 		case lists:
@@ -80,6 +80,7 @@ func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []Unserve
 	}
 	// A worker that lists no queues is entered under the empty name: it may consume any queue of its engine.
 	served, left := map[rowKey]time.Time{}, map[rowKey]time.Time{} // when the newest worker appeared, and when the last one left
+	unlisted := unlistedWorkers(workers)
 	for _, w := range workers {
 		if len(w.Queues) == 0 {
 			w.Queues = []string{""}
@@ -104,6 +105,9 @@ func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []Unserve
 		if served[key].IsZero() && q.PendingCount != nil && left[key].After(served[anyQueue]) {
 			consumed = false
 		}
+		if served[key].IsZero() && q.isPassedOver(unlisted[q.Engine], tx.Now()) {
+			consumed = false
+		}
 		if q.ConsumerCount != nil { // the broker also sees workers without an agent
 			consumed = *q.ConsumerCount > 0
 		} else if !observed {
@@ -120,6 +124,55 @@ func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []Unserve
 	}
 	moving, err := queuesWithNamelessWorkers(tx, projectNo)
 	return slices.DeleteFunc(found, func(q UnservedQueue) bool { return q.ConsumerCount == nil && moving.has(q.Engine, q.Name) }), unknown, err
+}
+
+const (
+	// takeWithin is how long an idle worker may need to take a task that waits in one of its queues.
+	takeWithin = 10 * time.Second
+	// stillFor is how long a queue must stand still where that has other explanations: busy workers, or a rate limit.
+	stillFor = 15 * time.Minute
+)
+
+// unlisted sums up the present workers of an engine that do not say which queues they consume.
+type unlisted struct {
+	byStream bool      // all of them send heartbeats among Celery's events
+	idleAt   time.Time // each has been idle since
+}
+
+func unlistedWorkers(workers []Worker) map[string]unlisted {
+	byEngine := map[string]unlisted{}
+	for _, w := range workers {
+		if len(w.Queues) > 0 || w.State != "online" && !w.reconnecting() {
+			continue
+		}
+		u, known := byEngine[w.Engine]
+		u.byStream = w.ByStream && (u.byStream || !known)
+		if !known || w.idleAt.Before(u.idleAt) {
+			u.idleAt = w.idleAt
+		}
+		byEngine[w.Engine] = u
+	}
+	return byEngine
+}
+
+// isPassedOver reports whether the counts show that none of those workers consumes the queue: they were idle while its tasks waited.
+func (q *Queue) isPassedOver(u unlisted, now time.Time) bool {
+	switch {
+	case !u.byStream || q.stillSince.IsZero() || q.ReservedCount == nil:
+		return false
+	case *q.ReservedCount > 0:
+		return u.idleAt.Sub(q.stillSince) >= stillFor
+	}
+	return u.idleAt.Sub(q.stillSince) >= takeWithin || now.Sub(q.stillSince) >= stillFor
+}
+
+// queueIsPassedOver is isPassedOver for the queue of one task.
+func queueIsPassedOver(tx store.Reader, projectNo int64, workers []Worker, engine, name string) (bool, error) {
+	queues, err := listQueues(tx, projectNo, FleetQuery{Engine: engine, Name: name, Limit: 1})
+	if name == "" || len(queues) == 0 || len(consumersOf(workers, engine, name).taking) > 0 {
+		return false, err
+	}
+	return queues[0].isPassedOver(unlistedWorkers(workers)[engine], tx.Now()), err
 }
 
 func later(a, b time.Time) time.Time {

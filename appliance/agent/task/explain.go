@@ -53,16 +53,18 @@ type Explanation struct {
 // explanation has what is known of a task, and collects the sentences.
 type explanation struct {
 	Explanation
-	now     time.Time
-	queue   string // "" is not known
-	news    news
-	workers []Worker
-	worker  Worker // that started the task
-	broker  brokerView
-	moving  queueSet
-	expired *bool
-	missing LostTask
-	gap     *Gap // in Celery's events, since the task's last one
+	now        time.Time
+	queue      string // "" is not known
+	news       news
+	workers    []Worker
+	worker     Worker // that started the task
+	broker     brokerView
+	moving     queueSet
+	passedOver bool // the workers that might consume its queue do not
+	expired    *bool
+	missing    LostTask
+	holder     holder
+	gap        *Gap // in Celery's events, since the task's last one
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -86,6 +88,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.gap, err = gapOfTask(tx, projectNo, &e.Task); err != nil {
 			return err
 		}
+		if e.holder, err = holderOf(tx, projectNo, &e.Task); err != nil {
+			return err
+		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
 			return err
 		}
@@ -93,6 +98,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.broker, err = selectBrokerView(tx, projectNo, e.Task.Engine, e.queue); err != nil {
+			return err
+		}
+		if e.passedOver, err = queueIsPassedOver(tx, projectNo, e.workers, e.Task.Engine, e.queue); err != nil {
 			return err
 		}
 		e.moving, err = queuesWithNamelessWorkers(tx, projectNo)
@@ -199,7 +207,7 @@ func (e *explanation) unstarted() {
 	if e.queue != "" {
 		queue = "queue " + e.queue
 	}
-	unserved := c.none() && !e.moving.has(e.Task.Engine, e.queue)
+	unserved := c.none() && !e.moving.has(e.Task.Engine, e.queue) || e.passedOver
 	if n := e.broker.consumers; n != nil { // the broker also sees workers without an agent
 		unserved = *n == 0
 	}
@@ -216,6 +224,9 @@ func (e *explanation) unstarted() {
 		e.Advice = "Check the broker: `signalbox brokers show`."
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
+	case e.holder.isGone && !unserved:
+		e.conclude(WaitsForWorker, "The worker that had taken it%s has gone away.", e.holder.name)
+		e.say("If that was killed, Redis delivers the task again only after Celery's `visibility_timeout`, which is an hour by default.")
 	case unserved:
 		e.conclude(WaitsForConsumer, "There is no worker for %s.", queue)
 		if e.broker.consumers == nil {
@@ -233,7 +244,7 @@ func (e *explanation) unstarted() {
 	default:
 		e.conclude(WaitsForUnknown, "No start has been reported, and the cause is unknown.")
 		e.say("A countdown or a rate limit may hold it back: most agents report neither.")
-		if e.Task.Engine == "celery" {
+		if e.Task.Engine == "celery" && !e.holder.sendsEvents {
 			e.Advice = "If no task ever shows as started, set `worker_send_task_events = True` in the Celery app."
 		}
 	}

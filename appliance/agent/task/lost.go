@@ -37,6 +37,7 @@ const (
 	missedOnce      = "missed_once"      // not missing yet: one list of a living worker's active tasks lacked it
 	workerStopping  = "worker_stopping"  // Celery's events say that its worker shuts down, which they do while tasks still run
 	processReplaced = "process_replaced" // they come from a new process under its worker's name
+	inGap           = "in_gap"           // it may have ended in a gap of those events
 )
 
 // LostRetryWarning goes with every way of retrying a lost or orphaned task.
@@ -132,6 +133,11 @@ func (e *explanation) withoutResult() {
 	if e.gap != nil {
 		e.conclude(WaitsForNothing, "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
 		e.Advice = "Check your application's log or result backend before you run it again."
+		return
+	}
+	if e.Task.StartedAt == nil {
+		e.conclude(WaitsForNothing, "Its outcome is unknown: it has left its queue, and no worker has reported it.")
+		e.say("It ran on a worker without `-E`, or the queue was purged.")
 		return
 	}
 	e.conclude(WaitsForNothing, "It ended without a result: it left its worker while that was still running.")

@@ -81,6 +81,18 @@ WHERE task_no = ?8`, m.missedBy, m.reason, m.missingAt, int(m.ack), m.probedAt, 
 	return err
 }
 
+// NoteUnacknowledged takes the ids of the Celery tasks whose messages the broker still holds. It will deliver a missing one again,
+// which reveals an acks_late that no list of the dead worker had shown.
+func NoteUnacknowledged(tx *store.Tx, projectNo int64, taskIDs []string) error {
+	if len(taskIDs) == 0 {
+		return nil
+	}
+	ids, _ := json.Marshal(taskIDs) // strings cannot fail
+	_, err := tx.Exec(`UPDATE tasks INDEXED BY tasks_missing SET ack_mode = ?3 WHERE missing_at IS NOT NULL AND project_no = ?1
+AND engine = 'celery' AND ack_mode IS NOT ?3 AND task_id IN (SELECT value FROM json_each(?2))`, projectNo, string(ids), int(ackLate))
+	return err
+}
+
 func endWithoutResult(tx *store.Tx, taskNo int64) error {
 	_, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ? WHERE task_no = ?`, tx.Now(), taskNo)
 	return err
@@ -95,7 +107,7 @@ func namesWithoutResult(tx store.Reader, projectNo int64) (map[string]bool, erro
 		names[name] = true
 		return err
 	}, `SELECT DISTINCT name FROM (SELECT name, state FROM tasks INDEXED BY tasks_lost WHERE project_no = ? AND lost_at IS NOT NULL
-ORDER BY lost_at DESC LIMIT ?) WHERE state = 'unknown'`, projectNo, fewRows)
+AND lost_reason IS NOT 'in_gap' ORDER BY lost_at DESC LIMIT ?) WHERE state = 'unknown'`, projectNo, fewRows)
 }
 
 // selectProcesses returns all connections, by the hash under which histories know them.

@@ -200,7 +200,10 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 		case c.ask != uuid.Nil:
 			c.mark.probedAt = tx.Now()
 			err = w.prober.SendProbe(tx, c.probe(), c.ask)
-		case c.judged && (c.mark.endedWithoutResult() || gap != nil):
+		case gap != nil: // an agent that comes within a day may still find its result
+			c.mark.reason, c.mark.lostAt = inGap, tx.Now()
+			err = endWithoutResult(tx, c.no)
+		case c.judged && c.mark.endedWithoutResult():
 			c.mark.lostAt = tx.Now()
 			err = endWithoutResult(tx, c.no)
 		case c.judged:

@@ -102,6 +102,7 @@ type Worker struct {
 	EventsOffSince time.Time // zero unless it runs tasks without sending their events
 	Crashes        int       // processes in a row that died soon after their start
 	CrashedAt      time.Time
+	idleAt         time.Time // of its latest heartbeat among Celery's events that had no running task
 
 	Report *WorkerReport // read by GetWorker alone; nil: the worker sent none
 }
@@ -121,4 +122,5 @@ type Queue struct {
 	// What the server has read from the broker, and when; nil and zero if it has not.
 	ReservedCount, ScheduledCount, ConsumerCount *int64
 	CountedAt                                    time.Time
+	stillSince                                   time.Time // zero unless tasks wait and none is seen being taken
 }

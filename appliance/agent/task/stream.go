@@ -37,7 +37,7 @@ type Stream struct {
 	heardUntil     time.Time
 	unreadable     int64
 	settled        bool // the workers from before the gap have had their time to be heard
-	gapTasks       []gapTask
+	waiting        waitingTasks
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.
@@ -93,15 +93,17 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 	steps := s.silences(at)
 	if !s.settled && elapsed-s.began >= agent.ReconnectWithin {
 		s.settled = true
-		if err := s.findGapTasks(ctx); err != nil {
-			return err
-		}
 		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return giveUpUnheardWorkers(tx, s.peer.ProjectNo) }})
 	}
 	if elapsed-s.savedAt >= streamSaveEvery {
 		s.savedAt = elapsed
+		if s.settled { // by now the agents have sent what they had buffered
+			if err := s.findWaitingTasks(ctx); err != nil {
+				return err
+			}
+		}
 		steps = append(steps, s.heartbeats()...)
-		steps = append(steps, streamStep{change: s.settleGapTasks},
+		steps = append(steps, streamStep{change: s.settleWaitingTasks},
 			streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at, s.unreadable) }})
 	}
 	if err := s.store(ctx, steps); err != nil {

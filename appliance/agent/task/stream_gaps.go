@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/engine"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
@@ -20,13 +19,6 @@ const (
 	StreamListening   = "listening"
 	StreamInterrupted = "interrupted"
 	StreamOff         = "off"
-)
-
-const (
-	// gapTaskWindow is how many of the newest tasks are searched for those that waited when a gap began. No index finds them.
-	gapTaskWindow = 100000
-	// gapTasksAtOnce bounds those that one transaction changes.
-	gapTasksAtOnce = 1000
 )
 
 // StreamStatus is how the server listens to a project's Celery events.
@@ -107,61 +99,6 @@ func hasGapWithin(tx store.Reader, projectNo int64, h *history) (bool, error) {
 	}
 	gap, err := gapAfter(tx, projectNo, time.UnixMicro(h.steps[0].heard))
 	return gap != nil && gap.Since.Before(time.UnixMicro(h.steps[len(h.steps)-1].heard)), err
-}
-
-// gapTask is a task that waited when a gap began, and so may have run unheard.
-type gapTask struct {
-	no        int64
-	queue     string // "": not known
-	updatedAt time.Time
-}
-
-// findGapTasks collects the tasks that were due by the time the subscription began, and of which it has heard nothing.
-func (s *Stream) findGapTasks(ctx context.Context) error {
-	return s.r.st.View(ctx, func(tx store.Reader) error {
-		gaps, err := SelectGaps(tx, s.peer.ProjectNo, time.Time{}, time.Time{})
-		if err != nil || gaps.Count == 0 {
-			return err
-		}
-		return eachWaitingTask(tx, s.peer.ProjectNo, s.peer.SessionStartedAt, func(t gapTask, stored []byte) {
-			if h := historyOf(streamEngine, &Head{History: stored}); len(h.steps) == 0 || h.restsOnStream() {
-				s.gapTasks = append(s.gapTasks, t)
-			}
-		})
-	})
-}
-
-// settleGapTasks gives such tasks the state Unknown once the broker shows that they no longer wait.
-func (s *Stream) settleGapTasks(tx *store.Tx) error {
-	if len(s.gapTasks) == 0 {
-		return nil
-	}
-	queues, err := queuesSeenSince(tx, s.peer.ProjectNo, s.peer.SessionStartedAt)
-	if err != nil {
-		return err
-	}
-	empty := map[string]bool{}
-	for _, q := range queues {
-		if q.Engine == streamEngine && !q.CountedAt.IsZero() {
-			empty[q.Name] = optional.Value(q.PendingCount)+optional.Value(q.ReservedCount) == 0
-		}
-	}
-	empty[""] = !slices.ContainsFunc(keysOf(empty), func(name string) bool { return !empty[name] })
-	var waiting []gapTask
-	ended := 0
-	for _, t := range s.gapTasks {
-		isEmpty, isCounted := empty[t.queue]
-		if isCounted && !isEmpty || !isCounted && !empty[""] || ended == gapTasksAtOnce {
-			waiting = append(waiting, t)
-			continue
-		}
-		ended++
-		if err := endUnheard(tx, t); err != nil {
-			return err
-		}
-	}
-	tx.AfterCommit(func() { s.gapTasks = waiting })
-	return nil
 }
 
 func keysOf[V any](m map[string]V) []string { return slices.Collect(maps.Keys(m)) }

@@ -150,20 +150,25 @@ func pruneGaps(tx *store.Tx, cutoff time.Time, limit int) (int, error) {
 	return int(res.RowsAffected()), err
 }
 
-// eachWaitingTask visits the tasks that were waiting and due at the time, and have not changed since.
-func eachWaitingTask(tx store.Reader, projectNo int64, at time.Time, visit func(t gapTask, history []byte)) error {
-	return store.Each(tx, func(row *store.Row) error {
-		var t gapTask
+// eachWaitingTask visits the waiting ones among the newest tasks whose number is above after. It returns the highest number.
+func eachWaitingTask(tx store.Reader, projectNo, after int64, visit func(t waitingTask, history []byte)) (last int64, err error) {
+	if err := tx.QueryRow(`SELECT coalesce(max(task_no), 0) FROM tasks`).Scan(&last); err != nil {
+		return after, err
+	}
+	return last, store.Each(tx, func(row *store.Row) error {
+		var t waitingTask
 		var history []byte
-		err := row.Scan(&t.no, &t.queue, &t.updatedAt, &history)
+		err := row.Scan(&t.no, &t.queue, &t.isReceived, &t.updatedAt, &t.dueAt, &history)
 		visit(t, history)
 		return err
-	}, `SELECT task_no, coalesce(queue, ''), updated_at, history FROM tasks NOT INDEXED
-WHERE task_no > (SELECT max(task_no) FROM tasks) - ?3 AND project_no = ?1 AND engine = 'celery'
-AND state IN ('pending', 'received', 'retry') AND updated_at < ?2 AND coalesce(eta, 0) < ?2`, projectNo, at, gapTaskWindow)
+	}, `SELECT task_no, coalesce(queue, ''), state <> 'pending', updated_at, max(updated_at, coalesce(eta, 0)), history FROM tasks NOT INDEXED
+WHERE task_no > ? AND project_no = ? AND engine = 'celery' AND state IN ('pending', 'received', 'retry')`, max(after, last-waitingWindow), projectNo)
 }
 
-func endUnheard(tx *store.Tx, t gapTask) error {
-	_, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ? WHERE task_no = ? AND updated_at = ?`, tx.Now(), t.no, t.updatedAt)
-	return err
+// endUnheard changes nothing if there has been news of the task. With ask, LossWatch looks for its result.
+func endUnheard(tx *store.Tx, t waitingTask, ask bool) (changed bool, err error) {
+	res, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ?1, lost_run = started_at, missing_at = iif(?4, ?1, NULL),
+lost_at = iif(?4, ?1, NULL), lost_reason = iif(?4, 'in_gap', NULL), probed_at = NULL WHERE task_no = ?2 AND updated_at = ?3`,
+		tx.Now(), t.no, t.updatedAt, ask)
+	return res.RowsAffected() > 0, err
 }

@@ -38,7 +38,7 @@ type streamWorker struct {
 	heardAt   time.Time
 	unsaved   bool
 
-	idleAt         time.Time // of the latest unsaved heartbeat without a running task
+	idleAt         time.Time // of the latest heartbeat without a running task
 	sendsEvents    bool
 	unreportedFrom time.Time // when it first counted a task without having sent a task event
 }
@@ -200,7 +200,7 @@ func (s *Stream) heartbeats() (steps []streamStep) {
 		if !w.idleAt.IsZero() {
 			idle[w.name] = w.idleAt
 		}
-		w.unsaved, w.idleAt = false, time.Time{}
+		w.unsaved = false
 		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return setStreamWorkerOnline(tx, s.peer.ProjectNo, w) }})
 	}
 	if len(idle) == 0 {

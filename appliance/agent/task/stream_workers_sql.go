@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,13 +15,13 @@ const heartbeatDelay = 3 * time.Second
 
 // A worker with a live connection follows that. One whose connection has ended follows its heartbeats, if they go on.
 const sqlStreamWorkerOnline = `INSERT INTO workers (id, project_no, engine, name, hostname, pid, state, last_heartbeat, active_tasks,
-created_at, updated_at, by_stream) VALUES (?1, ?2, 'celery', ?3, ?3, ?4, 'online', ?5, ?6, ?7, ?7, 1)
+created_at, updated_at, by_stream, idle_at) VALUES (?1, ?2, 'celery', ?3, ?3, ?4, 'online', ?5, ?6, ?7, ?7, 1, ?9)
 ON CONFLICT (project_no, engine, name) DO UPDATE SET hostname = ?3, pid = ?4, last_heartbeat = ?5, active_tasks = ?6, updated_at = ?7,
-slot_no = NULL, by_stream = 1, ` + backOnline + ` WHERE slot_no IS NULL OR offline_since < ?8`
+idle_at = coalesce(?9, idle_at), slot_no = NULL, by_stream = 1, ` + backOnline + ` WHERE slot_no IS NULL OR offline_since < ?8`
 
 func setStreamWorkerOnline(tx *store.Tx, projectNo int64, w *streamWorker) error {
 	outlived := later(w.heardAt.Add(-heartbeatDelay), w.startedAt)
-	_, err := tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, w.name, w.pid, w.heardAt, w.active, tx.Now(), outlived)
+	_, err := tx.Exec(sqlStreamWorkerOnline, uuid.New(), projectNo, w.name, w.pid, w.heardAt, w.active, tx.Now(), outlived, w.idleAt)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,10 @@ func giveUpUnheardWorkers(tx *store.Tx, projectNo int64) error {
 	return err
 }
 
-// WorkersWithoutEvents lists the online workers that run tasks and send no task events.
+// WorkersWithoutEvents lists the workers that run tasks and send no task events. A gap does not end that.
 func WorkersWithoutEvents(tx store.Reader, projectNo int64) ([]Worker, error) {
-	return store.All(tx, scanWorker, sqlWorkerSelect+` AND w.offline_since IS NULL AND w.events_off_since IS NOT NULL ORDER BY w.name`, projectNo)
+	workers, err := recentWorkers(tx, projectNo)
+	return slices.DeleteFunc(workers, func(w Worker) bool {
+		return w.EventsOffSince.IsZero() || w.OfflineSince != nil && !w.reconnecting()
+	}), err
 }

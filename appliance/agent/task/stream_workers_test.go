@@ -185,10 +185,83 @@ func TestAGapIsEvidenceOfNothing(t *testing.T) {
 	r.run(10 * time.Second)
 	r.wantTasks("without", "due later received | ended unknown | ended too unknown | waited unknown")
 	r.wantAlerts("throughout", "")
+	r.want("an agent will be asked about", r.text(`SELECT task_id FROM tasks WHERE missing_at IS NOT NULL ORDER BY 1`), "ended | ended too | waited")
 	e := testkit.Must(r.records.ExplainTask(t.Context(), 1, "celery", "ended"))
 	if text := strings.Join(e.Sentences, " "); !strings.Contains(text, "from 2026-06-01T12:02:00Z to 2026-06-01T12:12:00Z") ||
 		!strings.HasPrefix(e.Summary, "Its outcome is unknown") {
 		t.Error(text)
+	}
+}
+
+// counted stores what the broker shows of a Celery queue.
+func (r *streamRig) counted(queue string, waiting, reserved int) {
+	r.exec(`REPLACE INTO queues (id, project_no, engine, name, pending_count, reserved_count, counted_at, last_seen_at, created_at, still_since)
+		VALUES (randomblob(16), 1, 'celery', ?1, ?2, ?3, ?4, ?4, ?4, iif(?2 > 0, ?4, NULL))`, queue, waiting, reserved, r.clock.Now())
+}
+
+func (r *streamRig) sends(taskID, queue string) {
+	e := taskEvent("sent", taskID, "producer")
+	e.Queue = queue
+	r.hear(e)
+}
+
+func (r *streamRig) summary(taskID string) string {
+	return testkit.Must(r.records.ExplainTask(r.t.Context(), 1, "celery", taskID)).Summary
+}
+
+func TestAnIdleWorkerDoesNotServeAQueueThatWaits(t *testing.T) {
+	r := newStreamRig(t)
+	w := r.worker("w")
+	w.starts("long")
+	r.run(time.Minute)
+	r.sends("t", "mail")
+	r.counted("mail", 3, 0)
+	r.counted("rate-limited", 3, 4)
+	r.run(5 * time.Minute)
+	r.wantAlerts("it may only be busy", "")
+	w.finishes("long")
+	r.run(90 * time.Second)
+	r.wantAlerts("idle", "queue mail")
+	r.want("why", r.summary("t"), "There is no worker for queue mail.")
+	r.run(10 * time.Minute)
+	r.wantAlerts("nothing has moved for long", "queue rate-limited")
+}
+
+func TestATaskThatLeavesItsQueueUnheardIsUnknown(t *testing.T) {
+	r := newStreamRig(t)
+	w := r.worker("w")
+	for _, queue := range []string{"empty", "full", "uncounted"} {
+		r.sends("in "+queue, queue)
+	}
+	r.sends("held", "empty")
+	r.hear(taskEvent("received", "held", "w"))
+	r.counted("empty", 0, 0)
+	r.counted("full", 0, 1)
+	r.run(2 * time.Minute)
+	r.wantTasks("states", "held received | in empty unknown | in full pending | in uncounted pending")
+	r.want("why", r.summary("in empty"), "Its outcome is unknown: it has left its queue, and no worker has reported it.")
+	w.shutsDown()
+	r.worker("next")
+	r.want("stranded", r.summary("held"), "The worker that had taken it, w, has gone away.")
+}
+
+func TestTheBrokerRevealsAcksLate(t *testing.T) {
+	r := newStreamRig(t)
+	p := r.celery("w", 1)
+	for _, id := range []string{"early", "late"} {
+		p.says("celery", "task.received", id, "")
+		p.says("celery", "task.started", id, "w")
+	}
+	p.end(agent.EndConnectionLost)
+	r.run(20 * time.Second)
+	testkit.NoError(t, r.db.Update(t.Context(), "test", func(tx *store.Tx) error { return task.NoteUnacknowledged(tx, 1, []string{"late", "other"}) }))
+	r.run(time.Minute)
+	for id, want := range map[string]string{"early": "", "late": "it uses acks_late, so the broker delivers it again"} {
+		testkit.NoError(t, r.db.View(t.Context(), func(tx store.Reader) error {
+			lost, err := task.SelectMissing(tx, 1, "celery", id)
+			r.want(id, lost.Objection(true), want)
+			return err
+		}))
 	}
 }
 

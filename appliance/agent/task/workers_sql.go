@@ -86,7 +86,7 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
 w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, w.metadata, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
-w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at
+w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.idle_at
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
 
 // recentWorkers returns the workers that are online or were within the last day, by engine and name. It does not read the others.
@@ -139,7 +139,7 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
 		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.notified, &w.ByStream,
-		&w.EventsOffSince, &w.Crashes, &w.CrashedAt)
+		&w.EventsOffSince, &w.Crashes, &w.CrashedAt, &w.idleAt)
 	if err != nil {
 		return w, err
 	}
@@ -152,12 +152,12 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 }
 
 const sqlQueueSelect = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, q.last_seen_at,
-q.created_at, q.reserved_count, q.scheduled_count, q.consumer_count, q.counted_at
+q.created_at, q.reserved_count, q.scheduled_count, q.consumer_count, q.counted_at, q.still_since
 FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?1`
 
 func scanQueue(row *store.Row) (q Queue, err error) {
 	err = row.Scan(&q.ID, &q.ProjectID, &q.Engine, &q.Name, &q.BrokerType, &q.BrokerURLHint, &q.PendingCount,
-		&q.LastSeenAt, &q.CreatedAt, &q.ReservedCount, &q.ScheduledCount, &q.ConsumerCount, &q.CountedAt)
+		&q.LastSeenAt, &q.CreatedAt, &q.ReservedCount, &q.ScheduledCount, &q.ConsumerCount, &q.CountedAt, &q.stillSince)
 	return q, err
 }
 

@@ -41,7 +41,7 @@ var (
 	})
 	WorkerCrashLoop = declare(Condition{
 		Name: "worker_crash_loop", Trigger: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker",
-		Title:  "worker {id} keeps dying",
+		Title:  "a worker keeps dying, and is now named {id}",
 		Remedy: "signalbox workers show {id}",
 		Cause:  "a worker is in a [crash loop](task-queues.md#outage-alerts); one entry per engine",
 	})

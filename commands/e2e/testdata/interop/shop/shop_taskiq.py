@@ -1,10 +1,10 @@
 import asyncio
 
 from taskiq import SimpleRetryMiddleware
-from taskiq_redis import ListQueueBroker
+from taskiq_redis import RedisStreamBroker
 from work import REDIS, Again, work
 
-broker = ListQueueBroker(REDIS, socket_timeout=None)
+broker = RedisStreamBroker(REDIS)
 broker.add_middlewares(SimpleRetryMiddleware(default_retry_count=3, types_of_exceptions=(Again,)))
 
 
@@ -14,8 +14,9 @@ async def job(key: str) -> None:
 
 
 async def enqueue(key: str) -> None:
+    await broker.startup()
     await job.kiq(key)
-    await broker.connection_pool.disconnect()
+    await broker.shutdown()
 
 
 def send(key: str) -> None:
