@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"signalbox/appliance/agent/celeryevent"
@@ -34,6 +33,9 @@ type pump struct {
 	batch      []task.Heard
 	bytes      int
 	batchBegan time.Duration
+	// A failure is stored as soon as nothing else waits. It then comes before an agent's copy, whose traceback may be cut and would make
+	// another failure group.
+	hasFailure bool
 
 	probing       bool
 	probedAt      time.Time
@@ -72,7 +74,11 @@ func (p *pump) run(ctx context.Context) error {
 			}
 			p.probe()
 		case a := <-arrivals:
-			if err := p.take(storing, a); err != nil {
+			err := p.take(storing, a)
+			if err == nil && p.hasFailure && len(arrivals) == 0 {
+				err = p.flush(storing)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -117,7 +123,6 @@ func (p *pump) take(ctx context.Context, a arrival) error {
 	return p.stream.CaughtUp(ctx, p.probedAt, p.probedElapsed)
 }
 
-// add stores a failure at once. It then comes before an agent's copy, whose traceback may be cut and would make another failure group.
 func (p *pump) add(ctx context.Context, a arrival) error {
 	events, err := celeryevent.Parse(a.Body)
 	if err != nil {
@@ -125,10 +130,10 @@ func (p *pump) add(ctx context.Context, a arrival) error {
 	}
 	for _, e := range events {
 		p.batch = append(p.batch, task.Heard{Event: e, Arrived: a.at})
+		p.hasFailure = p.hasFailure || e.Type == celeryevent.TaskFailed
 	}
 	p.bytes += len(a.Body)
-	hasFailure := slices.ContainsFunc(events, func(e celeryevent.Event) bool { return e.Type == celeryevent.TaskFailed })
-	if hasFailure || len(p.batch) >= maxBatchEvents || p.bytes >= maxBatchBytes {
+	if len(p.batch) >= maxBatchEvents || p.bytes >= maxBatchBytes {
 		return p.flush(ctx)
 	}
 	return nil
@@ -140,6 +145,7 @@ func (p *pump) flush(ctx context.Context) error {
 		loop.Sleep(ctx, p.clock, p.batchBegan+time.Second*maxBatchEvents/maxEventRate-p.clock.Elapsed())
 	}
 	clear(p.batch)
-	p.batch, p.bytes, p.batchBegan = p.batch[:0], 0, p.clock.Elapsed()
+	p.batch, p.bytes, p.hasFailure = p.batch[:0], 0, false
+	p.batchBegan = p.clock.Elapsed()
 	return err
 }

@@ -1,0 +1,55 @@
+package task_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent"
+)
+
+// All events fall into one second, and each is sent twice.
+func TestQuickRetriesCountOnceInEveryEngine(t *testing.T) {
+	t.Parallel()
+	for engine, kinds := range map[string]string{
+		"rq":     "started started started failed",
+		"taskiq": "received started retried started retried started failed",
+		"huey":   "received received started retried received started retried received started failed",
+	} {
+		for _, batchSize := range []int{1, 3, 20} {
+			f := newFleet(t)
+			f.clock.Advance(time.Minute)
+			var events []string
+			for i, kind := range strings.Fields(kinds) {
+				e := event("task."+kind, "t", time.Duration(i)*time.Millisecond, `{"task_name":"job","worker":"w"}`)
+				events = append(events, strings.Replace(e, `"celery"`, `"`+engine+`"`, 1))
+			}
+			for part := range slices.Chunk(slices.Repeat(events, 2), batchSize) {
+				f.send(&reporter{name: "p"}, part)
+			}
+			got := f.text(`SELECT concat_ws(' ', t.state, retry_count, retried, failed) FROM tasks t, workers`)
+			f.want(fmt.Sprint(engine, " in batches of ", batchSize), fmt.Sprint(got, " ", f.failures["t"]), "failure 2 2 1 1")
+		}
+	}
+}
+
+func TestOnlyAProcessThatStartsATaskIsAWorker(t *testing.T) {
+	g := newFleetRig(t)
+	start := func(pid int) *process {
+		p := g.start(pid)
+		p.peer.Host, p.peer.PID, p.peer.ProcessStartedAt = "web", pid, g.clock.Now()
+		return p
+	}
+	producer, dramatiq, one, two := start(5), start(6), start(1), start(1)
+	producer.says("dramatiq", "task.received", "d", "vm@5")
+	producer.says("dramatiq", "task.started", "inherited", "vm@4")
+	producer.says("huey", "task.received", "h1", "")
+	dramatiq.says("dramatiq", "task.started", "d", "vm@6")
+	one.says("huey", "task.started", "h1", "")
+	two.says("huey", "task.started", "h2", "")
+	two.end(agent.EndConnectionLost)
+	g.want("workers", g.text(`SELECT concat_ws(' ', engine, substr(name, 1, 5), hostname, state, iif(slot_no, NULL, 'unbound')) FROM workers ORDER BY 1`),
+		"dramatiq vm@4 online unbound | dramatiq vm@6 vm online | huey web@1 web offline | huey web@1 web online")
+}
