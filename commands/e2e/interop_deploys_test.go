@@ -269,6 +269,8 @@ func (d *deployment) verdictOn(t *truth, task shape.Task) string {
 		return "equal"
 	case saysUnknown && (t.excused || !d.stream): // an agent drops the ends of its own shutdown
 		return "says unknown"
+	case t.excused && task.State == "failure" && strings.Contains(cli.Text(task.Traceback), "redis.exceptions"): // it could not store its result
+		return "equal"
 	case task.State == "" && t.excused:
 		return "unheard"
 	case t.excused && (task.State == "received" || task.State == "retry") && d.killed[t.worker]:

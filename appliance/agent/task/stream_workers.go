@@ -2,6 +2,7 @@ package task
 
 import (
 	"maps"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -39,6 +40,7 @@ type streamWorker struct {
 	unsaved   bool
 
 	idleAt         time.Time // of the latest heartbeat without a running task
+	census         census
 	sendsEvents    bool
 	unreportedFrom time.Time // when it first counted a task without having sent a task event
 }
@@ -71,15 +73,36 @@ func (s *Stream) workerEvent(e *Heard) []streamStep {
 		return []streamStep{s.remark(w.name, formerStopsMark)}
 	case e.At.Before(w.sentAt): // from its buffer, after it had lost the broker
 		return nil
+	case w.gone == agent.EndShutdown && e.Type == celeryevent.WorkerHeartbeat && e.At.Sub(w.sentAt) < w.patience(): // gevent sends one more
+		return s.count(w, e)
 	}
 	w.note(e)
+	steps := s.count(w, e)
 	if e.Type == celeryevent.WorkerOffline {
-		return s.stops(w)
+		return append(steps, s.stops(w)...)
 	}
 	if w.gone != "" {
-		return s.resumes(w)
+		return append(s.resumes(w), steps...)
 	}
-	return nil
+	return steps
+}
+
+// patience is how long the worker may be silent.
+func (w *streamWorker) patience() time.Duration { return max(minSilence, missedHeartbeats*w.interval) }
+
+// count marks the tasks that the event shows to have left the worker.
+func (s *Stream) count(w *streamWorker, e *Heard) []streamStep {
+	left := w.census.hear(&e.Event)
+	if len(left) == 0 {
+		return nil
+	}
+	slices.Sort(left)
+	return []streamStep{s.remark(w.name, func(t *watchedTask, now time.Time) lossMark {
+		if _, hasLeft := slices.BinarySearch(left, t.TaskID); hasLeft && t.mark.reason != notActive {
+			return t.mark.missing(notActive, now)
+		}
+		return t.mark
+	})}
 }
 
 func (w *streamWorker) note(e *Heard) {
@@ -162,14 +185,18 @@ func (s *Stream) resumes(w *streamWorker) []streamStep {
 // workerIsBusy takes a task event as a sign of life, since a busy worker is late with its heartbeats.
 func (s *Stream) workerIsBusy(e *Heard) []streamStep {
 	w := s.workers[e.Hostname]
-	if w == nil || e.Type == celeryevent.TaskSent || e.PID != w.pid || w.gone == agent.EndShutdown {
+	if w == nil || e.Type == celeryevent.TaskSent || e.PID != w.pid {
 		return nil
+	}
+	steps := s.count(w, e)
+	if w.gone == agent.EndShutdown {
+		return steps
 	}
 	w.sendsEvents, w.heardAt, w.unsaved = true, e.Arrived, true
 	if w.gone != "" {
-		return s.resumes(w)
+		return append(s.resumes(w), steps...)
 	}
-	return nil
+	return steps
 }
 
 // silences finds the workers that had stopped sending by the time.
@@ -179,7 +206,7 @@ func (s *Stream) silences(at time.Time) (steps []streamStep) {
 		if w.heardAt.After(at.Add(minSilence)) { // the clock was set back
 			w.heardAt = at
 		}
-		if w.gone != "" || at.Sub(w.heardAt) < max(minSilence, missedHeartbeats*w.interval) {
+		if w.gone != "" || at.Sub(w.heardAt) < w.patience() {
 			continue
 		}
 		w.gone = agent.EndNoHeartbeat
@@ -190,7 +217,8 @@ func (s *Stream) silences(at time.Time) (steps []streamStep) {
 	return steps
 }
 
-// heartbeats stores what the online workers have said since the last time. A task that was started before its worker was idle has left it.
+// heartbeats stores what the online workers have said since the last time. A task that was started before its worker was idle has left it,
+// also one from before the subscription, which no census knows.
 func (s *Stream) heartbeats() (steps []streamStep) {
 	idle := map[string]time.Time{}
 	for _, w := range s.workers {

@@ -143,6 +143,35 @@ func TestAStoppingWorkerHasTimeForItsTasks(t *testing.T) {
 	r.wantAlerts("afterwards", "dead was orphaned on worker killed")
 }
 
+// ignores runs a task that leaves without an event.
+func (p *heardWorker) ignores(taskID string) {
+	p.starts(taskID)
+	p.active--
+}
+
+func TestIgnoredTasksAreToldFromRunningOnesOnABusyWorker(t *testing.T) {
+	r := newStreamRig(t)
+	w := r.worker("w")
+	w.starts("first")
+	w.ignores("ignored")
+	r.run(4 * time.Second)
+	w.starts("second")
+	r.run(2 * time.Second)
+	w.finishes("first")
+	w.ignores("ignored last")
+	r.run(2 * time.Minute)
+	r.wantTasks("never idle", "first success | ignored unknown | ignored last started | second started")
+	w.shutsDown()
+	r.clock.Advance(2 * time.Second)
+	w.says(celeryevent.WorkerHeartbeat) // as under gevent
+	r.clock.Advance(2 * time.Second)
+	w.finishes("second")
+	r.run(6 * time.Minute)
+	r.wantTasks("after a warm shutdown", "first success | ignored unknown | ignored last unknown | second success")
+	r.wantWorkers("its state", "w offline shutdown")
+	r.wantAlerts("throughout", "")
+}
+
 func TestANewProcessUnderTheOldNameOrphansItsTasks(t *testing.T) {
 	r := newStreamRig(t)
 	old := r.worker("w")
