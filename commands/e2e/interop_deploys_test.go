@@ -259,6 +259,9 @@ func (d *deployment) truths() map[string]*truth {
 	return all
 }
 
+// lostRedis is the failure of a task that ran to its end, but could not store its result.
+var lostRedis = regexp.MustCompile(`ConnectionError|redis\.exceptions`)
+
 // verdictOn says how a task's record relates to the log: "equal", "says unknown", "unheard", or what is wrong.
 func (d *deployment) verdictOn(t *truth, task shape.Task) string {
 	saysUnknown := task.State == "unknown" || task.Orphaned || task.LostAt != nil
@@ -269,7 +272,7 @@ func (d *deployment) verdictOn(t *truth, task shape.Task) string {
 		return "equal"
 	case saysUnknown && (t.excused || !d.stream): // an agent drops the ends of its own shutdown
 		return "says unknown"
-	case t.excused && task.State == "failure" && strings.Contains(cli.Text(task.Traceback), "redis.exceptions"): // it could not store its result
+	case t.excused && task.State == "failure" && lostRedis.MatchString(cli.Text(task.Exception)+cli.Text(task.Traceback)):
 		return "equal"
 	case task.State == "" && t.excused:
 		return "unheard"

@@ -42,6 +42,7 @@ type Engine struct {
 	ReportsError   bool // the exception of a failure
 	ReportsRetries bool // otherwise a retry shows only as another start
 	InventsSuccess bool // asked about any task, it says success if the application has no result backend
+	FinishesAtExit bool // a worker that exits in order has finished its tasks or put them back
 
 	Retry  Retry
 	Cancel bool
@@ -60,12 +61,14 @@ const (
 var table = []Engine{
 	{Name: Celery, Title: "Celery", Worker: NamedByAll, ReportsQueue: true, ReportsArgs: true, ReportsError: true, ReportsRetries: true,
 		Retry: ByReference, Cancel: true},
-	{Name: RQ, Title: "RQ", Worker: NamedByItself, ReportsQueue: true, ReportsError: true, Retry: ByReference, Cancel: true},
+	{Name: RQ, Title: "RQ", Worker: NamedByItself, ReportsQueue: true, ReportsError: true, FinishesAtExit: true,
+		Retry: ByReference, Cancel: true},
 	{Name: Dramatiq, Title: "Dramatiq", Worker: NamedByProcess, ReportsQueue: true, ReportsError: true, ReportsRetries: true,
-		Retry: WithArguments, Cancel: true},
+		FinishesAtExit: true, Retry: WithArguments, Cancel: true},
 	{Name: Huey, Title: "Huey", Worker: Unnamed, ReportsArgs: true, ReportsError: true, ReportsRetries: true, Retry: WithArguments, Cancel: true},
-	{Name: Arq, Title: "arq", Worker: Unnamed, ReportsRetries: true, Cancel: true},
-	{Name: Taskiq, Title: "taskiq", Worker: Unnamed, ReportsArgs: true, ReportsError: true, ReportsRetries: true, InventsSuccess: true},
+	{Name: Arq, Title: "arq", Worker: Unnamed, ReportsRetries: true, FinishesAtExit: true, Cancel: true},
+	{Name: Taskiq, Title: "taskiq", Worker: Unnamed, ReportsArgs: true, ReportsError: true, ReportsRetries: true, InventsSuccess: true,
+		FinishesAtExit: true},
 }
 
 // All returns the table.

@@ -53,3 +53,45 @@ func TestOnlyAProcessThatStartsATaskIsAWorker(t *testing.T) {
 	g.want("workers", g.text(`SELECT concat_ws(' ', engine, substr(name, 1, 5), hostname, state, iif(slot_no, NULL, 'unbound')) FROM workers ORDER BY 1`),
 		"dramatiq vm@4 online unbound | dramatiq vm@6 vm online | huey web@1 web offline | huey web@1 web online")
 }
+
+func TestATaskWhoseStartNamesNoWorkerIsStillMissed(t *testing.T) {
+	r := newStreamRig(t)
+	p := r.celery("threads", 1)
+	p.says("celery", "task.received", "taken", "")
+	p.says("celery", "task.started", "taken", "")
+	p.says("celery", "task.started", "called directly", "")
+	p.end(agent.EndConnectionLost)
+	r.run(3 * time.Minute)
+	r.wantTasks("after the kill", "called directly started | taken orphaned")
+}
+
+func TestAnOrderlyExitOrphansOnlyWhereTheEngineAbandonsTasks(t *testing.T) {
+	r := newStreamRig(t)
+	for i, engine := range []string{"rq", "huey"} {
+		p := r.start(i + 1)
+		p.says(engine, "task.started", engine, "w")
+		p.end(agent.EndShutdown)
+	}
+	r.run(3 * time.Minute)
+	r.wantTasks("after the shutdown", "huey orphaned | rq unknown")
+}
+
+func TestAgentsAreCorrectedWhereTheyAreKnownToBeWrong(t *testing.T) {
+	g := newFleetRig(t)
+	first, second := g.start(1), g.start(2)
+	send := func(p *process, engine, kind, taskID, data string) {
+		p.send(batch(t, strings.Replace(event(kind, taskID, 0, data), `"celery"`, `"`+engine+`"`, 1)))
+	}
+	send(first, "rq", "task.started", "retried", `{"worker":"first"}`)
+	send(second, "rq", "task.started", "vanished", `{"worker":"second"}`)
+	send(second, "rq", "task.failed", "vanished", `{"worker":"second","exception":""}`)
+	send(first, "dramatiq", "task.received", "delayed", `{"queue":"mail.DQ"}`)
+	g.clock.Advance(20 * time.Second)
+	send(second, "rq", "task.started", "retried", `{"worker":"first"}`)
+	g.clock.Advance(3 * time.Second)
+	send(second, "rq", "task.failed", "retried", `{"worker":"first","exception":"ValueError"}`)
+	g.want("tasks", g.text(`SELECT concat_ws(' ', task_id, state, queue, worker_name, (finished_at - started_at) / 1000000) FROM tasks ORDER BY 1`),
+		"delayed received mail | retried failure second 3 | vanished unknown second")
+	g.want("workers", g.text(`SELECT concat_ws(' ', name, retried, failed) FROM workers ORDER BY 1`), "first 1 0 | second 0 1")
+	g.want("queues", g.text(`SELECT name FROM queues`), "mail")
+}

@@ -44,6 +44,9 @@ const (
 	kindRevoked   = "task.revoked"
 	kindRejected  = "task.rejected"
 
+	// kindVanished is the end of a task whose outcome its agent could not find out. It is stored as kindUnknown.
+	kindVanished = "task.vanished"
+
 	kindWorkerOffline = "worker.offline"
 )
 
@@ -85,6 +88,7 @@ type ingestEvent struct {
 	at    time.Time // occurred_at before truncation
 	queue string    // "" when absent or unusable
 	wrk   string    // data.worker, likewise
+	own   string    // the worker whose connection brought it, where that is needed and known
 
 	fromStream bool // of Celery's own events
 	sighting   sighting
@@ -149,10 +153,18 @@ func (d *eventDecoder) decode(v rawjson.Value) (ev ingestEvent, ok bool) {
 		ev.Kind = kindUnknown
 	}
 	ev.known = ev.Kind != kindUnknown
+	vanished := ev.isVanishedJob(data)
+	if vanished {
+		ev.Kind = kindUnknown
+	}
 	ev.ProjectNo, ev.AgentNo = d.peer.ProjectNo, d.peer.AgentNo
 	d.when(&ev, occurred)
 	agentID := d.identify(&ev, id)
 	d.content(&ev, data)
+	if vanished {
+		ev.task.Kind = kindVanished
+	}
+	ev.undelayQueue()
 	d.nameWorker(&ev)
 	ev.fromStream = d.fromStream
 	d.sight(&ev, agentID)

@@ -126,6 +126,9 @@ func (w *ingest) storeEvents() error {
 	if err := w.loadTasks(events); err != nil {
 		return err
 	}
+	if err := w.findOwnWorkers(events); err != nil {
+		return err
+	}
 	for i := range events {
 		e := &events[i]
 		if e.row != nil && !e.ev.known && e.row.unborn { // there may be no row after all

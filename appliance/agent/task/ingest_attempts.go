@@ -74,6 +74,7 @@ type verdict struct {
 // project applies an event to its task.
 func (w *ingest) project(row *taskRow, ev *ingestEvent) {
 	row.events = append(row.events, ev)
+	w.renewRetriedJob(row, ev)
 	retry := row.retryBefore(ev)
 	if retry != nil {
 		w.advance(row, retry)
@@ -159,6 +160,9 @@ func (row *taskRow) follow(e effect, ev *ingestEvent) {
 		return
 	}
 	if hasCopies(t.Engine) {
+		if s.kind == stepStarted && s.worker == "" {
+			ev.task.Worker = h.workerOfNamelessStart(ev)
+		}
 		if ev.task.Order = Outdated; h.isCurrent(s) {
 			ev.task.Order = Current
 		}

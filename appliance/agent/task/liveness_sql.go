@@ -66,6 +66,13 @@ func bindByStart(tx *store.Tx, p agent.Peer, start *ingestEvent) error {
 	return err
 }
 
+// selectWorkerOfPeer names the worker that is bound to the peer's connection; "" unless there is exactly one.
+func selectWorkerOfPeer(tx store.Reader, p agent.Peer, engineName string) (name string, err error) {
+	err = tx.QueryRow(`SELECT iif(count(*) = 1, min(w.name), '') FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
+WHERE s.agent_no = ? AND s.worker_id = ? AND w.engine = ?`, p.AgentNo, p.Worker, engineName).Scan(&name)
+	return name, err
+}
+
 // startedBefore reports whether the task may have an earlier start.
 func startedBefore(tx store.Reader, start *ingestEvent) (found bool, err error) {
 	err = eachPacked(tx, start.TaskNo, 0, 0, func(_ int64, e *eventblock.Event) error {

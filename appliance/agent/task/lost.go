@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/engine"
 	"signalbox/store"
 )
 
@@ -96,12 +97,6 @@ func (m lossMark) departed(reason string, p process, now time.Time) lossMark {
 	return m.missing(reason, now)
 }
 
-// endedWithoutResult reports whether the task left a living worker. A warm shutdown waits for its tasks, and a cold one changes the
-// backend's state of those that it cancels.
-func (m lossMark) endedWithoutResult() bool {
-	return m.reason == notActive || m.reason == workerShutDown && m.backend == Started
-}
-
 // watchedTask is a task with its mark.
 type watchedTask struct {
 	LostTask
@@ -112,9 +107,20 @@ type watchedTask struct {
 	mark          lossMark // zero if it was made for an earlier start
 	followed      bool     // its row has missing_at, for whichever start
 	workerIsBack  bool     // its worker is online through a connection that it had before the task went missing
+	// workerHasExited tells an orderly exit where a worker's name stands for one process, as in all engines but Celery.
+	workerHasExited bool
 }
 
 func (t *watchedTask) steps() *history { return historyOf(t.Engine, &Head{History: t.history}) }
+
+// endedWithoutResult reports whether the task left a living worker. Celery's warm shutdown waits for its tasks, and a cold one changes
+// the backend's state of those that it cancels.
+func (t *watchedTask) endedWithoutResult() bool {
+	if t.mark.reason == workerShutDown {
+		return t.mark.backend == Started || engine.Of(t.Engine).FinishesAtExit
+	}
+	return t.mark.reason == notActive
+}
 
 // lost explains a task that is lost or orphaned.
 func (e *explanation) lost() {
@@ -133,6 +139,14 @@ func (e *explanation) withoutResult() {
 	if e.gap != nil {
 		e.conclude(WaitsForNothing, "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
 		e.Advice = "Check your application's log or result backend before you run it again."
+		return
+	}
+	if e.Task.Engine != engine.Celery {
+		e.conclude(WaitsForNothing, "Its outcome is unknown: it has left its worker, and the agent did not report how it ended.")
+		e.say("An agent drops the ends of the tasks that finish during its shutdown.")
+		if e.Task.Engine == engine.RQ {
+			e.say("RQ's agent also cannot tell how a job ended whose record is gone, as with `result_ttl=0`.")
+		}
 		return
 	}
 	if e.Task.StartedAt == nil {

@@ -32,7 +32,8 @@ CASE WHEN t.state = 'started' THEN EXISTS (SELECT 1 FROM workers w WHERE ` + sql
 	sqlWatched = `SELECT t.task_no, t.project_no, t.engine, t.task_id, t.name, coalesce(t.queue, ''), coalesce(t.worker_name, ''), t.state,
 t.started_at, t.updated_at, t.history, t.lost_run IS t.started_at, coalesce(t.missed_by, ''), coalesce(t.lost_reason, ''),
 coalesce(t.ack_mode, iif(t.lost_at IS NULL, NULL, ` + sqlWorkerAck + `), 0), t.missing_at, t.probed_at, coalesce(t.backend_state, ''), t.lost_at,
-iif(t.missing_at IS NULL, 0, EXISTS (SELECT 1` + sqlOnlineSlot + ` AND s.created_at < t.created_at)) FROM tasks t `
+iif(t.missing_at IS NULL, 0, EXISTS (SELECT 1` + sqlOnlineSlot + ` AND s.created_at < t.created_at)),
+iif(t.engine = 'celery', 0, EXISTS (SELECT 1 FROM workers w WHERE ` + sqlItsWorker + ` AND w.offline_reason = 'shutdown')) FROM tasks t `
 
 	// The index has the worker's name, so the tasks that departed workers have left behind cost no read of a row.
 	sqlStartedOn = sqlWatched + `INDEXED BY tasks_started WHERE t.state = 'started' AND t.started_at IS NOT NULL
@@ -54,7 +55,7 @@ func scanWatched(row *store.Row) (t watchedTask, err error) {
 	var ack int
 	m := &t.mark
 	err = row.Scan(&t.no, &t.projectNo, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.Worker, &t.state, &t.StartedAt, &t.updatedAt, &t.history,
-		&thisRun, &m.missedBy, &m.reason, &ack, &m.missingAt, &m.probedAt, &m.backend, &m.lostAt, &t.workerIsBack)
+		&thisRun, &m.missedBy, &m.reason, &ack, &m.missingAt, &m.probedAt, &m.backend, &m.lostAt, &t.workerIsBack, &t.workerHasExited)
 	m.ack, t.followed = ackMode(ack), !m.missingAt.IsZero()
 	if !thisRun {
 		t.mark = lossMark{}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/clock"
 	"signalbox/store"
 )
@@ -123,7 +124,7 @@ func (w *LossWatch) plan(tx store.Reader) ([]lossChange, error) {
 		return changes, nil
 	}
 	for _, c := range verdicts {
-		if len(changes) < maxLossChanges && (!asking[c.Worker] || c.mark.endedWithoutResult()) {
+		if len(changes) < maxLossChanges && (!asking[c.Worker] || c.endedWithoutResult()) {
 			changes = append(changes, c)
 		}
 	}
@@ -136,6 +137,8 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 	switch {
 	case t.state != Started && t.state != Unknown:
 		m.missingAt = time.Time{}
+	case !t.followed && t.workerHasExited && engine.Of(t.Engine).FinishesAtExit:
+		return m.missing(workerShutDown, now)
 	case !t.followed && !p.connected:
 		return m.departed(workerGone, p, now)
 	case m.missingAt.IsZero():
@@ -166,7 +169,7 @@ func (w *LossWatch) verdictDue(t *watchedTask, now time.Time) bool {
 	m := t.mark
 	switch {
 	case !m.lostAt.IsZero():
-		return t.state == Started && m.endedWithoutResult() // the response came after the verdict
+		return t.state == Started && t.endedWithoutResult() // the response came after the verdict
 	case m.backend != "" && !m.probedAt.IsZero() && (m.reason == WorkerRestarted || m.reason == notActive):
 		return true
 	case m.reason == workerStopping && now.Sub(m.missingAt) < stoppingGrace:
@@ -203,7 +206,7 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 		case gap != nil: // an agent that comes within a day may still find its result
 			c.mark.reason, c.mark.lostAt = inGap, tx.Now()
 			err = endWithoutResult(tx, c.no)
-		case c.judged && c.mark.endedWithoutResult():
+		case c.judged && c.endedWithoutResult():
 			c.mark.lostAt = tx.Now()
 			err = endWithoutResult(tx, c.no)
 		case c.judged:

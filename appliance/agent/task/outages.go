@@ -97,7 +97,7 @@ func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bo
 		return nil, err
 	}
 	replaced := map[uuid.UUID]bool{}
-	for _, s := range successions(fleet) {
+	for _, s := range successions(fleet, tx.Now()) {
 		replaced[s.old.id] = true
 		changes = append(changes, func(tx *store.Tx) error { return setWorkerReplaced(tx, s) })
 	}

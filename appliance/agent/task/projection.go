@@ -9,8 +9,7 @@ import (
 	"signalbox/appliance/kit/truncate"
 )
 
-// The states of a task (agents D.6). Success, failure and revoked are the terminal tier. No event sets rejected
-// or unknown.
+// The states of a task (agents D.6). Success, failure and revoked are the terminal tier. No event sets rejected.
 const (
 	Pending  = "pending"  // in by creation, before any event that sets a state
 	Received = "received" // in by task.received
@@ -129,6 +128,8 @@ func taskStateOf(kind string) string {
 		return Retry
 	case kindRevoked:
 		return Revoked
+	case kindVanished:
+		return Unknown
 	}
 	return ""
 }

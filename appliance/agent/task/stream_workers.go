@@ -97,7 +97,8 @@ func (s *Stream) count(w *streamWorker, e *Heard) []streamStep {
 		return nil
 	}
 	slices.Sort(left)
-	return []streamStep{s.remark(w.name, func(t *watchedTask, now time.Time) lossMark {
+	// Also with an agent, whose lists come once a minute and so miss the tasks of a worker's last minute.
+	return []streamStep{s.remarkEvery([]string{w.name}, func(t *watchedTask, now time.Time) lossMark {
 		if _, hasLeft := slices.BinarySearch(left, t.TaskID); hasLeft && t.mark.reason != notActive {
 			return t.mark.missing(notActive, now)
 		}
@@ -279,6 +280,15 @@ func (s *Stream) remark(worker string, mark marker) streamStep {
 
 // remarkAll marks the started tasks of workers without an agent. An agent's connection and lists are the better evidence.
 func (s *Stream) remarkAll(workers []string, mark marker) streamStep {
+	return s.remarkEvery(workers, func(t *watchedTask, now time.Time) lossMark {
+		if next := mark(t, now); next != t.mark && t.steps().restsOnStream() {
+			return next
+		}
+		return t.mark
+	})
+}
+
+func (s *Stream) remarkEvery(workers []string, mark marker) streamStep {
 	return streamStep{change: func(tx *store.Tx) error {
 		tasks, err := startedOn(tx, s.peer.ProjectNo, workers)
 		if err != nil {
@@ -287,7 +297,7 @@ func (s *Stream) remarkAll(workers []string, mark marker) streamStep {
 		for i := range tasks {
 			t := &tasks[i]
 			next := mark(t, tx.Now())
-			if next == t.mark || !t.steps().restsOnStream() {
+			if next == t.mark {
 				continue
 			}
 			if err := setLossMark(tx, t.no, next); err != nil {

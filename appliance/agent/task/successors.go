@@ -16,6 +16,8 @@ const (
 	overlapWithin = 10 * time.Minute
 	// siblingsWithin is how far apart workers can appear that were started together. None of them replaces another.
 	siblingsWithin = 10 * time.Second
+	// crashFirstBy is how long an orderly departure waits for a successor, and how much nearer it must be to take one from a crash.
+	crashFirstBy = 30 * time.Second
 	// introduceWithin is how long after the grace period an alert waits for a new process to say which worker it is.
 	introduceWithin = time.Minute
 
@@ -45,6 +47,14 @@ type succession struct{ old, next *member }
 
 func (s succession) distance() time.Duration { return s.next.arrivedAt.Sub(s.old.leftAt).Abs() }
 
+// rank is lower for the better match.
+func (s succession) rank() time.Duration {
+	if s.old.isDown {
+		return s.distance()
+	}
+	return s.distance() + crashFirstBy
+}
+
 func (s succession) isPlausible() bool {
 	old, next := s.old, s.next
 	afterEnd := next.arrivedAt.After(old.leftAt)
@@ -62,11 +72,11 @@ func (s succession) isPlausible() bool {
 }
 
 // successions matches the nearest in time first, so that an earlier scale-down does not take the successor of a later crash.
-func successions(fleet []member) (matched []succession) {
+func successions(fleet []member, now time.Time) (matched []succession) {
 	var candidates []succession
 	for i := range fleet {
 		old := &fleet[i]
-		if old.leftAt.IsZero() || old.replaced {
+		if old.leftAt.IsZero() || old.replaced || !old.isDown && now.Sub(old.leftAt) < crashFirstBy {
 			continue
 		}
 		for j := range fleet {
@@ -76,7 +86,7 @@ func successions(fleet []member) (matched []succession) {
 			}
 		}
 	}
-	slices.SortStableFunc(candidates, func(a, b succession) int { return cmp.Compare(a.distance(), b.distance()) })
+	slices.SortStableFunc(candidates, func(a, b succession) int { return cmp.Compare(a.rank(), b.rank()) })
 	for _, s := range candidates {
 		if !s.old.replaced && !s.next.replaces {
 			s.old.replaced, s.next.replaces = true, true

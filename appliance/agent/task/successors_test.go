@@ -21,6 +21,8 @@ func TestDeploysAreNoOutages(t *testing.T) {
 		"it shrinks in order":             {"+a +b 5m -a", "", ""},
 		"a successor replaces only one":   {"+a +b 5m +c 10s -a 2m !b", "b", ""},
 		"a scale-down takes no successor": {"+a +b 5m -a 2m !b 10s +c", "", ""},
+		"nor does one during a deploy":    {"+a +b 5m +c 2s -a 10s !b", "", ""},
+		"nor one just after it":           {"+a +b 5m !a 4s +c 2s -b", "", ""},
 		"the new release dies":            {"+a 5m +b 30s !b", "b", ""},
 		"a crash loop under one name":     {"+a 20s !a 4s +a 20s !a 4s +a 20s !a 4s +a", "", "a"},
 		"a crash loop under new names":    {"+a 20s !a 20s +b 20s !b 20s +c 20s !c 20s +d", "", "d"},

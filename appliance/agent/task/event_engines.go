@@ -1,0 +1,83 @@
+package task
+
+import (
+	"strings"
+
+	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/kit/rawjson"
+)
+
+// This file corrects what the published agents are known to report wrongly.
+
+// isVanishedJob recognises the failure that RQ's agent reports, with an empty exception, for any job whose record it cannot read.
+// A job with result_ttl=0 deletes its record when it succeeds.
+func (ev *ingestEvent) isVanishedJob(data rawjson.Value) bool {
+	return ev.Engine == engine.RQ && ev.Kind == kindFailed && ev.TaskID != "" && data.Get("exception").StrEqual("")
+}
+
+// undelayQueue names the queue of a Dramatiq message that waits for its time, which Dramatiq keeps under a second name.
+func (ev *ingestEvent) undelayQueue() {
+	if ev.Engine == engine.Dramatiq {
+		ev.queue = strings.TrimSuffix(ev.queue, ".DQ")
+		ev.task.Queue = strings.TrimSuffix(ev.task.Queue, ".DQ")
+	}
+}
+
+// needsOwnWorker reports whether the event may not name the worker that it is of.
+func (ev *ingestEvent) needsOwnWorker() bool {
+	if hasCopies(ev.Engine) {
+		return ev.sighting.kind == stepStarted && ev.wrk == "" && !ev.sighting.backlog
+	}
+	return ev.Engine == engine.RQ && ev.sighting.kind >= stepStarted
+}
+
+// findOwnWorkers asks at most once for each engine.
+func (w *ingest) findOwnWorkers(events []waitingEvent) (err error) {
+	found := map[string]string{}
+	for _, e := range events {
+		if w.g.peer.Worker == "" || !e.ev.needsOwnWorker() {
+			continue
+		}
+		name, asked := found[e.ev.Engine]
+		if !asked {
+			if name, err = selectWorkerOfPeer(w.tx, w.g.peer, e.ev.Engine); err != nil {
+				return err
+			}
+			found[e.ev.Engine] = name
+		}
+		e.ev.own = name
+	}
+	return nil
+}
+
+// workerOfNamelessStart is for a start that Celery's agent reports from inside the task. If the worker is killed before it has
+// published its own event, nothing else would tell whose task has gone missing. A task without a receipt was called directly.
+func (h *history) workerOfNamelessStart(ev *ingestEvent) string {
+	receipt := h.last(func(s *step) bool { return s.kind == stepReceived })
+	switch {
+	case receipt == nil:
+		return ""
+	case ev.own != "":
+		return ev.own
+	}
+	return receipt.worker
+}
+
+// renewRetriedJob corrects an event of an RQ job's later attempt, which has the time and the worker of the attempt before.
+func (w *ingest) renewRetriedJob(row *taskRow, ev *ingestEvent) {
+	if ev.Engine != engine.RQ || ev.sighting.kind < stepStarted {
+		return
+	}
+	c := row.history().counts()
+	if ev.sighting.kind == stepStarted {
+		c.starts++
+	}
+	if c.starts < 2 {
+		return
+	}
+	ev.at, ev.task.At = w.now, w.now
+	ev.sighting.at, ev.sighting.heard = w.now.UnixMicro(), w.now.UnixMicro()
+	if ev.own != "" {
+		ev.wrk, ev.task.Worker, ev.sighting.worker = ev.own, ev.own, ev.own
+	}
+}
