@@ -5,7 +5,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
@@ -306,10 +305,8 @@ func (d *deployment) compare() {
 }
 
 func (d *deployment) flowerCounts() map[string]int {
-	response := testkit.Must(http.Get(d.flower + "/api/tasks"))
-	defer response.Body.Close()
 	var tasks map[string]struct{ State string }
-	testkit.NoError(d.t, json.Unmarshal(testkit.Must(io.ReadAll(response.Body)), &tasks))
+	testkit.NoError(d.t, json.Unmarshal([]byte(flowerPage(d.flower+"/api/tasks")), &tasks))
 	counts := map[string]int{}
 	for id, t := range d.truths() {
 		switch state := strings.ToLower(tasks[id].State); {

@@ -3,14 +3,17 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +22,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/transport/api/shape"
 )
 
 // BenchmarkBesideFlower compares the CPU time for each event, and the memory after 100,000 tasks, with Flower's on the same stream.
@@ -53,6 +57,45 @@ func BenchmarkBesideFlower(b *testing.B) {
 	b.ReportMetric(float64(ours.rss)/float64(theirs.rss), "rss/flower")
 }
 
+// BenchmarkOfflineBesideFlower times how long a frozen or killed worker without an agent still counts as online.
+func BenchmarkOfflineBesideFlower(b *testing.B) {
+	r := &rig{t: b, tools: findTools(b), dir: appliancetest.ShortDir(b)}
+	r.server = newProcess(b, r.tools.binary)
+	r.server.start()
+	url := r.startRedisOnPort()
+	bin := filepath.Dir(testkit.Must(virtualEnvironment(filepath.Join(r.tools.source, "requirements-deploys.txt"))))
+	flowerURL, _ := r.startFlower(bin, url)
+	testkit.Must(r.server.cli("brokers", "set", "--events", "--url", url))
+	for i, signal := range slices.Repeat([]syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL}, 2) {
+		name := fmt.Sprint("worker", i)
+		worker := r.startPlainWorker([]string{"INTEROP_BROKER=" + url}, name, "-E", "--pool", "threads")
+		isOnline := func() (ours, theirs bool) {
+			var page shape.Page[shape.Worker]
+			r.look(&page, "workers", "--search", name, "--state", "online")
+			return len(page.Items) > 0, strings.Contains(flowerPage(flowerURL+"/api/workers?status=1"), `"`+name+`@vm": true`)
+		}
+		r.eventually("both see it", func() (bool, any) {
+			ours, theirs := isOnline()
+			return ours && theirs, nil
+		})
+		testkit.NoError(b, worker.cmd.Process.Signal(signal))
+		began := time.Now()
+		var ourTime, theirTime time.Duration
+		r.eventually("both miss it", func() (bool, any) {
+			ours, theirs := isOnline()
+			if !ours {
+				ourTime = cmp.Or(ourTime, time.Since(began))
+			}
+			if !theirs {
+				theirTime = cmp.Or(theirTime, time.Since(began))
+			}
+			return !ours && !theirs, nil
+		})
+		b.Logf("%v: offline after %.1f s, Flower %.1f s", signal, ourTime.Seconds(), theirTime.Seconds())
+		worker.killWithChildren()
+	}
+}
+
 func (r *rig) storedSuccesses() (n int) {
 	var page struct{ Items []struct{ Succeeded int } }
 	r.look(&page, "workers")
@@ -64,10 +107,14 @@ func (r *rig) storedSuccesses() (n int) {
 
 var flowerSucceeded = regexp.MustCompile(`(?m)^flower_events_total\{.*task-succeeded.*\} (\d+)`)
 
-func flowerSuccesses(url string) (n int) {
-	response := testkit.Must(http.Get(url + "/metrics"))
+func flowerPage(url string) string {
+	response := testkit.Must(http.Get(url))
 	defer response.Body.Close()
-	for _, found := range flowerSucceeded.FindAllStringSubmatch(string(testkit.Must(io.ReadAll(response.Body))), -1) {
+	return string(testkit.Must(io.ReadAll(response.Body)))
+}
+
+func flowerSuccesses(url string) (n int) {
+	for _, found := range flowerSucceeded.FindAllStringSubmatch(flowerPage(url+"/metrics"), -1) {
 		n += testkit.Must(strconv.Atoi(found[1]))
 	}
 	return n
