@@ -183,6 +183,8 @@ func TestInteropSixEngines(t *testing.T) {
 			}
 			if e.Name == engine.RQ {
 				s.awaitOutput(fmt.Sprintf(`"hostname":%q`, testkit.Must(os.Hostname())), "workers --state online")
+				s.send("forgotten")
+				s.awaitOutput(`"state":"unknown"`, "tasks list")
 			}
 			s.awaitOutput("worker "+workers[1].Name+" is offline", "status")
 			s.checkFailure(taskIn(tasks, "failure"))
