@@ -36,7 +36,7 @@ func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set",
 		Short: "Set up or change the broker of an engine",
-		Long: `Set up the broker of an engine, and read it once. The server only reads; the URL is stored encrypted and never shown again.
+		Long: `Set up the broker of an engine, and read it once. Counting only reads. The URL is stored encrypted and never shown again.
 Give the URL as it is in Celery's broker_url. For a new broker, a terminal asks for it. What you leave out stays as it is.
 A broker that cannot be read is saved too, and the exit code is 1. Needs the admin role.
 

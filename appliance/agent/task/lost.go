@@ -42,8 +42,8 @@ const (
 )
 
 // LostRetryWarning goes with every way of retrying a lost or orphaned task.
-const LostRetryWarning = "A lost or orphaned task may have done some or all of its work, and with acks_late the broker delivers it again by itself. " +
-	"Retry it only if it is safe to run twice."
+const LostRetryWarning = "A lost or orphaned task may have done some or all of its work, and the broker may deliver it again by itself, " +
+	"as with Celery's acks_late. Retry it only if it is safe to run twice."
 
 // LostTask is a task that is lost or orphaned.
 type LostTask struct {

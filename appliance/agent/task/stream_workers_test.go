@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/agent/task"
@@ -30,16 +28,10 @@ type heardWorker struct {
 	active, processed int64
 }
 
-type noProber struct{}
-
-func (noProber) OpenProbes(store.Reader) (map[task.Probe]bool, error)          { return nil, nil }
-func (noProber) ProbeAgent(store.Reader, task.Probe, int64) (uuid.UUID, error) { return uuid.Nil, nil }
-func (noProber) SendProbe(*store.Tx, task.Probe, uuid.UUID) error              { return nil }
-
 func newStreamRig(t *testing.T) *streamRig {
 	r := &streamRig{fleetRig: newFleetRig(t)}
 	r.listening = r.ingestRig.listen()
-	r.losses = task.NewLossWatch(r.db, r.clock, noProber{}, r.backlog, func(_ *store.Tx, _ int64, lost []task.LostTask) error {
+	r.losses = task.NewLossWatch(r.db, r.clock, noAgents{}, r.backlog, func(_ *store.Tx, _ int64, lost []task.LostTask) error {
 		for _, l := range lost {
 			r.alerts = append(r.alerts, l.TaskID+" "+l.Fate())
 		}
