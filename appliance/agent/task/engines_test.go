@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 // All events fall into one second, and each is sent twice.
@@ -74,6 +75,10 @@ func TestAnOrderlyExitOrphansOnlyWhereTheEngineAbandonsTasks(t *testing.T) {
 	}
 	r.run(3 * time.Minute)
 	r.wantTasks("after the shutdown", "huey orphaned | rq unknown")
+
+	retry := strings.Replace(event("task.started", "rq", time.Second, `{"worker":"w"}`), `"celery"`, `"rq"`, 1)
+	r.start(3).send(batch(t, retry))
+	r.want("a retry after the deploy", r.text(`SELECT state || ' ' || retry_count FROM tasks WHERE engine = 'rq'`), "started 1")
 }
 
 func TestAgentsAreCorrectedWhereTheyAreKnownToBeWrong(t *testing.T) {
@@ -94,4 +99,30 @@ func TestAgentsAreCorrectedWhereTheyAreKnownToBeWrong(t *testing.T) {
 		"delayed received mail | retried failure second 3 | vanished unknown second")
 	g.want("workers", g.text(`SELECT concat_ws(' ', name, retried, failed) FROM workers ORDER BY 1`), "first 1 0 | second 0 1")
 	g.want("queues", g.text(`SELECT name FROM queues`), "mail")
+}
+
+// Each story has one job. A word is the kind of an event with the second that the agent dates it by; they arrive a minute apart.
+func TestLaterRunsOfAnRQJob(t *testing.T) {
+	for name, c := range map[string]struct{ story, want string }{
+		"a retry whose record is gone":   {"started@0 started@0 vanished@1", "unknown 1 120"},
+		"a new job under the same id":    {"started@0 vanished@1 started@70 vanished@71", "unknown 0 70"},
+		"a later run with its own times": {"started@0 succeeded@1 started@70 succeeded@72", "success 0 70"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newFleetRig(t)
+			p := g.start(1)
+			for word := range strings.FieldsSeq(c.story) {
+				kind, second, _ := strings.Cut(word, "@")
+				data := `{"worker":"w"}`
+				if kind == "vanished" {
+					kind, data = "failed", `{"worker":"w","exception":""}`
+				}
+				g.clock.Advance(time.Minute)
+				e := event("task."+kind, "job", testkit.Must(time.ParseDuration(second+"s")), data)
+				p.send(batch(t, strings.Replace(e, `"celery"`, `"rq"`, 1)))
+			}
+			query := fmt.Sprintf(`SELECT concat_ws(' ', state, retry_count, started_at / 1000000 - %d) FROM tasks`, ingestStart.Unix())
+			g.want("state, retries and start", g.text(query), c.want)
+		})
+	}
 }

@@ -83,7 +83,7 @@ type NewEvent struct {
 // ingestEvent is a decoded event: what is stored and what it says of tasks, workers and queues.
 type ingestEvent struct {
 	NewEvent
-	known bool // the kind is one of the table, "unknown" not counted
+	known bool // it applies to its task, which an event of an unknown kind does not
 	task  TaskEvent
 	at    time.Time // occurred_at before truncation
 	queue string    // "" when absent or unusable
@@ -91,6 +91,7 @@ type ingestEvent struct {
 	own   string    // the worker whose connection brought it, where that is needed and known
 
 	fromStream bool // of Celery's own events
+	wasStale   bool // it had the time of the attempt before, which shows that it is of the same job
 	sighting   sighting
 	verdict    verdict
 }

@@ -64,19 +64,21 @@ func (h *history) workerOfNamelessStart(ev *ingestEvent) string {
 }
 
 // renewRetriedJob corrects an event of an RQ job's later attempt, which has the time and the worker of the attempt before.
+// A new job under an old id has its own times, and keeps them.
 func (w *ingest) renewRetriedJob(row *taskRow, ev *ingestEvent) {
-	if ev.Engine != engine.RQ || ev.sighting.kind < stepStarted {
+	if ev.Engine != engine.RQ || row.task.StartedAt == nil || ev.sighting.kind < stepStarted && ev.task.Kind != kindVanished {
 		return
 	}
-	c := row.history().counts()
+	staleBefore := *row.task.StartedAt
 	if ev.sighting.kind == stepStarted {
-		c.starts++
-	}
-	if c.starts < 2 {
+		staleBefore = staleBefore.Add(orderSlack) // RQ notes a start a moment after its agent has reported it
+	} else if row.history().counts().starts < 2 {
 		return
 	}
-	ev.at, ev.task.At = w.now, w.now
-	ev.sighting.at, ev.sighting.heard = w.now.UnixMicro(), w.now.UnixMicro()
+	if ev.at.Before(staleBefore) {
+		ev.at, ev.task.At, ev.wasStale = w.now, w.now, true
+		ev.sighting.at, ev.sighting.heard = w.now.UnixMicro(), w.now.UnixMicro()
+	}
 	if ev.own != "" {
 		ev.wrk, ev.task.Worker, ev.sighting.worker = ev.own, ev.own, ev.own
 	}

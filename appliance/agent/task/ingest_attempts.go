@@ -88,6 +88,9 @@ func (row *taskRow) retryBefore(start *ingestEvent) *ingestEvent {
 	if start.sighting.kind != stepStarted || engine.Of(start.Engine).ReportsRetries {
 		return nil
 	}
+	if row.task.State == Unknown && !start.wasStale { // the last run may have succeeded, and this is a new job under its id
+		return nil
+	}
 	h := row.history()
 	if c := h.counts(); c.starts <= c.ends || h.knows(start.sighting.event) || h.seeded && start.No == 0 {
 		return nil
