@@ -1415,11 +1415,55 @@ CREATE TABLE archive_copies (
   sent_bytes       INTEGER NOT NULL DEFAULT 0,
   changed          INTEGER NOT NULL DEFAULT 0,  -- 1: a change of its files has ended its reading; 2: and a scrub was ordered;
                                                 -- 3: restored from the trash; 4: and a scrub was ordered
+  whole_at         INTEGER,                     -- of a folder: every file was read at this time or later, whatever was added since
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX archive_copies_rotten ON archive_copies (rotten_since) WHERE rotten_since IS NOT NULL;
 CREATE INDEX archive_copies_outdated ON archive_copies (daemon_no, outdated) WHERE outdated > 0;
+
+-- How a copy stands to a folder, file by file. A row holds while both are listed in these states.
+CREATE TABLE archive_comparisons (
+  daemon_no        INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
+  resource_id      TEXT    NOT NULL,
+  copy_daemon_no   INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
+  copy_resource_id TEXT    NOT NULL,
+  policy_no        INTEGER NOT NULL,            -- whose patterns it goes by; 0: those of system litter
+  job_no           INTEGER NOT NULL,            -- not 0: it is about the files that this eviction has released
+  content          TEXT    NOT NULL,            -- the key of the folder
+  source_state     TEXT    NOT NULL DEFAULT '', -- '': it is still to be made
+  copy_state       TEXT    NOT NULL DEFAULT '',
+  difference       TEXT    NOT NULL DEFAULT '{}',
+  compared_at      INTEGER NOT NULL,
+  behind_since     INTEGER,                     -- the first of the comparisons in a row by which the copy lacks files
+  PRIMARY KEY (daemon_no, resource_id, copy_daemon_no, copy_resource_id, policy_no, job_no)
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX archive_comparisons_by_content ON archive_comparisons (content);
+CREATE INDEX archive_comparisons_by_copy ON archive_comparisons (copy_daemon_no, copy_resource_id);
+
+-- The paths that the copy of a folder has from a source. A row also says that the copy is adopted.
+CREATE TABLE archive_mirrors (
+  daemon_no        INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
+  path             TEXT    NOT NULL, -- root, directory and name
+  source_daemon_no INTEGER NOT NULL,
+  revision         INTEGER NOT NULL,
+  disks            TEXT    NOT NULL, -- the source's root mark and mounts at the last job, one to a line
+  paths            BLOB    NOT NULL, -- folder.PathSet
+  PRIMARY KEY (daemon_no, path, source_daemon_no)
+) STRICT;
+
+-- What the eviction of a folder releases. The purge and later refreshes go by it.
+CREATE TABLE archive_evicted_files (
+  job_no      INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
+  part        INTEGER NOT NULL,
+  daemon_no   INTEGER NOT NULL,
+  resource_id TEXT    NOT NULL,
+  files       BLOB    NOT NULL, -- folder.Encode
+  PRIMARY KEY (job_no, part)
+) STRICT;
+
+CREATE INDEX archive_evicted_files_by_source ON archive_evicted_files (daemon_no, resource_id);
 
 -- Copies that were intact and are no longer listed so. A row stays until its copy is back, turns out to be no loss, or is dismissed.
 CREATE TABLE archive_absences (
@@ -1556,6 +1600,8 @@ CREATE TABLE archive_policy_content (
   resource_id TEXT    NOT NULL, -- at the source
   missing_at  INTEGER,          -- since when the source has not listed it
   dropped     INTEGER NOT NULL CHECK (dropped IN (0, 1)), -- and it is not merely being hashed
+  fate        TEXT    NOT NULL DEFAULT '' CHECK (fate IN ('', 'deleted', 'suspect')), -- why the source has dropped it
+  behind_at   INTEGER,          -- since when it has waited for a copy
   PRIMARY KEY (content, batch_no)
 ) STRICT, WITHOUT ROWID;
 

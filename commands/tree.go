@@ -61,6 +61,7 @@ var topCommands = map[string]struct {
 	"daemons":   {archiveGroup, archive.NewDaemonsCommand},
 	"inventory": {archiveGroup, archive.NewInventoryCommand},
 	"copies":    {archiveGroup, archive.NewCopiesCommand},
+	"versions":  {archiveGroup, archive.NewVersionsCommand},
 	"routes":    {archiveGroup, archive.NewRoutesCommand},
 	"jobs":      {archiveGroup, archive.NewJobsCommand},
 	"batches":   {archiveGroup, archive.NewBatchesCommand},

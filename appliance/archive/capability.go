@@ -41,7 +41,15 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAccept, CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
-	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning}
+	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
+	CapFolders, CapVersions}
+
+// CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
+// by file.
+const CapFolders = "content.folders"
+
+// CapVersions gates listing, reading and expiring the old versions that refreshes keep.
+const CapVersions = "content.versions"
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"

@@ -83,3 +83,9 @@ func KeepFreeWarnings(bytes uint64) []string {
 	}
 	return nil
 }
+
+// MaxFolderFiles is the most files of a folder. Without CapFolders it is MaxJobFiles.
+const MaxFolderFiles = 2_000_000
+
+// MaxJobFiles is the most files that one transfer requests.
+const MaxJobFiles = 200_000

@@ -67,6 +67,24 @@ func (v survey) policies(ctx context.Context) error {
 	return err
 }
 
+func (v survey) backlogs(ctx context.Context) error {
+	list, err := v.src.Archive.Policies.Behind(ctx)
+	for _, b := range list {
+		v.add(condition.PolicyBehind, Concern{Key: "behind-" + b.ID.String(), ID: b.ID, Name: b.Name, Count: int64(b.Count), Since: b.Since,
+			Detail: human.Plural(b.Count, "piece of content waits for a copy", "pieces of content wait for a copy")})
+	}
+	return err
+}
+
+func (v survey) unkeptCopies(ctx context.Context) error {
+	list, err := v.src.Archive.Policies.Unkept(ctx)
+	for _, u := range list {
+		v.add(condition.PolicyMissing, Concern{Key: "unkept-" + u.Daemon.String(), ID: u.Daemon, Name: u.Name, Count: u.Copies, Since: u.Since,
+			Detail: "if the server's database was lost, restore its backup, or create the policies again: they adopt the copies"})
+	}
+	return err
+}
+
 func (v survey) batches(ctx context.Context) error {
 	setbacks, err := v.src.Archive.Batches.Setbacks(ctx, v.src.Clock.Now().Add(-overFor), maxConcerns+1)
 	for _, s := range setbacks {

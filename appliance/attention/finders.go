@@ -50,6 +50,8 @@ var finders = []finder{
 	{rows: rows(condition.JobHeld, condition.JobFailed), ask: survey.jobs},
 	{rows: rows(condition.BatchFailed), ask: survey.batches},
 	{rows: rows(condition.PolicyUnmet), ask: survey.policies},
+	{rows: rows(condition.PolicyBehind), ask: survey.backlogs},
+	{rows: rows(condition.PolicyMissing), ask: survey.unkeptCopies},
 	{rows: rows(condition.DaemonOffline, condition.DaemonPaused), ask: survey.daemons},
 	{rows: rows(condition.TorrentClient, condition.ContentRoot), ask: survey.torrentClients},
 	{rows: daemonAlertRows, ask: survey.daemonAlerts},

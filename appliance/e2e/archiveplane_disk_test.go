@@ -150,7 +150,8 @@ func sceneUnreadableSource(r *archiveRig) {
 				return nil
 			})
 		})
-		j := r.await(r.run("films", nil).ID, "failed")
+		copying := map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy_sparse"}} // a link reads nothing
+		j := r.await(r.run("films", map[string]any{"policies": copying}).ID, "failed")
 		r.fails(j, code, "films/bad")
 		if n, _ := j.step("stage"); n != 1 {
 			r.t.Errorf("staged %d times", n)

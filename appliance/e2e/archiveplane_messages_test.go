@@ -121,6 +121,7 @@ func sceneDamagedNeighbour(r *archiveRig) {
 
 func sceneGrowingFile(r *archiveRig) {
 	r.nas.Put("content", "camera/live", []byte("x"))
+	r.nas.Put("content", "camera/still", []byte("x"))
 	id := r.resource(r.nas, "camera")
 	f, err := os.OpenFile(r.nas.Path("content", "camera/live"), os.O_APPEND|os.O_WRONLY, 0)
 	r.must(err)
@@ -132,8 +133,9 @@ func sceneGrowingFile(r *archiveRig) {
 		return nil
 	})
 	r.Eventually("the name of the file", func() bool {
-		_, body := r.Admin("POST", "/daemons/"+r.nas.ID.String()+"/inventory", map[string]any{"scope": "content_tree", "resource": id})
-		return strings.Contains(string(body), "camera/live keeps changing")
+		r.Admin("POST", "/daemons/"+r.nas.ID.String()+"/inventory", map[string]any{"scope": "content_tree", "resource": id})
+		p := r.preview(r.transfer("camera", nil))
+		return p.Error != nil && strings.Contains(p.Error.Message, `"camera/live" (it keeps changing`)
 	})
 }
 

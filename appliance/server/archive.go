@@ -117,6 +117,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"daemon inventory", p.inventory.Run},
 			{"copies", p.copies.Run},
 			{"absent copies", p.copies.RunTraces},
+			{"folder comparisons", p.copies.RunComparisons},
 			{"regular listings", p.copies.RunListings},
 			{"preflights", p.offClock(p.preflight.Run)},
 			{"archive jobs", p.jobs.Run},
@@ -129,6 +130,8 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"overdue scrubs", retentionEvery, p.copies.OrderOverdue},
 			{"preview retention", retentionEvery, p.pruning.Guard(p.preflight.Prune)},
 			{"batch retention", retentionEvery, p.pruning.Guard(p.batches.Prune)},
+			{"comparison retention", retentionEvery, p.copies.Prune},
+			{"version retention", retentionEvery, p.pruning.Guard(p.policies.ExpireVersions)},
 			{"policy item retention", retentionEvery, p.pruning.Guard(p.policies.Prune)},
 			{"daemon command retention", retentionEvery, p.pruning.Guard(p.pruneCommands)},
 		},
@@ -288,6 +291,7 @@ func (p *archiveControl) handleCommands() {
 	}
 	p.commands.Handle(archive.InventoryQuery, p.inventory)
 	p.commands.Handle(archive.ScrubCopies, p.copies)
+	p.commands.Handle(archive.ExpireVersions, p.copies)
 	for _, kind := range []command.Kind{archive.CreateRoute, archive.UpdateRoute, archive.RemoveRoute} {
 		p.commands.Handle(kind, p.routes)
 	}

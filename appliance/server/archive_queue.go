@@ -31,6 +31,7 @@ func (p *archiveControl) buildQueue() {
 		Queue:     p.batches,
 		Inventory: p.inventory,
 		Routes:    p.routes,
+		Copies:    p.copies,
 		Tell:      p.reportUnmet,
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name))

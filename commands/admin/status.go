@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 	"signalbox/appliance/server"
 	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/certs"
 )
@@ -39,7 +41,9 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 			if first.Total > 0 {
 				doc = doc.With("held", first)
 			}
-			err = opts.Print(doc, func() error { return errors.Join(showStatus(opts, s.V), showStatusHeld(opts, first)) })
+			err = opts.Print(doc, func() error {
+				return errors.Join(showStatus(opts, s.V, archiveLine(cmd.Context(), opts, c)), showStatusHeld(opts, first))
+			})
 			if err != nil {
 				return err
 			}
@@ -51,7 +55,7 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 	}
 }
 
-func showStatus(o *cli.Options, s shape.Status) error {
+func showStatus(o *cli.Options, s shape.Status, archive string) error {
 	space, forecast, history := diskFacts(s)
 	backups := backupLine(o, s.Backup)
 	if s.Offsite != nil && s.Offsite.Stopped {
@@ -69,9 +73,22 @@ func showStatus(o *cli.Options, s shape.Status) error {
 		[2]string{"task sessions", fmt.Sprintf("%d WebSocket, %d long-poll", s.Sessions.WS, s.Sessions.LongPoll)},
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},
-		[2]string{"rooms", roomFigures(s)}, [2]string{"room agents", roomLines(s)})
+		[2]string{"rooms", roomFigures(s)}, [2]string{"room agents", roomLines(s)}, [2]string{"archive", archive})
 	outages, failures := shape.SplitConcerns(s.Attention)
 	return errors.Join(err, showHealth(o, s.Projects), showOutages(o, s, outages), showFailing(o, s.Failures, failures))
+}
+
+// archiveLine says how much content is safe; "" if there is none, or the caller may not know.
+func archiveLine(ctx context.Context, o *cli.Options, c *cli.Client) string {
+	var t shape.ContentTotals
+	if c.Get(ctx, "/copies", bind.Values(shape.CopiesQuery{Limit: 1}), &t) != nil || t.Wanted() == 0 {
+		return ""
+	}
+	line := fmt.Sprintf("%d of %d safe, as of %s", t.Counts["safe"], t.Wanted()+t.Unhashed, o.Out.Relative(t.AsOf()))
+	for _, d := range t.Unasked {
+		line += "; " + cli.OneLine(d.Name) + " cannot be asked"
+	}
+	return line
 }
 
 // roomFigures are the rooms and what their files take; "" of a server that does not tell it.

@@ -31,7 +31,7 @@ func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
 	cli.DurationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	cli.DurationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe or still downloading and its daemons respond")
+	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe, kept or still downloading and its daemons respond")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -75,7 +75,10 @@ A verification covers only the files that it read. A copy is "changed" when a fi
 its verification no longer counts. It is "touched" when only an inode or ctime differs: it still counts, but no eviction relies on
 it. Both are read again by a scrub.
 
-Content is "lost" when the files of its last copy are gone. It stays listed until it is back or you dismiss it.
+Content is "lost" when the files of its last copy are gone. It stays listed until it is back or you dismiss it. It is "kept"
+when you have deleted it at a policy's source, and one copy stays.
+
+A folder's copy counts if it has every file intact, whatever else is in it. The reason names the exceptions.
 
 The list uses each daemon's last inventory, which the server renews every archive.inventory_interval. --refresh and --check request
 a new one. A missing inventory is requested automatically.`,
@@ -123,7 +126,7 @@ a new one. A missing inventory is requested automatically.`,
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
 	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", ")+"; corrupt is an alias of rotten")
-	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is neither safe nor still downloading")
+	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is not safe, kept or still downloading")
 	cmd.Flags().BoolVar(&missing, "missing", false, "only content with a copy that is gone, lacks files or is unlisted")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
@@ -139,7 +142,7 @@ func verdictWords() (words []string) {
 
 // passesCheck reports the verdicts that call for no action.
 func passesCheck(verdict string) bool {
-	return verdict == string(copies.Safe) || verdict == string(copies.Downloading)
+	return verdict == string(copies.Safe) || verdict == string(copies.Downloading) || verdict == string(copies.Kept)
 }
 
 // ChosenVerdicts turns --verdict and --unsafe into the verdicts that the API takes.

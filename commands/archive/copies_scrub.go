@@ -215,7 +215,7 @@ func newCopiesMendCommand(opts *cli.Options) *cobra.Command {
 		Use:     "mend CONTENT",
 		Aliases: []string{"repair"},
 		Short:   "Repair a corrupt copy from another copy (alias: repair)",
-		Long: `Repair a corrupt copy from another copy, with a job over a route between the two daemons. The other copy's files are verified
+		Long: `Repair a corrupt copy from another copy, with a job over a route that is created if needed. The other copy's files are verified
 against the recorded digests first. The corrupt files move to the trash and stay there until you remove them. The whole copy
 is verified afterwards.` + confirmLong,
 		Example: `  signalbox copies repair holiday
@@ -237,10 +237,10 @@ is verified afterwards.` + confirmLong,
 					return nil, err
 				}
 				var m shape.MendPreview
-				if err := c.Post(ctx, cli.APIPath("copies", content.V.Key, "mend"), shape.RepairRequest{Daemon: id, From: source}, &m); err != nil {
+				if err := patiently(c).Post(ctx, cli.APIPath("copies", content.V.Key, "mend"), shape.RepairRequest{Daemon: id, From: source}, &m); err != nil {
 					return nil, err
 				}
-				return &jobRequest{mend: m.ID, resource: shape.Named{ID: m.From.ResourceID, Name: content.V.Name},
+				return &jobRequest{begun: m.ID, resource: shape.Named{ID: m.From.ResourceID, Name: content.V.Name},
 					source: shape.Named{ID: m.From.DaemonID, Name: m.From.Daemon}, target: shape.Named{ID: m.Rotten.DaemonID, Name: m.Rotten.Daemon}}, nil
 			})
 		},

@@ -31,7 +31,8 @@ type jobRequest struct {
 	body           shape.NewPreview
 	source, target shape.Named
 	resource       shape.Named
-	mend           string // in place of body: the preview that the server has begun for a mend
+	begun          string // in place of body: the preview that the server has begun for a repair or a restore
+	restore        *shape.RestorePreview
 }
 
 func newJobsPreviewCommand(opts *cli.Options) *cobra.Command {

@@ -111,8 +111,8 @@ const previewPatience = 60 * time.Second
 func preview(ctx context.Context, o *cli.Options, c *cli.Client, r *jobRequest, wait time.Duration) (v cli.Record[shape.Preview], err error) {
 	deadline := time.Now().Add(wait)
 	method, path, body := http.MethodPost, "/job-previews", any(r.body)
-	if r.mend != "" {
-		method, path, body = http.MethodGet, cli.APIPath("job-previews", r.mend), nil
+	if r.begun != "" {
+		method, path, body = http.MethodGet, cli.APIPath("job-previews", r.begun), nil
 	}
 	if o.Stdio.IsTerminal {
 		o.Out.Say("querying the daemons")
@@ -154,7 +154,9 @@ func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 	}
 	q := fmt.Sprintf("Copy %s from %s to %s?", what, r.source.Name, r.target.Name)
 	switch {
-	case r.mend != "":
+	case r.restore != nil:
+		q = versionQuestion(r, v)
+	case r.begun != "":
 		q = mendQuestion(r, v)
 	case s.Refresh != nil:
 		q = fmt.Sprintf("Refresh the copy of %s at %s (%d new, %d changed, %d gone)? Old versions stay in its trash.", r.resource.Name, r.target.Name,
@@ -196,7 +198,10 @@ func plannedTable(o *cli.Options, files []cli.Record[shape.PlannedFile]) error {
 
 // operation is the word that was typed. To the server a refresh is a transfer.
 func (r *jobRequest) operation(v *shape.Preview) string {
-	if r.mend != "" {
+	if r.restore != nil {
+		return "restore"
+	}
+	if r.begun != "" {
 		return "mend"
 	}
 	if r.body.Refresh {
@@ -213,8 +218,11 @@ func showPreview(o *cli.Options, r *jobRequest, v *shape.Preview) error {
 	case "evict":
 		way = r.source.Name + ", kept by " + r.target.Name
 	}
-	return previewFacts(o, [][2]string{{"preview", v.ID}, {"operation", archiveLabel(o, r.operation(v))},
-		{"resource", r.resource.Name}, {"daemons", way}}, v)
+	facts := [][2]string{{"preview", v.ID}, {"operation", archiveLabel(o, r.operation(v))}, {"resource", r.resource.Name}, {"daemons", way}}
+	if r.restore != nil {
+		facts = append(facts, [2]string{"into", restoredInto(r.restore)})
+	}
+	return previewFacts(o, facts, v)
 }
 
 // previewFacts shows what a preview found, below what it is about.

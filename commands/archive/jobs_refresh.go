@@ -18,7 +18,7 @@ func newJobsRefreshCommand(opts *cli.Options, preview bool) *cobra.Command {
 		Use:   "refresh SOURCE RESOURCE TARGET",
 		Short: "Update an existing copy from its source; old versions stay in the target's trash",
 		Long: `Update an existing copy from its source. Only new and changed files are transferred. What is changed or gone at the source goes
-to the target's trash and stays there until you remove it; jobs restore puts it back. Give --root and --dir as for the transfer that
+to the target's trash, where signalbox versions finds it; jobs restore undoes the job. Give --root and --dir as for the transfer that
 made the copy. Torrents cannot be refreshed.` + confirmLong,
 		Example: `  signalbox jobs refresh nas holiday attic
   signalbox jobs refresh nas holiday attic --dir photos --yes --watch --json`,
@@ -49,9 +49,9 @@ func refreshFacts(s *preflight.RefreshSummary, leftOut uint64) [][2]string {
 	case s == nil:
 		return nil
 	case *s == preflight.RefreshSummary{} && leftOut > 0:
-		return [][2]string{{"changes", "none, but what is left out was not compared; a job only verifies the rest"}}
+		return [][2]string{{"changes", "none, but what is left out was not compared"}}
 	case *s == preflight.RefreshSummary{}:
-		return [][2]string{{"changes", "none: the copy is up to date, and a job only verifies it"}}
+		return [][2]string{{"changes", "none: the copy is up to date"}}
 	}
 	amount := func(n, bytes uint64) string { return fmt.Sprintf("%d (%s)", n, sizeText(bytes)) }
 	return [][2]string{{"new", amount(s.New, s.NewBytes)}, {"changed", amount(s.Changed, s.ChangedBytes)}, {"gone", amount(s.Gone, s.GoneBytes)},
@@ -62,6 +62,6 @@ func oldVersionsText(v *shape.OldVersions) string {
 	if v == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s, in the trash of root %s at %s, until you remove them; `signalbox daemon status --config FILE` there shows the path",
+	return fmt.Sprintf("%s, %s, in the trash of root %s at %s, until they expire or you remove them; `signalbox versions list FOLDER` lists them",
 		human.Count(uint64(v.Files), "file"), sizeText(v.Bytes), v.Root, v.Daemon)
 }

@@ -36,7 +36,7 @@ Its items are a batch with the policy's id, so batches pause, order and items wo
   signalbox policies show finished --verdict unmet`,
 	}
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
-		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts), newPoliciesApproveCommand(opts),
+		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts), newPoliciesApproveCommand(opts), newPoliciesRestoreCommand(opts),
 		policyVerb(opts, "disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
 		policyVerb(opts, "retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
 		policyVerb(opts, "forget", "Stop tracking evicted content without an intact copy, and unmet content that the source dropped",
@@ -254,6 +254,9 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 	p := &v.Policy
 	facts := [][2]string{{"policy", p.Name}, {"is", archiveLabel(o, policyState(p))}, {"rule", p.Text}, {"hours", p.Rule.Hours},
 		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
+	if p.Rule.Ignore != nil {
+		facts = append(facts, [2]string{"ignores", strings.Join(*p.Rule.Ignore, "  ")})
+	}
 	for _, w := range v.Work {
 		facts = append(facts, [2]string{"to " + w.Operation,
 			fmt.Sprintf("%s, %s, at %s", human.Count(uint64(w.Items), "resource"), sizeText(w.Bytes),
@@ -267,6 +270,8 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 		step, why := "-", d.Why
 		switch s := d.Step; {
 		case s == nil:
+		case s.RenameTo != "":
+			step = "rename at " + s.Target.Name
 		case s.Operation == "adopt" || s.Operation == "evict":
 			step = s.Operation + " at " + s.Source.Name
 		default:

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -10,24 +11,29 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
 // policyFlags are the flags that say a policy's rule.
 type policyFlags struct {
-	refreshLimit                  string
-	from, keepFree, hours         string
-	selection                     shape.ResourceFilter
-	copies                        int
-	on, to                        []string
-	giveUp, libraryLinks, refresh bool
-	leaveStopped                  bool
-	seeded, retention, every      time.Duration
-	ratio                         float64
-	given                         func(flag string) bool
+	refreshLimit                          string
+	from, keepFree, hours                 string
+	selection                             shape.ResourceFilter
+	copies                                int
+	on, to                                []string
+	ignore                                []string
+	ignoreFile, keepVersions, keepDeleted string
+	options                               *cli.Options
+	giveUp, libraryLinks, refresh         bool
+	leaveStopped                          bool
+	seeded, retention, every              time.Duration
+	ratio                                 float64
+	given                                 func(flag string) bool
 }
 
 // oldPolicyFlags has the earlier spellings of flags, which keep working.
@@ -48,6 +54,11 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
 	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
 	f.StringVar(&r.refreshLimit, "refresh-limit", "", "hold refreshes that remove or replace more of a copy within a week, from 1% to 100% (default 30%)")
+	r.options = opts
+	f.StringArrayVar(&r.ignore, "ignore", nil, "also ignore files inside folders by this gitignore pattern; repeatable; '' empties the list, which starts with system litter")
+	f.StringVar(&r.ignoreFile, "ignore-file", "", "also ignore files by the patterns in this gitignore file; - is stdin")
+	f.StringVar(&r.keepVersions, "keep-versions", "", "how long to keep the files that refreshes replace, such as 90d (default forever)")
+	f.StringVar(&r.keepDeleted, "keep-deleted", "", "how long to keep the last version of a deleted file, such as 365d (default forever)")
 	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
@@ -79,6 +90,9 @@ func (r *policyFlags) apply(ctx context.Context, c *cli.Client, rule *shape.Poli
 		rule.Copies = r.copies
 	}
 	if err := r.applyRefresh(rule); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.applyIgnore(rule), r.applyRetention(rule)); err != nil {
 		return err
 	}
 	if r.given("leave-stopped") {
@@ -136,6 +150,61 @@ func (r *policyFlags) applyRefresh(rule *shape.PolicyRule) error {
 		return cli.Usagef("--refresh-limit is for a policy that refreshes its copies; add --refresh")
 	}
 	rule.RefreshLimitPercent = percent
+	return nil
+}
+
+// applyIgnore adds to the patterns. A rule that has no source yet is a new one.
+func (r *policyFlags) applyIgnore(rule *shape.PolicyRule) error {
+	if !r.given("ignore") && !r.given("ignore-file") {
+		return nil
+	}
+	list, more := optional.Value(rule.Ignore), r.ignore
+	if rule.Source == "" {
+		list = folder.LitterPatterns()
+	}
+	if slices.Contains(more, "") {
+		list = nil
+	}
+	if r.given("ignore-file") {
+		text, err := r.options.ReadText("--ignore-file", r.ignoreFile, 1<<20)
+		if err != nil {
+			return err
+		}
+		more = append(more, strings.FieldsFunc(text, func(c rune) bool { return c == '\n' || c == '\r' })...)
+	}
+	for _, pattern := range more {
+		if strings.TrimSpace(pattern) != "" && pattern[0] != '#' { // the last pattern that matches decides, so a repeated one moves to the end
+			list = append(slices.DeleteFunc(list, func(p string) bool { return p == pattern }), pattern)
+		}
+	}
+	rule.Ignore = new(append([]string{}, list...))
+	return nil
+}
+
+func (r *policyFlags) applyRetention(rule *shape.PolicyRule) error {
+	if !rule.Refresh {
+		rule.KeepVersionsSeconds, rule.KeepDeletedSeconds = 0, 0
+	}
+	for _, f := range []struct {
+		name, text string
+		into       *int64
+	}{{"keep-versions", r.keepVersions, &rule.KeepVersionsSeconds}, {"keep-deleted", r.keepDeleted, &rule.KeepDeletedSeconds}} {
+		d, err := cli.ParseDuration(f.text)
+		switch {
+		case !r.given(f.name):
+		case f.text == "" || strings.EqualFold(f.text, "forever"):
+			*f.into = 0
+		case err != nil || d < 24*time.Hour:
+			return cli.Usagef("--%s: must be at least 1d, or forever; got %q", f.name, f.text)
+		case !rule.Refresh:
+			return cli.Usagef("--%s is for a policy that refreshes its copies; add --refresh", f.name)
+		default:
+			*f.into = int64(d / time.Second)
+		}
+	}
+	if versions, deleted := rule.KeepVersionsSeconds, rule.KeepDeletedSeconds; deleted != 0 && (versions == 0 || deleted < versions) {
+		return cli.Usagef("--keep-deleted: needs --keep-versions, and must be at least as long")
+	}
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
 	ways "signalbox/appliance/archive/control/route"
@@ -36,8 +37,8 @@ func copyRoutes() []route {
 				"was. 409 if nothing is corrupt or it cannot be an edit, 503 if the daemon is offline."},
 		route{at: "POST /copies/{key}/mend", id: "previewRepair",
 			op: withBody[shape.RepairRequest, shape.MendPreview]((*API).previewMend), status: 202,
-			about: "Preview the repair of a corrupt copy. Nothing changes until the preview is started as a job. 409 if nothing is " +
-				"corrupt, or there is no other copy or no route."},
+			about: "Preview the repair of a corrupt copy, and create its route if there is none. No file changes until the preview is " +
+				"started as a job. 409 if nothing is corrupt, or there is no other copy."},
 	)
 }
 
@@ -117,9 +118,14 @@ func (a *API) previewMend(c *call, in shape.RepairRequest) (out shape.MendPrevie
 	if err != nil {
 		return out, err
 	}
-	m, over, err := routeToMend(mends, routes)
-	if err != nil {
-		return out, err
+	m, over := routeToMend(mends, routes)
+	if over == uuid.Nil {
+		machine := func(x *copies.Copy) *batch.Machine {
+			return &batch.Machine{No: x.DaemonNo, ID: x.DaemonID, Name: x.Daemon}
+		}
+		if over, err = a.awaitRoute(c, machine(m.Good), machine(m.Rotten)); err != nil {
+			return out, err
+		}
 	}
 	id, err := a.Archive.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), mendRequest(m, over), nil, by(c).Principal)
 	if err != nil {
@@ -133,19 +139,18 @@ func (a *API) previewMend(c *call, in shape.RepairRequest) (out shape.MendPrevie
 }
 
 // routeToMend takes the first source with a route that is ready, or else with any: its preview then says what is wrong.
-func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUID, error) {
+// The route is uuid.Nil if no source has one.
+func routeToMend(mends []copies.Mend, routes []ways.View) (copies.Mend, uuid.UUID) {
 	for _, ready := range []bool{true, false} {
 		for _, m := range mends {
 			for i := range routes {
 				if r := &routes[i]; r.Source.Ref.ID == m.Good.DaemonID && r.Target.Ref.ID == m.Rotten.DaemonID && r.Verdict.Ready == ready {
-					return m, r.ID, nil
+					return m, r.ID
 				}
 			}
 		}
 	}
-	return copies.Mend{}, uuid.Nil, fault.New(fault.Conflict,
-		"no route leads from %[1]s to %[2]s; create one: `signalbox routes create %[1]s-to-%[2]s --from %[1]s --to %[2]s`",
-		mends[0].Good.Daemon, mends[0].Rotten.Daemon)
+	return mends[0], uuid.Nil
 }
 
 // mendRequest copies, for a link would tie the mended file to the good one.
@@ -158,7 +163,7 @@ func mendRequest(m copies.Mend, over uuid.UUID) job.Request {
 
 func showContent(c *copies.Content) shape.Content {
 	return shape.Content{Key: c.Key, Name: c.Name, Identity: showIdentity(c.Identity), Bytes: c.Bytes, Files: c.Files, Verdict: string(c.Verdict),
-		Absent: each(c.Absent, showAbsentCopy), Qualifier: c.Qualifier,
+		Absent: each(c.Absent, showAbsentCopy), Qualifier: c.Qualifier, NotCopied: c.Skipped(),
 		Partial: c.Partial, Reason: c.Reason, Independent: c.Independent(), Copies: showCopies(c.Copies), Pairs: each(c.Pairs, func(p *copies.Pair) shape.CopyPair {
 			return shape.CopyPair{A: p.A, B: p.B, SharesBytes: string(p.Bytes), SharesDisk: string(p.Disk)}
 		})}

@@ -66,6 +66,10 @@ func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
 	r := policy.Rule{Source: in.Source.ID(), Selection: selection(shape.BatchSelection(in.Select), "rule.select", checks),
 		Copies: in.Copies, On: each(in.On, place), To: each(in.To, place), Refresh: in.Refresh, KeepFree: uint64(in.KeepFreeBytes),
 		LeaveStopped: in.LeaveStopped, Hours: in.Hours, Every: duration(in.EverySeconds), RefreshLimit: in.RefreshLimitPercent}
+	r.KeepVersions, r.KeepDeleted = duration(in.KeepVersionsSeconds), duration(in.KeepDeletedSeconds)
+	if in.Ignore != nil {
+		r.Ignore = texts(*in.Ignore)
+	}
 	if g := in.GiveUp; g != nil {
 		r.GiveUp = &policy.GiveUp{Seeded: duration(g.SeededSeconds), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
 		if g.RetentionSeconds != nil {
@@ -83,6 +87,10 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 	out := shape.PolicyRule{Source: shape.UUID(r.Source.String()), Copies: r.Copies, On: each(r.On, places), To: each(r.To, places),
 		Refresh: r.Refresh, LeaveStopped: r.LeaveStopped, KeepFreeBytes: int64(r.KeepFree), Hours: r.Hours, EverySeconds: int64(r.Every / time.Second)}
 	out.RefreshLimitPercent = r.RefreshLimit
+	out.KeepVersionsSeconds, out.KeepDeletedSeconds = int64(r.KeepVersions/time.Second), int64(r.KeepDeleted/time.Second)
+	if len(r.Ignore) > 0 {
+		out.Ignore = &r.Ignore
+	}
 	s := r.Selection
 	out.Select.ResourceFilter = shape.ResourceFilter{All: s.All, Labels: s.Labels, Categories: s.Categories, Paths: s.Paths, Trackers: s.Trackers,
 		Exclude: s.Exclude}
@@ -134,7 +142,10 @@ func ruleForAudit(r *policy.Rule) any {
 		return rule
 	}
 	selected, _ := json.Marshal(rule.Select)
-	rule.Select = shape.PolicySelection{}
+	if rule.Ignore != nil {
+		selected, _ = json.Marshal([]any{rule.Select, rule.Ignore})
+	}
+	rule.Select, rule.Ignore = shape.PolicySelection{}, nil
 	return struct {
 		shape.PolicyRule
 		SelectSHA256 string `json:"select_sha256"`
@@ -244,7 +255,11 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 			i, out.Work = len(out.Work), append(out.Work, work)
 		}
 		out.Work[i].Items++
-		out.Work[i].Bytes += d.Bytes - d.Step.Shared
+		if d.Step.Updates() {
+			out.Work[i].Bytes += d.Step.Bytes
+		} else {
+			out.Work[i].Bytes += d.Bytes - d.Step.Shared
+		}
 	}
 	return out
 }
@@ -257,7 +272,7 @@ func showDecision(d *policy.Decision) shape.PolicyDecision {
 	}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),
-			Reason: s.Request.Origin.Reason}
+			Reason: s.Request.Origin.Reason, RenameTo: s.Request.RenameTo}
 	}
 	return out
 }

@@ -69,6 +69,10 @@ func (a *API) ensureRoute(c *call, source, target *batch.Machine) (id uuid.UUID,
 		n.Name = fmt.Sprintf("%s-%d", stem, i)
 	}
 	a.Archive.learnRoots(c.Context(), n)
-	id, err = a.Archive.Routes.Create(a.audited(c, "route.create", "route", map[string]any{"name": n.Name, "policy": c.PathValue("id")}), n)
+	meta := map[string]any{"name": n.Name}
+	if policy := c.PathValue("id"); policy != "" {
+		meta["policy"] = policy
+	}
+	id, err = a.Archive.Routes.Create(a.audited(c, "route.create", "route", meta), n)
 	return id, err == nil, err
 }

@@ -14,6 +14,8 @@ import (
 func copyRoutes() []route {
 	return []route{
 		show("/copies", copiesPage),
+		show("/versions", versionsPage),
+		archiveDialog("/versions/restore", restoreVersionForm),
 		show("/scrubs", scrubsPage),
 		archiveDialog("/scrubs/new", scrubAllForm),
 		show("/copies/{key}", contentPage),
@@ -26,7 +28,7 @@ func copyRoutes() []route {
 }
 
 // copyVerdicts are in the order of their danger.
-var copyVerdicts = []string{"lost", "rotten", "unlisted", "incomplete", "single", "shared", "unread", "unproven", "downloading", "safe"}
+var copyVerdicts = []string{"lost", "rotten", "unlisted", "incomplete", "single", "shared", "unread", "unproven", "downloading", "kept", "safe"}
 
 type contentList struct {
 	Filters filters
@@ -76,9 +78,12 @@ func copiesPage(v *visit) (*page, error) {
 		return p, nil
 	}
 	p.Tabs = v.countTabs("verdict", copyVerdicts, func(verdict string) int { return l.Counts[verdict] })
-	p.Lead = number(l.Counts["safe"]) + " of " + count(all-l.Counts["downloading"], "piece") + " of content safe."
+	p.Lead = number(l.Counts["safe"]) + " of " + count(l.Wanted(), "piece") + " of content safe."
 	if n := l.Counts["downloading"]; n > 0 {
 		p.Lead += " " + count(n, "more is", "more are") + " still downloading."
+	}
+	if n := l.Counts["kept"]; n > 0 {
+		p.Lead += " " + count(n, "more was", "more were") + " deleted at the source, and kept."
 	}
 	if n := l.Counts["lost"]; n > 0 {
 		p.Lead += " " + count(n, "is", "are") + " lost."
@@ -138,7 +143,11 @@ func contentPage(v *visit) (*page, error) {
 	if len(daemons) > 1 {
 		actions = append(actions, action{Label: "Evict one copy…", Icon: "trash-2", URL: here + "/give-up"})
 	}
-	return &page{View: "content", Title: c.Name, State: c.Label(), Live: true, Actions: v.ifOperates(actions...),
+	actions = v.ifOperates(actions...)
+	if strings.HasPrefix(c.Key, "tree:") && len(c.Copies) > 0 {
+		actions = append(actions, action{Label: "Versions", URL: query(v.url("versions"), "path", c.Name)})
+	}
+	return &page{View: "content", Title: c.Name, State: c.Label(), Live: true, Actions: actions,
 		Lead:   count(len(c.Copies), "copy", "copies") + " on " + count(len(daemons), "daemon") + ". " + size(c.Bytes) + " in " + count(c.Files, "file") + ".",
 		Crumbs: []link{{Label: "Copies", URL: v.url("copies")}}, CLI: cli("copies", "show", c.Key),
 		Data: struct {

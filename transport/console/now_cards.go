@@ -108,8 +108,26 @@ func (g *goingOn) archive(v *visit, a *shape.ArchiveSummary) error {
 	if jobs.NextCursor == nil { // the running jobs may be on any page
 		card.Meaning = jobsPace(jobs.Items)
 	}
+	var content shape.ContentPage
+	if err := v.get(apiQuery("/copies", shape.CopiesQuery{Limit: 1}), &content); err != nil {
+		return err
+	}
+	if content.Wanted() > 0 {
+		g.Cards = append(g.Cards, safeCard(v, &content.ContentTotals))
+	}
 	g.Cards = append(g.Cards, daemons, card)
 	return nil
+}
+
+func safeCard(v *visit, t *shape.ContentTotals) nowCard {
+	card := nowCard{ID: "safe", Label: "Safe content", URL: v.url("copies"), Value: number(t.Counts["safe"]) + " of " + number(t.Wanted()+t.Unhashed)}
+	if at := t.AsOf(); at != nil {
+		card.Meaning = "as of " + at.Std().UTC().Format("2006-01-02 15:04 UTC")
+	}
+	if n := len(t.Unasked); n > 0 {
+		card.Alarm = count(n, "daemon") + " cannot be asked"
+	}
+	return card
 }
 
 // jobsPace says how far the running jobs are. A rate is known only for the step at hand, so the estimate goes no further.

@@ -5,9 +5,12 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -17,7 +20,7 @@ func policyEditor(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := shape.ArchivePolicy{Rule: shape.PolicyRule{Copies: 2}}
+	p := shape.ArchivePolicy{Rule: shape.PolicyRule{Copies: 2, Ignore: new(folder.LitterPatterns())}}
 	f := &form{Title: "New policy", Cancel: v.url("policies"), Fields: []field{{Name: "name", Label: "Name", Placeholder: "finished", Required: true}},
 		Text: []string{"The routes that it needs are created, and you see its dry run. Nothing is copied until you enable it."}}
 	method, at := http.MethodPost, "/archive/policies"
@@ -96,6 +99,12 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.refresh", Label: labelRefreshCopies, Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
 			{Name: "rule.refresh_limit_percent", Label: "Hold updates above this percentage", Kind: "number", Placeholder: "30", Value: limit,
 				Help: "Updates that remove or replace more of a copy within a week wait for your approval.", Advanced: true},
+			{Name: "rule.keep_versions_seconds", Label: "Keep replaced files for", Help: "Such as 90d. Leave empty to keep them forever.",
+				Value: span(r.KeepVersionsSeconds), Advanced: true},
+			{Name: "rule.keep_deleted_seconds", Label: "Keep deleted files for", Help: "Such as 365d. Leave empty to keep their last version forever.",
+				Value: span(r.KeepDeletedSeconds), Advanced: true},
+			{Name: "rule.ignore", Label: "Ignore these files inside folders", Kind: "textarea", Help: "One pattern per line, as in a .gitignore file.",
+				Value: strings.Join(optional.Value(r.Ignore), "\n"), Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
 			{Name: "rule.every_seconds", Label: "Refresh inventory every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
@@ -118,8 +127,12 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 		On: places("rule.on", was.On), To: places("rule.to", was.To),
 		Refresh: v.value("rule.refresh") != "", KeepFreeBytes: a.bytes("rule.keep_free_bytes", input.Size), Hours: v.value("rule.hours"),
 		EverySeconds: a.seconds("rule.every_seconds"), LeaveStopped: v.value("rule.leave_stopped") != ""}
-	if r.Refresh || !was.Refresh { // turning refreshes off drops their limit
+	if r.Refresh || !was.Refresh { // turning refreshes off drops their settings
 		r.RefreshLimitPercent = a.whole("rule.refresh_limit_percent")
+		r.KeepVersionsSeconds, r.KeepDeletedSeconds = a.seconds("rule.keep_versions_seconds"), a.seconds("rule.keep_deleted_seconds")
+	}
+	if v.PostForm.Has("rule.ignore") {
+		r.Ignore = new(append([]string{}, v.lineValues("rule.ignore")...))
 	}
 	if r.Refresh && r.RefreshLimitPercent == 0 && v.value("rule.refresh_limit_percent") != "" {
 		return r, fault.Field("rule.refresh_limit_percent", "must be 1 to 100")

@@ -440,7 +440,10 @@ type ContentTree struct {
 	// Absent unless the files of a torrent are shared with other torrents or a trash; only with content.groups.
 	Group *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
 	// What a plain tree is stored on; only with content.disks.
-	Disks         *Disks `protobuf:"bytes,60,opt,name=disks,proto3" json:"disks,omitempty"`
+	Disks *Disks `protobuf:"bytes,60,opt,name=disks,proto3" json:"disks,omitempty"`
+	// Equal for plain trees with equal entries, so that control need not fetch them again: empty or 64 lowercase hex digits. Only
+	// with content.folders.
+	EntriesSha256 string `protobuf:"bytes,61,opt,name=entries_sha256,json=entriesSha256,proto3" json:"entries_sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +588,13 @@ func (x *ContentTree) GetDisks() *Disks {
 		return x.Disks
 	}
 	return nil
+}
+
+func (x *ContentTree) GetEntriesSha256() string {
+	if x != nil {
+		return x.EntriesSha256
+	}
+	return ""
 }
 
 // Disks lets control tell a replaced or unmounted disk from deleted files.
@@ -1936,7 +1946,7 @@ type InventoryQuery struct {
 	Scope InventoryScope `protobuf:"varint,2,opt,name=scope,proto3,enum=archive_control.v1.InventoryScope" json:"scope,omitempty"`
 	// Why it is asked; required.
 	Purpose InventoryPurpose `protobuf:"varint,3,opt,name=purpose,proto3,enum=archive_control.v1.InventoryPurpose" json:"purpose,omitempty"`
-	// Exactly one for CONTENT_TREE, at most 1000 otherwise.
+	// Exactly one for CONTENT_TREE and VERSIONS, at most 1000 otherwise.
 	ResourceIds []string `protobuf:"bytes,4,rep,name=resource_ids,json=resourceIds,proto3" json:"resource_ids,omitempty"`
 	// For RESOURCES only.
 	Filter *ResourceFilter `protobuf:"bytes,5,opt,name=filter,proto3" json:"filter,omitempty"`
@@ -1949,7 +1959,9 @@ type InventoryQuery struct {
 	// For CONTENT_TREE only: revision the content must have, empty for any.
 	ExpectedContentRevision string `protobuf:"bytes,9,opt,name=expected_content_revision,json=expectedContentRevision,proto3" json:"expected_content_revision,omitempty"`
 	// None, or one for each of resource_ids: what to look for on disk. Only for a client that announces inventory.trace.
-	Footprints    []*Footprint `protobuf:"bytes,50,rep,name=footprints,proto3" json:"footprints,omitempty"`
+	Footprints []*Footprint `protobuf:"bytes,50,rep,name=footprints,proto3" json:"footprints,omitempty"`
+	// For VERSIONS only: the file or directory to list, as in FileEntry; empty for the whole folder.
+	Path          string `protobuf:"bytes,60,opt,name=path,proto3" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2052,6 +2064,13 @@ func (x *InventoryQuery) GetFootprints() []*Footprint {
 		return x.Footprints
 	}
 	return nil
+}
+
+func (x *InventoryQuery) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
 }
 
 // ResourceFilter selects resources. An empty field selects all.
@@ -2171,6 +2190,7 @@ type InventoryChunk struct {
 	//	*InventoryChunk_Jobs
 	//	*InventoryChunk_Routes
 	//	*InventoryChunk_Storage
+	//	*InventoryChunk_Versions
 	Content       isInventoryChunk_Content `protobuf_oneof:"content"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2335,6 +2355,15 @@ func (x *InventoryChunk) GetStorage() *StorageList {
 	return nil
 }
 
+func (x *InventoryChunk) GetVersions() *VersionList {
+	if x != nil {
+		if x, ok := x.Content.(*InventoryChunk_Versions); ok {
+			return x.Versions
+		}
+	}
+	return nil
+}
+
 type isInventoryChunk_Content interface {
 	isInventoryChunk_Content()
 }
@@ -2364,6 +2393,11 @@ type InventoryChunk_Storage struct {
 	Storage *StorageList `protobuf:"bytes,20,opt,name=storage,proto3,oneof"`
 }
 
+type InventoryChunk_Versions struct {
+	// For VERSIONS.
+	Versions *VersionList `protobuf:"bytes,21,opt,name=versions,proto3,oneof"`
+}
+
 func (*InventoryChunk_Resources) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_ContentTree) isInventoryChunk_Content() {}
@@ -2373,6 +2407,8 @@ func (*InventoryChunk_Jobs) isInventoryChunk_Content() {}
 func (*InventoryChunk_Routes) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_Storage) isInventoryChunk_Content() {}
+
+func (*InventoryChunk_Versions) isInventoryChunk_Content() {}
 
 // Unhashed is content without a torrent that has no identity yet, because the client has still to read it.
 type Unhashed struct {
@@ -2763,7 +2799,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\a\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\a\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -2799,7 +2835,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
-	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xaa\x06\n" +
+	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xd1\x06\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -2818,7 +2854,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x0eshape_revision\x18\r \x01(\tR\rshapeRevision\x12(\n" +
 	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimit\x123\n" +
 	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12/\n" +
-	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disksJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disks\x12%\n" +
+	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256J\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x05Disks\x12\x1b\n" +
 	"\troot_mark\x18\x01 \x01(\tR\brootMark\x12)\n" +
 	"\x10root_fingerprint\x18\x02 \x01(\tR\x0frootFingerprint\x12\x16\n" +
@@ -2955,7 +2992,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xf0\x03\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\x84\x04\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -2969,7 +3006,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x19expected_content_revision\x18\t \x01(\tR\x17expectedContentRevision\x12=\n" +
 	"\n" +
 	"footprints\x182 \x03(\v2\x1d.archive_control.v1.FootprintR\n" +
-	"footprintsJ\x06\b\x84\a\x10\xe8\a\"\xf2\x01\n" +
+	"footprints\x12\x12\n" +
+	"\x04path\x18< \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\a\"\xf2\x01\n" +
 	"\x0eResourceFilter\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1e\n" +
 	"\n" +
@@ -2977,7 +3015,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"categories\x128\n" +
 	"\x06states\x18\x03 \x03(\x0e2 .archive_control.v1.BackendStateR\x06states\x12(\n" +
 	"\x10content_root_ids\x18\x04 \x03(\tR\x0econtentRootIds\x12@\n" +
-	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\x8e\x06\n" +
+	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xcd\x06\n" +
 	"\x0eInventoryChunk\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x12\x1d\n" +
 	"\n" +
@@ -2999,7 +3037,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\fcontent_tree\x18\x11 \x01(\v2#.archive_control.v1.ContentTreePartH\x00R\vcontentTree\x127\n" +
 	"\x04jobs\x18\x12 \x01(\v2!.archive_control.v1.JobCursorListH\x00R\x04jobs\x12?\n" +
 	"\x06routes\x18\x13 \x01(\v2%.archive_control.v1.RouteSnapshotListH\x00R\x06routes\x12;\n" +
-	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorageB\t\n" +
+	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorage\x12=\n" +
+	"\bversions\x18\x15 \x01(\v2\x1f.archive_control.v1.VersionListH\x00R\bversionsB\t\n" +
 	"\acontentJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\bUnhashed\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12B\n" +
@@ -3090,8 +3129,9 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(InventoryScope)(0),           // 39: archive_control.v1.InventoryScope
 	(InventoryPurpose)(0),         // 40: archive_control.v1.InventoryPurpose
 	(*ResourceIdentity)(nil),      // 41: archive_control.v1.ResourceIdentity
-	(*JobCursor)(nil),             // 42: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 43: archive_control.v1.RouteSnapshot
+	(*VersionList)(nil),           // 42: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 43: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 44: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	26, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
@@ -3139,18 +3179,19 @@ var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	23, // 42: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
 	24, // 43: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
 	25, // 44: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	20, // 45: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	9,  // 46: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 47: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 48: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	42, // 49: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	43, // 50: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	14, // 51: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	42, // 45: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	20, // 46: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	9,  // 47: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 48: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 49: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	43, // 50: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	44, // 51: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	14, // 52: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3162,12 +3203,14 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
+	file_archive_control_v1_versions_proto_init()
 	file_archive_control_v1_inventory_proto_msgTypes[16].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
 		(*InventoryChunk_Routes)(nil),
 		(*InventoryChunk_Storage)(nil),
+		(*InventoryChunk_Versions)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -209,8 +209,15 @@ type TreePlan struct {
 	// Only for an EVICT that gives up empty directories: control's digest of the directories of the copy, which it compares
 	// before PURGE. 64 lowercase hex digits, or empty.
 	KeptDirectoriesSha256 string `protobuf:"bytes,4,opt,name=kept_directories_sha256,json=keptDirectoriesSha256,proto3" json:"kept_directories_sha256,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// A TRANSFER of a folder that is in use: it goes by the trees of its preview, omits the requested files that have changed since,
+	// and ignores changes of other files. This and the following fields need content.folders.
+	Live bool `protobuf:"varint,60,opt,name=live,proto3" json:"live,omitempty"`
+	// Directories of the source that all_directories does not include, with all below them.
+	IgnoredDirectories *IndexSet `protobuf:"bytes,61,opt,name=ignored_directories,json=ignoredDirectories,proto3" json:"ignored_directories,omitempty"`
+	// Makes an ADOPT give the folder this name, in the same directory, instead of reading it. One path component.
+	RenameTo      string `protobuf:"bytes,62,opt,name=rename_to,json=renameTo,proto3" json:"rename_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TreePlan) Reset() {
@@ -267,6 +274,27 @@ func (x *TreePlan) GetRefresh() *Refresh {
 func (x *TreePlan) GetKeptDirectoriesSha256() string {
 	if x != nil {
 		return x.KeptDirectoriesSha256
+	}
+	return ""
+}
+
+func (x *TreePlan) GetLive() bool {
+	if x != nil {
+		return x.Live
+	}
+	return false
+}
+
+func (x *TreePlan) GetIgnoredDirectories() *IndexSet {
+	if x != nil {
+		return x.IgnoredDirectories
+	}
+	return nil
+}
+
+func (x *TreePlan) GetRenameTo() string {
+	if x != nil {
+		return x.RenameTo
 	}
 	return ""
 }
@@ -1449,8 +1477,10 @@ type StageEvidence struct {
 	Methods map[string]uint32 `protobuf:"bytes,7,rep,name=methods,proto3" json:"methods,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Revision of the content that was staged: 64 lowercase hex digits.
 	ContentRevision string `protobuf:"bytes,8,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Requested files that a live job has omitted.
+	OmittedFiles  uint32 `protobuf:"varint,60,opt,name=omitted_files,json=omittedFiles,proto3" json:"omitted_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StageEvidence) Reset() {
@@ -1537,6 +1567,13 @@ func (x *StageEvidence) GetContentRevision() string {
 		return x.ContentRevision
 	}
 	return ""
+}
+
+func (x *StageEvidence) GetOmittedFiles() uint32 {
+	if x != nil {
+		return x.OmittedFiles
+	}
+	return 0
 }
 
 // TransferEvidence proves that a job directory arrived.
@@ -2534,12 +2571,15 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12=\n" +
 	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\beviction\x120\n" +
-	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\xde\x01\n" +
+	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\xde\x02\n" +
 	"\bTreePlan\x122\n" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
 	"\arefresh\x18\x03 \x01(\v2\x1b.archive_control.v1.RefreshR\arefresh\x126\n" +
-	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256J\x06\b\x84\a\x10\xe8\a\"\xc4\x02\n" +
+	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256\x12\x12\n" +
+	"\x04live\x18< \x01(\bR\x04live\x12M\n" +
+	"\x13ignored_directories\x18= \x01(\v2\x1c.archive_control.v1.IndexSetR\x12ignoredDirectories\x12\x1b\n" +
+	"\trename_to\x18> \x01(\tR\brenameToJ\x06\b\x84\a\x10\xe8\a\"\xc4\x02\n" +
 	"\aRefresh\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12)\n" +
@@ -2633,7 +2673,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x05purge\x18\x16 \x01(\v2!.archive_control.v1.PurgeEvidenceH\x00R\x05purge\x12?\n" +
 	"\arestore\x18\x17 \x01(\v2#.archive_control.v1.RestoreEvidenceH\x00R\arestoreB\n" +
 	"\n" +
-	"\bevidenceJ\x06\b\x84\a\x10\xe8\a\"\xc2\x03\n" +
+	"\bevidenceJ\x06\b\x84\a\x10\xe8\a\"\xe7\x03\n" +
 	"\rStageEvidence\x12\x17\n" +
 	"\ajob_dir\x18\x01 \x01(\tR\x06jobDir\x12'\n" +
 	"\x0fmanifest_sha256\x18\x02 \x01(\tR\x0emanifestSha256\x12%\n" +
@@ -2642,7 +2682,8 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x15payload_logical_bytes\x18\x05 \x01(\x04R\x13payloadLogicalBytes\x126\n" +
 	"\x17payload_allocated_bytes\x18\x06 \x01(\x04R\x15payloadAllocatedBytes\x12H\n" +
 	"\amethods\x18\a \x03(\v2..archive_control.v1.StageEvidence.MethodsEntryR\amethods\x12)\n" +
-	"\x10content_revision\x18\b \x01(\tR\x0fcontentRevision\x1a:\n" +
+	"\x10content_revision\x18\b \x01(\tR\x0fcontentRevision\x12#\n" +
+	"\romitted_files\x18< \x01(\rR\fomittedFiles\x1a:\n" +
 	"\fMethodsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01J\x06\b\x84\a\x10\xe8\a\"\xe7\x01\n" +
@@ -2822,66 +2863,67 @@ var file_archive_control_v1_job_proto_depIdxs = []int32{
 	3,  // 7: archive_control.v1.JobDefinition.eviction:type_name -> archive_control.v1.EvictionBasis
 	1,  // 8: archive_control.v1.JobDefinition.tree:type_name -> archive_control.v1.TreePlan
 	2,  // 9: archive_control.v1.TreePlan.refresh:type_name -> archive_control.v1.Refresh
-	4,  // 10: archive_control.v1.Refresh.retired:type_name -> archive_control.v1.IndexSet
-	30, // 11: archive_control.v1.Refresh.mends:type_name -> archive_control.v1.FileFinding
-	4,  // 12: archive_control.v1.Refresh.in_place:type_name -> archive_control.v1.IndexSet
-	18, // 13: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
-	31, // 14: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
-	5,  // 15: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
-	4,  // 16: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
-	32, // 17: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
-	7,  // 18: archive_control.v1.TargetBaseline.group:type_name -> archive_control.v1.GroupMember
-	7,  // 19: archive_control.v1.TargetBaseline.held_by:type_name -> archive_control.v1.GroupMember
-	8,  // 20: archive_control.v1.GroupMember.files:type_name -> archive_control.v1.SharedFiles
-	33, // 21: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
-	34, // 22: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
-	35, // 23: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
-	36, // 24: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
-	37, // 25: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
-	38, // 26: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
-	38, // 27: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
-	39, // 28: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
-	40, // 29: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
-	31, // 30: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
-	41, // 31: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
-	42, // 32: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
-	43, // 33: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
-	44, // 34: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
-	45, // 35: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
-	46, // 36: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
-	13, // 37: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
-	29, // 38: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
-	14, // 39: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
-	15, // 40: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
-	16, // 41: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
-	17, // 42: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
-	18, // 43: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
-	19, // 44: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
-	20, // 45: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
-	21, // 46: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
-	25, // 47: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
-	26, // 48: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
-	36, // 49: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
-	34, // 50: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
-	29, // 51: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
-	28, // 52: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
-	29, // 53: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
-	47, // 54: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
-	29, // 55: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
-	48, // 56: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
-	11, // 57: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
-	23, // 58: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
-	13, // 59: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
-	24, // 60: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
-	46, // 61: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
-	49, // 62: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
-	50, // 63: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
-	43, // 64: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	4,  // 10: archive_control.v1.TreePlan.ignored_directories:type_name -> archive_control.v1.IndexSet
+	4,  // 11: archive_control.v1.Refresh.retired:type_name -> archive_control.v1.IndexSet
+	30, // 12: archive_control.v1.Refresh.mends:type_name -> archive_control.v1.FileFinding
+	4,  // 13: archive_control.v1.Refresh.in_place:type_name -> archive_control.v1.IndexSet
+	18, // 14: archive_control.v1.EvictionBasis.target_commit:type_name -> archive_control.v1.CommitEvidence
+	31, // 15: archive_control.v1.EvictionBasis.max_verify_age:type_name -> google.protobuf.Duration
+	5,  // 16: archive_control.v1.IndexSet.ranges:type_name -> archive_control.v1.IndexRange
+	4,  // 17: archive_control.v1.TargetBaseline.present:type_name -> archive_control.v1.IndexSet
+	32, // 18: archive_control.v1.TargetBaseline.filesystem_profile:type_name -> archive_control.v1.FilesystemProfile
+	7,  // 19: archive_control.v1.TargetBaseline.group:type_name -> archive_control.v1.GroupMember
+	7,  // 20: archive_control.v1.TargetBaseline.held_by:type_name -> archive_control.v1.GroupMember
+	8,  // 21: archive_control.v1.GroupMember.files:type_name -> archive_control.v1.SharedFiles
+	33, // 22: archive_control.v1.Destination.share_limits:type_name -> archive_control.v1.ShareLimits
+	34, // 23: archive_control.v1.JobPolicies.verify_level:type_name -> archive_control.v1.VerifyLevel
+	35, // 24: archive_control.v1.JobPolicies.sparse_policy:type_name -> archive_control.v1.SparsePolicy
+	36, // 25: archive_control.v1.JobPolicies.partfile_mode:type_name -> archive_control.v1.PartfileMode
+	37, // 26: archive_control.v1.JobPolicies.conflict_policy:type_name -> archive_control.v1.ConflictPolicy
+	38, // 27: archive_control.v1.JobPolicies.stage_methods:type_name -> archive_control.v1.MaterializeMethod
+	38, // 28: archive_control.v1.JobPolicies.materialize_methods:type_name -> archive_control.v1.MaterializeMethod
+	39, // 29: archive_control.v1.JobPolicies.quiesce:type_name -> archive_control.v1.QuiescePolicy
+	40, // 30: archive_control.v1.JobPolicies.activation:type_name -> archive_control.v1.ActivationPolicy
+	31, // 31: archive_control.v1.JobPolicies.trash_retention:type_name -> google.protobuf.Duration
+	41, // 32: archive_control.v1.JobPolicies.cleanup:type_name -> archive_control.v1.CleanupPolicy
+	42, // 33: archive_control.v1.JobEvent.kind:type_name -> archive_control.v1.JobEventKind
+	43, // 34: archive_control.v1.JobEvent.step:type_name -> archive_control.v1.JobStep
+	44, // 35: archive_control.v1.JobEvent.state:type_name -> archive_control.v1.JobState
+	45, // 36: archive_control.v1.JobEvent.progress:type_name -> archive_control.v1.Progress
+	46, // 37: archive_control.v1.JobEvent.error:type_name -> archive_control.v1.ErrorDetail
+	13, // 38: archive_control.v1.JobEvent.evidence:type_name -> archive_control.v1.StepEvidence
+	29, // 39: archive_control.v1.JobEvent.occurred_at:type_name -> google.protobuf.Timestamp
+	14, // 40: archive_control.v1.StepEvidence.stage:type_name -> archive_control.v1.StageEvidence
+	15, // 41: archive_control.v1.StepEvidence.transfer:type_name -> archive_control.v1.TransferEvidence
+	16, // 42: archive_control.v1.StepEvidence.materialize:type_name -> archive_control.v1.MaterializeEvidence
+	17, // 43: archive_control.v1.StepEvidence.verify:type_name -> archive_control.v1.VerifyEvidence
+	18, // 44: archive_control.v1.StepEvidence.commit:type_name -> archive_control.v1.CommitEvidence
+	19, // 45: archive_control.v1.StepEvidence.release:type_name -> archive_control.v1.ReleaseEvidence
+	20, // 46: archive_control.v1.StepEvidence.purge:type_name -> archive_control.v1.PurgeEvidence
+	21, // 47: archive_control.v1.StepEvidence.restore:type_name -> archive_control.v1.RestoreEvidence
+	25, // 48: archive_control.v1.StageEvidence.methods:type_name -> archive_control.v1.StageEvidence.MethodsEntry
+	26, // 49: archive_control.v1.MaterializeEvidence.methods:type_name -> archive_control.v1.MaterializeEvidence.MethodsEntry
+	36, // 50: archive_control.v1.MaterializeEvidence.partfile_result:type_name -> archive_control.v1.PartfileMode
+	34, // 51: archive_control.v1.VerifyEvidence.level:type_name -> archive_control.v1.VerifyLevel
+	29, // 52: archive_control.v1.VerifyEvidence.verified_at:type_name -> google.protobuf.Timestamp
+	28, // 53: archive_control.v1.CommitEvidence.resource:type_name -> archive_control.v1.ResourceRef
+	29, // 54: archive_control.v1.CommitEvidence.activated_at:type_name -> google.protobuf.Timestamp
+	47, // 55: archive_control.v1.CommitEvidence.activation_state:type_name -> archive_control.v1.BackendState
+	29, // 56: archive_control.v1.ReleaseEvidence.released_at:type_name -> google.protobuf.Timestamp
+	48, // 57: archive_control.v1.JobSnapshot.cursor:type_name -> archive_control.v1.JobCursor
+	11, // 58: archive_control.v1.JobSnapshot.events:type_name -> archive_control.v1.JobEvent
+	23, // 59: archive_control.v1.JobSnapshot.commands:type_name -> archive_control.v1.CommandRecord
+	13, // 60: archive_control.v1.JobSnapshot.evidence:type_name -> archive_control.v1.StepEvidence
+	24, // 61: archive_control.v1.JobSnapshot.journal_summary:type_name -> archive_control.v1.JournalSummary
+	46, // 62: archive_control.v1.JobSnapshot.error:type_name -> archive_control.v1.ErrorDetail
+	49, // 63: archive_control.v1.CommandRecord.status:type_name -> archive_control.v1.AckStatus
+	50, // 64: archive_control.v1.CommandRecord.lease_state:type_name -> archive_control.v1.LeaseState
+	43, // 65: archive_control.v1.CommandRecord.step:type_name -> archive_control.v1.JobStep
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_job_proto_init() }

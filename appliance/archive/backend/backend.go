@@ -16,6 +16,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/verify"
 )
 
@@ -155,6 +156,8 @@ type TreeOptions struct {
 	BytesPerSecond int64
 	// Progress is told how far the hashing is, if there is any.
 	Progress func(verify.Progress)
+	// Pin has the tree of a folder kept for a while, see Folders.
+	Pin bool
 }
 
 // Tree is a content tree whose entries are made on demand, so that 200,000 files do not stand in memory as messages.
@@ -175,6 +178,8 @@ type Tree struct {
 	FinalPath func(i int) string
 	// Digest gives the SHA-256 that a file had when the backend read it, by its place in Files; nil: it keeps none.
 	Digest func(i int) (sum [32]byte, known bool)
+	// State gives the state in which a file of a folder had that digest; nil for a torrent.
+	State func(i int) hashcache.Key
 }
 
 // FileList gives the entries of a tree by their place in it, which is not always their index.

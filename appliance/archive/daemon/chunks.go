@@ -145,6 +145,8 @@ func (t *stream) fill(c *pb.InventoryChunk) {
 		c.Content = &pb.InventoryChunk_Jobs{Jobs: &pb.JobCursorList{Entries: entries[*pb.JobCursor](t.waiting)}}
 	case pb.InventoryScope_INVENTORY_SCOPE_ROUTES:
 		c.Content = &pb.InventoryChunk_Routes{Routes: &pb.RouteSnapshotList{Entries: entries[*pb.RouteSnapshot](t.waiting)}}
+	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
+		c.Content = &pb.InventoryChunk_Versions{Versions: &pb.VersionList{Entries: entries[*pb.FileVersion](t.waiting)}}
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		c.Content = &pb.InventoryChunk_Storage{Storage: &pb.StorageList{Entries: entries[*pb.StorageEntry](t.waiting)}}
 	}

@@ -148,6 +148,12 @@ func (d *Daemon) capabilities() []string {
 	if d.o.Scrubs != nil {
 		list = append(list, archive.CapScrub)
 	}
+	if _, ok := d.o.Inventory.(backend.Folders); ok {
+		list = append(list, archive.CapFolders)
+	}
+	if _, ok := d.o.Inventory.(backend.Versioner); ok {
+		list = append(list, archive.CapVersions)
+	}
 	slices.Sort(list)
 	return slices.Compact(list)
 }

@@ -81,6 +81,9 @@ func (s *session) fit(m proto.Message) {
 			m.Backend.DeletingCategories, m.Backend.KeepingCategories = nil, nil
 		}
 	case *pb.ContentTree:
+		if m != nil && !s.accepts(archive.CapFolders) {
+			m.EntriesSha256 = ""
+		}
 		if m != nil && !s.accepts(archive.CapDisks) {
 			m.Disks = nil
 		}

@@ -138,7 +138,7 @@ func (t *stream) answer(ctx context.Context) error {
 	if place.revision != 0 && place.revision != t.revision {
 		return refuse(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "the page belongs to revision %d, the inventory is at %d", place.revision, t.revision)
 	}
-	l, err := t.read(ctx, resources)
+	l, err := t.read(ctx, resources, place)
 	if err != nil {
 		return err
 	}
@@ -226,14 +226,16 @@ func (d *Daemon) inventoryRevision(ctx context.Context) (uint64, error) {
 }
 
 // read gives the entries of the query's scope.
-func (t *stream) read(ctx context.Context, resources *backend.Listing) (listing, error) {
+func (t *stream) read(ctx context.Context, resources *backend.Listing, at place) (listing, error) {
 	d := t.s.d
 	switch t.query.GetScope() {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
 		list, unhashed, err := d.matching(resources, t.query, t.s.accepts(archive.CapTree))
 		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }, resources: list, unhashed: unhashed}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
-		return d.tree(ctx, t.query, t.s.accepts(archive.CapTree))
+		return t.tree(ctx, at)
+	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
+		return d.versions(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		list := d.storage(ctx)
 		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, nil
@@ -305,12 +307,13 @@ func (d *Daemon) owned(r *pb.ResourceSummary) *pb.ResourceSummary {
 }
 
 // tree reads one content tree. Content that would have to be hashed first is BUSY: it is hashed in the background.
-func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (listing, error) {
-	id := q.GetResourceIds()[0]
-	tree, err := d.o.Inventory.ContentTree(ctx, id, backend.TreeOptions{CachedOnly: true})
-	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
-		d.identify(Reading{ResourceID: id})
+func (t *stream) tree(ctx context.Context, at place) (listing, error) {
+	d, q, trees := t.s.d, t.query, t.s.accepts(archive.CapTree)
+	id, most := q.GetResourceIds()[0], archive.MaxJobFiles
+	if t.s.accepts(archive.CapFolders) {
+		most = archive.MaxFolderFiles
 	}
+	tree, err := d.treeAt(ctx, q, at)
 	if err != nil {
 		return listing{}, err
 	}
@@ -320,9 +323,9 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (li
 		return listing{}, tree.Odd
 	case want != "" && want != revision:
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content is at revision %s, the query expects %s", revision, want)
-	case tree.Files.Len() > valid.MaxFilesPerTree:
+	case tree.Files.Len() > most:
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "the resource has %d files, at most %d can be reported",
-			tree.Files.Len(), valid.MaxFilesPerTree)
+			tree.Files.Len(), most)
 	case !archive.Identified(tree.Header.GetResource().GetIdentity()):
 		d.identify(Reading{ResourceID: id})
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_BUSY, "the content is being identified")
@@ -337,6 +340,9 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (li
 	accepted, err := d.accepted(ctx, tree)
 	if err != nil {
 		return listing{}, err
+	}
+	if len(accepted) > 0 {
+		header.EntriesSha256 = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, header.EntriesSha256, accepted)))
 	}
 	files := tree.Files.Len()
 	l := listing{n: files, header: header, entry: func(i int) proto.Message {
@@ -353,6 +359,22 @@ func (d *Daemon) tree(ctx context.Context, q *pb.InventoryQuery, trees bool) (li
 		l.n += tree.Others.Len()
 	}
 	return l, nil
+}
+
+// treeAt cuts all pages of a folder from one look at it, so that it may change meanwhile.
+func (d *Daemon) treeAt(ctx context.Context, q *pb.InventoryQuery, at place) (*backend.Tree, error) {
+	id := q.GetResourceIds()[0]
+	if folders, ok := d.o.Inventory.(backend.Folders); ok && at.revision != 0 {
+		tree := folders.Pinned(id, backend.Version{Content: q.GetExpectedContentRevision(), Shape: at.shape}, backend.Passing)
+		if tree != nil {
+			return tree, nil
+		}
+	}
+	tree, err := d.o.Inventory.ContentTree(ctx, id, backend.TreeOptions{CachedOnly: true, Pin: true})
+	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
+		d.identify(Reading{ResourceID: id})
+	}
+	return tree, err
 }
 
 // place is where a page begins. revision 0: the first page of any.

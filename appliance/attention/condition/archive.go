@@ -66,6 +66,18 @@ var (
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
 	})
+	PolicyBehind = declare(Condition{
+		Name: "policy_behind", Level: Waiting, Scope: Archive, Of: "policy", AllClear: true,
+		Title:  "archive policy {id} is behind: some content has waited too long for its copy",
+		Remedy: "signalbox policies show {id}",
+		Cause:  "a [policy is behind](../archive-policies.md#know-when-a-policy-is-behind)",
+	})
+	PolicyMissing = declare(Condition{
+		Name: "policy_missing", Level: Failing, Scope: Archive, Of: "daemon",
+		Title:  "archive daemon {id} has copies from before this server knew it, and no policy keeps them up to date",
+		Remedy: "signalbox policies list",
+		Cause:  "the server has no enabled policy within 30 days of meeting a daemon with earlier copies, as after the loss of its database",
+	})
 	RefreshHeld = event(Condition{
 		Name: "refresh_held", Scope: Archive, Of: "policy",
 		Title:  "archive policy {id} has held a refresh: check the source before you approve it",

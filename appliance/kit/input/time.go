@@ -49,6 +49,18 @@ func WallTime(text string) (t time.Time, zoned bool, err error) {
 	return t, m[3] != "", nil
 }
 
+// AsOf reads the time of which a state is wanted. A date stands for its end, and a time without an offset is in the given zone.
+func AsOf(text string, zone *time.Location) (time.Time, error) {
+	t, zoned, err := WallTime(text)
+	if err != nil || zoned {
+		return t, err
+	}
+	if _, dateOnly := date(strings.ToUpper(strings.TrimSpace(text))); dateOnly {
+		t = t.AddDate(0, 0, 1).Add(-time.Microsecond)
+	}
+	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), zone), nil
+}
+
 func date(text string) (time.Time, bool) {
 	switch {
 	case calendarDate.MatchString(text):

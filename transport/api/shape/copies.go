@@ -14,7 +14,7 @@ type Content struct {
 	Identity    ContentIdentity `json:"identity"`
 	Bytes       uint64          `json:"bytes"`
 	Files       uint32          `json:"files"`
-	Verdict     string          `json:"verdict" doc:"lost, rotten (corrupt), unlisted, incomplete, single, shared, unread, unproven, downloading or safe"`
+	Verdict     string          `json:"verdict" doc:"lost, rotten (corrupt), unlisted, incomplete, single, shared, unread, unproven, downloading, kept or safe"`
 	Partial     bool            `json:"partial" doc:"Only some files of the torrent are selected; bytes and verdict are about those"`
 	Reason      string          `json:"reason"`
 	Independent int             `json:"independent" doc:"Intact copies that would not be lost together"`
@@ -22,6 +22,7 @@ type Content struct {
 	Pairs       []CopyPair      `json:"pairs"`
 	Absent      []AbsentCopy    `json:"absent" doc:"Copies that do not count because they are gone, lack files, are not listed or are in a trash"`
 	Qualifier   string          `json:"qualifier,omitempty" doc:"In a list: the category or place that tells it apart from content of the same name"`
+	NotCopied   int             `json:"not_copied,omitempty" doc:"Entries of a folder that cannot be copied. The verdict is about the rest, and the reason names them"`
 }
 
 // AbsentCopy is a copy that is not, or not wholly, where it was.
@@ -258,6 +259,24 @@ type ContentTotals struct {
 	MaxAgeSeconds int64          `json:"max_age_seconds"`
 	Daemons       []Holder       `json:"daemons"`
 	Unasked       []Holder       `json:"unasked" doc:"Daemons that the verdicts depend on and that are offline, have a problem or never listed their content"`
+}
+
+// Wanted counts the content that should be safe.
+func (t *ContentTotals) Wanted() (n int) {
+	for _, count := range t.Counts {
+		n += count
+	}
+	return n - t.Counts["downloading"] - t.Counts["kept"]
+}
+
+// AsOf is the oldest inventory that the verdicts rest on; nil if there is none.
+func (t *ContentTotals) AsOf() (oldest *Time) {
+	for _, d := range t.Daemons {
+		if d.ListedAt != nil && (oldest == nil || d.ListedAt.Std().Before(oldest.Std())) {
+			oldest = d.ListedAt
+		}
+	}
+	return oldest
 }
 
 // Holder is a daemon as far as its copies are concerned.

@@ -31,6 +31,10 @@ type PolicyRule struct {
 	EverySeconds  int64           `json:"every_seconds,omitempty" check:"min=1" limit:"min=60,max=604800" doc:"Default 3600"`
 
 	RefreshLimitPercent int `json:"refresh_limit_percent,omitempty" check:"min=1,max=100" doc:"Share of a copy that refreshes may remove or replace within a week without approval; default 30"`
+
+	Ignore              *[]string `json:"ignore,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"Patterns for files inside folders, in gitignore's syntax; absent: system litter in a new policy, otherwise unchanged"`
+	KeepVersionsSeconds int64     `json:"keep_versions_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long replaced files are kept; absent: for ever"`
+	KeepDeletedSeconds  int64     `json:"keep_deleted_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long the last version of a deleted file is kept; absent: for ever"`
 }
 
 // ArchivePolicy keeps copies by itself.
@@ -71,6 +75,7 @@ func (p JobPolicy) Creator() string {
 // PolicyStep is a job that a policy wants.
 type PolicyStep struct {
 	Operation string  `json:"operation" doc:"transfer, refresh, adopt or evict"`
+	RenameTo  string  `json:"rename_to,omitempty" doc:"With adopt: the copy of a folder gets this name"`
 	Source    JobPeer `json:"source"`
 	Target    JobPeer `json:"target"`
 	Root      *string `json:"root"`

@@ -110,7 +110,7 @@ type opener struct {
 }
 
 func (o opener) OpenFile(_ context.Context, i int) (verify.File, error) {
-	return o.s.root.Open(join(o.s.res.dir, o.s.files[o.at(i)].path))
+	return o.s.root.Open(o.s.diskName(&o.s.files[o.at(i)]))
 }
 
 // hash reads the files and puts what they prove into the cache and the snapshot. Long work is cut into parts, so that

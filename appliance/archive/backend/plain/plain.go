@@ -37,6 +37,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -81,13 +82,15 @@ type Backend struct {
 	torrents *torrentCache
 	change   sync.Mutex   // held while files of the backend's own are written or moved
 	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
-	restless restless
+	unrest   unrest
+	pins     pins
 	failures failures
 
-	mu      sync.Mutex
-	index   *index             // of the last scan; nil: none yet
-	memo    map[string]summary // by resource
-	refused []error
+	mu        sync.Mutex
+	index     *index             // of the last scan; nil: none yet
+	memo      map[string]summary // by resource
+	refused   []error
+	listedAll bool // memo has every resource
 }
 
 const (
@@ -98,7 +101,10 @@ const (
 	defaultQuiet = 5 * time.Second
 )
 
-var _ backend.Backend = (*Backend)(nil)
+var (
+	_ backend.Backend = (*Backend)(nil)
+	_ backend.Folders = (*Backend)(nil)
+)
 
 // New makes a backend. It reads nothing yet.
 func New(o Options) (*Backend, error) {
@@ -140,7 +146,7 @@ func (b *Backend) Describe(context.Context) (backend.Description, error) {
 		Kind:             "directory",
 		Version:          "1",
 		Capabilities:     []string{"backend.export_metainfo", "content.v2", "verify.pieces"},
-		MaxFiles:         torrent.MaxFiles,
+		MaxFiles:         archive.MaxFolderFiles,
 		SparseUnselected: true,
 	}, nil
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/torrent"
@@ -126,9 +125,8 @@ func TestTwoHundredThousandFiles(t *testing.T) {
 		t.Logf("%d MiB kept", used>>20)
 	}
 	runtime.KeepAlive(tr)
-	write(t, filepath.Join(d.root, "big/one too many"), nil)
-	_, err = d.ContentTree(t.Context(), treeID("main", "big"), backend.TreeOptions{})
-	if got := backend.CodeOf(err); got != archivepb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED {
-		t.Errorf("one file too many: %v (%v)", got, err)
+	write(t, filepath.Join(d.root, "big/one more than a torrent may have"), nil)
+	if tr, err = d.ContentTree(t.Context(), treeID("main", "big"), backend.TreeOptions{}); err != nil || tr.Files.Len() != torrent.MaxFiles+1 {
+		t.Errorf("with one more file: %v", err)
 	}
 }

@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"sort"
 	"strings"
+	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
@@ -26,6 +28,7 @@ type resource struct {
 	sidecar string      // of a tree below the top: its file in the root
 	problem error       // why it has no content tree: ambiguous places, or stray
 	stray   bool        // a link or special file at the top of a root, listed only to say that it is no content
+	asOf    time.Time   // of a folder as it was; zero: as it is
 }
 
 // top is the path of the content below its root.
@@ -335,12 +338,23 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 		}
 	}
 	b.failures.keepOnly(ix)
+	b.unrest.keepOnly(ix, b.o.Clock.Now())
+	b.pins.expire(b.o.Clock.Now())
 	out.Token = hexSum(h)
 	return out, nil
 }
 
 // find returns a resource, from the last scan if that knows it.
 func (b *Backend) find(ctx context.Context, id string, rescan bool) (*resource, error) {
+	if present, at := archive.ParseAsOf(id); !at.IsZero() {
+		r, err := b.find(ctx, present, rescan)
+		if err != nil {
+			return nil, err
+		}
+		past := *r
+		past.id, past.asOf = id, at
+		return &past, nil
+	}
 	b.mu.Lock()
 	ix := b.index
 	b.mu.Unlock()

@@ -114,3 +114,16 @@ func (s *snapshot) odd() error {
 	}
 	return nil
 }
+
+// entriesDigest is entries_sha256. Whatever an entry says of a file moves its ctime when it changes.
+func (s *snapshot) entriesDigest() string {
+	h := sha256.New()
+	var b []byte
+	for f := range s.entries() {
+		b = append(append(b[:0], f.path...), 0)
+		b = append(append(b, f.reason...), 0)
+		b = append(b, f.digest[:]...)
+		h.Write(appendKey(b, hashcache.KeyOf(f.stat)))
+	}
+	return hexSum(h)
+}

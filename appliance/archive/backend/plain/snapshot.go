@@ -45,6 +45,7 @@ type snapshot struct {
 	others []diskFile
 	// unreadable are the files that hashing found so. The next snapshot has them among the others.
 	unreadable map[hashcache.Key]error
+	old        map[string]oldVersion // by path, in a folder as of a time
 }
 
 // snapshot looks at all files of a resource at a place.
@@ -57,7 +58,11 @@ func (b *Backend) snapshot(ctx context.Context, r *resource) (*snapshot, error) 
 		s.root = b.o.Roots[r.root].Dir
 	}
 	if r.torrent == nil {
-		return s, s.readTree(ctx, b.failures.get(r.id).files)
+		err := s.readTree(ctx, b.failures.get(r.id).files, b.unrest.asideIn(r.id, b.o.Clock.Now()))
+		if err == nil && !r.asOf.IsZero() {
+			err = s.rewind(ctx)
+		}
+		return s, err
 	}
 	m, err := b.metainfo(r.torrent)
 	if err != nil {

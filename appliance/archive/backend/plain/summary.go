@@ -10,7 +10,6 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 )
 
@@ -27,8 +26,7 @@ type summary struct {
 
 	shape   string
 	odd     bool
-	newest  beneath.Stat // of an unread plain tree: the file that was touched last
-	changes int          // and how many listings in a row found it written to
+	digests []uint32 // of a folder, see digestPrefix
 	message *archivepb.ResourceSummary
 	former  *archivepb.ResourceSummary // of a plain tree: the last message with an identity, unless it was written to since
 }
@@ -72,13 +70,13 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	sum.stamp = s.stamp()
 	if last.known && last.stamp == sum.stamp {
 		sum.known, sum.complete, sum.identity, sum.totals, sum.revision = true, last.complete, last.identity, last.totals, last.revision
-		sum.written = last.written
+		sum.written, sum.digests = last.written, last.digests
 	} else {
-		sum.written = s.written()
-		missing, err := b.recall(ctx, s)
+		missing, err := b.unhashed(ctx, s)
 		if err != nil {
 			return sum, err
 		}
+		sum.stamp, sum.written, sum.digests = s.stamp(), s.written(), s.digestPrefixes()
 		if sum.identity, err = s.identity(); err != nil {
 			return sum, err
 		}
@@ -111,17 +109,6 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		return sum, nil
 	}
 	sum.fail(b.failures.ended(s))
-	if s.m == nil {
-		// A tree that is written to between any two listings never has an identity, and would never be seen.
-		f := s.touchedLast()
-		sum.newest = f.stat
-		if last.newest != (beneath.Stat{}) && !last.newest.Unchanged(f.stat) && last.newest.CtimeNS <= f.stat.CtimeNS && last.written != sum.written {
-			sum.changes = last.changes + 1
-		}
-		if sum.changes > 1 { // once is an edit
-			sum.fail(keepsChanging(f))
-		}
-	}
 	return sum, nil
 }
 
@@ -143,7 +130,7 @@ func (b *Backend) remember(fresh map[string]summary, all bool) map[string]*archi
 			}
 		}
 	}
-	b.memo = fresh
+	b.memo, b.listedAll = fresh, b.listedAll || all
 	return former
 }
 

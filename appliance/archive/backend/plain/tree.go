@@ -25,7 +25,12 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	if err != nil {
 		return nil, err
 	}
-	return b.tree(ctx, s)
+	s.setAsideDamaged()
+	tree, err := b.tree(ctx, s)
+	if err == nil && o.Pin && s.m == nil {
+		b.pins.add(s, tree, b.o.Clock.Now())
+	}
+	return tree, err
 }
 
 // maxLooks bounds how often one call lists a tree whose files vanish or are touched.
@@ -38,7 +43,9 @@ func (b *Backend) completed(ctx context.Context, id string, o backend.TreeOption
 		if err != nil {
 			return nil, err
 		}
-		if err := b.complete(ctx, s, o); !errors.As(err, new(outdated)) || looks == maxLooks {
+		err = b.complete(ctx, s, o)
+		written := s.m == nil && backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT
+		if !written && !errors.As(err, new(outdated)) || looks == maxLooks {
 			return s, err
 		}
 	}
@@ -69,18 +76,14 @@ func (s *snapshot) anythingThere() bool {
 
 // complete fills in what is proven, by the cache or by reading.
 func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptions) error {
-	missing, err := b.recall(ctx, s)
+	missing, err := b.unhashed(ctx, s)
 	if err != nil || len(missing) == 0 {
-		b.restless.forget(s.res.id)
 		return err
 	}
 	if o.CachedOnly {
 		if err := b.failures.ended(s); err != nil {
 			b.failures.record(s, nil, b.o.Clock.Now()) // the next one to ask has it tried again
 			return err
-		}
-		if b.restless.look(s.res.id, s.written(), b.o.Clock.Now()) {
-			return keepsChanging(s.touchedLast())
 		}
 		return backend.Fail("BUSY", "%d of %d files of %q have not been hashed in their present state", len(missing), len(s.files), shown(s.res.name)).
 			With("files", len(missing))
@@ -99,7 +102,19 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 		whole = err
 	}
 	b.failures.record(s, whole, b.o.Clock.Now())
+	if s.m == nil && whole == nil && ctx.Err() == nil {
+		b.unrest.passEnded(s, b.o.Clock.Now())
+	}
 	return err
+}
+
+// unhashed is recall for a new look at a resource. It sets aside the files of a folder that keep changing.
+func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
+	missing, err := b.recall(ctx, s)
+	if err == nil && s.m == nil && b.unrest.settle(s, missing, b.o.Clock.Now()) {
+		return nil, nil
+	}
+	return missing, err
 }
 
 // tree makes the answer from a snapshot with all completion known.
@@ -134,9 +149,13 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	} else if h.Disks, err = s.disks(); err != nil {
 		return nil, err
 	}
-	return &backend.Tree{Header: h, Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
+	tree := &backend.Tree{Header: h, Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
-		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}, nil
+		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}
+	if s.m == nil {
+		tree.State, h.EntriesSha256 = s.state, s.entriesDigest()
+	}
+	return tree, nil
 }
 
 // findHoles looks at the hole maps of files that use less than their size (archive 7.5: the block count alone
@@ -151,7 +170,7 @@ func (s *snapshot) findHoles(ctx context.Context) error {
 			return err
 		}
 		var err error
-		if f.sparse, err = disk.HasHole(s.root, join(s.res.dir, f.path)); err != nil && !beneath.IsNotFound(err) {
+		if f.sparse, err = disk.HasHole(s.root, s.diskName(f)); err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
 	}
@@ -172,7 +191,7 @@ func (l *fileList) DiskPath(i int) string {
 	if l.s.root == nil {
 		return ""
 	}
-	return join(l.s.res.dir, l.list[i].path)
+	return l.s.diskName(&l.list[i])
 }
 
 func (l *fileList) Entry(i int) *archivepb.FileEntry {

@@ -352,13 +352,12 @@ func TestFileThatChangesWhileItIsHashed(t *testing.T) {
 		o.Roots[0].Dir = r
 	})
 	write(t, filepath.Join(root, "t/f"), []byte("before"))
-	_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
-	if det := backend.Detail(err); det.GetCode() != archivepb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT || det.GetDetails()["path"] != "t/f" {
-		t.Fatalf("%v", det)
-	}
 	tr, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
-	if err != nil || tr.Header.GetTotals().GetLogical() != 18 {
-		t.Errorf("%v, %v", tr, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if digest, _ := tr.Digest(0); digest != sha256.Sum256([]byte("longer than before")) {
+		t.Errorf("it was not hashed again: %v", tr.Files.Entry(0))
 	}
 }
 

@@ -10,28 +10,29 @@ import (
 	"strings"
 	"syscall"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
-	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 )
 
-// maxOthers bounds the directories and uncarried entries of one tree: control takes a million entries in all.
-const maxOthers = 1_000_000 - torrent.MaxFiles
+// maxOthers bounds the directories and uncarried entries of one tree.
+const maxOthers = 800_000
 
 // walker fills the snapshot of a plain tree. Trouble with one entry becomes that entry's note.
 type walker struct {
 	*snapshot
 	unreadable map[hashcache.Key]error
+	aside      func(path string, st beneath.Stat) bool // may be nil
 }
 
 // readTree lists a top-level entry without following links, sorted by path.
-func (s *snapshot) readTree(ctx context.Context, unreadable map[hashcache.Key]error) error {
+func (s *snapshot) readTree(ctx context.Context, unreadable map[hashcache.Key]error, aside func(string, beneath.Stat) bool) error {
 	top := diskFile{path: s.res.name}
-	if err := (walker{s, unreadable}).add(ctx, &top); err != nil {
+	if err := (walker{s, unreadable, aside}).add(ctx, &top); err != nil {
 		return err
 	}
 	s.files, s.others = byPath(s.files), byPath(s.others)
@@ -47,7 +48,7 @@ func byPath(list []diskFile) []diskFile {
 
 // add enters what stands at f.path, and all below it.
 func (w walker) add(ctx context.Context, f *diskFile) (err error) {
-	name := join(w.res.dir, f.path)
+	name := w.diskName(f)
 	if f.stat, err = w.root.Lstat(name); err != nil {
 		return err
 	}
@@ -58,6 +59,9 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 	case f.stat.Mode.IsRegular():
 		if err := w.unreadable[hashcache.KeyOf(f.stat)]; err != nil {
 			return w.leave(f, whyUnreadable(f, err))
+		}
+		if w.aside != nil && w.aside(f.path, f.stat) {
+			return w.leave(f, keepsChanging)
 		}
 		f.kind, f.logical, f.completed = archivepb.FileKind_FILE_KIND_REGULAR, f.stat.Size, f.stat.Size
 	case f.stat.Mode&fs.ModeSymlink != 0:
@@ -73,8 +77,8 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 	default:
 		return w.leave(f, specialKind(f.stat))
 	}
-	if len(w.files) == torrent.MaxFiles {
-		return w.tooMany(torrent.MaxFiles, "files")
+	if len(w.files) == archive.MaxFolderFiles {
+		return w.tooMany(archive.MaxFolderFiles, "files")
 	}
 	f.selected = true
 	w.files = append(w.files, *f)
@@ -84,8 +88,8 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 	var names []string
 	err := w.root.ReadDir(join(w.res.dir, dir.path), func(e beneath.Entry) error {
-		if names = append(names, e.Name); len(names) > torrent.MaxFiles+maxOthers {
-			return w.tooMany(torrent.MaxFiles, "files")
+		if names = append(names, e.Name); len(names) > archive.MaxFolderFiles+maxOthers {
+			return w.tooMany(archive.MaxFolderFiles, "files")
 		}
 		return nil
 	})

@@ -245,18 +245,22 @@ func TestAReadingThatFailedIsTold(t *testing.T) {
 	}
 }
 
-func TestAFileThatNeverRestsIsNamed(t *testing.T) {
+func TestAFileThatNeverRestsIsSetAside(t *testing.T) {
 	t.Parallel()
 	d := setup(t, nil)
-	for n := range 3 {
+	write(t, d.root+"/t/photo", []byte("still"))
+	for n := range maxStrikes + 1 {
 		write(t, d.root+"/t/log", make([]byte, n))
-		if r := d.only(t); strings.Contains(r.Problem, "t/log keeps changing") != (n > 1) {
-			t.Errorf("listing %d: %v", n, r)
-		}
+		d.only(t)
 		d.read(t, "t")
 	}
-	if r := d.only(t); r.Problem != "" || r.ContentRevision == "" {
-		t.Errorf("at rest: %v", r)
+	write(t, d.root+"/t/log", make([]byte, 100))
+	if r := d.only(t); r.ContentRevision == "" || r.FileCount != 1 || r.UncarriedCount != 1 {
+		t.Errorf("while it grows: %v", r)
+	}
+	d.clock.Advance(restTime)
+	if files := d.read(t, "t").Files.Len(); files != 2 {
+		t.Errorf("at rest the folder has %d files", files)
 	}
 }
 

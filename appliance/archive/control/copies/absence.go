@@ -95,7 +95,8 @@ func (a *absence) judge(see sighting) (finding, due) {
 		return unlisted, notDue
 	case a.isTree() && now.GetLogicalBytes() > 0:
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
-		if a.archived && (now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()) {
+		// That the files which were read are still as they were shows that only litter is gone.
+		if a.archived && now.GetReadState() != stateAsRead && (now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()) {
 			return lacking, notDue
 		}
 		return noLoss, notDue

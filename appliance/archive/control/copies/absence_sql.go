@@ -75,7 +75,7 @@ func insertAbsence(tx *store.Tx, a *absence) error {
 	}
 	return exec(tx, `INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
 		VALUES (?1, ?2, ?3, ?4, EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ?1 AND resource_id = ?2
-			AND (verified_key = ?3 OR NOT ?5 AND origin_daemon_no <> 0
+			AND (verified_key = ?3 OR whole_at IS NOT NULL AND verified_job_no IS NOT NULL OR NOT ?5 AND origin_daemon_no <> 0
 				OR ?5 AND EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = verified_job_no AND instr(definition, ?7) > 0))),
 			'unconfirmed', 0, '', ?6) ON CONFLICT DO NOTHING`,
 		a.daemonNo, a.resource, a.key, was, a.isTree(), tx.Now(), digestIn(a.key))
@@ -183,6 +183,7 @@ type trashed struct {
 	daemonNo   int64
 	job        uuid.UUID
 	source     *pb.ResourceRef
+	keeper     place // of an eviction: the copy that stays
 	bytes      uint64
 	files      uint32
 	at, purges time.Time
@@ -193,18 +194,19 @@ type trashed struct {
 func selectEvicted(tx store.Reader, key string) ([]trashed, error) {
 	return store.All(tx, func(row *store.Row) (t trashed, err error) {
 		var definition, evidence []byte
-		if err := row.Scan(&t.daemonNo, &t.job, &definition, &evidence, &t.at, &t.purges, &t.ended); err != nil {
+		if err := row.Scan(&t.daemonNo, &t.job, &definition, &evidence, &t.at, &t.purges, &t.ended, &t.keeper.daemonNo); err != nil {
 			return t, err
 		}
 		def, proof := &pb.JobDefinition{}, &pb.StepEvidence{}
 		if _, err = archive.ReadStored(definition, def); err == nil {
 			_, err = archive.ReadStored(evidence, proof)
 		}
+		t.keeper.resource = def.GetEviction().GetTargetCommit().GetResource().GetResourceId()
 		t.source, t.bytes, t.files = def.GetSource(), proof.GetRelease().GetTrashBytes(), proof.GetRelease().GetTrashEntries()
 		return t, err
 	}, `SELECT j.source_daemon_no, j.id, j.definition, e.evidence, e.stored_at, j.retain_until,
 			EXISTS (SELECT 1 FROM archive_participants p
-				WHERE p.job_no = j.job_no AND p.role = 1 AND (p.absent OR p.closed OR p.`+jobsql.Ended+`))
+				WHERE p.job_no = j.job_no AND p.role = 1 AND (p.absent OR p.closed OR p.`+jobsql.Ended+`)), coalesce(j.target_daemon_no, 0)
 		FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?1
 		WHERE j.`+jobsql.Open+` AND j.restore <> 2 AND j.source_daemon_no IS NOT NULL AND j.definition IS NOT NULL
 			AND (?2 OR instr(j.definition, ?3) > 0)`, int32(pb.JobStep_JOB_STEP_RELEASE), key == "", digestIn(key))

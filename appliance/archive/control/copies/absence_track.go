@@ -3,6 +3,7 @@ package copies
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -41,7 +42,7 @@ func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []
 
 // noteAbsence starts to follow a copy, unless it was not intact or a job of ours is exchanging or evicting it.
 func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
-	if !intact(was) {
+	if !intact(was) || IsLitter(was) {
 		return nil
 	}
 	a := &absence{place: place{daemonNo, was.GetResource().GetResourceId()}, key: keyOfSummary(was), was: was}
@@ -259,7 +260,22 @@ func remainsOf(tx store.Reader, key string, absences []*absence) (*remains, erro
 	if err != nil {
 		return nil, err
 	}
+	comparisons, err := selectComparisons(tx, key)
+	if err != nil {
+		return nil, err
+	}
+	holders := map[place]bool{} // by their last comparison; what they have lost since raises alerts of its own
+	for _, c := range comparisons {
+		holders[c.copied()] = holders[c.copied()] || c.Holds()
+	}
 	for _, x := range rows {
+		at := place{x.daemonNo, x.summary.GetResource().GetResourceId()}
+		if holders[at] && found[at] == "" && intact(x.summary) {
+			r.intactAt[x.daemonNo], r.parts = math.MaxUint64, true
+		}
+		if _, compared := holders[at]; compared && keyOfSummary(x.summary) != key && KeyOf(x.report.GetResource().GetIdentity()) != key {
+			continue
+		}
 		if s := x.summary; found[place{x.daemonNo, s.GetResource().GetResourceId()}] != gone {
 			r.parts = r.parts || s.GetCompletedSelectedBytes() > 0 || inFlux(s)
 			if intact(s) {
@@ -329,9 +345,12 @@ func unanswered(err error) bool {
 	return errors.As(err, new(*inventory.QueryError)) || fault.Is(err, fault.Unavailable)
 }
 
-// Confirm waits until a daemon has checked its disk for the copies that its last list lacked, so that verdicts can be read at
+// Confirm waits until a daemon has checked its disk for the copies that its last list lacked, and its folders are compared, so that verdicts can be read at
 // once. If it cannot, RunTraces asks again.
-func (s *Service) Confirm(ctx context.Context, daemon uuid.UUID) { _ = s.trace(ctx, daemon, false) }
+func (s *Service) Confirm(ctx context.Context, daemon uuid.UUID) {
+	_ = s.trace(ctx, daemon, false)
+	_ = s.Compare(ctx)
+}
 
 // A query with footprints fits the smallest envelope, and its answer can name all of its resources as unhashed.
 const (

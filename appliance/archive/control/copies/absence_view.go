@@ -149,7 +149,11 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		if t.ended {
 			cause = EndedAtSource
 		}
-		add(t.daemonNo, KeyOf(t.source.GetIdentity()), &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Cause: cause, Since: t.at, Job: t.job,
+		key := KeyOf(t.source.GetIdentity())
+		if byKey[key] == nil && plain(t.source.GetIdentity()) { // the copy that stays may have more files
+			key = cmp.Or(keyAt(list, t.keeper), key)
+		}
+		add(t.daemonNo, key, &AbsentCopy{ResourceID: t.source.GetResourceId(), State: InTrash, Cause: cause, Since: t.at, Job: t.job,
 			PurgeAt: t.purges, Summary: &pb.ResourceSummary{Resource: t.source, LogicalBytes: t.bytes, FileCount: t.files,
 				ContentRootId: was.GetContentRootId(), RelativeDir: was.GetRelativeDir(), Category: was.GetCategory()}})
 	}
@@ -168,6 +172,16 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
 	qualify(list)
 	return list, nil
+}
+
+// keyAt is the key of the content at a place; "" if there is none.
+func keyAt(list []*Content, at place) string {
+	for _, c := range list {
+		if cmp.Or(c.own, c).listed(at) != nil {
+			return c.Key
+		}
+	}
+	return ""
 }
 
 func (c *Content) listed(p place) *Copy {

@@ -67,6 +67,12 @@ func (s *Service) OnListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, l
 				return err
 			}
 		}
+		if plain(m.GetResource().GetIdentity()) {
+			s.mayCompare(tx)
+			if err := noteWhole(tx, at, keyOfSummary(m), m.GetFileCount()); err != nil {
+				return err
+			}
+		}
 		if k.changed == restored && readable(m) {
 			back = append(back, at.resource)
 		}
@@ -103,6 +109,9 @@ func (k *known) readings(m *pb.ResourceSummary) (times []time.Time) {
 	}
 	if !k.scrubbedAt.IsZero() {
 		times = append(times, k.scrubbedAt)
+	}
+	if !k.wholeAt.IsZero() {
+		times = append(times, k.wholeAt)
 	}
 	if k.sentKey != "" && !tree && k.sentBytes >= size {
 		times = append(times, k.sentAt)

@@ -10,9 +10,9 @@ import (
 // selectKnown reads the readings of a copy, and its report if asked to.
 func selectKnown(tx store.Reader, p place, withReport bool) (k known, err error) {
 	var report []byte
-	if _, err := store.Found(tx.QueryRow(`SELECT verified_key, verified_at, verified_bytes, scrubbed_at, sent_key, sent_at, sent_bytes, changed,
+	if _, err := store.Found(tx.QueryRow(`SELECT verified_key, verified_at, verified_bytes, scrubbed_at, sent_key, sent_at, sent_bytes, changed, whole_at,
 			iif(?, report, NULL) FROM archive_copies WHERE daemon_no = ? AND resource_id = ?`, withReport, p.daemonNo, p.resource).
-		Scan(&k.verifiedKey, &k.verifiedAt, &k.verifiedBytes, &k.scrubbedAt, &k.sentKey, &k.sentAt, &k.sentBytes, &k.changed, &report)); err != nil {
+		Scan(&k.verifiedKey, &k.verifiedAt, &k.verifiedBytes, &k.scrubbedAt, &k.sentKey, &k.sentAt, &k.sentBytes, &k.changed, &k.wholeAt, &report)); err != nil {
 		return k, err
 	}
 	k.report, err = readReport(report)
@@ -23,8 +23,8 @@ func selectKnown(tx store.Reader, p place, withReport bool) (k known, err error)
 func endReadings(tx *store.Tx, p place, before time.Time) error {
 	return exec(tx, `UPDATE archive_copies SET changed = ?4, verified_key = iif(verified_at < ?3, '', verified_key),
 			verified_at = iif(verified_at < ?3, NULL, verified_at), scrubbed_at = iif(scrubbed_at < ?3, NULL, scrubbed_at),
-			sent_key = iif(sent_at < ?3, '', sent_key)
-		WHERE daemon_no = ?1 AND resource_id = ?2 AND (verified_at < ?3 OR scrubbed_at < ?3 OR sent_key <> '' AND sent_at < ?3)`,
+			sent_key = iif(sent_at < ?3, '', sent_key), whole_at = iif(whole_at < ?3, NULL, whole_at)
+		WHERE daemon_no = ?1 AND resource_id = ?2 AND (verified_at < ?3 OR scrubbed_at < ?3 OR whole_at < ?3 OR sent_key <> '' AND sent_at < ?3)`,
 		p.daemonNo, p.resource, before, readingEnded)
 }
 

@@ -32,11 +32,12 @@ const (
 	Safe       Verdict = "safe"
 
 	Downloading Verdict = "downloading" // no copy is complete yet, and nothing is wrong
+	Kept        Verdict = "kept"        // its owner has deleted it at the source, and a policy keeps the copy
 )
 
 // Verdicts lists them, the worst first.
 func Verdicts() []Verdict {
-	return []Verdict{Lost, Rotten, Unlisted, Incomplete, Single, Shared, Unread, Unproven, Downloading, Safe}
+	return []Verdict{Lost, Rotten, Unlisted, Incomplete, Single, Shared, Unread, Unproven, Downloading, Kept, Safe}
 }
 
 // Sharing tells whether two copies have something in common.
@@ -66,6 +67,16 @@ type Content struct {
 	Absent []*AbsentCopy // by the name of the daemon
 	// Qualifier tells it apart from other content of its name in a list; "" if there is none.
 	Qualifier string
+
+	// Relations are the current comparisons of a folder with other copies. Load and Of count none of those; see Under.
+	Relations []*Relation
+	// Held are the relations whose copies count, and Behind those whose copies lack files.
+	Held, Behind []*Relation
+
+	own     *Content // with only the copies of its own identity; nil: this one
+	unasked bool     // it is listed only if it is asked for by name
+	now     time.Time
+	maxAge  time.Duration
 }
 
 // Pair is what two copies share. A and B are their places in Copies.

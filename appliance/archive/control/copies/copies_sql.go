@@ -49,15 +49,17 @@ const digestOf = `coalesce(nullif(r.infohash_v1, ''), nullif(r.infohash_v2, ''),
 const copySelect = `SELECT r.daemon_no, r.summary, r.seen_at, coalesce(c.verified_key, ''), c.verified_at, j.id, coalesce(c.verified_files, 0),
 		coalesce(c.verified_bytes, 0), coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, ''), coalesce(c.linked, 0), c.report,
 		c.scrubbed_at, c.rotten_since, coalesce(c.outdated, 0) > 0, coalesce(c.sent_key, ''), c.sent_at, coalesce(c.sent_bytes, 0),
-		coalesce(c.changed, 0)
+		coalesce(c.changed, 0), c.whole_at
 	FROM daemon_resources r LEFT JOIN archive_copies c ON c.daemon_no = r.daemon_no AND c.resource_id = r.resource_id
 		LEFT JOIN archive_jobs j ON j.job_no = c.verified_job_no
 	WHERE r.absent = 0`
 
-// copiesOfKey also takes rotten copies, whose identity may have changed with their bytes.
+// copiesOfKey also takes rotten copies, whose identity may have changed with their bytes, and those that a folder is compared with.
 const copiesOfKey = copySelect + ` AND r.resource_no IN (SELECT resource_no FROM daemon_resources r WHERE ` + digestOf + ` = ?
 		UNION SELECT resource_no FROM archive_copies c CROSS JOIN daemon_resources USING (daemon_no, resource_id)
-			WHERE c.rotten_since IS NOT NULL AND c.report_key = ?)`
+			WHERE c.rotten_since IS NOT NULL AND c.report_key = ?
+	UNION SELECT r.resource_no FROM archive_comparisons k CROSS JOIN daemon_resources r
+		ON r.daemon_no = k.copy_daemon_no AND r.resource_id = k.copy_resource_id WHERE k.content = ?)`
 
 // selectCopies reads the resources that may be of a key, or all for "".
 func selectCopies(tx store.Reader, key string) ([]row, error) {
@@ -65,14 +67,14 @@ func selectCopies(tx store.Reader, key string) ([]row, error) {
 		return store.All(tx, scanCopy, copySelect)
 	}
 	_, digest, _ := strings.Cut(key, ":")
-	return store.All(tx, scanCopy, copiesOfKey, digest, key)
+	return store.All(tx, scanCopy, copiesOfKey, digest, key, key)
 }
 
 func scanCopy(from *store.Row) (r row, err error) {
 	var summary, report []byte
 	if err := from.Scan(&r.daemonNo, &summary, &r.seenAt, &r.verifiedKey, &r.verifiedAt, &r.verifiedBy, &r.verifiedFiles, &r.verifiedBytes,
 		&r.origin.daemonNo, &r.origin.resource, &r.linked, &report, &r.scrubbedAt, &r.rottenSince, &r.outdated,
-		&r.sentKey, &r.sentAt, &r.sentBytes, &r.changed); err != nil {
+		&r.sentKey, &r.sentAt, &r.sentBytes, &r.changed, &r.wholeAt); err != nil {
 		return r, err
 	}
 	r.summary = &pb.ResourceSummary{}
@@ -196,7 +198,7 @@ func markGone(tx *store.Tx, p place) error {
 	if err := exec(tx, `UPDATE daemon_resources SET absent = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource); err != nil {
 		return err
 	}
-	return exec(tx, `UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL, sent_key = ''
+	return exec(tx, `UPDATE archive_copies SET verified_key = '', verified_at = NULL, scrubbed_at = NULL, sent_key = '', whole_at = NULL
 		WHERE daemon_no = ? AND resource_id = ?`,
 		p.daemonNo, p.resource)
 }
@@ -204,7 +206,7 @@ func markGone(tx *store.Tx, p place) error {
 // dropReport forgets a copy that a scrub did not find. Should it come back, a job's reading must not outlive the rot found since.
 func dropReport(tx *store.Tx, p place) error {
 	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
-		verified_bytes = 0, sent_key = '' WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+		verified_bytes = 0, sent_key = '', whole_at = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
 // change is a copy whose row of the inventory is to be asked for, and how often that was noted.
@@ -282,7 +284,9 @@ func selectDueSources(tx store.Reader, daemonNo int64, due time.Time, limit int)
 				EXISTS (SELECT 1 FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
 					WHERE k.content = CASE WHEN r.infohash_v1 <> '' THEN 'btih:' WHEN r.infohash_v2 <> '' THEN 'btmh:' ELSE 'tree:' END || `+digestOf+`
 						AND p.enabled = 1
-						AND EXISTS (SELECT 1 FROM daemon_resources r WHERE `+digestOf+` = substr(k.content, 6) AND r.daemon_no <> ?1 AND r.absent = 0)))`,
+						AND EXISTS (SELECT 1 FROM daemon_resources r WHERE `+digestOf+` = substr(k.content, 6) AND r.daemon_no <> ?1 AND r.absent = 0))
+			OR c.whole_at IS NULL AND EXISTS (SELECT 1 FROM archive_comparisons k CROSS JOIN archive_policies p ON p.batch_no = k.policy_no
+				WHERE k.copy_daemon_no = ?1 AND k.copy_resource_id = r.resource_id AND p.enabled = 1 AND k.difference ->> 'adopted'))`,
 		daemonNo, due, due.Add(-grace), tx.Now().Add(-grace))
 	return ids, err
 }
@@ -302,6 +306,12 @@ func forgetDaemon(tx *store.Tx, daemonNo int64) error {
 		return err
 	}
 	if err := exec(tx, `DELETE FROM archive_absences WHERE daemon_no = ?`, daemonNo); err != nil {
+		return err
+	}
+	if err := exec(tx, `DELETE FROM archive_comparisons WHERE ? IN (daemon_no, copy_daemon_no)`, daemonNo); err != nil {
+		return err
+	}
+	if err := exec(tx, `DELETE FROM archive_mirrors WHERE ? IN (daemon_no, source_daemon_no)`, daemonNo); err != nil {
 		return err
 	}
 	return exec(tx, `DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)

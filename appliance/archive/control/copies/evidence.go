@@ -1,7 +1,9 @@
 package copies
 
 import (
+	"cmp"
 	"math"
+	"path"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -36,6 +38,9 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 	case pb.JobStep_JOB_STEP_COMMIT:
 		made := j.steps[d.step].GetCommit().GetResource()
 		at := place{j.targetNo, made.GetResourceId()}
+		if j.def.GetTree().GetRenameTo() != "" {
+			return s.learnRename(tx, j, source, at)
+		}
 		if err := putReading(tx, at, j.reading(made)); err != nil {
 			return err
 		}
@@ -49,6 +54,12 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			// Files that a member of the group had brought were not copied by this job, but read on both sides like the others.
 			fromMembers := len(j.def.GetBaseline().GetHeldBy()) > 0
 			whole := j.def.GetTree().GetRefresh() == nil && j.present() == 0 && !fromMembers
+			if plain(made.GetIdentity()) {
+				whole = whole && !j.def.GetBaseline().GetBackendHasResource()
+				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at)); err != nil {
+					return err
+				}
+			}
 			if err := putOrigin(tx, at, source, j.linked(), whole); err != nil {
 				return err
 			}
@@ -72,6 +83,15 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 		}
 	}
 	return s.outdate(tx, source)
+}
+
+func (s *Service) learnRename(tx *store.Tx, j *proven, from, to place) error {
+	dir := path.Join(j.def.GetDestination().GetContentRootId(), j.def.GetDestination().GetRelativeDir())
+	name := j.steps[pb.JobStep_JOB_STEP_COMMIT].GetCommit().GetResource().GetIdentity().GetDisplayName()
+	if err := moveFolder(tx, from, to, path.Join(dir, j.def.GetSource().GetIdentity().GetDisplayName()), path.Join(dir, name)); err != nil {
+		return err
+	}
+	return s.outdate(tx, to)
 }
 
 func (j *proven) present() uint32 {

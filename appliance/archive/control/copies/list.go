@@ -66,7 +66,7 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 		if f.Daemon == uuid.Nil || f.Daemon == m.ID {
 			p.Unhashed += m.Unhashed.Others
 			for _, r := range m.Unhashed.Named {
-				if strings.Contains(strings.ToLower(inventory.NameOf(r)), text) {
+				if strings.Contains(strings.ToLower(inventory.NameOf(r)), text) && (text != "" || !IsLitter(r)) {
 					p.Unhashed++
 				}
 			}
@@ -81,7 +81,7 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 		involved[m.No] = m.ID == f.Daemon || f.Daemon == uuid.Nil && text == ""
 	}
 	for _, c := range snap.all {
-		if !c.named(text) && !c.at(f.Text) || f.Missing && !c.dismissible() {
+		if !c.named(text) && !c.at(f.Text) || f.Missing && !c.dismissible() || c.unasked && text == "" {
 			continue
 		}
 		places := c.whereabouts()
@@ -144,10 +144,7 @@ func (s *Service) snapshot(ctx context.Context, maxAge time.Duration, further bo
 				return err
 			}
 		}
-		if snap.all, err = Load(tx, now, maxAge); err != nil {
-			return err
-		}
-		snap.all, err = withAbsent(tx, snap.all, "", snap.machines)
+		snap.all, err = loadShown(tx, "", now, maxAge, snap.machines)
 		return err
 	})
 }
@@ -166,15 +163,12 @@ func (s *Service) find(tx store.Reader, key string, maxAge time.Duration) (*Cont
 	if key == "" {
 		return nil, unknown
 	}
-	list, err := load(tx, key, s.o.Clock.Now(), s.maxAge(maxAge))
-	if err != nil {
-		return nil, err
-	}
 	machines, err := selectMachines(tx)
 	if err != nil {
 		return nil, err
 	}
-	if list, err = withAbsent(tx, list, key, machines); err != nil || len(list) == 0 {
+	list, err := loadShown(tx, key, s.o.Clock.Now(), s.maxAge(maxAge), machines)
+	if err != nil || len(list) == 0 {
 		return nil, cmp.Or[error](err, unknown)
 	}
 	return list[0], nil

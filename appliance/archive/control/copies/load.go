@@ -44,6 +44,7 @@ type known struct {
 	sentAt                       time.Time
 	sentBytes                    int64
 	changed                      int
+	wholeAt                      time.Time
 }
 
 // Load returns all content, by name and key. A reading counts for maxAge; 0 is DefaultMaxAge.
@@ -87,7 +88,7 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 	}
 	var list []*Content
 	maxAge = cmp.Or(maxAge, DefaultMaxAge)
-	byKey := make(map[string]*Content, len(rows))
+	byKey, byPlace := make(map[string]*Content, len(rows)), make(map[place]*Copy, len(rows))
 	for i := range rows {
 		m := byNo[rows[i].daemonNo]
 		if m == nil {
@@ -95,6 +96,7 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 		}
 		x := rows[i].copyAt(m, now.Add(-maxAge), arriving)
 		key := KeyOf(x.identity)
+		byPlace[x.place()] = x
 		if only != "" && key != only {
 			continue
 		}
@@ -106,9 +108,7 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 		c.Copies = append(c.Copies, x)
 	}
 	for _, c := range list {
-		slices.SortFunc(c.Copies, func(a, b *Copy) int {
-			return cmp.Or(cmp.Compare(a.Daemon, b.Daemon), cmp.Compare(a.DaemonNo, b.DaemonNo), cmp.Compare(a.ResourceID, b.ResourceID))
-		})
+		sortCopies(c.Copies)
 		c.Identity, c.Name = c.Copies[0].identity, inventory.NameOf(c.Copies[0].Summary)
 		for _, x := range c.Copies {
 			c.Files = max(c.Files, x.Summary.GetFileCount())
@@ -116,9 +116,40 @@ func load(tx store.Reader, only string, now time.Time, maxAge time.Duration) ([]
 		c.want(c.selected())
 		c.judge(now, maxAge)
 	}
+	comparisons, err := selectComparisons(tx, only)
+	if err != nil {
+		return nil, err
+	}
+	list = relate(list, byPlace, comparisons)
+	for _, c := range list {
+		c.now, c.maxAge = now, maxAge
+	}
 	slices.SortFunc(list, func(a, b *Content) int { return a.compare(b.Name, b.Key) })
 	qualify(list)
 	return list, nil
+}
+
+func sortCopies(list []*Copy) {
+	slices.SortFunc(list, func(a, b *Copy) int {
+		return cmp.Or(cmp.Compare(a.Daemon, b.Daemon), cmp.Compare(a.DaemonNo, b.DaemonNo), cmp.Compare(a.ResourceID, b.ResourceID))
+	})
+}
+
+// loadShown is load for people, with the absent copies.
+func loadShown(tx store.Reader, only string, now time.Time, maxAge time.Duration, machines []*Machine) ([]*Content, error) {
+	list, err := load(tx, only, now, maxAge)
+	if err != nil {
+		return nil, err
+	}
+	list = slices.DeleteFunc(list, func(c *Content) bool { return len(c.Copies) == 0 })
+	for i, c := range list {
+		list[i] = c.asShown()
+	}
+	if list, err = withAbsent(tx, list, only, machines); err != nil {
+		return nil, err
+	}
+	deleted, err := selectDeleted(tx)
+	return shown(list, deleted), err
 }
 
 func (c *Content) compare(name, key string) int {
@@ -201,6 +232,13 @@ func (r *row) weigh(x *Copy, key string, tree bool) (sentAt time.Time) {
 	}
 	if KeyOf(r.report.GetResource().GetIdentity()) == key && r.scrubbedAt.After(x.ReadAt) && holds(r.scrubbedAt) {
 		x.ReadAt, x.ReadBy = r.scrubbedAt, uuid.Nil
+	}
+	// What was added to a folder since, its daemon has hashed or a job has read back.
+	if state := stateOf(s, r.report); tree && (state == stateAsRead || state == stateTouched) && r.wholeAt.After(x.ReadAt) {
+		x.ReadAt, x.ReadBy = r.wholeAt, uuid.Nil
+		if r.wholeAt.Equal(r.verifiedAt) {
+			x.ReadBy = r.verifiedBy.UUID
+		}
 	}
 	if !tree && r.sentKey == key && r.sentBytes >= int64(OwnBytes(s)) && holds(r.sentAt) {
 		return r.sentAt

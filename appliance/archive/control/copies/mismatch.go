@@ -58,10 +58,11 @@ func (j *proven) suspect(step pb.JobStep) (daemonNo int64, r *pb.ResourceRef) {
 	case verify && kept != nil:
 		return j.targetNo, kept
 	case step == pb.JobStep_JOB_STEP_RELEASE,
-		step == pb.JobStep_JOB_STEP_STAGE && plain(source.GetIdentity()),
+		step == pb.JobStep_JOB_STEP_STAGE && plain(source.GetIdentity()) && !archive.IsAsOf(source.GetResourceId()),
 		verify && j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT,
-		// Files are sent as they are, and only the target compares them with the torrent, or with what a mend needs.
-		verify && !plain(source.GetIdentity()),
+		// Files are sent as they are, and only the target compares them with the torrent, their digests, or what a mend needs.
+		verify && !archive.IsAsOf(source.GetResourceId()),
+		step == pb.JobStep_JOB_STEP_MATERIALIZE && plain(source.GetIdentity()) && !archive.IsAsOf(source.GetResourceId()),
 		step == pb.JobStep_JOB_STEP_MATERIALIZE && len(j.def.GetTree().GetRefresh().GetMends()) > 0:
 		return j.sourceNo, source
 	}

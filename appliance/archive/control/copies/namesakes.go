@@ -2,6 +2,7 @@ package copies
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -21,6 +22,11 @@ func (c *Content) whereabouts() (all []whereabouts) {
 	}
 	for _, a := range c.Absent {
 		all = append(all, whereabouts{a.Machine.No, a.Machine.Name, a.Summary})
+	}
+	for _, r := range c.Relations {
+		if len(all) == 0 || slices.Contains(c.Behind, r) {
+			all = append(all, whereabouts{r.Copy.DaemonNo, r.Copy.Daemon, r.Copy.Summary})
+		}
 	}
 	return all
 }
@@ -44,6 +50,7 @@ func qualify(list []*Content) {
 		for n < len(list) && list[n].Name == list[0].Name {
 			n++
 		}
+		list[0].Qualifier = ""
 		if n > 1 {
 			qualifyNamesakes(list[:n])
 		}

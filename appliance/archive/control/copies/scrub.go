@@ -241,6 +241,12 @@ func (s *Service) enqueue(tx *store.Tx, d archive.DaemonRef, order *pb.ScrubCopi
 	return err
 }
 
+// ExpireVersions sends a daemon with archive.CapVersions the order.
+func (s *Service) ExpireVersions(tx *store.Tx, d archive.DaemonRef, order *pb.ExpireVersions) error {
+	_, err := s.o.Commands.Enqueue(tx, command.New{Daemon: d, Command: &pb.Command{Operation: &pb.Command_ExpireVersions{ExpireVersions: order}}})
+	return err
+}
+
 // grace is left to a daemon to scrub by its own record.
 const grace = 24 * time.Hour
 

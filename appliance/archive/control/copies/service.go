@@ -57,13 +57,18 @@ type Service struct {
 
 	mu     sync.Mutex
 	recent *snapshot
+
+	comparing chan struct{}             // held while folders are compared
+	fetches   map[place]listingAttempts // under comparing: of trees that daemons could not give
 }
 
 // outdatedKey is woken when the inventory is to be asked about a copy.
 type outdatedKey struct{}
 
 // New makes a Service. Start must be called before daemons may register, and Run runs beside it.
-func New(store store.Lane, o Options) *Service { return &Service{store: store, o: o} }
+func New(store store.Lane, o Options) *Service {
+	return &Service{store: store, o: o, comparing: make(chan struct{}, 1), fetches: map[place]listingAttempts{}}
+}
 
 // Start learns from the jobs of a database that kept nothing about copies.
 func (s *Service) Start(ctx context.Context) error {

@@ -49,8 +49,9 @@ func (r Record) commitClaims(c *pb.CommitEvidence) []claim {
 	if r.Verified != nil {
 		out = append(out, claim{"verify_evidence_sha256", c.GetVerifyEvidenceSha256(), archive.EvidenceDigest(r.Verified)})
 	}
-	// A transfer of some files, or into a directory that has others, rightly makes a tree with another fingerprint. So does an undo.
-	if def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT && len(def.GetTree().GetRefresh().GetUndoes()) == 0 {
+	// A transfer of some files, or into a directory that has others, rightly makes a tree with another fingerprint. So do an undo
+	// and a rename.
+	if plan := def.GetTree(); def.GetOperation() == pb.JobOperation_JOB_OPERATION_ADOPT && len(plan.GetRefresh().GetUndoes()) == 0 && plan.GetRenameTo() == "" {
 		out = append(out, claim{"resource.identity.tree_fingerprint", said.GetTreeFingerprint(), asked.GetTreeFingerprint()})
 	}
 	return out

@@ -274,3 +274,8 @@ func (i *Inventory) Routes(ctx context.Context, requestNo int64) ([]*pb.RouteSna
 	})
 	return out, err
 }
+
+// Staged reads the chunks of a complete request whose answer has no rows of its own.
+func (i *Inventory) Staged(ctx context.Context, requestNo int64, fn func(*pb.InventoryChunk) error) error {
+	return i.store.View(ctx, func(tx store.Reader) error { return staged(tx, requestNo, fn) })
+}

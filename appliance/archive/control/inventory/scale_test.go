@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 )
@@ -60,19 +61,19 @@ func TestTreeOf200000Files(t *testing.T) {
 		t.Fatal(err)
 	}
 	base, peak, chunks := live(), 0.0, 0
-	d.sendTree(inventory.MaxTreeFiles, func() {
+	d.sendTree(archive.MaxJobFiles, func() {
 		if chunks++; chunks%100 == 0 {
 			peak = max(peak, live()-base)
 		}
 	})
 	res, err := wait(ctx)
-	if err != nil || res.Entries != inventory.MaxTreeFiles {
+	if err != nil || res.Entries != archive.MaxJobFiles {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	if peak > 16 {
 		t.Errorf("%.1f MiB are in use while a tree is received", peak)
 	}
-	if n := r.count(`SELECT count(*) FROM inventory_staging`); n != inventory.MaxTreeFiles/perChunk {
+	if n := r.count(`SELECT count(*) FROM inventory_staging`); n != archive.MaxJobFiles/perChunk {
 		t.Errorf("%d chunks are kept", n)
 	}
 	tree, err := r.inv.Tree(ctx, d.link.Daemon.ID, "r")
@@ -89,7 +90,7 @@ func TestTreeOf200000Files(t *testing.T) {
 			peak = max(peak, live()-base)
 		}
 		return nil
-	}); err != nil || n != inventory.MaxTreeFiles {
+	}); err != nil || n != archive.MaxJobFiles {
 		t.Errorf("read %d files: %v", n, err)
 	}
 	if peak > 16 {

@@ -5,13 +5,14 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
 // Limits of archive 5.2, and our own.
 const (
 	// MaxTreeFiles is the most files of one content tree.
-	MaxTreeFiles = 200_000
+	MaxTreeFiles = archive.MaxFolderFiles
 	// MaxOpen is the most snapshots that a daemon is asked for at a time; more queries wait for their turn.
 	MaxOpen = 4
 	// MaxWaiting is the most open requests of one daemon; beyond it the answer is BUSY.
@@ -22,7 +23,7 @@ const (
 	// large tree first.
 	FirstChunk = 10 * time.Minute
 	// MaxEntries is the most entries of a view, over all its pages.
-	MaxEntries = 1_000_000
+	MaxEntries = MaxTreeFiles + 800_000
 	// DefaultPage is the page size of queries that do not name one. A page of resources is stored in one transaction.
 	DefaultPage = 2000
 	// treePage asks for as much as one query may.

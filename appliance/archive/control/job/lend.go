@@ -9,9 +9,13 @@ import (
 // An eviction reserves the copy that stays until its trash is purged, so that nothing changes or evicts it. A transfer from that
 // copy only reads it. While the eviction waits, it therefore lends its reservations at that daemon to such a transfer, and gets
 // them back in the transaction in which the transfer releases them. They are never free in between.
+// It also lends them to the jobs that copy and evict what its folder is refilled with, since its purge is proven file by file.
 
 // borrows reports whether the job may take a reservation over from its holder.
 func (jt *jobTx) borrows(r Reservation, holder int64) (bool, error) {
+	if shares, err := SharesFolder(jt.rtx, holder, jt.row.SourceNo, jt.row.Asked().ResourceID, jt.row.TargetNo); shares || err != nil {
+		return shares, err
+	}
 	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || r.DaemonNo != jt.row.SourceNo {
 		return false, nil
 	}
@@ -25,5 +29,5 @@ func (jt *jobTx) lent() (*pb.ErrorDetail, error) {
 	if !lent {
 		return nil, err
 	}
-	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: fmt.Sprintf("job %s is copying from the remaining copy", id)}, nil
+	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: fmt.Sprintf("job %s is using the remaining copy", id)}, nil
 }

@@ -3,6 +3,7 @@ package job
 import (
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
@@ -18,11 +19,20 @@ func Lends(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {
 	return lends, err
 }
 
-// selectBorrower finds the job that holds a former reservation of this one at the daemon.
+// SharesFolder reports whether a job is a waiting eviction of this folder to this target, and lets other such jobs have its reservations.
+func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string, targetNo int64) (shares bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.source_daemon_no = ? AND j.request ->> 'resource_id' = ?
+		AND j.target_daemon_no = ? AND j.state = ? AND j.restore = 0 AND instr(j.definition, ?) > 0 AND `+sqlInTrash+`)`,
+		jobNo, sourceNo, resourceID, targetNo, int32(pb.JobState_JOB_STATE_WAITING), []byte(archive.CapFolders)).Scan(&shares)
+	return shares, err
+}
+
+// selectBorrower finds the transfer that holds a former reservation of this one at the daemon.
 func selectBorrower(tx store.Reader, jobNo, daemonNo int64) (id uuid.UUID, found bool, err error) {
 	found, err = store.Found(tx.QueryRow(`SELECT j.id FROM archive_reservations lent INDEXED BY archive_reservations_by_job
 		CROSS JOIN archive_reservations held USING (daemon_no, kind, name) CROSS JOIN archive_jobs j ON j.job_no = held.job_no
-		WHERE lent.job_no = ?1 AND lent.daemon_no = ?2 AND held.released_at IS NULL AND held.job_no <> ?1`, jobNo, daemonNo).Scan(&id))
+		WHERE lent.job_no = ?1 AND lent.daemon_no = ?2 AND held.released_at IS NULL AND held.job_no <> ?1 AND NOT j.`+jobsql.Evict,
+		jobNo, daemonNo).Scan(&id))
 	return id, found, err
 }
 

@@ -34,12 +34,13 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 	proven := func(x *copies.Copy) bool {
 		return online(x) && x.SinceRead == "" && pl.now.Sub(x.ReadAt) <= copies.DefaultMaxAge
 	}
-	first := func(is, isNot func(*copies.Copy) bool) *copies.Copy {
-		return c.Copies[slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return is(x) && !isNot(x) })]
-	}
 	for _, q := range pl.policies {
 		if !pl.covers(q, c) {
 			continue
+		}
+		c := c.Under(q.No)
+		first := func(is, isNot func(*copies.Copy) bool) *copies.Copy {
+			return c.Copies[slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return is(x) && !isNot(x) })]
 		}
 		want := q.Rule.Copies
 		if missing := pl.missing(&q.Rule, c); len(missing) > 0 {
@@ -94,11 +95,19 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		basis  *batch.Commit
 		keeper *copies.Copy
 	)
+	// The eviction leaves what its keeper lacks, so a copy that cannot store all files must be the keeper.
+	partial := slices.DeleteFunc(slices.Clone(c.Held), func(r *copies.Relation) bool { return r.Unfit.Count == 0 })
+	if len(partial) > 1 {
+		return problemf("the source is not evicted: neither %s nor %s can store all of its files", partial[0].Copy.Daemon, partial[1].Copy.Daemon)
+	}
+	if len(partial) == 1 && !partial[0].Copy.Online {
+		return waitf("the source stays while daemon %s is offline", partial[0].Copy.Daemon)
+	}
 	for _, x := range c.Copies {
-		if x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online {
+		if x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online || len(partial) == 1 && x != partial[0].Copy {
 			continue
 		}
-		if b := pl.commits.Basis(source.DaemonNo, source.Summary.GetResource(), x.DaemonNo); keeper == nil || b != nil && (basis == nil || b.JobNo > basis.JobNo) {
+		if b := pl.basis(source, x); keeper == nil || b != nil && (basis == nil || b.JobNo > basis.JobNo) {
 			basis, keeper = b, x
 		}
 	}
@@ -122,12 +131,24 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	}
 	req := job.Request{Operation: evict, Source: source.DaemonID, Target: keeper.DaemonID, ResourceID: source.ResourceID, Parent: basis.Job,
 		AllowLibraryLinks: g.AllowLibraryLinks}
+	if !isTorrent(c) {
+		req.Ignore, req.LeaveOut = pl.p.Rule.Ignore, true
+	}
 	if g.Retention != nil {
 		req.Policies = &pb.JobPolicies{TrashRetention: durationpb.New(*g.Retention)}
 	}
 	stay := c.IndependentAmong(func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo })
 	return outcome{why: fmt.Sprintf("%s; %s will stay", why, copiesText(stay)),
 		step: &Step{Source: pl.machines[source.DaemonNo], Target: pl.machines[keeper.DaemonNo], Request: req}}
+}
+
+// basis is the newest job that has made or verified a copy; nil if there is none.
+func (pl *planner) basis(source, keeper *copies.Copy) *batch.Commit {
+	b := pl.commits.Basis(source.DaemonNo, source.Summary.GetResource(), keeper.DaemonNo)
+	if pl.folders.byID[spotOf(keeper)].Copy == nil || b != nil && b.Copy.GetResourceId() == keeper.ResourceID {
+		return b
+	}
+	return pl.commits.Basis(source.DaemonNo, keeper.Summary.GetResource(), keeper.DaemonNo)
 }
 
 // admits reports whether a step that was planned earlier is still wanted and safe.
@@ -139,8 +160,14 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 	switch it.Request.Operation {
 	case transfer:
 		from, there := c.At(it.SourceNo), c.At(it.TargetNo)
-		if from == nil || !from.Sound() || there != nil && (there.Complete || there.Verifying || there.Damaged > 0) {
+		if from == nil || !from.Sound() || there != nil && (there.Verifying || there.Damaged > 0) {
 			return false
+		}
+		if there != nil && there.Complete {
+			return it.Request.Refresh && slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Copy == there && r.Deleted.Count > 0 })
+		}
+		if it.Request.Refresh || it.Request.AddOnly { // its comparisons may be out of date
+			return true
 		}
 		have, _ := pl.counted(c)
 		return have < pl.p.Rule.Copies || slices.ContainsFunc(pl.p.Rule.On, func(p Place) bool { return p.Daemon == it.Request.Target })

@@ -29,13 +29,22 @@ func (s *Service) askCopies(ctx context.Context, key string, sourceNo int64) err
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { c, err = contentOf(tx, key); return err }); err != nil || c == nil {
 		return err
 	}
-	for _, x := range c.Copies {
+	all := slices.Clone(c.Copies)
+	for _, r := range c.Relations {
+		if r.Holds() && !slices.Contains(all, r.Copy) {
+			all = append(all, r.Copy)
+		}
+	}
+	for _, x := range all {
 		if !x.Online {
 			continue // and does not count
 		}
 		if err := s.askCopy(ctx, x, x.DaemonNo != sourceNo); err != nil {
 			return fault.New(fault.Unavailable, "daemon %s could not report on its copy: %s", x.Daemon, fault.Message(err))
 		}
+	}
+	if len(all) > len(c.Copies) {
+		return s.o.Copies.Compare(ctx)
 	}
 	return nil
 }
@@ -62,8 +71,21 @@ func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, e
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { e, err = selectEviction(tx, jobNo); return err }); err != nil || e.key == "" {
 		return nil, err
 	}
-	var why string
-	err := s.askCopies(ctx, e.key, e.sourceNo)
+	why, err := s.whyKept(ctx, e)
+	if err == nil && why != "" && isFolderKey(e.key) { // a copy may have got more files, and not been compared since
+		if _, err = s.loadCompared(ctx, anyWorld); err == nil {
+			why, err = s.whyKept(ctx, e)
+		}
+	}
+	if err != nil || why == "" {
+		return nil, err
+	}
+	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: archive.Clip(why, 1024)}, nil
+}
+
+// whyKept says why the trash of an eviction must stay; "" if it may go.
+func (s *Service) whyKept(ctx context.Context, e eviction) (why string, err error) {
+	err = s.askCopies(ctx, e.key, e.sourceNo)
 	if fault.Is(err, fault.Unavailable) {
 		why, err = fault.Message(err), ctx.Err()
 	} else if err == nil {
@@ -77,10 +99,7 @@ func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, e
 			return err
 		})
 	}
-	if err != nil || why == "" {
-		return nil, err
-	}
-	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: archive.Clip(why, 1024)}, nil
+	return why, err
 }
 
 // eviction is what a policy has given up, with the policies that go on keeping it.
@@ -102,6 +121,7 @@ func (w *world) lacking(c *copies.Content, e eviction) string {
 		if !slices.Contains(e.policies, q.No) {
 			continue
 		}
+		c := c.Under(q.No)
 		for _, p := range q.Rule.On {
 			if m := w.machine(p.Daemon); !counts(c.At(m.No)) {
 				return fmt.Sprintf("policy %s requires a copy at %s, and none there is intact, verified and online", q.Name, m.Name)

@@ -63,7 +63,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 		o := pl.copyTo(c, p)
 		switch {
 		case o.step != nil && (out.step == nil || pl.startsSooner(c, o.step, out.step)):
-			out.step, out.why = o.step, "there must be a copy on "+o.step.Target.Name
+			out.step, out.why = o.step, "there must be a copy on "+o.step.Target.Name+pl.lack(c, o.step)
 		case out.step != nil:
 		case o.why != "":
 			return o
@@ -131,8 +131,21 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 		out.note(problemf("%s; %s", why, cmp.Or(refusal, pl.noOtherDaemon())))
 		return out
 	}
-	out.step, out.why = best, why
+	out.step, out.why = best, why+pl.lack(c, best)
 	return out
+}
+
+// lack says what a step does for a folder that has a copy at its target already.
+func (pl *planner) lack(c *copies.Content, s *Step) string {
+	if s.Request.RenameTo != "" {
+		return "; the copy at " + s.Target.Name + " has its old name"
+	}
+	for _, r := range c.Relations {
+		if r.PolicyNo == pl.p.No && r.CopyDaemonNo == s.Target.No && !r.Renamed && r.Lacking() > 0 {
+			return "; the copy at " + s.Target.Name + " " + r.Lack(c.Name)
+		}
+	}
+	return ""
 }
 
 func (pl *planner) noOtherDaemon() string {
@@ -162,8 +175,8 @@ func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	switch {
 	case a.Target.Online != b.Target.Online:
 		return a.Target.Online
-	case a.Request.Refresh != b.Request.Refresh:
-		return a.Request.Refresh
+	case a.Updates() != b.Updates():
+		return a.Updates()
 	case hasPart(a) != hasPart(b):
 		return hasPart(a)
 	case queued(a) != queued(b):
@@ -172,6 +185,11 @@ func (pl *planner) better(c *copies.Content, a, b *Step) bool {
 	roomA, _ := pl.room(a.Target.No, a.Root)
 	roomB, _ := pl.room(b.Target.No, b.Root)
 	return len(pl.p.Rule.To) == 0 && roomA > roomB
+}
+
+// Updates reports a step that builds on an earlier copy of a folder.
+func (s *Step) Updates() bool {
+	return s.Request.Refresh || s.Request.AddOnly || s.Request.RenameTo != ""
 }
 
 // room is what the steps so far leave below a root.
@@ -221,6 +239,11 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	target := pl.machine(p.Daemon)
 	there, from := c.At(target.No), pl.sender(c, target.No)
 	open, _ := pl.jobOn(c)
+	if source := pl.p.source(c); source != nil && source.Sound() && !isTorrent(c) && (len(c.Held) > 0 || len(pl.folders.byName[c.Name]) > len(c.Copies)) {
+		if _, routed := pl.routes[way{source.DaemonNo, target.No}]; routed { // only the source can update a copy that differs
+			from = source
+		}
+	}
 	switch {
 	case target.No == 0:
 		return problemf("a daemon that the policy names is forgotten")
@@ -246,8 +269,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	case from == nil:
 		return problemf("no route leads from %s to %s", strings.Join(soundDaemons(c), " or "), target.Name)
 	}
-	if o, held := pl.held(c, transfer, target.No); held {
-		return o
+	if !isTorrent(c) && pl.hashingAt(target, c.Name) {
+		return waitf("daemon %s has not hashed its copy yet", target.Name)
 	}
 	d := batch.Destination(from.Summary, &pb.Destination{ContentRootId: p.Root}, nil)
 	if there != nil && there.Summary.GetContentRootId() != "" { // a part that is there is completed where it lies
@@ -269,20 +292,26 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		Request: job.Request{Operation: transfer, Source: from.DaemonID, Target: target.ID, ResourceID: from.ResourceID, Destination: d,
 			Selection: backend.SelectionToken(from.Summary),
 			Policies:  &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
+	if !isTorrent(c) {
+		s.Request.Ignore, s.Request.LeaveOut = pl.p.Rule.Ignore, true
+	}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
-	if old := pl.occupant(target.No, place); old != nil && old.Key == c.Key {
+	switch old := pl.occupant(target.No, place); {
+	case old.Copy != nil && old.Content.Key == c.Key:
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
-	} else if old == nil || mayShare(c, from, old) {
+	case old.Copy == nil || mayShare(c, from, old.Content):
 		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))
-	} else {
-		// Only an earlier copy of this very resource is built on, and not one that a policy keeps for its own sake.
-		kept := slices.ContainsFunc(pl.policies, func(q *Policy) bool { return pl.covers(q, old) })
-		if kept || pl.commits.Basis(from.DaemonNo, from.Summary.GetResource(), target.No) == nil {
-			return problemf("other content exists at %s of daemon %s", place, target.Name)
+		s = cmp.Or(pl.rename(c, target, d.ContentRootId), s)
+	case isTorrent(c) && pl.deleted(old.Content): // an upgrade under the same name
+		_, hash, _ := strings.Cut(c.ShortKey(), ":")
+		d.RelativeDir = path.Join(d.RelativeDir, hash)
+	default:
+		if o := pl.updateCopy(c, from, old, s); o != (outcome{}) {
+			return o
 		}
-		s.Bytes -= min(s.Bytes, old.Bytes)
-		s.Request.Refresh = pl.p.Rule.Refresh && from == pl.p.source(c) && !isTorrent(c)
-		s.Request.AddOnly = !pl.p.Rule.Refresh && !isTorrent(c)
+	}
+	if o, held := pl.held(c, transfer, target.No); held {
+		return o
 	}
 	hold := pl.blockingHold(c, s)
 	if hold != nil {

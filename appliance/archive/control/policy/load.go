@@ -72,9 +72,10 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			k := way{r.Source.Ref.No, r.Target.Ref.No}
 			w.routes[k] = w.routes[k] || r.Verdict.Ready
 		}
-		w.unhashed = map[int64]inventory.Unhashed{}
+		w.unhashed, w.capabilities = map[int64]inventory.Unhashed{}, map[int64][]string{}
 		for no := range w.machines {
 			can, err := registry.DaemonCapabilities(tx, no)
+			w.capabilities[no] = can
 			if err == nil && slices.Contains(can, archive.CapUnhashed) {
 				w.unhashed[no], err = inventory.SelectUnhashed(tx, no)
 			}
@@ -95,12 +96,19 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			return err
 		}
 		linkGroups(w.contents, w.contents)
+		rows, err := copies.Comparisons(tx)
+		if err != nil {
+			return err
+		}
+		w.indexFolders(rows)
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}
 		return w.loadHistory(tx, "")
 	})
 	if err == nil {
+		w.followFolders()
+		s.waits.note(w)
 		w.unstored = map[int64][]memberChange{}
 		w.endedHolds = map[int64][]*HeldRefresh{}
 		for _, p := range w.policies {

@@ -12,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -143,6 +144,13 @@ func (w *world) glances() map[int64]*glance {
 			g.since = since
 		}
 	}
+	for no, u := range w.unhashed { // a changed folder is listed again only once it is hashed
+		for _, r := range u.Named {
+			if w.awaited(no, r) {
+				add(no, r.GetResource().GetResourceId(), w.listed[no])
+			}
+		}
+	}
 	for key, list := range w.attempts {
 		for _, a := range list {
 			c := byKey[key]
@@ -155,6 +163,15 @@ func (w *world) glances() map[int64]*glance {
 		}
 	}
 	return all
+}
+
+// awaited reports an unhashed folder that an enabled policy selects, or that may be the copy of one.
+func (w *world) awaited(daemonNo int64, r *pb.ResourceSummary) bool {
+	return slices.ContainsFunc(w.policies, func(p *Policy) bool {
+		source := w.machine(p.Rule.Source).No == daemonNo
+		return p.Enabled && (source && p.Rule.Selection.Fits(r) ||
+			!source && (len(w.folders.byName[inventory.NameOf(r)]) > 0 || len(w.folders.byCopy[spot{daemonNo, r.GetResource().GetResourceId()}]) > 0))
+	})
 }
 
 // glanceAt asks for what jobs have touched: at once, and then at doubling intervals. It returns when it is due again.

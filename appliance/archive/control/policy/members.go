@@ -16,17 +16,34 @@ type member struct {
 	resourceID string    // at the source; empty in a change: it is a member no more
 	missingAt  time.Time // since when the source has not listed it; zero: it does
 	dropped    bool
+	fate       fate
+	behindAt   time.Time // since when it has waited for a copy; zero: it does not
 }
+
+// fate is why content was dropped.
+type fate string
+
+const (
+	undecided fate = ""
+	deleted   fate = "deleted" // by its owner
+	suspect   fate = "suspect" // with so much else that it may be a disaster
+)
 
 // memberChange is the new record of the content of a key.
 type memberChange struct {
 	key string
 	member
+	inherited bool // from the folder that it is a copy of
 }
 
 // dropped reports content that the policy selected, that its source no longer has, and that another daemon has.
 func (w *world) dropped(p *Policy, c *copies.Content) bool {
 	return w.members[heldKey{p.No, c.Key}].dropped && len(c.Copies) > 0 && !p.stillAt(c.At(w.machine(p.Rule.Source).No))
+}
+
+// deleted reports dropped content that its owner has deleted, so that fewer copies of it are no problem.
+func (pl *planner) deleted(c *copies.Content) bool {
+	return pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == deleted
 }
 
 // stillAt reports whether the source has content as this copy, which may be nil. A torrent that the rule would still choose,
@@ -43,27 +60,37 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		if w.members[k] == m {
 			return
 		}
-		changes, w.members[k] = append(changes, memberChange{key, m}), m
+		_, known := w.members[k]
+		changes, w.members[k] = append(changes, memberChange{key, m, !known}), m
 		if m.resourceID == "" {
 			delete(w.members, k)
 		}
 	}
+	behind := map[string]time.Time{} // by resource, so that an edit does not end the wait
+	for k, m := range w.members {
+		if k.policyNo == p.No && !m.behindAt.IsZero() {
+			behind[m.resourceID] = m.behindAt
+		}
+	}
 	listed, atSource := map[string]*copies.Content{}, map[string]bool{}
 	for _, c := range w.contents {
-		listed[c.Key] = c
+		if len(c.Copies) > 0 {
+			listed[c.Key] = c
+		}
 		for _, x := range c.Copies {
 			if x.DaemonNo == sourceNo && p.stillAt(x) {
 				atSource[x.ResourceID] = true
 			}
 		}
-		if x := p.source(c); x != nil && p.Enabled {
-			set(c.Key, member{resourceID: x.ResourceID})
+		if x := p.source(c); x != nil && p.Enabled && !copies.NoContent(x.Summary) {
+			set(c.Key, member{resourceID: x.ResourceID, behindAt: behind[x.ResourceID]})
 		}
 	}
 	hashing := false // a copy that is being hashed is in no list
 	for _, u := range w.unhashed {
 		hashing = hashing || u.Count() > 0
 	}
+	w.inherit(p, listed, set)
 	for k, m := range w.members {
 		if k.policyNo != p.No {
 			continue
@@ -82,7 +109,71 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		}
 		set(k.content, m)
 	}
+	w.decideFates(p, listed, len(atSource), set)
 	return changes
+}
+
+// inherit makes members of the copies of a folder that has left the source, where they differ from its last state.
+func (w *world) inherit(p *Policy, listed map[string]*copies.Content, set func(string, member)) {
+	if len(w.folders.orphans[p.No]) == 0 {
+		return
+	}
+	keys := map[string][]string{} // by resource
+	for k, m := range w.members {
+		if k.policyNo == p.No && len(w.givenUp[k.content]) == 0 {
+			keys[m.resourceID] = append(keys[m.resourceID], k.content)
+		}
+	}
+	for _, r := range w.folders.orphans[p.No] {
+		heir := w.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Content.Key
+		for _, key := range keys[r.ResourceID] {
+			m, still := w.members[heldKey{p.No, key}]
+			if _, known := w.members[heldKey{p.No, heir}]; !known && still {
+				set(heir, m)
+			}
+		}
+	}
+	for _, r := range w.folders.orphans[p.No] {
+		for _, key := range keys[r.ResourceID] {
+			if listed[key] == nil && r.Lacking() == 0 {
+				set(key, member{})
+			}
+		}
+	}
+}
+
+// decideFates tells deletions from disasters. Content is suspect if it has left within a day or two with most of the rest.
+func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSource int, set func(string, member)) {
+	sourceNo := w.machine(p.Rule.Source).No
+	if sourceNo == 0 || slices.ContainsFunc(w.roots[sourceNo], func(e *pb.StorageEntry) bool { return e.GetError() != nil }) {
+		return
+	}
+	dayOf := func(m member) int64 { return m.missingAt.Unix() / int64(day/time.Second) }
+	present, left := w.unhashed[sourceNo].Count(), map[int64]map[string]bool{}
+	for k, m := range w.members {
+		switch {
+		case k.policyNo != p.No:
+		case m.missingAt.IsZero():
+			present++
+		default:
+			for _, d := range []int64{dayOf(m) - 1, dayOf(m), dayOf(m) + 1} {
+				if left[d] == nil {
+					left[d] = map[string]bool{}
+				}
+				left[d][m.resourceID] = true
+			}
+		}
+	}
+	for k, m := range w.members {
+		if c := listed[k.content]; k.policyNo != p.No || !m.dropped || m.fate != undecided || c == nil || c.At(sourceNo) != nil {
+			continue
+		}
+		m.fate = deleted
+		if gone := len(left[dayOf(m)]); gone > present && (gone > 1 || atSource == 0) {
+			m.fate = suspect
+		}
+		set(k.content, m)
+	}
 }
 
 func isTorrent(c *copies.Content) bool {

@@ -1,6 +1,10 @@
 package policy
 
-import "signalbox/store"
+import (
+	"time"
+
+	"signalbox/store"
+)
 
 func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 	all := map[heldKey]member{}
@@ -10,23 +14,23 @@ func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 			k heldKey
 			m member
 		)
-		err := row.Scan(&k.policyNo, &k.content, &m.resourceID, &m.missingAt, &m.dropped)
+		err := row.Scan(&k.policyNo, &k.content, &m.resourceID, &m.missingAt, &m.dropped, &m.fate, &m.behindAt)
 		all[k] = m
 		return err
-	}, `SELECT batch_no, content, resource_id, missing_at, dropped FROM archive_policy_content WHERE true`+only, args...)
+	}, `SELECT batch_no, content, resource_id, missing_at, dropped, fate, behind_at FROM archive_policy_content WHERE true`+only, args...)
 }
 
-// putMember stores a change. Only content that the source lists is added, so a plan made before a Forget does not undo it.
+// putMember stores a change. Only content that the source lists is added, or its heir, so a plan made before a Forget does not undo it.
 func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 	switch {
 	case m.resourceID == "":
 		_, err = tx.Exec(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
-	case m.missingAt.IsZero():
-		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, dropped) VALUES (?, ?, ?, 0)`,
-			policyNo, m.key, m.resourceID)
+	case m.missingAt.IsZero(), m.inherited:
+		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
+			VALUES (?, ?, ?, ?, ?, ?, ?)`, policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt)
 	default:
-		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?, dropped = ? WHERE content = ? AND batch_no = ?`,
-			m.missingAt, m.dropped, m.key, policyNo)
+		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?, dropped = ?, fate = ? WHERE content = ? AND batch_no = ?`,
+			m.missingAt, m.dropped, string(m.fate), m.key, policyNo)
 	}
 	return err
 }
@@ -34,4 +38,11 @@ func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 func deleteMembers(tx *store.Tx, policyNo int64) error {
 	_, err := tx.Exec(`DELETE FROM archive_policy_content WHERE batch_no = ?`, policyNo)
 	return err
+}
+
+// selectBacklog counts the members that have waited for a copy since before a time. busy: a job of the policy has completed since.
+func selectBacklog(tx store.Reader, policyNo int64, before time.Time) (n int, since time.Time, busy bool, err error) {
+	err = tx.QueryRow(`SELECT count(*), min(behind_at), count(*) > 1 AND EXISTS (SELECT 1 FROM archive_batch_items WHERE batch_no = ?1 AND state = 'done' AND ended_at > ?2)
+		FROM archive_policy_content WHERE batch_no = ?1 AND behind_at < ?2 AND missing_at IS NULL`, policyNo, before).Scan(&n, &since, &busy)
+	return n, since, busy, err
 }

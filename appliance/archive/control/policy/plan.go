@@ -58,8 +58,10 @@ type Decision struct {
 
 	Held []*HeldRefresh
 
-	corrupt bool         // one of its copies is
-	seeder  *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
+	comparing bool // it waits for its comparisons
+	lacksCopy bool
+	corrupt   bool         // one of its copies is
+	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
 
 // Plan is what a policy would do now.
@@ -88,22 +90,38 @@ type planner struct {
 	*world
 	p        *Policy
 	others   []Place
+	daemons  []*batch.Machine
+	using    map[spot]bool   // by the steps so far; the path is the ID of a resource, with the number of the target
 	promised map[spot]uint64 // by the steps so far; the path is the id of a root
 	bringing map[spot]bool   // likewise; the path is the key of the content
 	evicting map[string]bool // likewise: the keys of members of groups
 }
 
 func (w *world) planner(p *Policy) *planner {
-	return &planner{world: w, p: p, others: w.others(&p.Rule), promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}}
+	return &planner{world: w, p: p, others: w.others(&p.Rule), daemons: w.daemonsOf(&p.Rule), using: map[spot]bool{},
+		promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}}
 }
 
 func (w *world) plan(p *Policy) Plan {
 	pl, seen := w.planner(p), map[string]bool{}
 	plan := Plan{Decisions: []Decision{}}
 	for _, c := range w.contents {
-		if w.covers(p, c) {
-			plan.Decisions, seen[c.Key] = append(plan.Decisions, pl.decide(w.scope(p, c))), true
+		if !w.covers(p, c) {
+			continue
 		}
+		before := len(plan.Decisions)
+		for _, x := range c.Copies { // all empty folders have one key
+			if x.DaemonID != p.Rule.Source || !p.selects(x) {
+				continue
+			}
+			if d, ok := pl.withoutFiles(c, x); ok {
+				plan.Decisions = append(plan.Decisions, d)
+			}
+		}
+		if len(plan.Decisions) == before {
+			plan.Decisions = append(plan.Decisions, pl.decide(w.scope(p, c)))
+		}
+		seen[c.Key] = true
 	}
 	source := w.machine(p.Rule.Source)
 	for _, r := range w.unhashed[source.No].Named {
@@ -116,10 +134,13 @@ func (w *world) plan(p *Policy) Plan {
 	}
 	for key, list := range w.givenUp {
 		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] {
-			plan.Decisions, seen[key] = append(plan.Decisions, w.missed(key, list[i].name)), true
+			plan.Decisions, seen[key] = append(plan.Decisions, pl.missed(key, list[i].name)), true
 		}
 	}
 	plan.Decisions = append(plan.Decisions, pl.lost(seen)...)
+	if len(plan.Decisions) > 0 {
+		plan.Decisions = pl.foldEvicted(plan.Decisions)
+	}
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
 		d.Why = term.NamePolicy(d.Why, p.Name)
@@ -133,14 +154,29 @@ func (w *world) plan(p *Policy) Plan {
 }
 
 // missed is the decision about content that no daemon lists any more, as after its source was evicted.
-func (w *world) missed(key, name string) Decision {
-	for _, a := range w.attempts[key] {
-		if a.state == batch.Running || w.unlisted(a, nil) != 0 {
-			return Decision{Key: key, Name: name, Verdict: Waiting, Why: "no daemon has listed it since the last job", RetryAt: w.now.Add(settling)}
+func (pl *planner) missed(key, name string) Decision {
+	if o, waits := pl.awaitComparisons(pl.p, key); waits {
+		return Decision{Key: key, Name: name, Verdict: Waiting, Why: o.why, RetryAt: o.retryAt}
+	}
+	if pl.hashing(name) {
+		return Decision{Key: key, Name: name, Verdict: Waiting, Why: "its copy has changed, and is being hashed"}
+	}
+	for _, a := range pl.attempts[key] {
+		if a.state == batch.Running || pl.unlisted(a, nil) != 0 {
+			return Decision{Key: key, Name: name, Verdict: Waiting, Why: "no daemon has listed it since the last job", RetryAt: pl.now.Add(settling)}
 		}
 	}
 	return Decision{Key: key, Name: name, Verdict: Unmet,
 		Why: "its source was evicted, and no daemon lists it any more: it was changed or removed, or a disk is not mounted"}
+}
+
+// hashing reports a folder of the name that another daemon than the source leaves out of its list for the moment.
+func (pl *planner) hashing(name string) bool {
+	return slices.ContainsFunc(pl.daemons, func(m *batch.Machine) bool { return m.ID != pl.p.Rule.Source && pl.hashingAt(m, name) })
+}
+
+func (w *world) hashingAt(m *batch.Machine, name string) bool {
+	return m.Online && slices.ContainsFunc(w.unhashed[m.No].Named, func(r *pb.ResourceSummary) bool { return inventory.NameOf(r) == name })
 }
 
 // notes tell now what would otherwise show only when seeding is over, or never.
@@ -197,7 +233,18 @@ func (pl *planner) decide(c *copies.Content) Decision {
 			d.At = append(d.At, x.Daemon)
 		}
 	}
-	o := pl.next(c)
+	o, comparing := pl.awaitComparisons(pl.p, c.Key)
+	if _, busy := pl.underWay(c); busy && d.Copies > 0 && pl.p.source(c) != nil || !comparing {
+		o, comparing = pl.next(c), false
+	}
+	d.comparing, d.lacksCopy = comparing, pl.lacksCopy(c)
+	if s := o.step; s != nil && !isTorrent(c) {
+		if use := (spot{s.Target.No, s.Request.ResourceID}); pl.using[use] {
+			o = waitf("another job is to bring its folder to %s", s.Target.Name)
+		} else {
+			pl.using[use] = true
+		}
+	}
 	d.Step, d.RetryAt, d.CalledOff = o.step, o.retryAt, o.calledOff
 	if d.Step != nil {
 		d.Step.Request.Origin = job.Origin{Batch: pl.p.ID, Policy: pl.p.ID, Reason: "policy " + pl.p.Name + ": " + o.why, Groups: pl.p.Rule.Groups}
@@ -210,6 +257,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		o.problem = cmp.Or(o.problem, pl.trouble(c))
 	}
 	switch {
+	case o.step == nil && o.why == "" && pl.trouble(c) == "" && pl.deleted(c) && d.Copies > 0 && !d.corrupt:
+		d.Verdict = Met
+		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
 		if cause := pl.cause(c); cause != "" {
@@ -229,6 +279,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		}
 		if doubt := c.Doubt(min(d.Copies, pl.p.Rule.Copies), copies.Any); doubt != "" {
 			d.Why += ", but " + doubt
+		}
+		if pl.p.source(c) != nil {
+			d.Why += c.Exceptions()
 		}
 		if _, why := pl.due(c); why != "" {
 			d.Why += "; the source stays: " + why
@@ -250,6 +303,9 @@ func (pl *planner) next(c *copies.Content) outcome {
 		if source := pl.p.source(c); o.step == nil && source != nil && source.Downloading() {
 			return downloading(source)
 		}
+		return o
+	}
+	if o := pl.followDeletions(c); o != (outcome{}) {
 		return o
 	}
 	if due, _ := pl.due(c); due && len(pl.heldRefreshes(c)) == 0 {
@@ -292,8 +348,13 @@ func (j openJob) blocksCopy() outcome {
 
 // unlisted is the daemon that should have the content after a recent transfer and does not list it; 0: none.
 func (w *world) unlisted(a attempt, c *copies.Content) int64 {
-	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || !w.now.Before(a.endedAt.Add(settling)) ||
-		w.keptOlder(a, c) || a.ofOtherSelection(c) || w.superseded(a) {
+	if !w.now.Before(a.endedAt.Add(settling)) {
+		return 0
+	}
+	if isFolderKey(a.key) {
+		return w.unlistedFolder(a, c)
+	}
+	if a.operation != transfer || a.state != batch.Done && a.state != batch.Skipped || a.ofOtherSelection(c) {
 		return 0
 	}
 	for _, no := range []int64{a.targetNo, a.sourceNo} {
@@ -314,20 +375,25 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 	return 0
 }
 
-// superseded reports a transfer whose copy a later job has replaced with another version, so no inventory will list it.
-func (w *world) superseded(a attempt) bool {
-	if a.operation != transfer || a.state != batch.Done || a.addOnly {
-		return false
+// unlistedFolder waits for the target to list what the job has made. If the folder has changed under the job, the source must
+// say so first.
+func (w *world) unlistedFolder(a attempt, c *copies.Content) int64 {
+	if commit := w.commits.OfJob(a.jobNo); commit != nil && a.state == batch.Done && !w.vanished(a, a.targetNo) {
+		made := w.folders.byID[spot{a.targetNo, commit.Copy.GetResourceId()}]
+		switch {
+		case made.Copy == nil && (w.listed[a.targetNo].Before(a.endedAt) || mayBeHashing(w.unhashed[a.targetNo], commit.Copy.GetResourceId())),
+			made.Copy != nil && made.Copy.SeenAt.Before(a.endedAt) && (made.Content.Key != copies.KeyOf(commit.Copy.GetIdentity()) || !made.Copy.Complete):
+			return a.targetNo
+		}
 	}
-	return slices.ContainsFunc(w.commits.From(a.resourceID), func(c *batch.Commit) bool {
-		return c.SourceNo == a.sourceNo && c.TargetNo == a.targetNo && c.JobNo > a.jobNo && copies.KeyOf(c.Copy.GetIdentity()) != a.key
-	})
-}
-
-// keptOlder reports a transfer that only added files, and so left a copy that differs from the content.
-func (w *world) keptOlder(a attempt, c *copies.Content) bool {
-	commit := w.commits.OfJob(a.jobNo)
-	return a.addOnly && c != nil && commit != nil && copies.KeyOf(commit.Copy.GetIdentity()) != c.Key
+	source := w.folders.byID[spot{a.sourceNo, a.resourceID}].Copy
+	if a.operation != transfer || a.state != batch.Done && a.state != batch.Failed || c == nil || c.Key != a.key || source == nil {
+		return 0
+	}
+	if source.Online && source.SeenAt.Before(a.endedAt) && c.Under(a.policyNo).At(a.targetNo) == nil {
+		return a.sourceNo
+	}
+	return 0
 }
 
 // ofOtherSelection reports a transfer whose source has selected other files since. Its outcome says nothing about the next one.
@@ -360,6 +426,9 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 			return problemf("only some files are selected at %s, and its daemon does not report which; upgrade it, or copy them with "+
 				"`signalbox jobs transfer SOURCE RESOURCE TARGET`", x.Daemon)
 		}
+	}
+	if i := slices.IndexFunc(c.Relations, func(r *copies.Relation) bool { return r.JobNo != 0 && r.Lacking() > 0 }); i >= 0 {
+		return problemf("its source was evicted, and the copy at %s %s", c.Relations[i].Copy.Daemon, c.Relations[i].Lack(c.Name))
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")
@@ -400,13 +469,17 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 
 // lastTrouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
 func (pl *planner) lastTrouble(key string) (last *attempt) {
+	failures := 0
 	for _, a := range pl.attempts[key] {
 		switch {
 		case a.policyNo != pl.p.No || pl.outdated(a):
 		case a.state == batch.Failed, a.state == batch.Queued && a.tries >= patientTries:
-			last = &a
+			failures++
+			if a.key == key || failures > 1 || a.state == batch.Queued { // the change of a folder may explain one failure
+				last = &a
+			}
 		case a.state != batch.Queued && a.state != batch.Running:
-			last = nil
+			last, failures = nil, 0
 		}
 	}
 	return last
@@ -431,11 +504,14 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 	for _, a := range pl.attempts[c.Key] {
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
+		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred): // the copy has moved on since
+			n = 0
+		case a.key != c.Key:
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true
 			return o, true
-		case a.policyNo == pl.p.No && !pl.outdated(a) && !a.ofOtherSelection(c) && !pl.superseded(a) && (targetNo == 0 || a.targetNo == targetNo):
+		case a.policyNo == pl.p.No && !pl.outdated(a) && !a.ofOtherSelection(c) && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
 		}
 	}
@@ -448,10 +524,6 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		o = problemf("its last %s succeeded, but the inventories do not show it", archive.Word(operation))
 		if m := pl.machines[targetNo]; operation == transfer && pl.vanished(last, targetNo) {
 			o = problemf("the copy at %s is made again after a pause, or at once with "+term.RetryPolicy, m.Name)
-		}
-		if pl.keptOlder(last, c) {
-			o = problemf("new files were copied to %s, which keeps its versions of those that were edited or removed; to update it and keep "+
-				"the old versions in its trash, use "+term.RefreshPolicy, pl.machines[targetNo].Name)
 		}
 		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n-1, 1))
 	}

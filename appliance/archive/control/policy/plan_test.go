@@ -115,7 +115,7 @@ func (s *scene) ripe() { s.seeded(); s.copied(attic); s.copied(cellar) }
 func (s *scene) giveUp(no int64) {
 	for _, p := range s.policies {
 		if s.covers(p, s.film) {
-			s.givenUp[s.film.Key] = append(s.givenUp[s.film.Key], givenUp{p.No, no, "film", s.now})
+			s.givenUp[s.film.Key] = append(s.givenUp[s.film.Key], givenUp{policyNo: p.No, daemonNo: no, name: "film", at: s.now})
 		}
 	}
 	s.lose(no)
@@ -246,7 +246,7 @@ func TestPlan(t *testing.T) {
 		{"but not one that is kept", func(s *scene) {
 			old := s.content("film")
 			s.commit(s.put(old, attic))
-			s.rule.Copies, s.rule.Refresh, s.givenUp[old.Key] = 1, true, []givenUp{{1, box, "film", s.now}}
+			s.rule.Copies, s.rule.Refresh, s.givenUp[old.Key] = 1, true, []givenUp{{policyNo: 1, daemonNo: box, name: "film", at: s.now}}
 		}, Unmet, "-", "other content exists"},
 	} {
 		s := newScene()

@@ -74,12 +74,13 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.refresh, &a.selection)
+			&a.addOnly, &a.refresh, &a.selection, &a.deferred)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.`+jobsql.Cancelled+`, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
-			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'selection', '')
+			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'selection', ''),
+			i.content LIKE 'tree:%' AND EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred')
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+job.SQLUndone+only+`
 		ORDER BY i.item_no`, args...)
@@ -93,10 +94,12 @@ func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
 			g   givenUp
 			key string
 		)
-		err := row.Scan(&key, &g.policyNo, &g.daemonNo, &g.name, &g.at)
+		err := row.Scan(&key, &g.policyNo, &g.daemonNo, &g.name, &g.at, &g.jobNo, &g.resourceID, &g.listed)
 		all[key] = append(all[key], g)
 		return err
-	}, `SELECT g.content, g.batch_no, j.source_daemon_no, j.title, j.created_at FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
+	}, `SELECT g.content, g.batch_no, j.source_daemon_no, j.title, j.created_at, j.job_no, j.request ->> 'resource_id',
+			EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no)
+		FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
 		WHERE j.committed = 1 AND NOT j.`+jobsql.Cancelled+only, args...)
 }
 
@@ -158,4 +161,20 @@ func pruneItems(tx *store.Tx, limit int) (int64, error) {
 			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at) LIMIT ?)`,
 		tx.Now().Add(-batch.Kept), limit)
 	return res.RowsAffected(), err
+}
+
+// selectFolderKey is the key that a folder has now; "" if it is not listed.
+func selectFolderKey(tx store.Reader, daemonNo int64, resourceID string) (key string, err error) {
+	err = tx.QueryRow(`SELECT 'tree:' || tree FROM daemon_resources WHERE daemon_no = ? AND resource_id = ? AND absent = 0 AND tree <> ''`,
+		daemonNo, resourceID).Scan(&key)
+	return key, store.NoRowIsZero(err)
+}
+
+func selectUnkept(tx store.Reader, metSince time.Time) ([]Unkept, error) {
+	return store.All(tx, func(row *store.Row) (u Unkept, err error) {
+		err = row.Scan(&u.Daemon, &u.Name, &u.Copies, &u.Since)
+		return u, err
+	}, `SELECT d.id, d.name, count(*), d.created_at FROM daemons d CROSS JOIN archive_copies c USING (daemon_no)
+		WHERE d.forgotten_at IS NULL AND d.created_at > ? AND NOT EXISTS (SELECT 1 FROM archive_policies WHERE enabled)
+			AND c.scrubbed_at < d.created_at AND c.verified_job_no IS NULL GROUP BY d.daemon_no`, metSince)
 }

@@ -110,7 +110,12 @@ func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 		case c == nil:
 			return !members[h.sourceResource] && !mayBeHashing(w.unhashed[w.machine(p.Rule.Source).No], h.resourceID)
 		}
-		return c.At(h.targetNo) != nil || h.approved && w.planner(p).keep(c) == outcome{}
+		if _, pending := w.comparing[c.Key]; pending {
+			return c.At(h.targetNo) != nil
+		}
+		c = w.scope(p, c)
+		behind := slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.CopyDaemonNo == h.targetNo && r.Deleted.Count > 0 })
+		return !behind && (c.At(h.targetNo) != nil || h.approved && w.planner(p).keep(c) == outcome{})
 	}
 	for of, list := range w.refreshHolds {
 		if of.policyNo != p.No {

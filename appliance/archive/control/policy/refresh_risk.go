@@ -109,6 +109,18 @@ func truncation(approved, now []string) string {
 	return ""
 }
 
+// foreignFiles says what the copy has that is not known to have come from the source, beyond an approved preview, which may be nil.
+func foreignFiles(approved, now *preflight.Baseline) string {
+	approved = cmp.Or(approved, &preflight.Baseline{})
+	switch {
+	case now.Conflicts.Count > approved.Conflicts.Count:
+		return "it would replace " + now.Conflicts.Text("") + " that did not come from this source"
+	case now.Unrelated && !approved.Unrelated:
+		return "a folder of that name is there already, and has none of the source's files"
+	}
+	return ""
+}
+
 // refreshRisk says why a refresh needs approval; "" if it does not. h is its hold so far, or else the one that it would get.
 func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview) (string, error) {
 	changes, err := preflight.ChangedFiles(tx, p.No)
@@ -117,6 +129,9 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	}
 	if h.approved {
 		return beyondApproval(tx, r, h, p, changes)
+	}
+	if why := foreignFiles(nil, &p.Baseline); why != "" {
+		return why, nil
 	}
 	history, err := selectTransfers(tx, sourceNo, h, p.Draft.GetDestination())
 	if err != nil {
@@ -189,7 +204,7 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
 		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical == f.Logical
 	}))
-	why := cmp.Or(diskChange(approved.Baseline.Disks, p.Baseline.Disks), truncation(approved.Baseline.Truncated, p.Baseline.Truncated),
+	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), diskChange(approved.Baseline.Disks, p.Baseline.Disks), truncation(approved.Baseline.Truncated, p.Baseline.Truncated),
 		t.unusual(r.RefreshLimit))
 	if why == "" {
 		return "", nil

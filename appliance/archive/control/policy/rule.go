@@ -21,6 +21,7 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
@@ -32,7 +33,8 @@ const (
 	// DefaultEvery is how old an inventory may get before a policy asks for a new one.
 	DefaultEvery = time.Hour
 
-	day = 24 * time.Hour
+	day     = 24 * time.Hour
+	maxKeep = 36500 * day
 )
 
 // Place is a daemon that gets copies.
@@ -63,6 +65,12 @@ type Rule struct {
 	KeepFree     uint64          `json:"keep_free,omitempty"`
 	Hours        string          `json:"hours,omitempty"`
 	Every        time.Duration   `json:"every"`
+	// Ignore has patterns for the files inside a folder, in gitignore's syntax. Nil in a new rule: those of the policy so far, or
+	// of system litter.
+	Ignore []string `json:"ignore,omitempty"`
+	// KeepVersions is how long a replaced file is kept, and KeepDeleted how long the last version of a deleted one; 0: for ever.
+	KeepVersions time.Duration `json:"keep_versions,omitempty"`
+	KeepDeleted  time.Duration `json:"keep_deleted,omitempty"`
 	// Groups is set by enabling the policy, see takesGroups.
 	Groups bool `json:"groups,omitempty"`
 }
@@ -105,7 +113,16 @@ func (r *Rule) complete() error {
 	if _, err := hours.Parse(r.Hours); err != nil {
 		return fault.Field("hours", "%v", err)
 	}
+	if _, err := folder.ParseIgnore(r.Ignore); err != nil {
+		return fault.Field("ignore", "%v", err)
+	}
 	switch g := r.GiveUp; {
+	case r.KeepVersions != 0 && (r.KeepVersions < day || r.KeepVersions > maxKeep):
+		return fault.Field("keep_versions_seconds", "must be from a day to 100 years")
+	case r.KeepVersions != 0 && !r.Refresh:
+		return fault.Field("keep_versions_seconds", "applies only to a policy that refreshes its copies")
+	case r.KeepDeleted != 0 && (r.KeepVersions == 0 || r.KeepDeleted < r.KeepVersions || r.KeepDeleted > maxKeep):
+		return fault.Field("keep_deleted_seconds", "needs a time for which versions are kept, and must be from that to 100 years")
 	case len(r.Selection.Names) > 0:
 		return fault.Field("select.names", "is for batches; a policy chooses by label, category, tracker or path")
 	case r.Copies < 1 || r.Copies > MaxCopies:
@@ -169,6 +186,12 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	}
 	if r.RefreshLimit != 0 {
 		text += fmt.Sprintf(", by up to %d%% without approval", r.RefreshLimit)
+	}
+	if r.KeepVersions != 0 {
+		text += "; keep old versions for " + human.FlooredSpan(r.KeepVersions)
+	}
+	if r.KeepDeleted != 0 {
+		text += " and deleted files for " + human.FlooredSpan(r.KeepDeleted)
 	}
 	if r.LeaveStopped {
 		text += "; leave the copies stopped"

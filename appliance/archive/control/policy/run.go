@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -33,7 +35,7 @@ func (s *Service) Run(ctx context.Context) error {
 		default:
 		}
 	}
-	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}, copies.AbsencesKey{}} {
+	for _, key := range []any{batch.Key{}, archive.JobStatesKey{}, archive.DaemonsKey{}, copies.AbsencesKey{}, copies.ComparisonsKey{}} {
 		defer s.o.Hub.Notify(key, wake).Stop()
 	}
 	loop.Loop{Clock: s.o.Clock, Hint: hint, Trouble: s.o.Trouble, Pause: 5 * time.Second, MaxPause: 5 * time.Minute,
@@ -67,7 +69,10 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 			s.failedLook[daemons[i].No] = s.o.Clock.Now()
 		}
 	}
-	if w, err = s.load(ctx, func(store.Reader, *world) error { return nil }); err != nil {
+	if w, err = s.load(ctx, anyWorld); err != nil {
+		return next, err
+	}
+	if err := s.o.Copies.Want(ctx, w.unwished); err != nil {
 		return next, err
 	}
 	if err := s.holdDue(ctx, w); err != nil {
@@ -104,11 +109,13 @@ func (s *Service) rest(ctx context.Context, d time.Duration) {
 func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item) {
 	keep := map[int64]bool{}
 	for _, d := range plan.Decisions {
-		s := d.Step
+		s, list := d.Step, w.attempts[d.Key]
+		for _, a := range list { // the preview of an item lists its folder anew, which must not drop the item
+			keep[a.itemNo] = d.comparing && a.operation == transfer
+		}
 		if s == nil {
 			continue
 		}
-		list := w.attempts[d.Key]
 		if i := slices.IndexFunc(list, func(a attempt) bool {
 			return a.policyNo == p.No && a.state == batch.Queued && a.operation == s.Request.Operation && a.sourceNo == s.Source.No &&
 				a.targetNo == s.Target.No && a.resourceID == s.Request.ResourceID && a.refresh == s.Request.Refresh
@@ -121,12 +128,18 @@ func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item
 	}
 	for _, list := range w.attempts {
 		for _, a := range list {
-			if a.policyNo == p.No && a.state == batch.Queued && !keep[a.itemNo] {
+			if a.policyNo == p.No && a.state == batch.Queued && !keep[a.itemNo] && !w.awaitsHashing(a) {
 				drop = append(drop, a.itemNo)
 			}
 		}
 	}
 	return drop, add
+}
+
+// awaitsHashing reports the transfer of a folder that has changed again. One that is in use would otherwise never get its turn.
+func (w *world) awaitsHashing(a attempt) bool {
+	return a.operation == transfer && isFolderKey(a.key) && w.folders.byID[spot{a.sourceNo, a.resourceID}].Copy == nil &&
+		mayBeHashing(w.unhashed[a.sourceNo], a.resourceID)
 }
 
 // carryOut writes only what differs, since each write wakes the next plan.
@@ -139,7 +152,7 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			return nil // a person has changed it meanwhile
 		})
 	}
-	for changes := range slices.Chunk(w.unstored[p.No], slice) {
+	for changes := range slices.Chunk(slices.Concat(w.unstored[p.No], w.trackBacklog(p, plan)), slice) {
 		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
 			for _, m := range changes {
 				err = cmp.Or(err, putMember(tx, p.No, m))
@@ -209,7 +222,16 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 	if err != nil {
 		return false, err
 	}
-	c, err := contentWithGroup(tx, it.Content)
+	key := it.Content
+	if isFolderKey(key) && it.Request.Operation == transfer && it.Request.Source == w.sourceOf(it.BatchNo) { // it may have changed since
+		if key, err = selectFolderKey(tx, it.SourceNo, it.Request.ResourceID); err != nil {
+			return false, err
+		}
+		if key == "" { // and be unhashed again; the preview has just found it, and a copy endangers nothing
+			return true, w.endHold(tx, it)
+		}
+	}
+	c, err := contentWithGroup(tx, key)
 	at := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == it.BatchNo })
 	if err != nil || c == nil || at < 0 {
 		return false, err
@@ -218,12 +240,6 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 		return false, err
 	}
 	pl := w.planner(w.policies[at])
-	_, busy := pl.underWay(pl.scope(pl.p, c))
-	if busy { // The commits may show that the awaited copy was replaced since. They are too many to read for every item.
-		if w.commits, err = batch.SelectCommits(tx); err != nil {
-			return false, err
-		}
-	}
 	if !pl.admits(c, it) {
 		return false, nil
 	}
@@ -234,4 +250,14 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 		}
 	}
 	return err == nil, err
+}
+
+// sourceOf is uuid.Nil for a policy that was removed.
+func (w *world) sourceOf(policyNo int64) uuid.UUID {
+	for _, p := range w.policies {
+		if p.No == policyNo {
+			return p.Rule.Source
+		}
+	}
+	return uuid.Nil
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -9,6 +10,8 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -28,6 +31,7 @@ type Options struct {
 	Queue         *batch.Queue
 	Inventory     batch.Inventory
 	Routes        batch.Routes
+	Copies        *copies.Service
 	// Tell has people told of a policy that cannot be met, once the transaction has committed.
 	Tell func(tx *store.Tx, p *Policy, failures []batch.Failure) error
 	// NotifyHeld is Tell for a refresh that waits for approval.
@@ -40,6 +44,9 @@ type Service struct {
 	o       Options
 	changed chan struct{} // by a user, since the last rest
 
+	waits   waits
+	expired map[spot]time.Time // of ExpireVersions: when it last sent the order for a copy
+
 	// Of Run's goroutine, by daemon.
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
@@ -48,7 +55,7 @@ type Service struct {
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, changed: make(chan struct{}, 1),
+	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
 	o.Queue.SetWarden(s)
 	return s
@@ -132,7 +139,11 @@ func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, pla
 		p     *Policy
 		trash []string
 	)
-	w, err := s.load(ctx, func(tx store.Reader, w *world) (err error) {
+	load := s.load
+	if fresh {
+		load = s.loadCompared
+	}
+	w, err := load(ctx, func(tx store.Reader, w *world) (err error) {
 		if p, err = w.find(ref); err == nil {
 			v, err = viewOf(tx, w, p)
 		}
@@ -165,8 +176,8 @@ func (s *Service) Create(ctx context.Context, name string, r Rule, by string) er
 		if err != nil {
 			return err
 		}
-		p := &Policy{No: b.No, ID: b.ID, Name: name}
-		if err := setRule(tx, w, p, r); err != nil {
+		p := &Policy{No: b.No, ID: b.ID, Name: name, Rule: Rule{Ignore: folder.LitterPatterns()}}
+		if err := s.setRule(tx, w, p, r); err != nil {
 			return err
 		}
 		return save(ctx, tx, p)
@@ -174,7 +185,10 @@ func (s *Service) Create(ctx context.Context, name string, r Rule, by string) er
 }
 
 // setRule makes the policy a dry run of the rule.
-func setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
+func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
+	if r.Ignore == nil {
+		r.Ignore = p.Rule.Ignore
+	}
 	if err := r.complete(); err != nil {
 		return err
 	}
@@ -187,11 +201,14 @@ func setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 		}
 	}
 	if p.Rule.Source != r.Source {
-		if err := deleteMembers(tx, p.No); err != nil {
+		if err := cmp.Or(deleteMembers(tx, p.No), copies.ForgetComparisons(tx, p.No)); err != nil {
 			return err
 		}
 	}
 	if err := deleteRefreshHolds(tx, p.No); err != nil { // the new rule judges them again
+		return err
+	}
+	if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {
 		return err
 	}
 	p.Rule, p.Enabled = r, false
@@ -243,7 +260,7 @@ func (s *Service) change(ctx context.Context, ref string, fn func(*store.Tx, *wo
 // Replace gives a policy another rule, and makes it a dry run again, which stops it as Disable does.
 func (s *Service) Replace(ctx context.Context, ref string, r Rule) error {
 	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error {
-		if err := setRule(tx, w, p, r); err != nil {
+		if err := s.setRule(tx, w, p, r); err != nil {
 			return err
 		}
 		return s.o.Queue.StopStanding(tx, p.No, "its policy was changed")
@@ -277,6 +294,9 @@ func (s *Service) Retry(ctx context.Context, ref string) error {
 			return err
 		}
 		if err := recheckRefreshHolds(tx, p.No); err != nil {
+			return err
+		}
+		if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {
 			return err
 		}
 		return batch.Hurry(tx, p.No)
@@ -318,7 +338,7 @@ func (s *Service) Remove(ctx context.Context, ref string) error {
 		if err := s.o.Queue.StopStanding(tx, p.No, "its policy was removed"); err != nil {
 			return err
 		}
-		if err := deletePolicy(tx, p.No); err != nil {
+		if err := cmp.Or(deletePolicy(tx, p.No), copies.ForgetComparisons(tx, p.No)); err != nil {
 			return err
 		}
 		if err := batch.EndStanding(tx, p.No); err != nil {

@@ -40,7 +40,12 @@ type world struct {
 	refreshHolds map[sourceResource][]*HeldRefresh
 	endedHolds   map[int64][]*HeldRefresh // by policy: obsolete, and still in the database
 
-	places map[spot]*copies.Content // made by the first look
+	capabilities map[int64][]string
+	folders      folders
+	comparing    map[string]time.Time // by key: since when the latest of its pending comparisons has been
+	unwished     []copies.Wish        // those that are still to be asked for
+
+	places map[spot]copies.Member // made by the first look
 }
 
 type way struct{ from, to int64 }
@@ -56,6 +61,9 @@ type givenUp struct {
 	policyNo, daemonNo int64
 	name               string
 	at                 time.Time
+	jobNo              int64
+	resourceID         string
+	listed             bool // the job has stored which files it released
 }
 
 // attempt is an item of a policy.
@@ -68,6 +76,7 @@ type attempt struct {
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
 	selection          string          // as in job.Request
 	addOnly, refresh   bool
+	deferred           bool // its job has left files for the next one
 	detail             string
 	tries              int
 	jobNo              int64
@@ -93,6 +102,10 @@ func (w *world) machine(id uuid.UUID) *batch.Machine {
 
 func (w *world) nameOf(id uuid.UUID) string { return w.machine(id).Name }
 
+func (w *world) can(daemonNo int64, capability string) bool {
+	return slices.Contains(w.capabilities[daemonNo], capability)
+}
+
 // source is the copy that makes the policy cover the content; nil when there is none.
 func (p *Policy) source(c *copies.Content) (best *copies.Copy) {
 	for _, x := range c.Copies {
@@ -104,6 +117,7 @@ func (p *Policy) source(c *copies.Content) (best *copies.Copy) {
 }
 
 func (w *world) covers(p *Policy, c *copies.Content) bool {
+	c = c.Own()
 	return p.source(c) != nil || w.evicted(p, c) || w.dropped(p, c)
 }
 
@@ -113,7 +127,11 @@ func (w *world) evicted(p *Policy, c *copies.Content) bool {
 }
 
 // scope is the content as the policy counts it: of a torrent the files that its source selects. An evicted source had them all.
+// A folder has the copies that hold it by the policy's patterns.
 func (w *world) scope(p *Policy, c *copies.Content) *copies.Content {
+	if !isTorrent(c) {
+		return c.Under(p.No)
+	}
 	if source := p.source(c); source != nil || w.evicted(p, c) {
 		return c.For(source)
 	}
@@ -133,13 +151,13 @@ func (w *world) jobOn(c *copies.Content) (openJob, bool) {
 	return openJob{}, false
 }
 
-// occupant is the content at a place; nil when it is free as far as the inventory tells.
-func (w *world) occupant(daemonNo int64, path string) *copies.Content {
+// occupant is the content at a place; zero when it is free as far as the inventory tells.
+func (w *world) occupant(daemonNo int64, path string) copies.Member {
 	if w.places == nil {
-		w.places = map[spot]*copies.Content{}
+		w.places = map[spot]copies.Member{}
 		for _, c := range w.contents {
 			for _, x := range c.Copies {
-				w.places[spot{x.DaemonNo, batch.PathOf(x.Summary)}] = c
+				w.places[spot{x.DaemonNo, batch.PathOf(x.Summary)}] = copies.Member{Content: c, Copy: x}
 			}
 		}
 	}

@@ -1,5 +1,7 @@
 package preflight
 
+import "signalbox/appliance/archive/files/folder"
+
 // Baseline is what a transfer of a plain tree started from. Policies judge later refreshes against it.
 type Baseline struct {
 	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
@@ -7,7 +9,14 @@ type Baseline struct {
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
 	// Truncated lists the first files that are shorter at the source than in the copy, but have the same mtime.
 	Truncated []string `json:"truncated,omitempty"`
+	// Conflicts are the files of unknown origin that a policy's refresh replaces.
+	Conflicts folder.Group `json:"conflicts,omitzero"`
+	// Unrelated: a policy finds other files under the folder's name, and none that the source has.
+	Unrelated bool `json:"unrelated,omitempty"`
 }
+
+// foreign reports a copy that is not adopted before a user has approved the job.
+func (b *Baseline) foreign() bool { return b.Unrelated || b.Conflicts.Count > 0 }
 
 const maxTruncated = 100
 
@@ -26,9 +35,13 @@ func baselineOf(f *Facts) (b Baseline) {
 	if f.compared == nil {
 		return b
 	}
+	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
 	for i := range f.compared.tree.Files {
-		b.CopyFiles++
-		b.CopyBytes += int64(f.compared.tree.Files[i].Logical)
+		// Other people's files would make the same loss look smaller.
+		if t := &f.compared.tree.Files[i]; !f.guarded() || !f.mirror.Adopted || f.follows(t) {
+			b.CopyFiles++
+			b.CopyBytes += int64(t.Logical)
+		}
 	}
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]

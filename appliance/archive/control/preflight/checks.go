@@ -46,6 +46,7 @@ var contentChecks = []check{
 	{17, "start", []pb.JobOperation{transfer, adopt}, checkStart},
 	{18, "selection at the target", []pb.JobOperation{transfer}, checkSelection},
 	{19, "move", []pb.JobOperation{transfer}, checkMove},
+	{19, "number of files", []pb.JobOperation{transfer}, checkFileCount},
 	{20, "consent", all, checkConsent},
 }
 
@@ -111,6 +112,12 @@ func needed(f *Facts) (both, sourceOnly, targetOnly []string) {
 	if f.WithTree || f.Refresh {
 		both = append(both, archive.CapTree)
 	}
+	if f.RenameTo != "" {
+		both = append(both, archive.CapFolders)
+	}
+	if f.AsOf {
+		sourceOnly = append(sourceOnly, archive.CapVersions)
+	}
 	if f.Mend != "" {
 		both = append(both, archive.CapScrub)
 	}
@@ -164,7 +171,7 @@ func checkCapabilities(f *Facts) *pb.ErrorDetail {
 			for _, c := range list {
 				if !side.p.Has(c) {
 					next := "use other options, or a daemon that has it"
-					if c == archive.CapTree || c == archive.CapScrub {
+					if c == archive.CapTree || c == archive.CapScrub || c == archive.CapVersions {
 						next = "upgrade that daemon"
 					}
 					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, next,
@@ -357,6 +364,9 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 }
 
 func checkRequested(f *Facts) *pb.ErrorDetail {
+	if f.Requested.Empty() && f.Operation == transfer && f.guarded() {
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", "all of its files are ignored or cannot be copied", presentKey, "true")
+	}
 	if first, text := f.omissions(); first != nil && f.Requested.Empty() {
 		next := "choose other files, or another destination"
 		if f.Operation == evict {

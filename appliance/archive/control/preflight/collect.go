@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -47,6 +48,8 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f.AllowUnchecked, f.AddOnly, f.OfPolicy = o.request.AllowUnchecked, o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
 	f.Undoes = o.request.Undoes
+	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
+	f.KeepOthers, f.RenameTo, f.AsOf = o.request.KeepOthers, o.request.RenameTo, archive.IsAsOf(o.request.ResourceID)
 	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge
@@ -79,6 +82,9 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if o.previewed == nil {
 		f.carryState(asked)
 	}
+	if err := p.history(ctx, f); err != nil {
+		return f, nil, err
+	}
 	f.resolve()
 	f.copyToMove()
 	if err := p.store.View(ctx, func(tx store.Reader) error { return p.holder(tx, f, o) }); err != nil {
@@ -90,7 +96,10 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d, err := p.checkSilentChanges(ctx, f); d != nil || err != nil {
 		return f, d, err
 	}
-	return f, run(contentChecks, f), nil
+	if d := run(contentChecks, f); d != nil {
+		return f, d, nil
+	}
+	return f, nil, p.findMovedAway(ctx, f)
 }
 
 // asDetail turns a missing row into a detail of the job; nil for errors of the database.
@@ -128,6 +137,9 @@ func (p *collector) registryFacts(tx store.Reader, f *Facts, o order) error {
 		return err
 	}
 	if f.Operation == evict {
+		if f.parentChangesOnly, err = selectChangesOnly(tx, o.request.Parent); err != nil {
+			return err
+		}
 		f.ParentOpen, err = selectOpenAt(tx, o.request.Parent, f.Source.Ref.No)
 		return err
 	}
@@ -156,15 +168,25 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 		if err != nil {
 			return err
 		}
-		if ok {
+		shared := false // its purge is proven file by file, and neither a policy nor a plain transfer replaces those files
+		if ok && e.Active && (f.OfPolicy || !f.Refresh) {
+			if shared, err = job.SharesFolder(tx, e.no, f.Source.Ref.No, o.request.ResourceID, f.Target.Ref.No); err != nil {
+				return err
+			}
+		}
+		if ok && !shared {
 			f.Eviction = &e
 		}
 	}
-	var readAt int64 // the daemon whose copy the job only reads
-	if f.Operation == transfer {
-		readAt = f.Source.Ref.No
-	}
-	h, ok, err := selectHolder(tx, names(f), o.jobNo, readAt)
+	h, ok, err := selectHolder(tx, names(f), func(holderNo, daemonNo int64) (bool, error) {
+		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID, f.Target.Ref.No); shares || err != nil {
+			return shares, err
+		}
+		if f.Operation != transfer || daemonNo != f.Source.Ref.No {
+			return false, nil
+		}
+		return job.Lends(tx, holderNo, daemonNo)
+	})
 	if ok {
 		f.Holder = &h
 	}
@@ -213,12 +235,18 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 	if f.Operation == adopt {
 		return nil, nil
 	}
-	if d, err := p.target(ctx, f); d != nil || err != nil {
-		return d, err
+	// These jobs are about one place, whatever else the target has of the same content.
+	if toPlace := f.Operation == transfer && f.byDigest() && (f.OfPolicy || f.AsOf || f.Refresh); !toPlace {
+		if d, err := p.target(ctx, f); d != nil || err != nil {
+			return d, err
+		}
 	}
 	if f.Operation == transfer {
 		if d, err := p.occupant(ctx, f); d != nil || err != nil {
 			return d, err
+		}
+		if f.AsOf && f.OccupantTree == nil && f.TargetTree == nil { // the folder is gone, so a restore in place has nothing to refresh
+			f.Refresh = false
 		}
 		if d, err := p.groupAtTarget(ctx, f); d != nil || err != nil {
 			return d, err
@@ -238,7 +266,7 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 		named = v.Draft.GetRequested()
 	}
 	f.Choice = Choice{ByIndex: named != nil, patterns: splitPatterns(patterns)}
-	if f.Operation == evict && f.Choice.everything() && (!f.byDigest() || f.asInParent()) {
+	if f.Operation == evict && f.Choice.everything() && (!f.byDigest() || f.asInParent() && !f.parentChangesOnly && !f.OfPolicy) {
 		named = f.Parent.GetRequested()
 	}
 	f.Requested, d = choose(f.SourceTree, named, patterns, f.WithTree)
@@ -265,6 +293,7 @@ func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.Re
 	if d != nil || err != nil {
 		return nil, nil, d, err
 	}
+	id, _ = archive.ParseAsOf(id)
 	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{id}})
 	if d != nil || err != nil {
 		return nil, nil, d, err

@@ -21,6 +21,11 @@ type comparison struct {
 	gone    []*File          // of the copy, in a refresh
 	retired archive.IndexSet // of the copy: what is gone or changed
 
+	// By digest: the gone files that the source has under another name, and the others.
+	moved, unexplained map[[32]byte]bool
+	local              archive.IndexSet // of the source: what the target takes from its own files
+	deferred           uint64           // gone files that are left for the next job
+
 	// Of a repair: the files whose inodes may be overwritten, the room for the backups of those with hard links, and the links' fate.
 	inPlace      archive.IndexSet
 	backupBytes  uint64
@@ -71,6 +76,7 @@ func compare(f *Facts, there *Tree) *comparison {
 	c.present = archive.Indices(present...)
 	if f.Refresh {
 		c.retire(f)
+		c.findMoved(f)
 	}
 	return c
 }
@@ -125,12 +131,11 @@ func (c *comparison) fit(f *Facts, same []*File) []*File {
 		last := &runs[len(runs)-1]
 		last.to, last.bytes = i+1, last.bytes+s.Logical
 	}
-	limit := int(min(definitionLimit(&f.Source), definitionLimit(&f.Target)))
-	most := max((limit-envelopeRoom-definitionRoom)/rangeBytes-len(f.Requested.Message().GetRanges()), 0)
+	most := max(f.rangeBudget()-len(f.Requested.Message().GetRanges()), 0)
 	if f.Refresh {
 		most /= 3 // between two runs lie retired files, and perhaps retired directories
 	}
-	if limit == 0 || len(runs) <= most {
+	if len(runs) <= most || f.OfPolicy && f.narrowed { // a policy takes several jobs instead
 		return same
 	}
 	slices.SortStableFunc(runs, func(a, b stretch) int { return cmp.Compare(b.bytes, a.bytes) })
@@ -147,12 +152,29 @@ func (c *comparison) fit(f *Facts, same []*File) []*File {
 func (c *comparison) retire(f *Facts) {
 	source := f.SourceTree.byPath()
 	var leaving []*File
-	holds := map[string]bool{} // directories in which something stays
+	holds := map[string]bool{}   // directories in which something stays
+	emptied := map[string]bool{} // directories that files leave
+	ranges, next := f.rangeBudget()/rangeShares, ^uint32(0)
 	for t := range c.tree.entries {
-		if c.outlived(f, t, source) {
-			leaving = append(leaving, t)
-		} else {
+		leaves := c.outlived(f, t, source)
+		if leaves && f.guarded() && !displaced(t, source) {
+			if t.Index != next && !t.other() {
+				ranges--
+			}
+			if t.other() {
+				leaves = withFilesGone(t, source, emptied)
+			} else if ranges < 0 {
+				leaves = false
+				c.deferred++
+			}
+		}
+		if !leaves {
 			markAbove(holds, t.Path)
+			continue
+		}
+		leaving, next = append(leaving, t), t.Index+1
+		if !t.other() {
+			markAbove(emptied, t.Path)
 		}
 	}
 	var retired []uint32
@@ -168,6 +190,26 @@ func (c *comparison) retire(f *Facts) {
 	c.retired = archive.Indices(retired...)
 }
 
+// displaced reports an entry of the copy whose name, or that of a directory above it, the source uses for something else.
+func displaced(t *File, source map[string]*File) bool {
+	for name := t.Path; name != ""; name = parentOf(name) {
+		if s := source[name]; s != nil {
+			return name == t.Path || s.Kind != kindDirectory
+		}
+	}
+	return false
+}
+
+// withFilesGone reports a directory that was removed at the source together with files. The origin of another one is not known.
+func withFilesGone(dir *File, source map[string]*File, emptied map[string]bool) bool {
+	for name := dir.Path; name != "" && source[name] == nil; name = parentOf(name) {
+		if emptied[name] {
+			return true
+		}
+	}
+	return false
+}
+
 // outlived reports whether an entry of the copy is changed or gone at the source.
 func (c *comparison) outlived(f *Facts, t *File, source map[string]*File) bool {
 	if t.Kind == kindUncarried {
@@ -181,7 +223,7 @@ func (c *comparison) outlived(f *Facts, t *File, source map[string]*File) bool {
 			return f.takes(s)
 		}
 	}
-	return f.Choice.covers(t.Path)
+	return f.Choice.covers(t.Path) && f.follows(t)
 }
 
 // has reports whether the job uses what the copy has under the name of an entry of the source.

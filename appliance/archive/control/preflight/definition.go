@@ -17,8 +17,9 @@ import (
 // draft makes the definition of a job whose checks have passed: everything but job_id and created_at (archive 2.7).
 func draft(f *Facts) *pb.JobDefinition {
 	h := f.SourceTree.Header
+	sent := f.sent()
 	def := &pb.JobDefinition{Operation: f.Operation, Source: proto.CloneOf(h.GetResource()), TargetClientId: f.Target.Ref.ID.String(),
-		Requested: f.Requested.Message(), SourceContentRevision: f.SourceTree.Revision, Policies: proto.CloneOf(f.Policies),
+		Requested: sent.Message(), SourceContentRevision: f.SourceTree.Revision, Policies: proto.CloneOf(f.Policies),
 		RequiredCapabilities: required(f)}
 	if f.Operation != evict {
 		def.Destination = proto.CloneOf(f.Destination)
@@ -29,7 +30,7 @@ func draft(f *Facts) *pb.JobDefinition {
 	case transfer:
 		def.RouteId = f.Route.Message.GetRouteId()
 		content := f.contentRoot()
-		def.Baseline = &pb.TargetBaseline{Present: f.present().Message(), FreeBytes: content.GetFreeBytes(),
+		def.Baseline = &pb.TargetBaseline{Present: sent.Minus(f.delta()).Message(), FreeBytes: content.GetFreeBytes(),
 			BackendHasResource: f.TargetTree != nil, FilesystemProfile: proto.CloneOf(content.GetProfile())}
 		if f.Target.Has(archive.CapGroups) && f.Mend == "" {
 			def.Baseline.Group, def.Baseline.HeldBy = f.members(), f.heldBy
@@ -41,9 +42,16 @@ func draft(f *Facts) *pb.JobDefinition {
 		def.ParentJobId = f.ParentID
 		def.Eviction = &pb.EvictionBasis{TargetCommit: proto.CloneOf(f.Commit), MaxVerifyAge: durationpb.New(f.MaxVerifyAge),
 			AllowLibraryLinks: f.AllowLibraryLinks, Group: f.releasedGroup() != nil}
+		if kept := def.Eviction.TargetCommit; f.byDigest() && !archive.IdentityMatch(kept.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) {
+			// VERIFY reads every byte and holds it against this fingerprint, which proves the digests that omitUnkept has compared.
+			kept.Resource, kept.ContentRevision = proto.CloneOf(f.TargetTree.Header.GetResource()), f.TargetTree.Revision
+		}
 	}
 	if f.WithTree {
-		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, KeptDirectoriesSha256: f.keptDirectories()}
+		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live(), RenameTo: f.RenameTo}
+		if f.allDirectories && !f.ignoredDirectories.Empty() {
+			def.Tree.IgnoredDirectories = f.ignoredDirectories.Message()
+		}
 	}
 	if len(f.Undoes) > 0 {
 		def.Tree = &pb.TreePlan{Refresh: &pb.Refresh{ResourceId: h.GetResource().GetResourceId(), ContentRevision: f.SourceTree.Revision,
@@ -69,6 +77,9 @@ func draft(f *Facts) *pb.JobDefinition {
 // required are the capabilities that both sides must have when they are assigned.
 func required(f *Facts) []string {
 	both, _, _ := needed(f)
+	if f.live() || f.withFolders() && (f.Operation == evict || !f.ignoredDirectories.Empty()) {
+		both = append(both, archive.CapFolders)
+	}
 	if f.extends() {
 		both = append(both, archive.CapExtendSelection)
 	}

@@ -42,32 +42,22 @@ func (f *Facts) omitUnkept() {
 		f.allDirectories = false
 	}
 	for d := range f.SourceTree.directories {
-		if !sameContent(d, there[d.Path]) {
+		if !sameContent(d, there[d.Path]) && !f.ignores(d) {
 			f.allDirectories = false
 		}
 	}
 }
 
-// checkCommitted ties the digests that omitUnkept has compared to the target's proof: VERIFY reads every byte and holds it
-// against the fingerprint of the commit, so the tree that was compared must have that fingerprint.
-func checkCommitted(f *Facts) *pb.ErrorDetail {
+// checkComparable makes sure that omitUnkept has compared the folder with its copy, and that a move evicts only what it has copied.
+func checkComparable(f *Facts) *pb.ErrorDetail {
 	switch {
 	case !f.TargetTree.plain() || f.TargetTree.top() != f.SourceTree.top():
 		return otherContent(f)
 	case f.Unattended && !f.asInParent():
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "refresh the copy"+term.Refresh+", and evict on that job",
 			fmt.Sprintf("the content at daemon %s has changed since it was copied%s", f.Source.Name, f.SourceTree.touched()))
-	case archive.IdentityMatch(f.Commit.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()):
-		return nil
 	}
-	text := f.TargetTree.touched()
-	var details []string
-	if first, list := f.omissions(); first != nil {
-		text, details = ": "+list, []string{"path", first.Path}
-	}
-	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "if nobody changed it on purpose, check its disk, refresh it"+term.Refresh+" "+
-		"and evict on that job; else evict on the job that changed it last, or adopt it first",
-		fmt.Sprintf("the copy at daemon %s has changed since job %s%s", f.Target.Name, f.ParentID, text), details...)
+	return nil
 }
 
 func otherContent(f *Facts) *pb.ErrorDetail {
@@ -93,7 +83,7 @@ func checkKept(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "copy it again first",
 			fmt.Sprintf("daemon %s no longer has the content", f.Target.Name))
 	case f.byDigest():
-		return checkCommitted(f)
+		return checkComparable(f)
 	}
 	gaps := f.gaps()
 	for i := range f.SourceTree.Files {

@@ -61,6 +61,7 @@ type Holder struct {
 type Eviction struct {
 	Job    uuid.UUID
 	Active bool
+	no     int64
 }
 
 // Facts are everything that checks look at.
@@ -111,6 +112,7 @@ type Facts struct {
 	AllowUnchecked    bool
 
 	groupFacts
+	folderFacts
 
 	Undoes uuid.UUIDs // the refreshes that an adoption undoes first
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"path"
 
 	"github.com/google/uuid"
 
@@ -11,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -26,7 +28,18 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	if d, err := p.rottenAt(ctx, &peer, kept.GetResourceId()); d != nil || err != nil {
 		return d, err
 	}
-	was, dates := p.earlier(ctx, target.ID, def, revision)
+	var evicted []folder.File
+	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		evicted, err = selectEvicted(tx, def)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	var was *Tree
+	var dates bool
+	if len(evicted) == 0 {
+		was, dates = p.earlier(ctx, target.ID, def, revision)
+	}
 	tree, d, err := (&collector{Preflight: p}).tree(ctx, &peer, kept.GetResourceId())
 	switch {
 	case d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
@@ -35,6 +48,8 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 		return d, err
 	case tree.Header.GetBackendState() == pb.BackendState_BACKEND_STATE_MOVING:
 		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "", fmt.Sprintf("the torrent client of daemon %s is moving the files", peer.Name)), nil
+	case len(evicted) > 0:
+		return stillHolds(peer.Name, tree, evicted), nil
 	}
 	if def.GetTree() != nil && tree.plain() {
 		// The indices are the source's. That this fingerprint holds every released file was proven before the job began.
@@ -138,22 +153,32 @@ func stillKept(daemon string, tree *Tree, id *pb.ResourceIdentity, requested arc
 	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified", daemon))
 }
 
-// keptDirectories is the digest of the copy's directories if an eviction gives up empty ones: no fingerprint covers those.
-func (f *Facts) keptDirectories() string {
-	if f.Operation != evict || !f.allDirectories {
-		return ""
+// stillHolds finds every file and directory of an eviction in the copy, whatever else is there.
+func stillHolds(daemon string, tree *Tree, evicted []folder.File) *pb.ErrorDetail {
+	at := tree.byPath()
+	for _, want := range evicted {
+		name, how := path.Join(tree.top(), want.Path), ""
+		switch t := at[name]; {
+		case t == nil:
+			how = "is missing"
+		case t.Kind == kindUncarried:
+			how = "cannot be read"
+		case !t.inFolder().Same(want) || t.Kind == kindRegular && !t.complete():
+			how = "has other content"
+		default:
+			continue
+		}
+		what := "file"
+		if want.Kind == folder.Directory {
+			what = "directory"
+		}
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the content at daemon %s has changed since it was verified: %s %s %s",
+			daemon, what, quote(name), how), "path", name)
 	}
-	above := map[string]bool{}
-	for s := range f.requestedFiles {
-		markAbove(above, s.Path)
-	}
-	if f.directories.Count() <= uint64(len(above)) {
-		return ""
-	}
-	return f.TargetTree.directoriesDigest()
+	return nil
 }
 
-// directoriesDigest covers the paths alone. Jobs keep it over upgrades.
+// directoriesDigest covers the paths alone. Evictions that earlier versions have started keep it.
 func (t *Tree) directoriesDigest() string {
 	h := sha256.New()
 	for d := range t.directories {

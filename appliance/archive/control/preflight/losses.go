@@ -55,6 +55,8 @@ func losses(f *Facts) (out term.Sentences) {
 	for s := range f.SourceTree.entries {
 		switch _, omitted := f.leftOut[s.Index]; {
 		case omitted:
+		case f.ignores(s):
+			t.add(s, "ignored", "what is ignored stays at daemon %s", f.Source.Name)
 		case s.Kind == kindUncarried:
 			t.add(s, "not_carried", "what cannot be carried is no part of the job and stays at daemon %s", f.Source.Name)
 		case f.Operation == evict && !f.takes(s) && s.Kind != kindPadding && f.SourceTree.plain():

@@ -69,10 +69,14 @@ type Summary struct {
 	Patterns       []string `json:"patterns,omitempty"` // by which files were chosen
 	ByIndex        bool     `json:"by_index,omitempty"` // they were chosen by index
 
-	Directories uint64          `json:"directories,omitempty"`
-	Symlinks    uint64          `json:"symlinks,omitempty"`   // of the requested ones
-	HardLinks   uint64          `json:"hard_links,omitempty"` // of Transfer: further names of a file, for which no bytes are carried
-	LeftOut     uint64          `json:"left_out,omitempty"`
+	Directories uint64 `json:"directories,omitempty"`
+	Symlinks    uint64 `json:"symlinks,omitempty"`   // of the requested ones
+	HardLinks   uint64 `json:"hard_links,omitempty"` // of Transfer: further names of a file, for which no bytes are carried
+	LeftOut     uint64 `json:"left_out,omitempty"`
+	Deferred    uint64 `json:"deferred,omitempty"` // files that are too many for one job, and are left for the next
+	// ChangesOnly: the files that the copy has already are not read. ReadsAll: they all are.
+	ChangesOnly bool            `json:"changes_only,omitempty"`
+	ReadsAll    bool            `json:"reads_all,omitempty"`
 	Refresh     *RefreshSummary `json:"refresh,omitempty"`
 	Arrival     *Arrival        `json:"arrival,omitempty"`
 	Group       []GroupMember   `json:"group,omitempty"` // other torrents of the source that share files with it
@@ -135,8 +139,12 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 	}
 	for i := 0; f.Refresh && i < len(f.compared.gone); i++ {
 		t := f.compared.gone[i]
-		if !yield(PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone,
-			OldBytes: displacedBytes(nil, t)}) {
+		p := PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone,
+			OldBytes: displacedBytes(nil, t)}
+		if f.compared.moved[t.SHA256] {
+			p.OldBytes, p.Warning = nil, "it was renamed or moved"
+		}
+		if !yield(p) {
 			return
 		}
 	}
@@ -161,6 +169,8 @@ func (f *Facts) fileWarning(s *File, occupied bool) string {
 		list = append(list, f.compared.again[s.Index])
 	}
 	switch {
+	case f.local().Contains(s.Index):
+		list = append(list, "not sent: the copy has it under its old name")
 	case occupied:
 		list = append(list, "a file of this name and size is there already; it is used if its digest is the same")
 	case s.Sparse && !f.sparseKept(f.contentRoot()):
@@ -197,7 +207,10 @@ func summarizeRefresh(f *Facts) *RefreshSummary {
 func summarize(f *Facts) Summary {
 	present, linked := f.present(), f.linked()
 	s := Summary{Files: len(f.SourceTree.Files), Requested: f.Requested.Count(), ByIndex: f.Choice.ByIndex, Directories: f.directories.Count(),
-		HardLinks: linked.Count(), LeftOut: uint64(len(f.leftOut))}
+		HardLinks: linked.Count(), LeftOut: uint64(len(f.leftOut)), Deferred: f.deferred, ChangesOnly: f.narrowed, ReadsAll: f.readsAll()}
+	if f.compared != nil {
+		s.Deferred += f.compared.deferred
+	}
 	plan(f, func(p PlannedFile) bool {
 		if _, file := f.SourceTree.find(p.Index); !file {
 			return false // the files come first
@@ -215,7 +228,7 @@ func summarize(f *Facts) Summary {
 		switch p.Action {
 		case pb.DeltaAction_DELTA_ACTION_TRANSFER:
 			s.Transfer++
-			if !linked.Contains(p.Index) {
+			if !linked.Contains(p.Index) && !f.local().Contains(p.Index) {
 				s.TransferBytes += p.Logical
 			}
 		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE:
@@ -260,7 +273,12 @@ func trimPrefix(s, prefix string) string {
 func warnings(f *Facts) (out term.Sentences) {
 	out = append(losses(f), f.groupWarning()...)
 	add := out.Addf
-	unasked := func(s *File) bool { return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} }
+	unasked := func(s *File) bool {
+		return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} && f.deferred == 0 && !f.ignores(s)
+	}
+	if f.deferred > 0 {
+		add("deferred", "%s are too many for this job and are not copied; run the same command again after it", human.Count(f.deferred, "more file"))
+	}
 	if n := countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindSymlink && unasked(s) }); n > 0 && f.Operation != evict && f.Mend == "" {
 		add("symlinks_left_out", "%d symbolic links are left out", n)
 	}

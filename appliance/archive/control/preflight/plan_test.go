@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 )
 
 func planned(f *Facts) (out []string) {
@@ -173,7 +174,7 @@ func TestChooseFiles(t *testing.T) {
 	}
 	// A pattern of many "**" costs no more than the product of both lengths.
 	deep := strings.Split(strings.Repeat("a/", 2000)+"b", "/")
-	if matches(strings.Split(strings.Repeat("**/a/", 200)+"c", "/"), deep) {
+	if folder.Matches(strings.Split(strings.Repeat("**/a/", 200)+"c", "/"), deep) {
 		t.Error("fits")
 	}
 	for _, bad := range []string{"", "[", strings.Repeat("x", 5000)} {

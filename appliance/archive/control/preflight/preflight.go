@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -54,6 +55,8 @@ const (
 	maxQueued = 64
 	// fileSlice is how many planned files one transaction stores.
 	fileSlice = 1000
+	// freshFor is how long the preview of a live job stands for its preflight.
+	freshFor = time.Minute
 )
 
 // PreviewKey is the key under which those who wait for a preview are woken.
@@ -260,6 +263,11 @@ func (p *Preflight) make(ctx context.Context, t task) error {
 		stated.describe(f)
 		stated.PlanSHA256 = planDigest(f)
 	}
+	if detail == nil && f.live() && !stated.Baseline.foreign() { // its job may start without another look at the trees
+		if err := p.remember(ctx, f); err != nil {
+			return err
+		}
+	}
 	stated.Summary.Patterns = t.o.patterns
 	stated.SourceRev, stated.TargetRev = f.revisions()
 	return p.finish(ctx, t, &stated, def, detail)
@@ -277,6 +285,9 @@ func (p *Preflight) storeFiles(ctx context.Context, no int64, f *Facts) (err err
 		return err == nil
 	}
 	plan(f, func(file PlannedFile) bool {
+		if f.guarded() && file.Change == "" && file.Action != pb.DeltaAction_DELTA_ACTION_TRANSFER {
+			return true // a daily job would store the whole folder each time
+		}
 		slice = append(slice, file)
 		return len(slice) < fileSlice || flush()
 	})
@@ -301,7 +312,10 @@ func (p *Preflight) finish(ctx context.Context, t task, stated *Preview, def *pb
 		} else {
 			v.State, v.Draft = Passed, def
 			req := t.o.request
-			req.Requested, req.Destination = def.GetRequested(), def.GetDestination()
+			req.Destination = def.GetDestination()
+			if !v.Summary.ChangesOnly {
+				req.Requested = def.GetRequested()
+			}
 			text, err := json.Marshal(req)
 			if err != nil {
 				return fault.Wrap(fault.Internal, err, "the request cannot be stored")
@@ -328,6 +342,9 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 		if err != nil {
 			return outcome(asDetail(err)), notOfJob(err)
 		}
+		if v.Draft.GetTree().GetLive() && !v.Baseline.foreign() && p.o.Clock.Now().Sub(v.FinishedAt) < freshFor {
+			return job.Outcome{Definition: v.Draft}, nil
+		}
 		o.previewed = &v
 	}
 	f, detail, err := (&collector{Preflight: p}).collect(ctx, o)
@@ -340,6 +357,9 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 	def := draft(f)
 	if detail := checkDefinitionSize(f, def); detail != nil {
 		return outcome(detail), nil
+	}
+	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo)); err != nil {
+		return job.Outcome{}, err
 	}
 	return job.Outcome{Definition: def}, nil
 }

@@ -9,8 +9,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/job"
+	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/term"
 	"signalbox/store"
@@ -38,20 +39,18 @@ func selectPeer(tx store.Reader, id uuid.UUID, jobNo int64) (p Peer, ok bool, er
 var reservedWords = map[string]string{"infohash_v1": "the same torrent", "infohash_v2": "the same torrent", "tree": "the same content",
 	"resource": "the same resource", "destination": "the same destination"}
 
-// selectHolder finds an active job other than jobNo that holds one of the names at a daemon, and does not lend it for
-// reading the copy at the daemon readAt.
-func selectHolder(tx store.Reader, names []Name, jobNo, readAt int64) (h Holder, ok bool, err error) {
+// selectHolder finds an active job that holds one of the names at a daemon, and does not lend it.
+func selectHolder(tx store.Reader, names []Name, lent func(holderNo, daemonNo int64) (bool, error)) (h Holder, ok bool, err error) {
 	for _, n := range names {
 		if n.Name == "" {
 			continue
 		}
 		var no int64
 		found, err := store.Found(tx.QueryRow(`SELECT j.id, j.job_no FROM archive_reservations v JOIN archive_jobs j ON j.job_no = v.job_no
-			WHERE v.daemon_no = ? AND v.kind = ? AND v.name = ? AND v.released_at IS NULL AND v.job_no <> ?`, n.DaemonNo, n.Kind, n.Name,
-			jobNo).Scan(&h.Job, &no))
+			WHERE v.daemon_no = ? AND v.kind = ? AND v.name = ? AND v.released_at IS NULL`, n.DaemonNo, n.Kind, n.Name).Scan(&h.Job, &no))
 		lends := false
-		if found && n.DaemonNo == readAt {
-			lends, err = job.Lends(tx, no, readAt)
+		if found {
+			lends, err = lent(no, n.DaemonNo)
 		}
 		if err != nil || found && !lends {
 			if h.What = reservedWords[n.Kind]; n.Kind == "destination" && n.Name[0] == '/' {
@@ -65,12 +64,12 @@ func selectHolder(tx store.Reader, names []Name, jobNo, readAt int64) (h Holder,
 
 // selectEviction finds the latest EVICT that rests on a resource of a daemon, or has given up its source for it.
 func selectEviction(tx store.Reader, daemonNo int64, resourceID string) (e Eviction, ok bool, err error) {
-	ok, err = store.Found(tx.QueryRow(`SELECT j.id, v.released_at IS NULL OR j.`+jobsql.Open+` AND j.committed = 1 AS active
+	ok, err = store.Found(tx.QueryRow(`SELECT j.job_no, j.id, v.released_at IS NULL OR j.`+jobsql.Open+` AND j.committed = 1 AS active
 		FROM archive_jobs j JOIN archive_reservations v ON v.job_no = j.job_no
 		WHERE j.operation = ?1 AND j.target_daemon_no = ?2 AND v.daemon_no = ?2 AND v.kind = 'resource' AND v.name = ?3
 			AND (active OR j.state = ?4)
 		ORDER BY active DESC, j.job_no DESC LIMIT 1`, int32(pb.JobOperation_JOB_OPERATION_EVICT), daemonNo, resourceID,
-		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&e.Job, &e.Active))
+		int32(pb.JobState_JOB_STATE_COMPLETED)).Scan(&e.no, &e.Job, &e.Active))
 	return e, ok, err
 }
 
@@ -113,6 +112,23 @@ func selectParent(tx store.Reader, id uuid.UUID) (*pb.JobDefinition, *pb.CommitE
 		return nil, nil, false, err
 	}
 	return def, step.GetCommit(), true, nil
+}
+
+// selectChangesOnly reports a job that has requested only what its copy lacked.
+func selectChangesOnly(tx store.Reader, id uuid.UUID) (only bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
+		WHERE j.id = ? AND v.summary ->> 'changes_only')`, id).Scan(&only)
+	return only, err
+}
+
+// selectEvicted reads what the eviction of a folder releases; nothing for a torrent, or a job of an earlier version.
+func selectEvicted(tx store.Reader, def *pb.JobDefinition) ([]folder.File, error) {
+	var no int64
+	id, _ := uuid.Parse(def.GetJobId())
+	if found, err := store.Found(tx.QueryRow(`SELECT job_no FROM archive_jobs WHERE id = ?`, id).Scan(&no)); !found {
+		return nil, err
+	}
+	return known.EvictedBy(tx, no)
 }
 
 // selectOpenAt reports whether a daemon is the source of a job and has yet to acknowledge its end.

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -8,6 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
 )
@@ -41,6 +43,10 @@ func validRequest(r job.Request, patterns []string) error {
 		return fault.Field("evict_after", "only a transfer can be followed by an eviction")
 	case r.Refresh && r.Operation != transfer:
 		return fault.Field("refresh", "only a transfer can refresh a copy")
+	case archive.IsAsOf(r.ResourceID) && (r.Operation != transfer || r.EvictAfter):
+		return fault.Field("resource_id", "an earlier state of a folder can only be copied")
+	case r.RenameTo != "" && (r.Operation != adopt || strings.Contains(r.RenameTo, "/") || pathrule.CheckSpelled(r.RenameTo) != nil):
+		return fault.Field("rename_to", "must be one name, and only an adoption takes it")
 	case r.Requested != nil && len(patterns) > 0:
 		return fault.Field("files", "choose files by index or by pattern, not by both")
 	case r.MaxVerifyAge < 0 || r.MaxVerifyAge > 24*time.Hour:
@@ -57,6 +63,9 @@ func validRequest(r job.Request, patterns []string) error {
 	}
 	if err := pathrule.CheckDir(r.Destination.GetRelativeDir()); err != nil {
 		return fault.Field("destination.relative_dir", "%s", err)
+	}
+	if _, err := folder.ParseIgnore(r.Ignore); err != nil {
+		return fault.Field("ignore", "%s", err)
 	}
 	if err := validPolicies(r.Policies); err != nil {
 		return err

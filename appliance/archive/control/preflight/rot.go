@@ -15,7 +15,7 @@ import (
 // checkSilentChanges refuses to update a copy from files that have its size and mtime but other bytes, unless the copy is known to be
 // the side that changed. It needs no record at the source, whose daemon may be old or have lost its database (archive 11.6).
 func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.ErrorDetail, error) {
-	if f.compared == nil || f.Mend != "" || !f.Refresh && !f.AddOnly || len(f.silentChanges(nil)) == 0 {
+	if f.compared == nil || f.Mend != "" || f.AsOf || !f.Refresh && !f.AddOnly || len(f.silentChanges(nil)) == 0 {
 		return nil, nil
 	}
 	if checkSource(f) != nil || checkRot(f) != nil || f.Refresh && checkRefresh(f) != nil {
@@ -67,7 +67,7 @@ func (f *Facts) silentChanges(ofCopy *pb.CopyReport) (list []*pb.FileFinding) {
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
 		t := f.compared.at[s.Path]
-		if t == nil || s.Accepted || f.Refresh && !f.takes(s) || !onlyBytesDiffer(s, t) {
+		if t == nil || s.Accepted || f.Refresh && !f.takes(s) || f.ignores(s) || !onlyBytesDiffer(s, t) {
 			continue
 		}
 		found := hex.EncodeToString(s.SHA256[:])

@@ -32,10 +32,12 @@ func (f *Facts) resolve() {
 		return
 	}
 	f.allDirectories = f.SourceTree.plain() && f.Choice.everything()
+	f.skipIgnored()
 	switch f.Operation {
 	case transfer:
 		f.skipUnwantedLinks()
 		f.omitUnfit()
+		f.omitProtected()
 		f.omitDiffering()
 	case evict:
 		f.omitUnkept()
@@ -51,15 +53,23 @@ func (f *Facts) resolve() {
 	}
 	for d := range f.SourceTree.directories {
 		// A definition names all directories or those above its files, and nothing between.
-		if _, out := f.leftOut[d.Index]; !out && f.SourceTree.plain() && f.Choice.everything() && !f.directories.Contains(d.Index) {
+		if _, out := f.leftOut[d.Index]; !out && f.SourceTree.plain() && f.Choice.everything() && !f.takes(d) && !f.ignores(d) {
 			f.leftOut[d.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "empty directories are carried only if the target tells all directories apart"}
 			if !f.differing.Empty() {
 				f.differing = f.differing.Union(archive.Indices(d.Index))
 			}
 		}
 	}
-	if there := f.standing(); there != nil {
+	there := f.standing()
+	f.narrowed = f.changesOnly()
+	if there != nil {
 		f.compared = compare(f, there)
+	}
+	if f.deferExcess() {
+		f.directories = f.takenDirectories()
+		if there != nil {
+			f.compared = compare(f, there)
+		}
 	}
 }
 
@@ -86,7 +96,7 @@ func (f *Facts) takenDirectories() archive.IndexSet {
 	}
 	var list []uint32
 	for d := range f.SourceTree.directories {
-		if _, out := f.leftOut[d.Index]; f.allDirectories && !out || above[d.Path] {
+		if _, out := f.leftOut[d.Index]; f.allDirectories && !out && !f.ignoredDirectories.Contains(d.Index) || above[d.Path] {
 			list = append(list, d.Index)
 		}
 	}
@@ -125,7 +135,7 @@ func (f *Facts) omitUnfit() {
 	}
 	for s := range f.SourceTree.entries {
 		switch {
-		case s.Kind == kindUncarried && f.Choice.covers(s.Path):
+		case s.Kind == kindUncarried && f.Choice.covers(s.Path) && !f.ignores(s):
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, s.Note}
 		case s.Kind == kindSymlink && f.Requested.Contains(s.Index) && !f.holdsSymlinks():
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, "the target's file system has no symbolic links"}

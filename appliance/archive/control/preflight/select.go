@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
 )
@@ -36,40 +37,9 @@ func validPatterns(list []string) error {
 	return nil
 }
 
-// matches reports whether a path fits the pattern, both split at slashes. After a "**" has failed to stand for so many
-// directories it is tried with one more, and only the last one needs that: the cost is bounded by the product of both
-// lengths.
-func matches(pattern, name []string) bool {
-	p, n := 0, 0
-	star, from := -1, 0 // the last "**", and where in name what follows it was tried
-	for n < len(name) {
-		switch {
-		case p < len(pattern) && pattern[p] == "**":
-			star, from = p, n
-			p++
-			continue
-		case p < len(pattern):
-			if ok, err := path.Match(pattern[p], name[n]); err == nil && ok {
-				p++
-				n++
-				continue
-			}
-		}
-		if star < 0 {
-			return false
-		}
-		from++
-		p, n = star+1, from
-	}
-	for p < len(pattern) && pattern[p] == "**" {
-		p++
-	}
-	return p == len(pattern)
-}
-
 // fits reports whether the pattern fits the whole path, or the path below the resource's own directory.
 func fits(pattern, name []string) bool {
-	return matches(pattern, name) || len(name) > 1 && matches(pattern, name[1:])
+	return folder.Matches(pattern, name) || len(name) > 1 && folder.Matches(pattern, name[1:])
 }
 
 // Choice is how the operator chose files. The zero value takes everything.

@@ -49,6 +49,11 @@ func (r *RouteFacts) shared() bool {
 	return r.Message.GetKind() == pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY || r.Way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY
 }
 
+// fetched reports whether the target asks for each file, so that it can do without those that it has.
+func (r *RouteFacts) fetched() bool {
+	return r.Way == pb.RouteWay_ROUTE_WAY_TARGET_DIALS || r.Way == pb.RouteWay_ROUTE_WAY_SOURCE_DIALS || r.Way == pb.RouteWay_ROUTE_WAY_RELAYED
+}
+
 // bringsLinkable reports whether a file is carried whose inode the target can take as it is.
 func (f *Facts) bringsLinkable() bool {
 	for index := range f.delta().Minus(f.linked()).All() {
@@ -150,6 +155,9 @@ func (f *Facts) targetNeeds() []Need {
 	first := Need{Daemon: f.Target.Name, RootID: receive.GetRootId(), Kind: "receive", Bytes: f.deltaBytes(receive) + f.artifactBytes(),
 		KeepFree: keep, FreeBytes: receive.GetFreeBytes()}
 	second := Need{Daemon: f.Target.Name, RootID: content.GetRootId(), Kind: "content", KeepFree: keep, FreeBytes: content.GetFreeBytes()}
+	if sameFilesystem(receive, content) && content.GetProfile().GetSupportsHardlink() {
+		first.Bytes -= min(first.Bytes, f.bytesOf(f.local().Minus(f.linked()), receive))
+	}
 	if copies(f.materializeMethod()) {
 		second.Bytes = f.deltaBytes(content)
 	}

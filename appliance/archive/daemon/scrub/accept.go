@@ -68,6 +68,9 @@ func (c *record) accept(shown int) {
 func (s *Scrubber) Accepted(ctx context.Context, id string) (map[string]string, error) {
 	digests := map[string]string{}
 	return digests, s.o.Store.View(ctx, func(tx store.Reader) error {
+		if has, err := hasAccepted(tx, id); err != nil || !has {
+			return err
+		}
 		files, err := selectFiles(tx, id)
 		for _, f := range files {
 			if f.Accepted {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,6 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/store"
 )
@@ -119,7 +121,7 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 // does so too, but forgets at a restart, which is when disks are mounted anew.
 func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb.ResourceSummary) error {
 	r, err := s.check(ctx, m)
-	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes() != m.GetLogicalBytes() {
+	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes()+r.OtherBytes != m.GetLogicalBytes() {
 		return err
 	}
 	was := proto.CloneOf(m)
@@ -140,6 +142,13 @@ func (r *reading) bytes() (n uint64) {
 
 // Check implements daemon.Scrubs.
 func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
+	var refreshing []string // their files differ from the reading only until the job renews it or rolls back
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		refreshing, err = daemon.Refreshing(tx)
+		return err
+	}); err != nil {
+		return err
+	}
 	for i, m := range list {
 		if err := s.compareListed(ctx, m); err != nil {
 			return err
@@ -149,7 +158,7 @@ func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routin
 			r, err = selectReading(tx, m.GetResource().GetResourceId())
 			return err
 		})
-		if err == nil && r.version > 0 && m.GetContentRootId() != "" && !(routine && s.checkedLately(r, m)) {
+		if err == nil && r.version > 0 && m.GetContentRootId() != "" && !exchanged(refreshing, m) && !(routine && s.checkedLately(r, m)) {
 			r, err = s.check(ctx, m)
 		}
 		if err != nil {
@@ -163,6 +172,10 @@ func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routin
 		}
 	}
 	return nil
+}
+
+func exchanged(refreshing []string, m *pb.ResourceSummary) bool {
+	return m.GetResource().GetIdentity().GetTreeFingerprint() != "" && slices.Contains(refreshing, m.GetResource().GetResourceId())
 }
 
 func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
@@ -218,8 +231,8 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 			r.Queued = ""
 		case d.state != asRead && d.digest != r.Queued:
 			r.Queued, r.due = d.digest, true
-		case d.state == asRead && !isTorrent && archive.Identified(id) && r.bytes() == m.GetLogicalBytes():
-			r.Tree, r.Entries = id.GetTreeFingerprint(), m.GetFileCount()
+		case d.state == asRead && !isTorrent && archive.Identified(id) && r.Whole && r.bytes() <= m.GetLogicalBytes():
+			r.Tree, r.Entries, r.OtherBytes = id.GetTreeFingerprint(), m.GetFileCount(), m.GetLogicalBytes()-r.bytes()
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

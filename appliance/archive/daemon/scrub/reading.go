@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
 
@@ -50,6 +51,8 @@ type readingState struct {
 	// Tree and Entries are the identity and file count of a plain tree as it was listed with these files.
 	Tree    string `json:"tree,omitempty"`
 	Entries uint32 `json:"entries,omitempty"`
+	// OtherBytes are those of its files that the reading does not cover.
+	OtherBytes uint64 `json:"other_bytes,omitempty"`
 }
 
 // readFile is a regular file that is not empty.
@@ -141,11 +144,17 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 		r.files = nil
 		whole := true
 		for i, e := range regularFiles(tree) {
+			if tree.State != nil && isLitter(e.GetPath()) {
+				continue
+			}
 			was, recorded := before[e.GetPath()]
 			if st, ok := read[e.GetPath()]; ok && (proven || !recorded) {
 				was = statOf(st)
 			} else if !e.GetSelected() && tree.Header.GetMetainfoAvailable() {
 				continue
+			} else if !recorded && tree.State != nil { // the backend has hashed it in this state
+				k := tree.State(i)
+				was = fileStat{k.Size, k.MtimeNS, int64(k.Inode), k.CtimeNS}
 			} else if !recorded {
 				whole = false
 				continue
@@ -226,7 +235,7 @@ func (c *record) noteStats(root *beneath.Root) {
 // readFiles gives the files as they were when the scrub began; false for one that an earlier version began.
 func (c *record) readFiles() (files []readFile, known bool) {
 	for _, f := range c.files {
-		if f.Size == 0 {
+		if f.Size == 0 || c.plain() && isLitter(f.Path) {
 			continue
 		}
 		if f.Began == (fileStat{}) {
@@ -236,3 +245,7 @@ func (c *record) readFiles() (files []readFile, known bool) {
 	}
 	return files, true
 }
+
+// isLitter reports a file of a folder that no reading covers: other programs rewrite it all the time, and each change would have the
+// whole folder read again.
+func isLitter(path string) bool { return folder.Litter().Ignores(folder.Below(path), false) }

@@ -123,3 +123,22 @@ func deleteGone(tx *store.Tx, id string) error {
 	_, err := tx.Exec(`DELETE FROM copies WHERE resource_id = ? AND wanted = 0 AND state ->> 'gone'`, id)
 	return err
 }
+
+// handOver gives a renamed folder the age of its old record, and forgets that.
+func handOver(tx *store.Tx, oldID, id string) error {
+	_, err := tx.Exec(`UPDATE copies SET aged_from = coalesce((SELECT aged_from FROM copies WHERE resource_id = ?), aged_from)
+		WHERE resource_id = ?`, oldID, id)
+	if err == nil {
+		_, err = tx.Exec(`DELETE FROM copies WHERE resource_id = ?`, oldID)
+	}
+	if err == nil {
+		_, err = tx.Exec(`DELETE FROM readings WHERE resource_id = ?`, oldID)
+	}
+	return err
+}
+
+// hasAccepted spares parsing the files of a record, of which few have an accepted one.
+func hasAccepted(tx store.Reader, id string) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM copy_files WHERE resource_id = ? AND instr(files, '"a":true') > 0)`, id).Scan(&has)
+	return has, err
+}

@@ -17,6 +17,9 @@ import (
 // commit makes the target's content count (archive 3.2, 3.7): the record first, durable, then what the backend is
 // asked to do, then the evidence. With a record from before it only rolls forward.
 func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
+	if renames(t.Job) {
+		return w.commitRename(ctx, t)
+	}
 	evidence, err := despiteRestart(ctx, w, t, w.commitOnce)
 	if err == nil {
 		w.o.Reached("commit: checked")
@@ -62,7 +65,7 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		return nil, err
 	}
 	var state pb.BackendState
-	if t.Job.Definition.GetPolicies().GetActivation() != pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
+	if !isFolder(t.Job) && t.Job.Definition.GetPolicies().GetActivation() != pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
 		if state, err = w.o.Backend.Activate(ctx, resource); err != nil {
 			return nil, err
 		}
@@ -89,6 +92,9 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the content has changed since it was read"+touched(tree))
 	}
 	if err := w.committed(ctx, t.Job, tree); err != nil {
+		return nil, err
+	}
+	if err := w.logChanges(ctx, t.Job, tree); err != nil {
 		return nil, err
 	}
 	ref := tree.Header.GetResource()
@@ -125,14 +131,18 @@ func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) err
 	if err := w.asPlanned(ctx, t.Job, tree, failure); err != nil {
 		return err
 	}
-	if verified := evidence.GetVerify().GetContentRevision(); tree.Header.GetContentRevision() != verified {
+	if live(t.Job) {
+		if err := stillDelivered(ctx, t.Job, tree); err != nil {
+			return err
+		}
+	} else if verified := evidence.GetVerify().GetContentRevision(); tree.Header.GetContentRevision() != verified {
 		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
 			"found", tree.Header.GetContentRevision())
 	}
 	if err := w.stillInShape(ctx, t.Job, evidence.GetVerify().GetManifestSha256()); err != nil {
 		return err
 	}
-	if t.Job.Definition.GetPolicies().GetActivation() == pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
+	if isFolder(t.Job) || t.Job.Definition.GetPolicies().GetActivation() == pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
 		return nil
 	}
 	if w.o.StartsWhole && tree.Header.GetMetainfoAvailable() {

@@ -304,7 +304,7 @@ func TestSourceChangesWhileStaged(t *testing.T) {
 			r.start()
 			r.transfer("shows")
 			r.def.Policies.StageMethods = list
-			r.src.hooks["content"] = beneathtest.At(beneath.OpRead, "shows/one.mkv", 1, func(string) error { return change(r.src.at("content", "shows/one.mkv")) })
+			r.src.hooks["content"] = beneathtest.At(beneath.OpOpen, "shows/one.mkv", 1, func(string) error { return change(r.src.at("content", "shows/one.mkv")) })
 			r.fails(stage, pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT)
 			r.noLeftovers()
 		}
@@ -430,6 +430,7 @@ func TestUnreadableSector(t *testing.T) {
 	r.plainTree()
 	r.start()
 	r.transfer("shows")
+	r.def.Policies.StageMethods = methods{bySparse}
 	reads := 0
 	r.src.hooks["content"] = func(op beneath.Op, name string) error {
 		if op == beneath.OpRead && name == "shows/one.mkv" {

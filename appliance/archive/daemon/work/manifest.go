@@ -38,6 +38,7 @@ func (s *staging) describe(ctx context.Context) error {
 		Delta: requested.Minus(present).Message(), CreatedAt: timestamppb.New(s.w.o.Clock.Now()), Fingerprints: &pb.ManifestFingerprints{}}
 	delta := requested.Minus(present)
 	var total, data uint64
+	s.place = map[uint32]int{}
 	for i := range s.tree.Files.Len() {
 		f := s.tree.Files.Entry(i)
 		if !requested.Contains(f.GetIndex()) {
@@ -60,9 +61,12 @@ func (s *staging) describe(ctx context.Context) error {
 				m.Payload = layout.PayloadName(f.GetIndex())
 			}
 		}
-		s.manifest.Files = append(s.manifest.Files, m)
+		s.manifest.Files, s.place[f.GetIndex()] = append(s.manifest.Files, m), i
 		total += f.GetLogicalBytes()
 		data += dataOf(f)
+	}
+	if err := s.omitChanged(); err != nil {
+		return err
 	}
 	s.groupLinks()
 	s.manifest.Directories = s.directories()
@@ -118,13 +122,14 @@ func (s *staging) directories() (list []*pb.ManifestDirectory) {
 	fits := func(dir string) bool {
 		return profile == nil || pathrule.CheckTarget(dir, 0, profile) == nil && !taken[pathrule.Fold(dir, profile)]
 	}
+	ignored, _ := archive.ReadIndexSet("ignored_directories", plan.GetIgnoredDirectories()) // checked with the definition
 	listed := map[string]bool{".": true}
 	for i := range s.tree.Others.Len() {
 		d := s.tree.Others.Entry(i)
 		if d.GetKind() != pb.FileKind_FILE_KIND_DIRECTORY || d.GetOwnership() == nil || !listed[path.Dir(d.GetPath())] {
 			continue
 		}
-		if needed[d.GetPath()] || plan.GetAllDirectories() && fits(d.GetPath()) {
+		if needed[d.GetPath()] || plan.GetAllDirectories() && fits(d.GetPath()) && !ignored.Contains(d.GetIndex()) {
 			listed[d.GetPath()] = true
 			list = append(list, &pb.ManifestDirectory{Path: d.GetPath(), Ownership: d.GetOwnership(), Mtime: d.GetMtime()})
 		}

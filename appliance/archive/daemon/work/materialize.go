@@ -140,7 +140,7 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 		return nil, err
 	}
 	var data uint64
-	for _, f := range m.manifest.GetFiles() {
+	for _, f := range carried(m.manifest) {
 		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING {
 			continue
 		}

@@ -90,13 +90,7 @@ func (w *Worker) committed(ctx context.Context, job *daemon.Job, tree *backend.T
 			return "", !tree.Header.GetMetainfoAvailable() || want.Contains(tree.Files.Entry(i).GetIndex())
 		})
 	}
-	digests := map[string]string{}
-	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
-		if e.Index != thing && e.State == daemon.Published {
-			digests[e.Name] = e.SHA256
-		}
-		return true
-	}, pb.JobStep_JOB_STEP_MATERIALIZE)
+	digests, err := published(ctx, job)
 	if err != nil {
 		return err
 	}
@@ -104,4 +98,16 @@ func (w *Worker) committed(ctx context.Context, job *daemon.Job, tree *backend.T
 		digest, read := digests[tree.Files.DiskPath(i)]
 		return digest, read
 	})
+}
+
+// published returns, by name, the digests of the files that MATERIALIZE has made or found.
+func published(ctx context.Context, job *daemon.Job) (map[string]string, error) {
+	digests := map[string]string{}
+	err := job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
+		if e.Index != thing && e.State == daemon.Published {
+			digests[e.Name] = e.SHA256
+		}
+		return true
+	}, pb.JobStep_JOB_STEP_MATERIALIZE)
+	return digests, err
 }

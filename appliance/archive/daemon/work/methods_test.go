@@ -297,6 +297,9 @@ func TestRates(t *testing.T) {
 		r.start()
 		r.transfer("shows")
 		r.def.Policies.MaterializeMethods = methods{bySparse}
+		if step == stage { // a link reads nothing
+			r.def.Policies.StageMethods = methods{bySparse}
+		}
 		for _, before := range plan(r.def) {
 			if before == step {
 				break

@@ -20,6 +20,12 @@ func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvid
 		return nil, err
 	}
 	e, err := w.verifyTree(ctx, t, resource, tree)
+	if err != nil && !ended(ctx, err) && t.Execute.GetVerify().GetReleased() {
+		now, _ := w.treeOf(ctx, t, resource)
+		if now != nil && now.Version() != tree.Version() {
+			return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the copy changed while it was read"+between(tree, now))
+		}
+	}
 	if err == nil || ended(ctx, err) || !tree.Header.GetMetainfoAvailable() {
 		return e, err
 	}

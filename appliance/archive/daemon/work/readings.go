@@ -26,6 +26,8 @@ type Readings interface {
 	Staged(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
 	// StagedFolder is Staged for a plain tree. It fails if one of those files is corrupt.
 	StagedFolder(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
+	// Renamed is given a folder under its new name, with its ID from before.
+	Renamed(ctx context.Context, oldID string, tree *backend.Tree) error
 	// Relinked is given files before and after this daemon added or removed a name.
 	Relinked(ctx context.Context, before, after []hashcache.Key) error
 	// Unlinked is given files as they are after the source of their job removed its names.
@@ -53,7 +55,7 @@ func (w *Worker) verified(ctx context.Context, tree *backend.Tree, c verify.Cont
 // noteSent records the files of a torrent that is being sent: the VERIFY at the target counts as evidence for them too. Of a plain
 // tree it records the digests, which later tell corruption from edits.
 func (s *staging) noteSent(ctx context.Context) error {
-	if s.w.o.Readings == nil || !s.tree.Header.GetMetainfoAvailable() && !s.sendsFolder() {
+	if s.w.o.Readings == nil || archive.IsAsOf(s.job.Definition.GetSource().GetResourceId()) || !s.tree.Header.GetMetainfoAvailable() && !s.sendsFolder() {
 		return nil
 	}
 	want, err := requestedSet(s.job)
@@ -77,13 +79,9 @@ func (s *staging) asHashed() error {
 	if !s.sendsFolder() {
 		return nil
 	}
-	read := make(map[uint32]string, len(s.manifest.Files))
 	for _, f := range s.manifest.Files {
-		read[f.GetIndex()] = f.GetSha256()
-	}
-	for i := range s.tree.Files.Len() {
-		e := s.tree.Files.Entry(i)
-		want, got := e.GetSha256(), read[e.GetIndex()]
+		e := s.tree.Files.Entry(s.place[f.GetIndex()])
+		want, got := e.GetSha256(), f.GetSha256()
 		if want != "" && got != "" && got != want {
 			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, e.GetPath()+" is corrupt at the source: its bytes have changed although "+
 				"nothing wrote to it; nothing was sent", "path", e.GetPath(), "expected", want, "found", got)

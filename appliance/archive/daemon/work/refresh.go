@@ -42,7 +42,10 @@ func staleCopy(name, what string) error {
 // earlierCopy reads the tree that is to be refreshed, which must be the one that the preview spoke of.
 func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	plan := refreshOf(m.job)
-	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: mirrors(m.job)})
+	if tree := m.w.pinnedCopy(m.job, backend.LastUse); tree != nil && tree.Location.RootID == m.toID {
+		return tree, m.notShared(ctx, tree)
+	}
+	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: mirrors(m.job), Pin: live(m.job)})
 	if err != nil {
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			err = staleCopy("", "the copy is gone since the preview")
@@ -84,11 +87,17 @@ func (m *build) openRefresh(ctx context.Context) error {
 		return err
 	}
 	m.refresh = refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}
+	notSent, spared := map[string]bool{}, 0
+	for _, f := range m.manifest.GetFiles() {
+		notSent[f.GetPath()] = omitted(f)
+	}
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := 0; list != nil && i < list.Len(); i++ {
 			f := list.Entry(i)
 			name := m.final(f.GetPath())
-			if retired.Contains(f.GetIndex()) {
+			if retired.Contains(f.GetIndex()) && notSent[f.GetPath()] {
+				spared++ // its old version stays in the copy
+			} else if retired.Contains(f.GetIndex()) {
 				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {
 					return err
 				}
@@ -98,7 +107,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 		}
 	}
 	all := slices.Concat(m.refresh.files, m.refresh.dirs)
-	if uint64(len(all)) != retired.Count() {
+	if uint64(len(all)+spared) != retired.Count() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")
 	}
 	if extends(m.job) {
@@ -133,6 +142,10 @@ func (m *build) toRetire(ctx context.Context, f *pb.FileEntry, name, digest stri
 	}
 	if !there {
 		return staleCopy(name, name+" is gone since the preview")
+	}
+	if live(m.job) && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR &&
+		(uint64(st.Size) != f.GetDiskBytes() || !st.Mtime().Equal(f.GetMtime().AsTime())) {
+		return staleCopy(name, name+" has changed since the preview")
 	}
 	if digest, err = m.asScrubbed(ctx, f.GetPath(), name, st, digest); err != nil {
 		return err

@@ -162,7 +162,7 @@ func TestOnlyTheDeltaIsCarriedAndEachInodeOnce(t *testing.T) {
 		r.all()
 		same(t, "target", r.dst.portrait(), r.src.portrait())
 		carried, verified := r.dst.evidence[transfer].GetTransfer().GetLogicalBytes(), r.dst.evidence[verifying].GetVerify().GetBytesRead()
-		if carried != c.payload || verified != 6 || reads.Load() != 2 {
+		if carried != c.payload || verified != 6 || reads.Load() != 0 { // the source was hashed before
 			t.Errorf("with %q: %d bytes carried, %d verified, %d reads at the source", c.present, carried, verified, reads.Load())
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// stage makes the job directory in the outbox (archive 3.2, 7.1, 7.3). Every requested inode is read once from its
-// first to its last byte; those that the target lacks are linked, cloned or copied under neutral names; manifest and
+// stage makes the job directory in the outbox (archive 3.2, 7.1, 7.3). Every requested inode is read once, unless the backend has
+// hashed it as it is; those that the target lacks are linked, cloned or copied under neutral names; manifest and
 // marker come last. The source's content is only read.
 func (w *Worker) stage(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	s := &staging{w: w, t: t, job: t.Job, attempt: t.Execute.GetStepAttempt()}
@@ -55,6 +55,8 @@ type staging struct {
 	meter    *meter
 	linked   inodes
 	firsts   map[uint32]*pb.ManifestFile // of each link group: the one member that is read
+	place    map[uint32]int              // in the tree, by the index of each requested file
+	copied   map[uint32]bool             // see inUse
 	date     *timestamppb.Timestamp      // see oldest
 }
 
@@ -99,18 +101,7 @@ func (s *staging) run(ctx context.Context) error {
 	if err := s.artifacts(ctx); err != nil {
 		return err
 	}
-	// The tree again: nothing of it changed while it was read (archive 9 row 17), and nobody began to work on it (archive 9 row 19).
-	again, err := s.w.treeOf(ctx, s.t, s.job.Definition.GetSource().GetResourceId())
-	if err != nil {
-		return err
-	}
-	if err := restful(again.Header.GetBackendState()); err != nil {
-		return err
-	}
-	if again.Header.GetContentRevision() != s.tree.Header.GetContentRevision() {
-		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was staged"+between(s.tree, again)+"; make a new preview")
-	}
-	if err := s.asPreviewed(again); err != nil {
+	if err := s.stillAsListed(ctx); err != nil {
 		return err
 	}
 	if err := s.asHashed(); err != nil {
@@ -122,6 +113,25 @@ func (s *staging) run(ctx context.Context) error {
 		return err
 	}
 	return s.mark()
+}
+
+// stillAsListed makes sure that nothing of the tree changed while it was read, and that nobody began to work on it (archive 9 rows
+// 17 and 19).
+func (s *staging) stillAsListed(ctx context.Context) error {
+	if live(s.job) {
+		return nil
+	}
+	again, err := s.w.treeOf(ctx, s.t, s.job.Definition.GetSource().GetResourceId())
+	if err != nil {
+		return err
+	}
+	if err := restful(again.Header.GetBackendState()); err != nil {
+		return err
+	}
+	if again.Header.GetContentRevision() != s.tree.Header.GetContentRevision() {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was staged"+between(s.tree, again)+"; make a new preview")
+	}
+	return s.asPreviewed(again)
 }
 
 // seal writes the marker for the manifest of an earlier process, unless that one did.
@@ -142,9 +152,13 @@ func (s *staging) mark() error {
 // source looks at the content before anything is made.
 func (s *staging) source(ctx context.Context) error {
 	id := s.job.Definition.GetSource().GetResourceId()
-	tree, err := s.w.treeOf(ctx, s.t, id)
-	if err != nil {
-		return err
+	def := s.job.Definition
+	tree := s.w.pinned(s.job, id, backend.Version{Content: def.GetSourceContentRevision(), Shape: def.GetTree().GetSourceShapeRevision()}, backend.Passing)
+	if tree == nil {
+		var err error
+		if tree, err = s.w.treeOf(ctx, s.t, id); err != nil {
+			return err
+		}
 	}
 	if err := restful(tree.Header.GetBackendState()); err != nil {
 		return err
@@ -217,24 +231,21 @@ func restful(state pb.BackendState) error {
 
 // files stages the payload, or only digests what the target has.
 func (s *staging) files(ctx context.Context) error {
-	place := map[uint32]int{}
-	for i := range s.tree.Files.Len() {
-		place[s.tree.Files.Entry(i).GetIndex()] = i
-	}
+	s.copied = s.inUse()
 	methods := s.job.Definition.GetPolicies().GetStageMethods()
 	if len(methods) == 0 {
 		methods = defaults.GetStageMethods()
 	}
 	for start := 0; start < len(s.manifest.Files); start += batch {
 		some := s.manifest.Files[start:min(start+batch, len(s.manifest.Files))]
-		if err := s.stageBatch(ctx, some, place, methods); err != nil {
+		if err := s.stageBatch(ctx, some, methods); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, place map[uint32]int, methods []pb.MaterializeMethod) error {
+func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, methods []pb.MaterializeMethod) error {
 	var before, after []daemon.JournalEntry
 	for _, f := range files {
 		if f.GetPayload() == "" {
@@ -257,9 +268,11 @@ func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, plac
 		if first := s.firsts[f.GetLinkGroup()]; first != nil && first != f {
 			s.fill(f, first.GetSha256(), 0, first.GetAllocatedBytes(), first.GetDataExtents())
 		}
-		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
-			e, err := s.one(ctx, f, place[f.GetIndex()], methods)
-			if err != nil {
+		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR && !omitted(f) {
+			e, err := s.one(ctx, f, s.place[f.GetIndex()], methods)
+			if s.changedMeanwhile(f, err) {
+				s.omit(f)
+			} else if err != nil {
 				return err
 			}
 			if f.GetPayload() != "" {
@@ -302,6 +315,9 @@ func (s *staging) fill(f *pb.ManifestFile, digest string, method pb.MaterializeM
 func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, methods []pb.MaterializeMethod) (daemon.JournalEntry, error) {
 	disk := s.tree.Files.DiskPath(place)
 	o := copyfile.Options{Limit: s.w.o.Read, Progress: s.meter.within, Check: func(st beneath.Stat) error {
+		if s.tree.State != nil && st.MtimeNS != s.tree.State(place).MtimeNS && uint64(st.Size) == f.GetLogicalBytes() {
+			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, f.GetPath()+" has changed since the preview", "path", f.GetPath())
+		}
 		if uint64(st.Size) != f.GetLogicalBytes() {
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, fmt.Sprintf("%s has %d bytes, the preview says %d", f.GetPath(), st.Size, f.GetLogicalBytes()),
 				"path", f.GetPath())
@@ -320,7 +336,13 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, method
 	var r copyfile.Result
 	var err error
 	name := path.Join(s.dir, f.GetPayload())
+	o.SkipDigest = s.asHashedBefore(place)
+	if s.copied[f.GetIndex()] {
+		methods = copying(methods)
+	}
 	switch {
+	case o.SkipDigest && f.GetPayload() == "":
+		r.Data = int64(dataOf(s.tree.Files.Entry(place)))
 	case f.GetLogicalBytes() == 0 && neverMade(s.tree.Files.Entry(place)):
 		r, err = s.empty(f)
 	case f.GetPayload() == "":
@@ -336,6 +358,9 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, method
 		if err := s.linked.changed(ctx, r.Source, r.Target); err != nil {
 			return daemon.JournalEntry{}, err
 		}
+	}
+	if o.SkipDigest && !r.Digested {
+		r.SHA256, _ = s.tree.Digest(place)
 	}
 	s.fill(f, hex.EncodeToString(r.SHA256[:]), r.Method, uint64(r.Data), r.Extents)
 	e := identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_STAGE, Index: int64(f.GetIndex()), RootID: s.rootID, Name: name, State: daemon.Published,
@@ -374,6 +399,9 @@ func (s *staging) evidence() *pb.StepEvidence {
 	for _, f := range s.manifest.Files {
 		if f.GetPayload() != "" {
 			e.Methods[methodName(f.GetStageMethod())]++
+		}
+		if omitted(f) {
+			e.OmittedFiles++
 		}
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Stage{Stage: e}}

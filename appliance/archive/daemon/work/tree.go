@@ -90,3 +90,9 @@ func (o opener) OpenFile(_ context.Context, index int) (verify.File, error) {
 	}
 	return f, nil
 }
+
+// isFolder reports a job on content without a torrent.
+func isFolder(job *daemon.Job) bool {
+	id := job.Definition.GetSource().GetIdentity()
+	return id.GetInfohashV1() == "" && id.GetInfohashV2() == ""
+}

@@ -31,9 +31,12 @@ import (
 func (w *Worker) verify(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	var e *pb.VerifyEvidence
 	var err error
-	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
+	switch {
+	case t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER:
 		e, err = despiteRestart(ctx, w, t, w.verifyReceived)
-	} else {
+	case renames(t.Job):
+		e, err = w.prepareRename(ctx, t)
+	default:
 		e, err = w.verifyHeld(ctx, t)
 	}
 	if err != nil {
@@ -113,6 +116,9 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err := w.confirm(ctx, t, tree, result, meta != nil, e); err != nil {
 		return nil, err
 	}
+	if live(t.Job) { // Other files may change until COMMIT.
+		e.ContentRevision = ""
+	}
 	if extends(t.Job) { // The reading of the old selection stays in force until COMMIT.
 		return e, nil
 	}
@@ -150,7 +156,7 @@ func listed(tree *backend.Tree, m *pb.TransferManifest) error {
 	for i := range tree.Files.Len() {
 		at[tree.Files.Entry(i).GetPath()] = i
 	}
-	for _, f := range m.GetFiles() {
+	for _, f := range carried(m) {
 		i, there := at[f.GetPath()]
 		if there {
 			e := tree.Files.Entry(i)
@@ -253,6 +259,7 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 		return nil, err
 	}
 	switch {
+	case t.Execute.GetVerify().GetReleased(): // the server compares the released files with the digests that were just proven
 	case content.Torrent == nil:
 		err = sameTree(t.Job, root, tree, result)
 	case explodes(t.Job) || t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT:
@@ -266,7 +273,7 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 	if err != nil {
 		return nil, err
 	}
-	if again.Header.GetContentRevision() != tree.Header.GetContentRevision() {
+	if again.Header.GetContentRevision() != tree.Header.GetContentRevision() && !t.Execute.GetVerify().GetReleased() {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content changed while it was read"+between(tree, again), "expected",
 			tree.Header.GetContentRevision(), "found", again.Header.GetContentRevision())
 	}
@@ -380,11 +387,12 @@ func readMetainfo(r *beneath.Root, dir string, m *pb.TransferManifest) ([]byte, 
 func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Metainfo, final func(string) string) (verify.Content, func(int) string) {
 	if meta == nil {
 		var c verify.Content
-		for _, f := range m.GetFiles() {
+		files := carried(m)
+		for _, f := range files {
 			c.Files = append(c.Files, verify.Entry{Path: f.GetPath(), Bytes: int64(f.GetLogicalBytes()), Symlink: f.GetKind() == pb.FileKind_FILE_KIND_SYMLINK})
 		}
-		c.Want = func(i int) ([32]byte, bool) { return wanted(m.GetFiles()[i]) }
-		return c, func(i int) string { return final(m.GetFiles()[i].GetPath()) }
+		c.Want = func(i int) ([32]byte, bool) { return wanted(files[i]) }
+		return c, func(i int) string { return final(files[i].GetPath()) }
 	}
 	byIndex := map[int]*pb.ManifestFile{}
 	for _, f := range m.GetFiles() {

@@ -100,7 +100,7 @@ func checkDefinition(m *pb.TransferManifest, exp Expect) error {
 }
 
 // checkActions compares the action of every file with the sets: exactly the delta is transferred.
-func checkActions(m *pb.TransferManifest, _ Expect) error {
+func checkActions(m *pb.TransferManifest, exp Expect) error {
 	for i, f := range m.Files {
 		transferred, requested := has(m.Delta, f.Index), has(m.Requested, f.Index)
 		ok := false
@@ -109,8 +109,10 @@ func checkActions(m *pb.TransferManifest, _ Expect) error {
 			ok = transferred
 		case pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET:
 			ok = requested && !transferred
-		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, pb.DeltaAction_DELTA_ACTION_OMIT:
+		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE:
 			ok = !requested
+		case pb.DeltaAction_DELTA_ACTION_OMIT: // a source that reads its own manifest back has no definition to compare with
+			ok = !requested || exp.Definition.GetTree().GetLive() || exp.Definition == nil && !isTorrent(m)
 		}
 		if !ok {
 			return invalid(ManifestFile, "files[%d].action: does not fit requested, baseline and delta", i)

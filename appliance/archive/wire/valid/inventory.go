@@ -44,6 +44,7 @@ func (c *checker) tree(m *pb.ContentTree) {
 	required(c, "resource", m.Resource, (*checker).resource)
 	c.hash("content_revision", m.ContentRevision)
 	optional(c, "torrent", m.Torrent, (*checker).torrent)
+	c.hashOrEmpty("entries_sha256", m.EntriesSha256)
 	c.must(len(m.Files) <= MaxFilesPerTree, "files", "must have at most "+itoa(MaxFilesPerTree)+" elements")
 	c.files(m.Files, m.ContentRevision)
 	optional(c, "partfile", m.Partfile, (*checker).partfile)
@@ -144,6 +145,13 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	}
 	c.must(len(m.ResourceIds) <= MaxQueryResources, "resource_ids", "must have at most "+itoa(MaxQueryResources)+" elements")
 	c.sizes("resource_ids", m.ResourceIds, 1, MaxResourceID)
+	if m.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS {
+		c.must(len(m.ResourceIds) == 1, "resource_ids", "must have exactly one element for VERSIONS")
+	}
+	if m.Path != "" {
+		c.spelled("path", m.Path)
+		c.must(m.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, "path", "must be set for VERSIONS only")
+	}
 	c.must(m.Filter == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, "filter", "must be set for RESOURCES only")
 	optional(c, "filter", m.Filter, (*checker).filter)
 	c.must(m.PageSize >= 1 && m.PageSize <= MaxPageSize, "page_size", "must be 1 to "+itoa(MaxPageSize))
@@ -193,6 +201,8 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 		c.must(header == (m.ChunkIndex == 0), "content_tree.header", "must be in chunk 0 only, and there")
 	case *pb.InventoryChunk_Jobs:
 		required(c, "jobs", l.Jobs, (*checker).cursorList)
+	case *pb.InventoryChunk_Versions:
+		required(c, "versions", l.Versions, (*checker).versionList)
 	case *pb.InventoryChunk_Routes:
 		required(c, "routes", l.Routes, (*checker).routeList)
 	case *pb.InventoryChunk_Storage:

@@ -62,6 +62,12 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).hardware)
 	case *pb.RootDisk:
 		return run(m, (*checker).rootDisk)
+	case *pb.ExpireVersions:
+		return run(m, (*checker).expireVersions)
+	case *pb.VersionList:
+		return run(m, (*checker).versionList)
+	case *pb.FileVersion:
+		return run(m, (*checker).fileVersion)
 	case *pb.ScrubCopies:
 		return run(m, (*checker).scrubCopies)
 	case *pb.CloseJob:

@@ -1,6 +1,8 @@
 package valid
 
 import (
+	"strings"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
 )
@@ -36,6 +38,11 @@ func (c *checker) treePlan(m *pb.TreePlan, extends bool) {
 	c.hashOrEmpty("source_shape_revision", m.SourceShapeRevision)
 	c.hashOrEmpty("kept_directories_sha256", m.KeptDirectoriesSha256)
 	optional(c, "refresh", m.Refresh, func(c *checker, r *pb.Refresh) { c.refresh(r, extends) })
+	optional(c, "ignored_directories", m.IgnoredDirectories, (*checker).indices)
+	if m.RenameTo != "" {
+		c.spelled("rename_to", m.RenameTo)
+		c.must(!strings.Contains(m.RenameTo, "/"), "rename_to", "must be one path component")
+	}
 }
 
 func (c *checker) refresh(m *pb.Refresh, extends bool) {

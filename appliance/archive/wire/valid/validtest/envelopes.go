@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame/canonical"
 )
@@ -17,7 +19,7 @@ func File(index uint32) *pb.FileEntry {
 
 // Tree is a tree without its files.
 func Tree() *pb.ContentTree {
-	return &pb.ContentTree{Resource: Resource(Client), ContentRevision: Hash(7),
+	return &pb.ContentTree{Resource: Resource(Client), ContentRevision: Hash(7), EntriesSha256: Hash(27),
 		Torrent:  &pb.TorrentFacts{MetaVersion: 2, PieceBytes: 1 << 20, PieceCount: 10, Private: true, Name: "A film (2020)", MultiFile: true, HasPadding: true, V1LayoutAligned: true},
 		Partfile: &pb.PartfileFacts{Present: true, Bytes: 100, PieceBytes: 1 << 20, PieceCount: 10, PiecesStored: 1},
 		Totals:   &pb.ContentTotals{Logical: 400, Selected: 300, CompletedSelected: 300, Allocated: 290, Padding: 10, FileCount: 4},
@@ -80,7 +82,8 @@ func Executes() []*pb.ExecuteStepCommand {
 		{Step: pb.JobStep_JOB_STEP_TRANSFER, Params: &pb.ExecuteStepCommand_Transfer{Transfer: &pb.TransferParams{ManifestSha256: Hash(10), JobDir: dir}}},
 		{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Params: &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{ManifestSha256: Hash(10), JobDir: dir}}},
 		{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Params: &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{AdoptContentRevision: Hash(9)}}},
-		{Step: pb.JobStep_JOB_STEP_VERIFY, Params: &pb.ExecuteStepCommand_Verify{Verify: &pb.VerifyParams{ManifestSha256: Hash(10), MaterializeEvidenceSha256: Hash(14)}}},
+		{Step: pb.JobStep_JOB_STEP_VERIFY, Params: &pb.ExecuteStepCommand_Verify{Verify: &pb.VerifyParams{ManifestSha256: Hash(10), MaterializeEvidenceSha256: Hash(14),
+			Released: true}}},
 		{Step: pb.JobStep_JOB_STEP_COMMIT, Params: &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: Hash(8)}}},
 		{Step: pb.JobStep_JOB_STEP_RELEASE, Params: &pb.ExecuteStepCommand_Release{Release: &pb.ReleaseParams{TargetCommit: commit(), ReverifyEvidenceSha256: Hash(8), ExpectedContentRevision: Hash(7)}}},
 		{Step: pb.JobStep_JOB_STEP_PURGE, Params: &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: Hash(15), NotBefore: at(10), AllowUnchecked: true}}},
@@ -116,6 +119,8 @@ func Chunks() []*pb.InventoryChunk {
 		{Error: Failure()},
 		{Unhashed: &pb.Unhashed{Count: 2, Resources: []*pb.UnhashedResource{{ResourceId: "tree:1", Name: "holiday", ContentRootId: "films",
 			RelativeDir: "new", LogicalBytes: 400}}}},
+		{Content: &pb.InventoryChunk_Versions{Versions: &pb.VersionList{Entries: []*pb.FileVersion{{Path: "holiday/a", JobId: Job, RetiredAt: at(22),
+			Deleted: true, Bytes: 3, Mtime: at(2)}}}}, EntriesTotal: 1},
 	}
 	for _, c := range out {
 		c.QueryId, c.CommandId, c.SnapshotId, c.Revision, c.LastChunk = UUID(8), UUID(1), UUID(32), 4, true
@@ -193,8 +198,32 @@ func Envelopes() map[string]*pb.Envelope {
 		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"torrent:1"}, AtOnce: true}}})}})
 	add("command_accept", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
 		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"tree:1"}, Suspects: []*pb.FileFinding{Finding()}, AcceptCount: 1}}})}})
+	for name, c := range folderCommands() {
+		add(name, 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(c)}})
+	}
 	add("protocol_error", 5, &pb.Envelope{Payload: &pb.Envelope_ProtocolError{ProtocolError: &pb.ProtocolError{Error: Failure(), OffendingEnvelopeId: UUID(44), Fatal: true}}})
 	return out
+}
+
+// folderCommands are those that need the capabilities for folders, by name.
+func folderCommands() map[string]*pb.Command {
+	live, rename := Definition(), Definition()
+	live.Tree = &pb.TreePlan{Live: true, AllDirectories: true, IgnoredDirectories: rename.Requested}
+	rename.Operation, rename.Tree = pb.JobOperation_JOB_OPERATION_ADOPT, &pb.TreePlan{RenameTo: "summer"}
+	rename.TargetClientId, rename.RouteId, rename.Baseline, rename.Eviction = Client, "", nil, nil
+	assign := func(def *pb.JobDefinition) *pb.Command {
+		c := proto.CloneOf(Commands()[0])
+		c.GetAssignJob().Definition, c.Precondition.DefinitionSha256 = def, canonical.Sum(def)
+		return c
+	}
+	return map[string]*pb.Command{
+		"command_live": assign(live), "command_rename": assign(rename),
+		"command_expire": {Operation: &pb.Command_ExpireVersions{ExpireVersions: &pb.ExpireVersions{ResourceId: "tree:1", TreeFingerprint: Hash(26),
+			ReplacedBefore: at(23), DeletedBefore: at(22)}}},
+		"command_versions": {Operation: &pb.Command_InventoryQuery{InventoryQuery: &pb.InventoryQuery{QueryId: UUID(8),
+			Scope: pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT,
+			ResourceIds: []string{"tree:1"}, Path: "holiday/a"}}},
+	}
 }
 
 // Finding is a rotten file.

@@ -116,7 +116,7 @@ func Evidence() map[pb.JobStep]*pb.StepEvidence {
 	methods := map[string]uint32{"HARDLINK": 2, "COPY_SPARSE": 1}
 	return map[pb.JobStep]*pb.StepEvidence{
 		pb.JobStep_JOB_STEP_STAGE: {Evidence: &pb.StepEvidence_Stage{Stage: &pb.StageEvidence{JobDir: dir, ManifestSha256: Hash(10), ManifestBytes: 2000,
-			PayloadFiles: 3, PayloadLogicalBytes: 100, PayloadAllocatedBytes: 90, Methods: methods, ContentRevision: Hash(7)}}},
+			PayloadFiles: 3, PayloadLogicalBytes: 100, PayloadAllocatedBytes: 90, Methods: methods, ContentRevision: Hash(7), OmittedFiles: 1}}},
 		pb.JobStep_JOB_STEP_TRANSFER: {Evidence: &pb.StepEvidence_Transfer{Transfer: &pb.TransferEvidence{JobDir: dir, ManifestSha256: Hash(10), Files: 3,
 			LogicalBytes: 100, AllocatedBytes: 90, CarrierDetail: "linked"}}},
 		pb.JobStep_JOB_STEP_MATERIALIZE: {Evidence: &pb.StepEvidence_Materialize{Materialize: &pb.MaterializeEvidence{ProvenanceSha256: Hash(11), Methods: methods,

@@ -1,0 +1,51 @@
+package backend
+
+import (
+	"context"
+	"crypto/sha256"
+	"time"
+
+	"signalbox/appliance/archive/archivepb"
+)
+
+// Folders is a Backend that has content without torrents, which may change while jobs use it.
+type Folders interface {
+	// Pinned returns a tree that ContentTree has given with TreeOptions.Pin, as it was then; nil if it is no longer kept.
+	Pinned(resourceID string, version Version, use PinUse) *Tree
+	// SetAside leaves a file out of its folder until it has rested.
+	SetAside(resourceID, path string)
+	// Locate reports the files of folders that had one of the digests when they were last hashed. It reads no content.
+	Locate(ctx context.Context, wanted map[[sha256.Size]byte]bool, found func(Located)) error
+}
+
+// Version names a tree so exactly that each index means one entry.
+type Version struct{ Content, Shape string }
+
+// Version is that of the tree.
+func (t *Tree) Version() Version {
+	return Version{t.Header.GetContentRevision(), t.Header.GetShapeRevision()}
+}
+
+// PinUse says how much longer a pinned tree is needed.
+type PinUse int
+
+// The uses.
+const (
+	Passing     PinUse = iota // no longer than before
+	NeededLater               // by a later step of a job
+	LastUse
+)
+
+// Located is a file below a content root.
+type Located struct {
+	RootID, Name string
+	SHA256       [sha256.Size]byte
+}
+
+// Versioner is a Backend that knows the old versions of its folders. It also serves the IDs of archive.AsOf.
+type Versioner interface {
+	// Versions lists those at or below a path of the folder's tree; "" stands for all.
+	Versions(ctx context.Context, resourceID, path string) ([]*archivepb.FileVersion, error)
+	// ExpireVersions removes old versions if the folder has the fingerprint. It is the only call of a backend that deletes anything.
+	ExpireVersions(ctx context.Context, resourceID, fingerprint string, replacedBefore, deletedBefore time.Time) (files int, bytes int64, err error)
+}

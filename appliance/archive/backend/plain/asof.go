@@ -1,0 +1,134 @@
+package plain
+
+import (
+	"context"
+	"encoding/hex"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/files/versions"
+)
+
+// oldVersion is a file of a folder as of a time that no longer is the present one.
+type oldVersion struct {
+	name   string // below the root
+	sha256 string // that it had when it was retired; may be empty
+}
+
+// diskName is where a file of the snapshot lies below the root.
+func (s *snapshot) diskName(f *diskFile) string {
+	if old, ok := s.old[f.path]; ok {
+		return old.name
+	}
+	return join(s.res.dir, f.path)
+}
+
+func findPath(sorted []diskFile, name string) *diskFile {
+	i, found := slices.BinarySearchFunc(sorted, name, func(f diskFile, name string) int { return strings.Compare(f.path, name) })
+	if !found {
+		return nil
+	}
+	return &sorted[i]
+}
+
+// rewind turns the snapshot of a folder into that of its resource's time.
+func (s *snapshot) rewind(ctx context.Context) error {
+	logs, err := versions.History(ctx, s.root, s.res.top())
+	if err != nil {
+		return err
+	}
+	changes, first := versions.Since(logs, s.res.asOf)
+	if first != nil {
+		return backend.Fail("INVALID_ARGUMENT", "%s was first copied here at %s, so it has no earlier version", shown(s.res.name),
+			first.At.Format(time.RFC3339))
+	}
+	present := *s
+	changed := func(f diskFile) bool { return changes[folder.Below(f.path)] != nil }
+	s.files, s.old = slices.DeleteFunc(slices.Clone(s.files), changed), map[string]oldVersion{}
+	s.others = slices.DeleteFunc(slices.Clone(s.others), func(f diskFile) bool { return f.stat.Mode.IsDir() || changed(f) })
+	for below, list := range changes {
+		if list[0].Kind != versions.Added {
+			if err := s.addOld(ctx, path.Join(s.res.name, below), list); err != nil {
+				return err
+			}
+		}
+	}
+	s.files = byPath(s.files)
+	s.addDirectories(&present)
+	for i := range s.files {
+		s.files[i].group = 0 // a version may share its bytes with a renamed file, which never was a link to it
+	}
+	return nil
+}
+
+// addOld enters the version that the first of a path's changes has retired. An undo may have moved it back since, so that it is a
+// later version or the present file.
+func (s *snapshot) addOld(ctx context.Context, name string, changes []versions.Version) error {
+	want := changes[0].SHA256
+	places := []string{changes[0].Name()}
+	for _, later := range changes[1:] {
+		if want != "" && later.SHA256 == want {
+			places = append(places, later.Name())
+		}
+	}
+	if want != "" && len(changes) > 1 {
+		places = append(places, join(s.res.dir, name))
+	}
+	for _, place := range places {
+		if st, err := s.root.Lstat(place); err == nil && !st.Mode.IsDir() {
+			s.old[name] = oldVersion{place, want}
+			return walker{snapshot: s}.add(ctx, &diskFile{path: name})
+		}
+	}
+	return walker{snapshot: s}.leave(&diskFile{path: name}, notKept)
+}
+
+const notKept = "its version of that time has expired, or is damaged"
+
+// addDirectories enters those above the files, and those that are empty now.
+func (s *snapshot) addDirectories(present *snapshot) {
+	used, added := map[string]bool{}, map[string]bool{".": true}
+	for f := range present.entries() {
+		used[path.Dir(f.path)] = true
+	}
+	add := func(dir, disk string) {
+		for ; !added[dir]; dir, disk = path.Dir(dir), path.Dir(disk) {
+			added[dir] = true
+			d := diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true}
+			if now := findPath(present.others, dir); now != nil && now.stat.Mode.IsDir() {
+				d.stat = now.stat
+			} else {
+				d.stat, _ = s.root.Lstat(disk) // it was there for the file below it
+			}
+			s.others = append(s.others, d)
+		}
+	}
+	for i := range s.files {
+		add(path.Dir(s.files[i].path), path.Dir(s.diskName(&s.files[i])))
+	}
+	for _, d := range present.others {
+		if d.kind == archivepb.FileKind_FILE_KIND_DIRECTORY && !used[d.path] && findPath(s.files, d.path) == nil {
+			add(d.path, join(s.res.dir, d.path))
+		}
+	}
+	s.others = byPath(s.others)
+}
+
+// setAsideDamaged leaves out the versions that no longer have the bytes with which they were retired.
+func (s *snapshot) setAsideDamaged() {
+	var damaged []int
+	for i := 0; len(s.old) > 0 && i < len(s.files); i++ {
+		f := &s.files[i]
+		if want := s.old[f.path].sha256; want != "" && want != hex.EncodeToString(f.digest[:]) {
+			damaged = append(damaged, i)
+		}
+	}
+	if len(damaged) > 0 {
+		s.setAside(damaged, notKept)
+	}
+}

@@ -1,0 +1,151 @@
+package plain
+
+import (
+	"crypto/sha256"
+	"maps"
+	"sync"
+	"time"
+
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/beneath"
+)
+
+const (
+	// restTime is how long a file that was set aside must stay unchanged before it is part of its folder again.
+	restTime = time.Minute
+	// maxStrikes is how often in a row hashing may be overtaken by writes. Once is an edit.
+	maxStrikes    = 2
+	keepsChanging = "it keeps changing, and is copied after a minute without changes"
+)
+
+// unrest sets aside the files that change faster than they can be hashed or sent, so that one log does not keep its whole folder
+// from having an identity.
+type unrest struct {
+	mu sync.Mutex
+	of map[string]*folderUnrest // by resource
+}
+
+type folderUnrest struct {
+	hashed   [sha256.Size]byte // the state that the last pass has read, as snapshot.written names it
+	hashedAt time.Time         // zero: no pass has ended since the last look
+	strikes  int
+	aside    map[string]lastWrite // by path
+}
+
+type lastWrite struct {
+	size, mtime int64
+	at          time.Time
+}
+
+func (u *unrest) folder(id string) *folderUnrest {
+	if u.of == nil {
+		u.of = map[string]*folderUnrest{}
+	}
+	if u.of[id] == nil {
+		u.of[id] = &folderUnrest{aside: map[string]lastWrite{}}
+	}
+	return u.of[id]
+}
+
+// passEnded notes that all unhashed files of a snapshot were read.
+func (u *unrest) passEnded(s *snapshot, now time.Time) {
+	written := s.written()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	f := u.folder(s.res.id)
+	f.hashed, f.hashedAt = written, now
+}
+
+// settle is given each look at a folder, with its unhashed files. If writes have overtaken the last passes, it takes those files
+// out of the snapshot and reports true.
+func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	f := u.of[s.res.id]
+	switch {
+	case f == nil:
+		return false
+	case len(missing) == 0 && len(f.aside) == 0:
+		delete(u.of, s.res.id)
+		return false
+	case len(missing) == 0 || f.hashedAt.IsZero() || f.hashed == s.written():
+		return false
+	}
+	if now.Sub(f.hashedAt) > restTime {
+		f.strikes = 0
+	}
+	f.hashedAt = time.Time{}
+	f.strikes++
+	if f.strikes < maxStrikes {
+		return false
+	}
+	for _, i := range missing {
+		f.aside[s.files[i].path] = lastWrite{s.files[i].stat.Size, s.files[i].stat.MtimeNS, now}
+	}
+	s.setAside(missing, keepsChanging)
+	return true
+}
+
+// setAside moves files, given by their ascending places, to the entries that are not carried.
+func (s *snapshot) setAside(places []int, why string) {
+	kept := s.files[:0]
+	for i, f := range s.files {
+		f.group = 0
+		if len(places) == 0 || places[0] != i {
+			kept = append(kept, f)
+			continue
+		}
+		places = places[1:]
+		s.others = append(s.others, diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true,
+			stat: f.stat, reason: why})
+	}
+	s.files, s.others = kept, byPath(s.others)
+	s.groupLinks()
+}
+
+// SetAside implements backend.Folders.
+func (b *Backend) SetAside(id, path string) {
+	b.unrest.mu.Lock()
+	defer b.unrest.mu.Unlock()
+	b.unrest.folder(id).aside[path] = lastWrite{size: -1}
+}
+
+// asideIn returns what a walk asks about each file: whether it is still set aside. nil: none is.
+func (u *unrest) asideIn(id string, now time.Time) func(path string, st beneath.Stat) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	f := u.of[id]
+	if f == nil || len(f.aside) == 0 {
+		return nil
+	}
+	return func(path string, st beneath.Stat) bool {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		last, aside := f.aside[path]
+		if !aside {
+			return false
+		}
+		if last.size != st.Size || last.mtime != st.MtimeNS {
+			last = lastWrite{st.Size, st.MtimeNS, now}
+			if written := time.Unix(0, st.CtimeNS); written.Before(now) {
+				last.at = written
+			}
+		}
+		f.aside[path] = last
+		if now.Sub(last.at) < restTime {
+			return true
+		}
+		delete(f.aside, path)
+		return false
+	}
+}
+
+// keepOnly forgets the folders that are gone, and the files that no walk has met for a day.
+func (u *unrest) keepOnly(ix *index, now time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	maps.DeleteFunc(u.of, func(id string, _ *folderUnrest) bool { return ix.resources[id] == nil })
+	for _, f := range u.of {
+		maps.DeleteFunc(f.aside, func(_ string, last lastWrite) bool { return now.Sub(last.at) > 24*time.Hour })
+	}
+}

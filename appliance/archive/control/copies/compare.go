@@ -1,0 +1,316 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/store"
+)
+
+// Wish asks for the comparison of a folder with a copy. It is kept up to date from then on.
+type Wish struct {
+	DaemonNo, CopyDaemonNo     int64
+	ResourceID, CopyResourceID string
+	PolicyNo                   int64  // whose patterns it goes by; 0: those of system litter
+	JobNo                      int64  // not 0: the folder is what this eviction has released
+	Key                        string // of the folder
+}
+
+func (w Wish) source() place { return place{w.DaemonNo, w.ResourceID} }
+func (w Wish) copied() place { return place{w.CopyDaemonNo, w.CopyResourceID} }
+
+// ComparisonsKey is woken when a comparison was made.
+type ComparisonsKey struct{}
+
+// compareKey is woken when one may be due.
+type compareKey struct{}
+
+func (s *Service) mayCompare(tx *store.Tx) { tx.Hint(func() { s.o.Hub.Wake(compareKey{}) }) }
+
+// Want has comparisons made.
+func (s *Service) Want(ctx context.Context, wishes []Wish) error {
+	for some := range slices.Chunk(wishes, perCommand) {
+		if err := s.store.Update(ctx, "want comparisons", func(tx *store.Tx) error {
+			s.mayCompare(tx)
+			return insertWishes(tx, some)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RunComparisons keeps the comparisons current until ctx ends.
+func (s *Service) RunComparisons(ctx context.Context) error {
+	due, daemons := s.o.Hub.Watch(compareKey{}), s.o.Hub.Watch(archive.DaemonsKey{})
+	defer due.Stop()
+	defer daemons.Stop()
+	retries := 0
+	loop.Loop{Clock: s.o.Clock, Hint: due.C(), OtherHint: daemons.C(), Trouble: s.o.Trouble, Pause: time.Second, MaxPause: time.Minute,
+		Turn: func(ctx context.Context, _ bool) (next time.Time, err error) {
+			defer loop.Idle(s.o.Clock)()
+			left, err := s.compareDue(ctx, false)
+			if left == 0 {
+				retries = 0
+				return next, err
+			}
+			retries++
+			return s.o.Clock.Now().Add(askAgain.Delay(retries-1, 0.99)), err
+		}}.Run(ctx)
+	return nil
+}
+
+// Compare makes the comparisons that are due, as far as the daemons can answer now.
+func (s *Service) Compare(ctx context.Context) error {
+	_, err := s.compareDue(ctx, true)
+	return err
+}
+
+// compareDue returns how many are left for later. Unless somebody waits, a folder whose daemon could not answer is left alone for a while.
+func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err error) {
+	select {
+	case s.comparing <- struct{}{}:
+		defer func() { <-s.comparing }()
+	case <-ctx.Done():
+		return 0, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
+	}
+	var due []dueComparison
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		due, err = selectDueComparisons(tx)
+		return err
+	}); err != nil {
+		return 0, err
+	}
+	c := &comparer{Service: s, awaited: awaited}
+	for _, d := range due {
+		switch err := c.compare(ctx, d); {
+		case errors.Is(err, errOffline): // its registration wakes the loop
+		case unanswered(err), fault.Is(err, fault.Stale):
+			left++
+		case err != nil:
+			return left, err
+		}
+	}
+	return left, nil
+}
+
+// dueComparison is a wish whose folders are listed in other states than it was made of.
+type dueComparison struct {
+	Wish
+	folder, copy *listedFolder // folder is nil for an eviction
+	patterns     []string
+	obsolete     bool // the folder has another name than the copy, and has changed since: whoever needs it wishes again
+}
+
+// listedFolder is a folder in the inventory.
+type listedFolder struct {
+	daemon  archive.DaemonRef
+	online  bool
+	summary *pb.ResourceSummary
+}
+
+func (f *listedFolder) place() place {
+	return place{f.daemon.No, f.summary.GetResource().GetResourceId()}
+}
+
+// folderState differs whenever a comparison may.
+func folderState(id *pb.ResourceIdentity, skipped int) string {
+	return fmt.Sprintf("%s %d", id.GetTreeFingerprint(), skipped)
+}
+
+func stateOfFolder(s *pb.ResourceSummary) string {
+	return folderState(s.GetResource().GetIdentity(), int(s.GetUncarriedCount()))
+}
+
+// comparer is one run over the due comparisons.
+type comparer struct {
+	*Service
+	awaited bool
+	last    [2]*loadedFolder // the next comparison often needs one of them again
+}
+
+// loadedFolder is the tree of a listed folder.
+type loadedFolder struct {
+	folder.Listing
+	state string
+	at    place
+	disks []string
+}
+
+var (
+	errOffline = errors.New("the daemon is offline")
+	errChanged = fault.New(fault.Stale, "the folder has changed since it was listed")
+)
+
+func (c *comparer) compare(ctx context.Context, d dueComparison) error {
+	if d.obsolete {
+		return c.store.Update(ctx, "drop comparison", func(tx *store.Tx) error { return deleteComparison(tx, d.Wish) })
+	}
+	if d.folder == nil {
+		return c.compareEvicted(ctx, d)
+	}
+	source, err := c.load(ctx, d.folder)
+	if err != nil {
+		return err
+	}
+	copied := source
+	if stateOfFolder(d.copy.summary) != source.state || len(source.Skipped) > 0 {
+		if copied, err = c.load(ctx, d.copy); err != nil {
+			return err
+		}
+	}
+	terms := folder.Terms{Ignore: folder.Litter(), Top: path.Join(d.copy.summary.GetRelativeDir(), inventory.NameOf(d.copy.summary))}
+	if d.PolicyNo != 0 {
+		terms.Ignore, _ = folder.ParseIgnore(d.patterns) // checked when the policy was stored
+	}
+	var mirror *Mirror
+	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
+		if terms.Root, err = selectRoot(tx, d.CopyDaemonNo, d.copy.summary.GetContentRootId()); err != nil {
+			return err
+		}
+		mirror, err = LoadMirror(tx, d.DaemonNo, d.ResourceID, d.CopyDaemonNo, FolderPath(d.copy.summary), d.CopyResourceID)
+		return err
+	}); err != nil {
+		return err
+	}
+	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
+	difference.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
+	difference.SameDisks = mirror.sameDisks(source.disks)
+	if d.PolicyNo == 0 || difference.Renamed || difference.Blind || !mirror.Adopted {
+		mirror = nil
+	} else if mirror.Disks == nil && difference.Holds() {
+		mirror.Disks = source.disks
+	}
+	d.Key = keyOfSummary(d.folder.summary)
+	return c.put(ctx, d, source.state, &difference, mirror)
+}
+
+func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
+	copied, err := c.load(ctx, d.copy)
+	if err != nil {
+		return err
+	}
+	var files []folder.File
+	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
+		files, err = EvictedBy(tx, d.JobNo)
+		return err
+	}); err != nil {
+		return err
+	}
+	files = slices.DeleteFunc(files, func(f folder.File) bool { return f.Kind == folder.Directory })
+	difference := folder.Difference{Missing: folder.Lacks(files, &copied.Listing), Adopted: true, Blind: copied.Blind || len(files) == 0}
+	difference.Same = len(files) - difference.Missing.Count
+	return c.put(ctx, d, "evicted", &difference, nil)
+}
+
+// put stores a comparison with the history that it has brought up to date, which may be nil.
+func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string, difference *folder.Difference, mirror *Mirror) error {
+	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) error {
+		if mirror != nil {
+			if stored, err := mirror.Store(tx); err != nil || !stored {
+				return firstError(err, errChanged)
+			}
+		}
+		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
+		return putComparison(tx, d, sourceState, difference)
+	})
+}
+
+func firstError(err, otherwise error) error {
+	if err != nil {
+		return err
+	}
+	return otherwise
+}
+
+// load returns the tree of a folder in the state in which it is listed. It asks the daemon only if another is stored.
+func (c *comparer) load(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
+	want := stateOfFolder(f.summary)
+	if i := slices.IndexFunc(c.last[:], func(l *loadedFolder) bool { return l != nil && l.at == f.place() && l.state == want }); i >= 0 {
+		return c.last[i], nil
+	}
+	c.last = [2]*loadedFolder{c.last[1]}
+	l, err := c.stored(ctx, f)
+	if err == nil && l.state != want {
+		if err = c.fetch(ctx, f); err == nil {
+			l, err = c.stored(ctx, f)
+		}
+	}
+	if err == nil && l.state != want {
+		err = firstError(c.relist(ctx, f), errChanged)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.last[1] = l
+	return l, nil
+}
+
+// stored reads the stored tree of a folder if it has the listed fingerprint.
+func (c *comparer) stored(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
+	l := &loadedFolder{at: f.place()}
+	tree, err := c.o.Inventory.Tree(ctx, f.daemon.ID, l.at.resource)
+	if fault.Is(err, fault.NotFound) {
+		return l, nil
+	}
+	id := tree.Header.GetResource().GetIdentity()
+	if err != nil || KeyOf(id) != keyOfSummary(f.summary) {
+		return l, err
+	}
+	l.Files = make([]folder.File, 0, f.summary.GetFileCount())
+	err = c.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
+		l.Add(e)
+		return nil
+	})
+	l.state, l.disks = folderState(id, len(l.Skipped)), DisksOf(tree.Header)
+	return l, err
+}
+
+// fetch has the tree of a folder stored. A folder that keeps changing is asked for at growing intervals.
+func (c *comparer) fetch(ctx context.Context, f *listedFolder) error {
+	if !f.online {
+		return errOffline
+	}
+	at, now := f.place(), c.o.Clock.Elapsed()
+	tries := c.fetches[at]
+	if now-tries.notBefore > askAgain.Cap {
+		tries.count = 0
+	}
+	if !c.awaited && now < tries.notBefore {
+		return errChanged
+	}
+	err := c.query(ctx, f, pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE)
+	if err == nil {
+		delete(c.fetches, at)
+		return nil
+	}
+	c.fetches[at] = listingAttempts{count: tries.count + 1, notBefore: now + askAgain.Delay(tries.count, 0.5)}
+	var refused *inventory.QueryError
+	if errors.As(err, &refused) && refused.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		return firstError(c.relist(ctx, f), errChanged)
+	}
+	return err
+}
+
+func (c *comparer) relist(ctx context.Context, f *listedFolder) error {
+	return c.query(ctx, f, pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)
+}
+
+func (c *comparer) query(ctx context.Context, f *listedFolder, scope pb.InventoryScope) error {
+	_, wait, err := c.o.Inventory.Query(ctx, f.daemon.ID, &pb.InventoryQuery{Scope: scope, ResourceIds: []string{f.place().resource}},
+		pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+	if err == nil {
+		_, err = wait(ctx)
+	}
+	return err
+}

@@ -1,0 +1,216 @@
+package copies
+
+import (
+	"strings"
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/store"
+)
+
+const (
+	wishColumns = `daemon_no, resource_id, copy_daemon_no, copy_resource_id, policy_no, job_no`
+	isWish      = `daemon_no = ?1 AND resource_id = ?2 AND copy_daemon_no = ?3 AND copy_resource_id = ?4 AND policy_no = ?5 AND job_no = ?6`
+)
+
+func (w Wish) args(more ...any) []any {
+	return append([]any{w.DaemonNo, w.ResourceID, w.CopyDaemonNo, w.CopyResourceID, w.PolicyNo, w.JobNo}, more...)
+}
+
+func insertWishes(tx *store.Tx, wishes []Wish) error {
+	for _, w := range wishes {
+		if err := exec(tx, `INSERT INTO archive_comparisons (`+wishColumns+`, content, compared_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+			ON CONFLICT DO NOTHING`, w.args(w.Key, tx.Now())...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deleteComparison(tx *store.Tx, w Wish) error {
+	return exec(tx, `DELETE FROM archive_comparisons WHERE `+isWish, w.args()...)
+}
+
+// ForgetComparisons deletes those of a policy, whose patterns they went by.
+func ForgetComparisons(tx *store.Tx, policyNo int64) error {
+	return exec(tx, `DELETE FROM archive_comparisons WHERE policy_no = ?`, policyNo)
+}
+
+// RenewComparisons has those of a policy made again.
+func (s *Service) RenewComparisons(tx *store.Tx, policyNo int64) error {
+	s.mayCompare(tx)
+	return exec(tx, `UPDATE archive_comparisons SET copy_state = '' WHERE policy_no = ?`, policyNo)
+}
+
+// renewComparisonsWith is for a copy whose history a job has changed.
+func renewComparisonsWith(tx *store.Tx, copied place) error {
+	return exec(tx, `UPDATE archive_comparisons SET copy_state = '' WHERE copy_daemon_no = ? AND copy_resource_id = ?`, copied.daemonNo, copied.resource)
+}
+
+// putComparison does not bring back a row that a change of its policy has deleted meanwhile.
+func putComparison(tx *store.Tx, d dueComparison, sourceState string, difference *folder.Difference) error {
+	text, err := store.JSONText(difference)
+	if err != nil {
+		return err
+	}
+	if d.PolicyNo == 0 && d.JobNo == 0 {
+		if err := insertWishes(tx, []Wish{d.Wish}); err != nil {
+			return err
+		}
+	}
+	return exec(tx, `UPDATE archive_comparisons SET content = ?7, source_state = ?8, copy_state = ?9, difference = ?10, compared_at = ?11,
+		behind_since = iif(?12, coalesce(behind_since, ?11), NULL) WHERE `+isWish,
+		d.args(d.Key, sourceState, stateOfFolder(d.copy.summary), text, tx.Now(), difference.Lacking() > 0)...)
+}
+
+// Comparison is a row of archive_comparisons.
+type Comparison struct {
+	Wish
+	folder.Difference
+	BehindSince            time.Time // zero: the copy lacks nothing
+	sourceState, copyState string
+}
+
+// Made reports whether the folders were ever compared.
+func (c *Comparison) Made() bool { return c.sourceState != "" }
+
+// selectComparisons reads those of a key, or all for "".
+func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
+	only, args := "", []any(nil)
+	if key != "" {
+		only, args = ` WHERE content = ?`, []any{key}
+	}
+	return store.All(tx, func(row *store.Row) (*Comparison, error) {
+		c, text := &Comparison{}, ""
+		if err := row.Scan(&c.DaemonNo, &c.ResourceID, &c.CopyDaemonNo, &c.CopyResourceID, &c.PolicyNo, &c.JobNo, &c.Key, &c.sourceState,
+			&c.copyState, &text, &c.BehindSince); err != nil {
+			return nil, err
+		}
+		return c, store.FromJSON(text, &c.Difference)
+	}, `SELECT `+wishColumns+`, content, source_state, copy_state, difference, behind_since FROM archive_comparisons`+only, args...)
+}
+
+// Comparisons reads all, also those whose folders are no longer listed.
+func Comparisons(tx store.Reader) ([]*Comparison, error) { return selectComparisons(tx, "") }
+
+// selectFolders reads the listed folders that have a namesake at another daemon, or are part of a comparison.
+func selectFolders(tx store.Reader) (all map[place]*listedFolder, byName map[string][]*listedFolder, origins map[place]place, err error) {
+	all, byName, origins = map[place]*listedFolder{}, map[string][]*listedFolder{}, map[place]place{}
+	err = store.Each(tx, func(row *store.Row) error {
+		f, summary, origin := &listedFolder{}, []byte(nil), place{}
+		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &origin.daemonNo, &origin.resource)
+		if err == nil {
+			f.summary, err = readSummary(summary)
+		}
+		if err == nil && f.summary.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR {
+			name := inventory.NameOf(f.summary)
+			all[f.place()], byName[name], origins[f.place()] = f, append(byName[name], f), origin
+		}
+		return err
+	}, `SELECT d.daemon_no, d.id, d.online, r.summary, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
+		FROM daemon_resources r CROSS JOIN daemons d USING (daemon_no) LEFT JOIN archive_copies c USING (daemon_no, resource_id)
+		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL`)
+	return all, byName, origins, err
+}
+
+// selectDueComparisons finds the rows that are out of date, and the namesakes that differ and that no policy compares.
+func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
+	folders, byName, origins, err := selectFolders(tx)
+	if err != nil || len(folders) == 0 {
+		return nil, err
+	}
+	rows, err := selectComparisons(tx, "")
+	if err != nil {
+		return nil, err
+	}
+	patterns, err := selectPatterns(tx)
+	if err != nil {
+		return nil, err
+	}
+	covered, current := map[[2]place]bool{}, map[[2]place]bool{}
+	for _, r := range rows {
+		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], patterns: patterns[r.PolicyNo]}
+		if r.JobNo == 0 {
+			d.folder = folders[r.source()]
+		}
+		if d.copy == nil || r.JobNo == 0 && d.folder == nil {
+			continue
+		}
+		sourceChanged := d.folder != nil && stateOfFolder(d.folder.summary) != r.sourceState
+		outdated := sourceChanged || stateOfFolder(d.copy.summary) != r.copyState
+		d.obsolete = r.Renamed
+		switch pair := [2]place{r.source(), r.copied()}; {
+		case r.PolicyNo == 0 && r.JobNo == 0:
+			current[pair] = !outdated
+			continue
+		case r.JobNo == 0:
+			covered[pair], covered[[2]place{pair[1], pair[0]}] = true, true
+		}
+		if outdated {
+			due = append(due, d)
+		}
+	}
+	for name, list := range byName {
+		for _, a := range list {
+			for _, b := range list {
+				pair := [2]place{a.place(), b.place()}
+				related := a.summary.GetRelativeDir() == b.summary.GetRelativeDir() || origins[pair[0]] == pair[1] || origins[pair[1]] == pair[0]
+				telling := keyOfSummary(a.summary) != keyOfSummary(b.summary) || a.summary.GetUncarriedCount() > 0
+				if a.daemon != b.daemon && related && telling && !covered[pair] && !current[pair] && !folder.IsLitter(name) {
+					due = append(due, dueComparison{folder: a, copy: b, Wish: Wish{DaemonNo: a.daemon.No, ResourceID: pair[0].resource,
+						CopyDaemonNo: b.daemon.No, CopyResourceID: pair[1].resource}})
+				}
+			}
+		}
+	}
+	return due, nil
+}
+
+// selectPatterns reads what each policy ignores.
+func selectPatterns(tx store.Reader) (map[int64][]string, error) {
+	all := map[int64][]string{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var no int64
+		var list []string
+		var text string
+		if err := row.Scan(&no, &text); err != nil {
+			return err
+		}
+		err := store.FromJSON(text, &list)
+		all[no] = list
+		return err
+	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]') FROM archive_policies`)
+}
+
+// selectRoot is nil if the daemon has not reported the root.
+func selectRoot(tx store.Reader, daemonNo int64, rootID string) (*pb.StorageEntry, error) {
+	roots, err := inventory.SelectStorage(tx, daemonNo)
+	for _, r := range roots {
+		if r.Entry.GetRootId() == rootID {
+			return r.Entry, err
+		}
+	}
+	return nil, err
+}
+
+// pruneComparisons deletes those that have been of no use since a time. One whose source is gone tells a policy where the folder stays.
+func pruneComparisons(tx *store.Tx, before time.Time) (int64, error) {
+	const listed = `EXISTS (SELECT 1 FROM daemon_resources r WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)`
+	copyListed := strings.NewReplacer("c.daemon_no", "c.copy_daemon_no", "c.resource_id", "c.copy_resource_id").Replace(listed)
+	res, err := tx.Exec(`DELETE FROM archive_comparisons AS c WHERE compared_at < ? AND (NOT `+copyListed+` OR policy_no = 0 AND job_no = 0 AND NOT `+listed+`)`, before)
+	return res.RowsAffected(), err
+}
+
+// selectDeleted reads, by key, the daemons at which the owner has deleted content that a policy keeps.
+func selectDeleted(tx store.Reader) (map[string]string, error) {
+	all := map[string]string{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var key, source string
+		err := row.Scan(&key, &source)
+		all[key] = source
+		return err
+	}, `SELECT k.content, d.name FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
+		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') WHERE k.fate = 'deleted'`)
+}

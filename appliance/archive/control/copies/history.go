@@ -1,0 +1,72 @@
+package copies
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/store"
+)
+
+// Mirror is the stored history of a folder's copy.
+type Mirror struct {
+	folder.History
+	// Disks are the source's at the last job; nil: not known.
+	Disks []string
+
+	daemonNo, sourceNo int64
+	path               string
+	revision           int64 // 0: it is not stored
+}
+
+// FolderPath is where a resource lies: its root, its directory and its name.
+func FolderPath(s *pb.ResourceSummary) string {
+	return path.Join(s.GetContentRootId(), s.GetRelativeDir(), inventory.NameOf(s))
+}
+
+// LoadMirror reads the history of the copy at a path of a daemon. copyID is "" if nothing is there yet.
+func LoadMirror(tx store.Reader, sourceNo int64, sourceID string, daemonNo int64, copyPath, copyID string) (*Mirror, error) {
+	m := &Mirror{daemonNo: daemonNo, sourceNo: sourceNo, path: copyPath}
+	err := selectMirror(tx, m)
+	if err != nil {
+		return nil, err
+	}
+	source := place{sourceNo, sourceID}
+	if m.Evicted, err = selectEvictedFrom(tx, source); err != nil || m.revision > 0 || copyID == "" {
+		return m, err
+	}
+	// Jobs of earlier versions recorded no paths, and mirrored the whole folder unless they evicted files to it.
+	made, unlistedEviction, err := selectEarlierJobs(tx, source, place{daemonNo, copyID})
+	m.Adopted, m.MirrorsAll = made, made && !unlistedEviction
+	return m, err
+}
+
+// DisksOf lists what a folder is stored on.
+func DisksOf(tree *pb.ContentTree) []string {
+	d := tree.GetDisks()
+	if d == nil {
+		return nil
+	}
+	return append([]string{"root " + d.GetRootMark() + d.GetRootFingerprint()}, d.GetMounts()...)
+}
+
+// sameDisks reports that every disk of the last job is known to be there still.
+func (m *Mirror) sameDisks(now []string) bool {
+	return m.Disks != nil && !slices.ContainsFunc(m.Disks, func(disk string) bool { return !slices.Contains(now, disk) })
+}
+
+// Store writes the history, and reports false if somebody else has since it was read.
+func (m *Mirror) Store(tx *store.Tx) (stored bool, err error) {
+	return putMirror(tx, m, strings.Join(m.Disks, "\n"))
+}
+
+// evictedPerPart bounds a row, and so a transaction.
+const evictedPerPart = 10_000
+
+// EvictedParts cuts what an eviction releases into the parts that StoreEvicted takes.
+func EvictedParts(files []folder.File) [][]folder.File {
+	return slices.Collect(slices.Chunk(files, evictedPerPart))
+}

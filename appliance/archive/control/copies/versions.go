@@ -1,0 +1,151 @@
+package copies
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"golang.org/x/text/unicode/norm"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// Keeper is a listed folder that may have old versions of a path.
+type Keeper struct {
+	Daemon  *Machine
+	Summary *pb.ResourceSummary
+	// Path is as in the folder's tree: it begins with the folder's name.
+	Path string
+	// Source is the daemon that the folder is a copy of; nil if it is not known to be a copy.
+	Source *Machine
+	// KeepsVersions: its daemon has archive.CapVersions.
+	KeepsVersions bool
+}
+
+// ResourceID is that of the folder.
+func (k *Keeper) ResourceID() string { return k.Summary.GetResource().GetResourceId() }
+
+// Keepers finds the folders in which a path lies: the copies first, and of those the ones that are online. The path begins with the
+// name of a folder, or with its root. daemon may be uuid.Nil. NotFound: there is none.
+func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (list []*Keeper, err error) {
+	typed = strings.Trim(path.Clean("/"+typed), "/")
+	err = s.store.View(ctx, func(tx store.Reader) error {
+		list = nil
+		machines, err := selectMachines(tx)
+		if err != nil {
+			return err
+		}
+		machine := func(no int64) *Machine {
+			if i := slices.IndexFunc(machines, func(m *Machine) bool { return m.No == no }); i >= 0 {
+				return machines[i]
+			}
+			return nil
+		}
+		folders, _, origins, err := selectFolders(tx)
+		for at, f := range folders {
+			k := &Keeper{Daemon: machine(at.daemonNo), Summary: f.summary, Path: pathIn(f.summary, typed)}
+			if err != nil || k.Path == "" || k.Daemon == nil || daemon != uuid.Nil && k.Daemon.ID != daemon {
+				continue
+			}
+			var sourceNo int64
+			sourceNo, k.KeepsVersions, err = selectKeeper(tx, at.daemonNo, FolderPath(f.summary))
+			k.Source, list = machine(cmp.Or(sourceNo, origins[at].daemonNo)), append(list, k)
+		}
+		return err
+	})
+	if err == nil && len(list) == 0 {
+		err = fault.New(fault.NotFound, "%q is in no listed folder; begin with the folder's name, as in photos/2026/a.jpg", archive.Clip(typed, 200)).At("path")
+	}
+	rank := func(k *Keeper) int {
+		return slices.Index([]bool{k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
+	}
+	slices.SortFunc(list, func(a, b *Keeper) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Daemon.Name, b.Daemon.Name), cmp.Compare(FolderPath(a.Summary), FolderPath(b.Summary)))
+	})
+	return list, err
+}
+
+// pathIn is a typed path as the tree of a folder has it; "" if it does not lie in the folder.
+func pathIn(s *pb.ResourceSummary, typed string) string {
+	name := inventory.NameOf(s)
+	parts := strings.Split(typed, "/")
+	for _, top := range []string{name, path.Join(s.GetRelativeDir(), name), FolderPath(s)} {
+		n := strings.Count(top, "/") + 1
+		if len(parts) >= n && norm.NFC.String(path.Join(parts[:n]...)) == norm.NFC.String(top) {
+			inTree := path.Join(name, path.Join(parts[n:]...))
+			if pathrule.CheckSpelled(inTree) != nil {
+				return pathrule.Spell(inTree)
+			}
+			return inTree
+		}
+	}
+	return ""
+}
+
+// Versions asks a keeper for the old versions at or below its path.
+func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersion, err error) {
+	if !k.KeepsVersions {
+		return nil, fault.New(fault.Conflict, "daemon %s is too old to list versions; upgrade it", k.Daemon.Name)
+	}
+	result, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, Path: k.Path})
+	if err != nil {
+		return nil, err
+	}
+	return list, s.o.Inventory.Staged(ctx, result.RequestNo, func(c *pb.InventoryChunk) error {
+		list = append(list, c.GetVersions().GetEntries()...)
+		return nil
+	})
+}
+
+func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery) (result inventory.Result, err error) {
+	q.ResourceIds = []string{k.ResourceID()}
+	_, wait, err := s.o.Inventory.Query(ctx, k.Daemon.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+	if err == nil {
+		result, err = wait(ctx)
+	}
+	if refused, ok := errors.AsType[*inventory.QueryError](err); ok {
+		err = fault.New(fault.Unavailable, "daemon %s: %s", k.Daemon.Name, refused.Detail.GetMessage())
+	}
+	return result, err
+}
+
+// LastSeen is the latest time at which a keeper had files at its path: now, or just before the last of them was deleted.
+func (s *Service) LastSeen(ctx context.Context, k *Keeper) (time.Time, error) {
+	now := s.o.Clock.Now()
+	if !strings.Contains(k.Path, "/") {
+		return now, nil
+	}
+	versions, err := s.Versions(ctx, k)
+	if err != nil || !slices.ContainsFunc(versions, (*pb.FileVersion).GetDeleted) {
+		return now, err
+	}
+	if _, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE}); err != nil {
+		return now, err
+	}
+	tree, err := s.o.Inventory.Tree(ctx, k.Daemon.ID, k.ResourceID())
+	if err != nil {
+		return now, err
+	}
+	there := false
+	if err := s.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
+		there = there || inventory.IsFile(e) && strings.HasPrefix(e.GetPath()+"/", k.Path+"/")
+		return nil
+	}); err != nil || there {
+		return now, err
+	}
+	last := slices.MaxFunc(versions, func(a, b *pb.FileVersion) int { return a.GetRetiredAt().AsTime().Compare(b.GetRetiredAt().AsTime()) })
+	return Before(last.GetRetiredAt().AsTime()), nil
+}
+
+// Before is the last time as of which a folder has the version that was retired at a time.
+func Before(retired time.Time) time.Time { return retired.Add(-time.Microsecond) }

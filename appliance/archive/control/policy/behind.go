@@ -1,0 +1,94 @@
+package policy
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/store"
+)
+
+// Backlog is the content of a policy that has lacked a copy for too long, although nothing has failed.
+type Backlog struct {
+	*Policy
+	Count int
+	Since time.Time
+}
+
+// patience is how long content may wait for its copies.
+func (r *Rule) patience() time.Duration {
+	if r.Hours != "" {
+		return day + 2*r.Every
+	}
+	return max(time.Hour, 2*r.Every)
+}
+
+// busyPatience is that of a policy whose jobs go on completing, as in the first copy of a library.
+const busyPatience = 7 * day
+
+// Behind lists the backlogs of the enabled policies.
+func (s *Service) Behind(ctx context.Context) (list []Backlog, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		list = nil
+		policies, err := selectPolicies(tx)
+		for _, p := range policies {
+			if err != nil || !p.Enabled {
+				continue
+			}
+			b, busy := Backlog{Policy: p}, false
+			b.Count, b.Since, busy, err = selectBacklog(tx, p.No, tx.Now().Add(-p.Rule.patience()))
+			if b.Count > 0 && (!busy || tx.Now().Sub(b.Since) > busyPatience) {
+				list = append(list, b)
+			}
+		}
+		return err
+	})
+	return list, err
+}
+
+// lacksCopy reports content that has fewer copies than the policy wants, and could have them.
+func (pl *planner) lacksCopy(c *copies.Content) bool {
+	source := pl.p.source(c)
+	return source != nil && source.Sound() && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0)
+}
+
+// trackBacklog notes since when each member has waited for a copy, and returns what is to be stored. Unmet content is left to
+// its own alert.
+func (w *world) trackBacklog(p *Policy, plan Plan) (changes []memberChange) {
+	for i := range plan.Decisions {
+		d := &plan.Decisions[i]
+		m, member := w.members[heldKey{p.No, d.Key}]
+		behind := d.lacksCopy && d.Verdict != Unmet
+		if !member || behind != m.behindAt.IsZero() || d.comparing && behind {
+			continue
+		}
+		m.behindAt = time.Time{}
+		if behind {
+			m.behindAt = w.now
+		}
+		changes = append(changes, memberChange{key: d.Key, member: m})
+	}
+	return changes
+}
+
+// Unkept is a daemon whose copies were verified before the server knew it.
+type Unkept struct {
+	Daemon uuid.UUID
+	Name   string
+	Copies int64
+	Since  time.Time
+}
+
+// unkeptFor ends the alert for those who copy by hand.
+const unkeptFor = 30 * day
+
+// Unkept lists such daemons while no policy is enabled, which is how a server without its database looks.
+func (s *Service) Unkept(ctx context.Context) (list []Unkept, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = selectUnkept(tx, tx.Now().Add(-unkeptFor))
+		return err
+	})
+	return list, err
+}

@@ -1,0 +1,252 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/term"
+)
+
+// folders finds the listed folders and their comparisons (docs/dev/folders.md). It is empty in the world of a single decision.
+type folders struct {
+	byID     map[spot]copies.Member // the path is the ID of a resource
+	byName   map[string][]*copies.Copy
+	rows     map[copies.Wish]*copies.Comparison // without their keys; also those that are out of date
+	bySource map[sourceResource][]*copies.Comparison
+	byCopy   map[spot][]*copies.Comparison
+	orphans  map[int64][]*copies.Comparison // by policy: adopted copies of folders that their source no longer lists
+}
+
+func unkeyed(w copies.Wish) copies.Wish {
+	w.Key = ""
+	return w
+}
+
+func (w *world) indexFolders(rows []*copies.Comparison) {
+	f := folders{byID: map[spot]copies.Member{}, byName: map[string][]*copies.Copy{}, rows: map[copies.Wish]*copies.Comparison{},
+		bySource: map[sourceResource][]*copies.Comparison{}, byCopy: map[spot][]*copies.Comparison{}, orphans: map[int64][]*copies.Comparison{}}
+	for _, c := range w.contents {
+		for i := 0; i < len(c.Copies) && !isTorrent(c); i++ {
+			x := c.Copies[i]
+			name := inventory.NameOf(x.Summary)
+			f.byID[spotOf(x)], f.byName[name] = copies.Member{Content: c, Copy: x}, append(f.byName[name], x)
+		}
+	}
+	for _, r := range rows {
+		f.rows[unkeyed(r.Wish)] = r
+		if r.PolicyNo == 0 || r.JobNo != 0 || !r.Adopted || r.Renamed {
+			continue
+		}
+		of, at := sourceResource{r.PolicyNo, r.ResourceID}, spot{r.CopyDaemonNo, r.CopyResourceID}
+		f.bySource[of], f.byCopy[at] = append(f.bySource[of], r), append(f.byCopy[at], r)
+		if f.byID[spot{r.DaemonNo, r.ResourceID}].Copy == nil && f.byID[at].Copy != nil && !mayBeHashing(w.unhashed[r.DaemonNo], r.ResourceID) {
+			f.orphans[r.PolicyNo] = append(f.orphans[r.PolicyNo], r)
+		}
+	}
+	w.folders = f
+}
+
+func spotOf(x *copies.Copy) spot { return spot{x.DaemonNo, x.ResourceID} }
+
+// followFolders files the transfers of each folder under its present key, since an edit does not end a job or its trouble.
+func (w *world) followFolders() {
+	followed := map[string][]attempt{}
+	for key, list := range w.attempts {
+		for _, a := range list {
+			now := key
+			if c := w.folders.byID[spot{a.sourceNo, a.resourceID}].Content; c != nil && a.operation == transfer && len(w.givenUp[key]) == 0 {
+				now = c.Key
+			}
+			followed[now] = append(followed[now], a)
+		}
+	}
+	for _, list := range followed {
+		slices.SortFunc(list, func(a, b attempt) int { return cmp.Compare(a.itemNo, b.itemNo) })
+	}
+	w.attempts = followed
+}
+
+// updateCopy makes a step bring the folder at its destination up to date. It returns what stands in the way, if anything does.
+func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.Member, s *Step) outcome {
+	place, source := batch.PathOf(old.Copy.Summary), pl.p.source(c)
+	other := fmt.Sprintf("other content exists at %s of daemon %s", place, s.Target.Name)
+	copied := pl.commits.Basis(from.DaemonNo, from.Summary.GetResource(), s.Target.No) != nil
+	if isTorrent(c) || isTorrent(old.Content) {
+		return problemf("%s", other)
+	}
+	if from != source { // whatever the source still has, it cannot say which files are to go
+		s.Request.AddOnly = true
+		if !copied && !slices.ContainsFunc(c.Relations, func(r *copies.Relation) bool { return r.Copy == old.Copy && r.Same > 0 }) {
+			return problemf("%s", other)
+		}
+		return outcome{}
+	}
+	if q := pl.rival(old, copied); q != nil {
+		return problemf("%s, which policy %s keeps", other, q.Name)
+	}
+	s.Request.Refresh, s.Request.AddOnly = pl.p.Rule.Refresh, !pl.p.Rule.Refresh
+	r := c.Relation(pl.p.No, source, old.Copy)
+	if r == nil || r.Blind {
+		s.Bytes -= min(s.Bytes, old.Content.Bytes)
+		if row := pl.folders.rows[unkeyed(pl.wish(c, source, old.Copy))]; !copied && (row == nil || !row.Adopted) {
+			return problemf("%s, and the two cannot be compared now", other)
+		}
+		return outcome{}
+	}
+	s.Bytes = r.NewBytes
+	switch {
+	case !r.Adopted && !pl.p.Rule.Refresh:
+		return problemf("%s: it %s; move it away, or have it replaced with "+term.RefreshPolicy+", which asks first", other, r.Lack(c.Name))
+	case r.Missing.Count > 0, pl.p.Rule.Refresh && r.Edited.Count+r.Conflicts.Count+r.Deleted.Count > 0:
+		return outcome{}
+	case r.Reused.Count > 0:
+		return problemf("the copy at %s %s; give the new files other names at %s", s.Target.Name, r.Lack(c.Name), source.Daemon)
+	case r.Blocked.Count > 0:
+		return problemf("the copy at %s %s; move that away", s.Target.Name, r.Lack(c.Name))
+	case r.Lacking() > 0:
+		return problemf("the copy at %s %s; to update it and keep the old versions, use "+term.RefreshPolicy, s.Target.Name, r.Lack(c.Name))
+	case r.Pointless():
+		return problemf("none of its files can be copied: %s", r.Exceptions(c.Name, s.Target.Name))
+	}
+	return waitf("the copy at %s is being verified", s.Target.Name)
+}
+
+// rival is another policy that would undo what this one does to a folder: one that copies it back, or that was there first.
+func (pl *planner) rival(old copies.Member, copied bool) *Policy {
+	for _, q := range pl.policies {
+		mine := func(r *copies.Comparison) bool { return r.PolicyNo == q.No }
+		switch {
+		case q.Rule.Source == pl.p.Rule.Source:
+		case q.Rule.Source == old.Copy.DaemonID:
+			if q.selects(old.Copy) && pl.mayCopyTo(q, pl.machine(pl.p.Rule.Source)) {
+				return q
+			}
+		case !copied && (pl.covers(q, old.Content) || slices.ContainsFunc(pl.folders.byCopy[spotOf(old.Copy)], mine)):
+			return q
+		}
+	}
+	return nil
+}
+
+// mayCopyTo reports a daemon that a policy names, or that a route lets it use.
+func (w *world) mayCopyTo(p *Policy, m *batch.Machine) bool {
+	_, routed := w.routes[way{w.machine(p.Rule.Source).No, m.No}]
+	named := slices.ContainsFunc(slices.Concat(p.Rule.On, p.Rule.To), func(at Place) bool { return at.Daemon == m.ID })
+	return named || routed && len(p.Rule.To) == 0
+}
+
+// followDeletions is the refresh of a copy that counts, but still has files which were deleted at the source.
+func (pl *planner) followDeletions(c *copies.Content) (out outcome) {
+	for _, r := range c.Held {
+		if !pl.p.Rule.Refresh || r.JobNo != 0 || r.Deleted.Count == 0 || !pl.mayCopyTo(pl.p, pl.machines[r.CopyDaemonNo]) {
+			continue
+		}
+		o := pl.copyTo(c, Place{Daemon: r.Copy.DaemonID})
+		if o.step != nil && (out.step == nil || !out.step.Target.Online) {
+			out.step, out.why = o.step, fmt.Sprintf("the copy at %s still has %s, deleted at the source", r.Copy.Daemon, r.Deleted.Text(c.Name))
+		} else if o.step == nil {
+			out.note(o)
+		}
+	}
+	return out
+}
+
+// maxFormerNames is how many copies are compared with a new folder, to find the one that has its old name.
+const maxFormerNames = 3
+
+// formerNames are the copies at a daemon that a new folder may have been renamed from, the nearest in size first.
+func (pl *planner) formerNames(source *copies.Copy, daemonNo int64) (list []*copies.Copy) {
+	for _, r := range pl.folders.orphans[pl.p.No] {
+		x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
+		if x.DaemonNo == daemonNo && x.Sound() && r.Evicted.Count == 0 && x.Summary.GetRelativeDir() == source.Summary.GetRelativeDir() &&
+			pl.can(daemonNo, archive.CapFolders) {
+			list = append(list, x)
+		}
+	}
+	distance := func(x *copies.Copy) uint64 {
+		a, b := x.Summary.GetLogicalBytes(), source.Summary.GetLogicalBytes()
+		return max(a, b) - min(a, b)
+	}
+	slices.SortStableFunc(list, func(a, b *copies.Copy) int { return cmp.Compare(distance(a), distance(b)) })
+	return list[:min(len(list), maxFormerNames)]
+}
+
+// rename is the step that gives a copy the new name of its folder; nil if there is no such copy. After a failure the folder is
+// copied anew instead.
+func (pl *planner) rename(c *copies.Content, target *batch.Machine, root string) *Step {
+	source := pl.p.source(c)
+	if _, held := pl.held(c, adopt, target.No); held || source == nil || isTorrent(c) {
+		return nil
+	}
+	for _, x := range pl.formerNames(source, target.No) {
+		if r := c.Relation(pl.p.No, source, x); r != nil && r.Alike && x.Summary.GetContentRootId() == root && !pl.using[spotOf(x)] {
+			return &Step{Source: target, Target: target,
+				Request: job.Request{Operation: adopt, Source: target.ID, Target: target.ID, ResourceID: x.ResourceID, RenameTo: c.Name}}
+		}
+	}
+	return nil
+}
+
+// withoutFiles decides about a folder that has nothing to copy; ok is false for any other.
+func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decision, ok bool) {
+	if isTorrent(c) {
+		return d, false
+	}
+	d = Decision{Key: c.Key, Name: inventory.NameOf(source.Summary), Verdict: Met, Why: "nothing to copy: it is empty"}
+	var rows []*copies.Relation
+	for _, r := range c.Relations {
+		if r.PolicyNo == pl.p.No && r.ResourceID == source.ResourceID && !r.Renamed {
+			rows = append(rows, r)
+		}
+	}
+	skipped := slices.ContainsFunc(pl.attempts[c.Key], func(a attempt) bool { return a.key == c.Key && a.state == batch.Skipped })
+	switch problem := source.Summary.GetProblem(); {
+	case copies.NoContent(source.Summary) && problem != "":
+		d.Why = "not copied: " + problem
+	case copies.NoContent(source.Summary):
+	case len(rows) > 0 && !slices.ContainsFunc(rows, func(r *copies.Relation) bool { return !r.Pointless() }):
+		r := rows[0]
+		if r.Skipped.Count+r.Unfit.Count > 0 && r.Evicted.Count == 0 {
+			return d, false
+		}
+		d.Why = "nothing to copy: " + cmp.Or(r.Exceptions(d.Name, r.Copy.Daemon), "it has only system litter")
+	case skipped && len(pl.folders.byName[d.Name]) == 1 && source.Summary.GetUncarriedCount() == 0:
+		d.Why = "nothing to copy: all of its files are ignored"
+	default:
+		return d, false
+	}
+	for _, r := range rows {
+		if r.Deleted.Count == 0 {
+			continue
+		}
+		d.Why += fmt.Sprintf("; the copy at %s keeps %s", r.Copy.Daemon, r.Deleted.Text(d.Name))
+		if !r.SameDisks {
+			d.Verdict, d.Why = Unmet, d.Why+", and a disk may not be mounted at the source; if the folder is meant to be empty, remove it"
+		}
+	}
+	return d, true
+}
+
+// foldEvicted leaves one of the rows that tell of the evictions of a folder which refills, unless they say different things.
+func (pl *planner) foldEvicted(list []Decision) (folded []Decision) {
+	first := map[[2]string]int{}
+	for _, d := range list {
+		alike := [2]string{d.Name, d.Why}
+		i, seen := first[alike]
+		switch {
+		case d.Step != nil || !slices.ContainsFunc(pl.givenUp[d.Key], func(g givenUp) bool { return g.listed }):
+			folded = append(folded, d)
+		case seen && d.Copies > 0:
+			folded[i].Bytes, folded[i].Qualifier = max(folded[i].Bytes, d.Bytes), ""
+		default:
+			first[alike], folded = len(folded), append(folded, d)
+		}
+	}
+	return folded
+}

@@ -1,0 +1,86 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// Restoration is what brings back the content that a policy's source has lost.
+type Restoration struct {
+	Target *batch.Machine
+	From   []Shipment
+	// Unavailable names the content of which no daemon that is online has an intact copy.
+	Unavailable []string
+}
+
+// Shipment is what one daemon sends.
+type Shipment struct {
+	Daemon    *batch.Machine
+	Resources []string
+}
+
+// Restoration finds a copy of everything that the policy keeps and a daemon lacks; uuid.Nil stands for the policy's source.
+// What was evicted or deleted there on purpose is left out.
+func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r Restoration, err error) {
+	if _, err := s.lookFor(ctx, ref); err != nil {
+		return r, err
+	}
+	var p *Policy
+	w, err := s.load(ctx, func(_ store.Reader, w *world) (err error) {
+		p, err = w.find(ref)
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	r.Target = w.machine(cmp.Or(to, p.Rule.Source))
+	if r.Target.No == 0 {
+		return r, fault.Field("to", "must name the daemon to restore to, since the policy's source is forgotten")
+	}
+	pl, chosen := w.planner(p), map[string]bool{}
+	for _, own := range w.contents {
+		m, member := w.members[heldKey{p.No, own.Key}]
+		there := own.At(r.Target.No)
+		if !member || m.fate == deleted || there != nil && there.Sound() || chosen[m.resourceID] {
+			continue
+		}
+		x := pl.restoreFrom(own, m, r.Target.No)
+		if x == nil {
+			r.Unavailable = append(r.Unavailable, own.Name)
+			continue
+		}
+		chosen[m.resourceID] = true
+		r.Unavailable = slices.DeleteFunc(r.Unavailable, func(name string) bool { return name == inventory.NameOf(x.Summary) })
+		i := slices.IndexFunc(r.From, func(s Shipment) bool { return s.Daemon.No == x.DaemonNo })
+		if i < 0 {
+			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo]})
+		}
+		r.From[i].Resources = append(r.From[i].Resources, x.ResourceID)
+	}
+	return r, nil
+}
+
+// restoreFrom is the best copy of a member; nil if there is none. Of a folder's copies, the one that lacked least counts.
+func (pl *planner) restoreFrom(own *copies.Content, m member, targetNo int64) *copies.Copy {
+	rows := slices.Clone(pl.folders.bySource[sourceResource{pl.p.No, m.resourceID}])
+	slices.SortStableFunc(rows, func(a, b *copies.Comparison) int { return a.Lacking() - b.Lacking() })
+	var all []*copies.Copy
+	for _, r := range rows {
+		all = append(all, pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy)
+	}
+	for _, x := range append(all, own.Copies...) {
+		if x != nil && x.Online && x.Sound() && x.DaemonNo != targetNo && x.DaemonID != pl.p.Rule.Source {
+			return x
+		}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package policy
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/store"
+)
+
+// expiry is the order to remove the old versions of one copy.
+type expiry struct {
+	copy  *copies.Copy
+	order *pb.ExpireVersions
+}
+
+// ExpireVersions has the daemons remove the versions that no policy keeps any more, once a day for each copy. It returns how many
+// orders it has sent.
+func (s *Service) ExpireVersions(ctx context.Context) (int, error) {
+	var policies []*Policy
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		policies, err = selectPolicies(tx)
+		return err
+	}); err != nil || !slices.ContainsFunc(policies, (*Policy).expires) {
+		return 0, err
+	}
+	w, err := s.load(ctx, anyWorld)
+	if err != nil {
+		return 0, err
+	}
+	due := slices.DeleteFunc(w.expiries(), func(e expiry) bool { return w.now.Sub(s.expired[spotOf(e.copy)]) < day })
+	for some := range slices.Chunk(due, slice) {
+		if err := s.o.Store.Update(ctx, "expire versions", func(tx *store.Tx) error {
+			for _, e := range some {
+				if err := s.o.Copies.ExpireVersions(tx, archive.DaemonRef{No: e.copy.DaemonNo, ID: e.copy.DaemonID}, e.order); err != nil {
+					return err
+				}
+			}
+			return nil
+		}); err != nil {
+			return 0, err
+		}
+		for _, e := range some {
+			s.expired[spotOf(e.copy)] = w.now
+		}
+	}
+	return len(due), nil
+}
+
+func (p *Policy) expires() bool { return p.Enabled && p.Rule.KeepVersions > 0 }
+
+// expiries leaves out every folder about which there is any doubt.
+func (w *world) expiries() (list []expiry) {
+	for _, own := range w.contents {
+		covering := slices.DeleteFunc(slices.Clone(w.policies), func(p *Policy) bool { return !p.Rule.Refresh || p.source(own) == nil })
+		if _, busy := w.jobOn(own); busy || isTorrent(own) || len(covering) == 0 {
+			continue
+		}
+		var versions, deleted time.Duration
+		for i, p := range covering { // the longest time of any policy counts
+			if !p.expires() || len(w.refreshHolds[sourceResource{p.No, p.source(own).ResourceID}]) > 0 {
+				versions = 0
+				break
+			}
+			versions = max(versions, p.Rule.KeepVersions)
+			if i == 0 || deleted > 0 && (p.Rule.KeepDeleted == 0 || p.Rule.KeepDeleted > deleted) {
+				deleted = p.Rule.KeepDeleted
+			}
+		}
+		p := covering[0]
+		for _, x := range w.scope(p, own).Copies {
+			verified := x.Sound() && !x.Claimed && x.SinceRead == "" && w.now.Sub(x.ReadAt) <= copies.DefaultMaxAge
+			adopted := slices.ContainsFunc(w.folders.byCopy[spotOf(x)], func(r *copies.Comparison) bool { return r.PolicyNo == p.No })
+			if versions == 0 || !verified || !adopted || !x.Online || !w.can(x.DaemonNo, archive.CapVersions) {
+				continue
+			}
+			order := &pb.ExpireVersions{ResourceId: x.ResourceID, TreeFingerprint: x.Summary.GetResource().GetIdentity().GetTreeFingerprint(),
+				ReplacedBefore: timestamppb.New(w.now.Add(-versions))}
+			if deleted > 0 {
+				order.DeletedBefore = timestamppb.New(w.now.Add(-deleted))
+			}
+			list = append(list, expiry{x, order})
+		}
+	}
+	return list
+}

@@ -1,0 +1,213 @@
+package preflight
+
+import (
+	"context"
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/store"
+)
+
+// folderFacts are those of a job on a folder (docs/dev/folders.md).
+type folderFacts struct {
+	Ignore     folder.Ignore
+	KeepOthers bool
+	RenameTo   string
+	AsOf       bool // the source is a folder as it was at an earlier time
+
+	ignoredDirectories archive.IndexSet
+	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred
+	verified           bool          // every file of that copy was read at some time, and is unchanged
+	parentChangesOnly  bool          // the job that an eviction rests on has requested only what had changed
+	narrowed           bool          // the definition requests only what has changed
+	deferred           uint64        // files that are left for the next job
+}
+
+// withFolders reports a job on a folder between daemons that both have archive.CapFolders.
+func (f *Facts) withFolders() bool {
+	return f.byDigest() && f.Source.Has(archive.CapFolders) && f.Target.Has(archive.CapFolders)
+}
+
+// live reports a transfer that goes on although its folders are in use. Nobody has read its preview, so none is surprised.
+func (f *Facts) live() bool { return f.Operation == transfer && f.OfPolicy && f.withFolders() }
+
+// guarded reports a job that may replace and remove only those files of the copy that have come from its source.
+func (f *Facts) guarded() bool { return f.OfPolicy && f.mirror != nil }
+
+// ignores goes by the patterns of the request. They do not apply to torrents.
+func (f *Facts) ignores(s *File) bool {
+	return !f.Ignore.Empty() && f.byDigest() && f.Ignore.Ignores(folder.Below(s.Path), s.other())
+}
+
+// skipIgnored takes the ignored entries out of the job. They need no consent, unlike those that are left out.
+func (f *Facts) skipIgnored() {
+	var files, directories []uint32
+	for s := range f.SourceTree.entries {
+		switch {
+		case !f.ignores(s):
+		case s.Kind == kindDirectory:
+			directories = append(directories, s.Index)
+		default:
+			files = append(files, s.Index)
+		}
+	}
+	f.Requested = f.Requested.Minus(archive.Indices(files...))
+	f.ignoredDirectories = archive.Indices(directories...)
+	tooMany := len(f.ignoredDirectories.Message().GetRanges()) > f.rangeBudget()/rangeShares
+	if len(directories) > 0 && (!f.withFolders() || tooMany) {
+		f.allDirectories = false
+	}
+}
+
+// inFolder is the entry as package folder has it.
+func (f *File) inFolder() folder.File {
+	switch out := (folder.File{Path: folder.Below(f.Path)}); f.Kind {
+	case kindSymlink:
+		out.Kind, out.Digest = folder.Symlink, folder.LinkDigest(f.LinkText)
+		return out
+	case kindDirectory:
+		out.Kind = folder.Directory
+		return out
+	default:
+		out.Size, out.Digest = f.Logical, f.SHA256
+		return out
+	}
+}
+
+// history reads what is known of the copy at the destination of a folder.
+func (p *collector) history(ctx context.Context, f *Facts) error {
+	if f.Operation != transfer || !f.byDigest() || f.Mend != "" {
+		return nil
+	}
+	there := f.Occupant
+	if f.standing() == f.TargetTree {
+		there = f.TargetResource
+	}
+	return p.store.View(ctx, func(tx store.Reader) (err error) {
+		if f.standing() != nil {
+			f.verified, err = known.Verified(tx, f.Target.Ref.No, there)
+		}
+		if err != nil || f.AsOf {
+			return err
+		}
+		place := f.Destination.GetContentRootId() + "/" + f.destinationPath(f.SourceTree.top())
+		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource.GetResource().GetResourceId(), f.Target.Ref.No, place,
+			there.GetResource().GetResourceId())
+		return err
+	})
+}
+
+// omitProtected leaves out what would displace an evicted file, or an entry that the copy's daemon cannot read.
+func (f *Facts) omitProtected() {
+	there := f.standing()
+	if !f.guarded() || there == nil {
+		return
+	}
+	protected, above := map[string]*File{}, map[string]bool{}
+	for t := range there.entries {
+		if t.Kind == kindUncarried || t.Kind != kindDirectory && f.mirror.IsEvicted(t.inFolder()) {
+			protected[t.Path] = t
+			markAbove(above, t.Path)
+		}
+	}
+	if len(protected) == 0 {
+		return
+	}
+	for s := range f.SourceTree.entries {
+		displaces := s.Kind != kindDirectory && above[s.Path]
+		for name := s.Path; name != "" && !displaces; name = parentOf(name) {
+			t := protected[name]
+			displaces = t != nil && (name != s.Path || !sameContent(s, t))
+		}
+		if displaces && !f.ignores(s) {
+			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "the copy has an evicted or unreadable file of that name"}
+			f.allDirectories = f.allDirectories && s.Kind != kindDirectory
+		}
+	}
+}
+
+// follows reports whether a refresh removes a file of the copy that the source lacks.
+func (f *Facts) follows(t *File) bool {
+	return !f.KeepOthers && !f.ignores(t) && (!f.guarded() || t.Kind == kindDirectory || f.mirror.Follows(t.inFolder()))
+}
+
+// conflicts are the files of unknown origin that a policy's refresh would replace.
+func (f *Facts) conflicts() (g folder.Group) {
+	if !f.guarded() || f.compared == nil || f.compared.retired.Empty() {
+		return g
+	}
+	kept := map[string]bool{} // retired only for their attributes or links
+	for index := range f.compared.again {
+		if s, ok := f.SourceTree.find(index); ok {
+			kept[s.Path] = true
+		}
+	}
+	for i := range f.compared.tree.Files {
+		t := &f.compared.tree.Files[i]
+		if f.compared.retired.Contains(t.Index) && !kept[t.Path] && !f.ignores(t) && !f.mirror.Follows(t.inFolder()) {
+			g.Add(t.Path, t.Logical)
+		}
+	}
+	return g
+}
+
+// unrelated reports a copy that has files, of which none is known to have come from the source.
+func (f *Facts) unrelated() bool {
+	if !f.guarded() || f.mirror.Adopted || f.compared == nil || !f.compared.present.Empty() {
+		return false
+	}
+	return slices.ContainsFunc(f.compared.tree.Files, func(t File) bool { return !folder.Litter().Ignores(folder.Below(t.Path), false) })
+}
+
+// remember adds what a transfer brings to the history of its copy.
+func (p *Preflight) remember(ctx context.Context, f *Facts) error {
+	m := f.mirror
+	if m == nil {
+		return nil
+	}
+	var at map[string]*File
+	if f.compared != nil {
+		at = f.compared.at
+	}
+	paths := slices.Clone(m.Mirrored)
+	for _, t := range at {
+		if m.MirrorsAll && !t.other() {
+			paths.Add(folder.Below(t.Path))
+		}
+	}
+	for s := range f.requestedFiles {
+		if t := at[s.Path]; t == nil || sameContent(s, t) || !f.OfPolicy {
+			paths.Add(folder.Below(s.Path))
+		}
+	}
+	paths.Seal()
+	m.Mirrored, m.Disks = paths, known.DisksOf(f.SourceTree.Header)
+	return p.store.Update(ctx, "history of a copy", func(tx *store.Tx) error {
+		_, err := m.Store(tx) // if a comparison was faster, the one after the job adds the paths
+		return err
+	})
+}
+
+// rememberEvicted stores what the eviction of a folder releases.
+func (p *Preflight) rememberEvicted(ctx context.Context, f *Facts, jobNo int64) error {
+	if f.Operation != evict || !f.byDigest() {
+		return nil
+	}
+	var files []folder.File
+	for s := range f.taken {
+		if s.Kind != kindDirectory || f.allDirectories {
+			files = append(files, s.inFolder())
+		}
+	}
+	for i, part := range known.EvictedParts(files) {
+		if err := p.store.Update(ctx, "files of an eviction", func(tx *store.Tx) error {
+			return known.StoreEvicted(tx, jobNo, i, f.Source.Ref.No, f.Resource.GetResource().GetResourceId(), part)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

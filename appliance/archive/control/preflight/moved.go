@@ -1,0 +1,133 @@
+package preflight
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// A file that was renamed or moved at the source is no loss, so it does not count towards the limit of a policy's refreshes.
+
+const (
+	// fewGone is the most files that are taken for deleted without a look at the source's other folders.
+	fewGone = 3
+	// maxMovedTo is the most folders that are searched, and movedWithin how lately they must have changed.
+	maxMovedTo  = 20
+	movedWithin = 7 * 24 * time.Hour
+)
+
+// findMoved pairs the files that a refresh removes with those that it brings, by their digests.
+func (c *comparison) findMoved(f *Facts) {
+	c.unexplained = map[[32]byte]bool{}
+	for _, t := range c.gone {
+		if t.Kind == kindRegular && t.Logical > 0 && t.SHA256 != [32]byte{} {
+			c.unexplained[t.SHA256] = true
+		}
+	}
+	c.moved = map[[32]byte]bool{}
+	var local []uint32
+	for i := 0; len(c.gone) > 0 && i < len(f.SourceTree.Files); i++ {
+		s := &f.SourceTree.Files[i]
+		if !sameContent(s, c.at[s.Path]) && !f.ignores(s) && c.explain(s.SHA256) && f.Requested.Contains(s.Index) {
+			local = append(local, s.Index)
+		}
+	}
+	if f.Target.Has(archive.CapFolders) && f.Route.fetched() {
+		c.local = archive.Indices(local...)
+	}
+}
+
+// explain notes that the source has a file with the digest under a new name, and reports whether one has left the copy for it.
+func (c *comparison) explain(digest [32]byte) bool {
+	if !c.unexplained[digest] {
+		return false
+	}
+	delete(c.unexplained, digest)
+	c.moved[digest] = true
+	return true
+}
+
+// findMovedAway looks for the removed files in the source's other folders.
+func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
+	c := f.compared
+	if !f.OfPolicy || c == nil || len(c.unexplained) <= fewGone && len(c.unexplained)*10 < len(c.tree.Files) || len(c.unexplained) == 0 {
+		return nil
+	}
+	ids, err := p.changedLately(ctx, f)
+	for _, id := range ids[:min(len(ids), maxMovedTo)] {
+		if err != nil || len(c.unexplained) == 0 {
+			break
+		}
+		var tree *Tree
+		tree, _, err = p.tree(ctx, &f.Source, id) // one that cannot be read explains nothing
+		for i := 0; tree.plain() && i < len(tree.Files); i++ {
+			if !f.ignores(&tree.Files[i]) {
+				c.explain(tree.Files[i].SHA256)
+			}
+		}
+	}
+	return err
+}
+
+// changedLately lists the source's other folders that may have got files, the likeliest first.
+func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, err error) {
+	listed, _, err := p.seen(ctx, &f.Source, nil, inventory.Filter{})
+	if err != nil {
+		return nil, err
+	}
+	var unhashed inventory.Unhashed
+	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		unhashed, err = inventory.SelectUnhashed(tx, f.Source.Ref.No)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	other := func(s *pb.ResourceSummary) bool {
+		id := s.GetResource().GetIdentity()
+		return id.GetInfohashV1()+id.GetInfohashV2() == "" && !known.IsLitter(s) && s.GetResource().GetResourceId() != f.Resource.GetResource().GetResourceId()
+	}
+	for _, s := range unhashed.Named {
+		if other(s) {
+			ids = append(ids, s.GetResource().GetResourceId())
+		}
+	}
+	type fetch struct {
+		id string
+		at time.Time
+	}
+	var fetched []fetch
+	for _, r := range listed {
+		if !other(r.Summary) {
+			continue
+		}
+		ref := r.Summary.GetResource()
+		switch stored, err := p.o.Inventory.Tree(ctx, f.Source.Ref.ID, ref.GetResourceId()); {
+		case err != nil && !fault.Is(err, fault.NotFound):
+			return nil, err
+		case err != nil || !archive.IdentityMatch(stored.Header.GetResource().GetIdentity(), ref.GetIdentity()):
+			ids = append(ids, ref.GetResourceId())
+		case p.o.Clock.Now().Sub(stored.FetchedAt) < movedWithin:
+			fetched = append(fetched, fetch{ref.GetResourceId(), stored.FetchedAt})
+		}
+	}
+	slices.SortFunc(fetched, func(a, b fetch) int { return b.at.Compare(a.at) })
+	for _, r := range fetched {
+		ids = append(ids, r.id)
+	}
+	return ids, nil
+}
+
+// local are the files of the delta that are not sent.
+func (f *Facts) local() archive.IndexSet {
+	if f.compared == nil {
+		return archive.IndexSet{}
+	}
+	return f.compared.local
+}

@@ -1,0 +1,69 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/store"
+)
+
+// WhatExpired is the notice of removed versions.
+const WhatExpired = "old versions have expired"
+
+// versions lists the old versions of a folder.
+func (d *Daemon) versions(ctx context.Context, q *pb.InventoryQuery) (listing, error) {
+	keeper, ok := d.o.Inventory.(backend.Versioner)
+	if !ok {
+		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no versions")
+	}
+	list, err := keeper.Versions(ctx, q.GetResourceIds()[0], q.GetPath())
+	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+}
+
+// expireVersions starts on an accepted ExpireVersions. Nothing of it is stored: the server sends it again the next day.
+func (d *Daemon) expireVersions(c *pb.Command) {
+	keeper, ok := d.o.Inventory.(backend.Versioner)
+	order := c.GetExpireVersions()
+	if !ok || order == nil {
+		return
+	}
+	// A version must be old enough by both clocks, so that one wrong date deletes nothing.
+	behind := max(0, c.GetIssuedAt().AsTime().Sub(d.o.Clock.Now()))
+	limit := func(t *timestamppb.Timestamp) time.Time {
+		if t == nil {
+			return time.Time{}
+		}
+		return t.AsTime().Add(-behind)
+	}
+	d.group.Go(func() {
+		select {
+		case d.hasher <- struct{}{}: // one folder at a time
+		case <-d.ctx.Done():
+			return
+		}
+		defer func() { <-d.hasher }()
+		var refreshing []string
+		err := d.o.Store.View(d.ctx, func(tx store.Reader) (err error) {
+			refreshing, err = Refreshing(tx)
+			return err
+		})
+		if err != nil || slices.Contains(refreshing, order.GetResourceId()) {
+			return
+		}
+		files, bytes, err := keeper.ExpireVersions(d.ctx, order.GetResourceId(), order.GetTreeFingerprint(), limit(order.GetReplacedBefore()),
+			limit(order.GetDeletedBefore()))
+		if files > 0 {
+			d.tell(Notice{What: fmt.Sprintf("%s: %d files with %d bytes of %s", WhatExpired, files, bytes, order.GetResourceId())})
+		}
+		if err != nil && d.ctx.Err() == nil {
+			d.tell(Notice{What: WhatCleanup, Code: backend.CodeOf(err), Err: err})
+		}
+	})
+}

@@ -1,0 +1,94 @@
+package work
+
+import (
+	"context"
+	"crypto/sha256"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/versions"
+)
+
+// logChanges writes the log of a job that has changed a folder. That of a repair is empty: corrupt bytes are no version.
+func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.Tree) error {
+	transfer := job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER
+	if tree.Header.GetTorrent() != nil || tree.Files.Len() == 0 || !transfer && !undoes(job) {
+		return nil
+	}
+	root, _, err := w.contentRoot(job)
+	if err != nil {
+		return err
+	}
+	l := &versions.Log{Job: job.ID.String(), At: w.o.Clock.Now().UTC(), Folder: path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath()))}
+	if created := job.Definition.GetCreatedAt().AsTime(); created.After(l.At) { // a clock that is behind must not make versions look old
+		l.At = created
+	}
+	l.First = transfer && job.Definition.GetTree() != nil && !job.Definition.GetBaseline().GetBackendHasResource()
+	if !l.First && !mends(job) {
+		if l.Changes, err = changesOf(ctx, job, l.Folder); err != nil || len(l.Changes) == 0 {
+			return err
+		}
+	}
+	return versions.Write(root, l.Folder, l)
+}
+
+// changesOf reads from the journal which files a job has retired and brought.
+func changesOf(ctx context.Context, job *daemon.Job, folder string) (changes []versions.Change, err error) {
+	retired, brought := map[string]string{}, map[string]bool{}
+	err = job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
+		switch below := strings.TrimPrefix(strings.TrimPrefix(e.Name, folder), "/"); {
+		case e.Index == thing || !inForce(e):
+		case e.Step == retiredStep:
+			retired[below] = e.SHA256
+		case e.Method != hadBefore:
+			brought[below] = true
+		}
+		return true
+	}, pb.JobStep_JOB_STEP_MATERIALIZE, retiredStep, reinstatedStep)
+	for name, digest := range retired {
+		c := versions.Change{Path: name, Kind: versions.Deleted, SHA256: digest}
+		if brought[name] {
+			c.Kind = versions.Replaced
+		}
+		changes = append(changes, c)
+		delete(brought, name)
+	}
+	for name := range brought {
+		changes = append(changes, versions.Change{Path: name, Kind: versions.Added})
+	}
+	slices.SortFunc(changes, func(a, b versions.Change) int { return strings.Compare(a.Path, b.Path) })
+	return changes, err
+}
+
+// movedWithin is how long after its removal from one folder a file is looked for when it arrives in another.
+const movedWithin = 30 * 24 * time.Hour
+
+// locateVersions reports the recent versions that had one of the digests.
+func (w *Worker) locateVersions(wanted map[[sha256.Size]byte]bool, found func(backend.Located)) {
+	for _, id := range w.o.Roots.ContentRoots() {
+		root, err := w.o.Roots.Root(id)
+		if err != nil {
+			continue
+		}
+		versions.Recent(root, w.o.Clock.Now().Add(-movedWithin), func(l *versions.Log) { locateIn(root, id, l, wanted, found) })
+	}
+}
+
+func locateIn(root *beneath.Root, rootID string, l *versions.Log, wanted map[[sha256.Size]byte]bool, found func(backend.Located)) {
+	for _, c := range l.Changes {
+		digest := digestOf(c.SHA256)
+		if digest == nil || !wanted[*digest] {
+			continue
+		}
+		// A version with another name is part of a folder again, and must not tie a further file to that one.
+		if st, err := root.Lstat(l.Trashed(c)); err == nil && st.Nlink == 1 {
+			found(backend.Located{RootID: rootID, Name: l.Trashed(c), SHA256: *digest})
+		}
+	}
+}

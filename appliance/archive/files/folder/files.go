@@ -1,0 +1,112 @@
+package folder
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// Kind is what an entry is.
+type Kind uint8
+
+// The kinds. They are stored, so their numbers never change.
+const (
+	Regular Kind = iota
+	Symlink
+	Directory
+)
+
+// File is an entry of a folder, as far as comparisons look at it.
+type File struct {
+	Path   string // below the folder's top
+	Size   uint64
+	Digest [sha256.Size]byte // of a link: of its text
+	Kind   Kind
+}
+
+// Same reports whether two entries have the same content, whatever their paths.
+func (f File) Same(other File) bool {
+	return f.Kind == other.Kind && f.Size == other.Size && f.Digest == other.Digest
+}
+
+// Skip is an entry that its daemon cannot copy.
+type Skip struct{ Path, Why string }
+
+// Listing is a folder without its directories. Both lists are sorted by path.
+type Listing struct {
+	Files   []File
+	Skipped []Skip
+	// Blind: its daemon is too old to report digests.
+	Blind bool
+}
+
+// Add takes the next entry of a content tree.
+func (l *Listing) Add(e *pb.FileEntry) {
+	f := File{Path: Below(e.GetPath())}
+	switch e.GetKind() {
+	case pb.FileKind_FILE_KIND_UNCARRIED:
+		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote()})
+		return
+	case pb.FileKind_FILE_KIND_SYMLINK:
+		f.Kind, f.Digest = Symlink, LinkDigest(e.GetLinkText())
+	case pb.FileKind_FILE_KIND_REGULAR:
+		n, _ := hex.Decode(f.Digest[:], []byte(archive.Clip(e.GetSha256(), 2*sha256.Size)))
+		f.Size, l.Blind = e.GetLogicalBytes(), l.Blind || n != sha256.Size
+	default:
+		return
+	}
+	l.Files = append(l.Files, f)
+}
+
+// LinkDigest is the digest of a symbolic link with this text.
+func LinkDigest(text string) [sha256.Size]byte { return sha256.Sum256([]byte(text)) }
+
+// Find returns the entry of a sorted list that has the path.
+func Find(sorted []File, path string) (File, bool) {
+	i, found := slices.BinarySearchFunc(sorted, path, comparePath)
+	if !found {
+		return File{}, false
+	}
+	return sorted[i], true
+}
+
+// Sort sorts by path, and keeps the order of equal paths.
+func Sort(files []File) {
+	slices.SortStableFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
+}
+
+// fixedBytes is what an encoded entry has after its path and a NUL.
+const fixedBytes = 1 + 8 + sha256.Size
+
+// Encode is the stored form of a list.
+func Encode(files []File) (b []byte) {
+	for _, f := range files {
+		b = append(b, f.Path...)
+		b = append(b, 0, byte(f.Kind))
+		b = binary.BigEndian.AppendUint64(b, f.Size)
+		b = append(b, f.Digest[:]...)
+	}
+	return b
+}
+
+// Decode appends to a list what Encode has written.
+func Decode(files []File, b []byte) ([]File, error) {
+	for len(b) > 0 {
+		path, rest, _ := bytes.Cut(b, []byte{0})
+		if len(rest) < fixedBytes || Kind(rest[0]) > Directory {
+			return nil, errors.New("a stored list of files is cut short or damaged")
+		}
+		files = append(files, File{string(path), binary.BigEndian.Uint64(rest[1:]), [sha256.Size]byte(rest[9:]), Kind(rest[0])})
+		b = rest[fixedBytes:]
+	}
+	return files, nil
+}
+
+func comparePath(f File, path string) int { return strings.Compare(f.Path, path) }

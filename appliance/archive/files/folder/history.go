@@ -1,0 +1,77 @@
+package folder
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
+
+// History is what is remembered of a folder and one copy of it. It tells a file that was deleted at the source from one that was
+// evicted there, or that somebody else has put into the copy.
+type History struct {
+	// Adopted: the copy is known to be this folder's.
+	Adopted bool
+	// Mirrored are the paths that the copy has from the source. MirrorsAll stands for all paths, in a copy that jobs made before
+	// these were recorded.
+	Mirrored   PathSet
+	MirrorsAll bool
+	// Evicted are the files that left the source for its copies, sorted by path.
+	Evicted []File
+}
+
+// IsEvicted reports whether a file of the copy is one that the source has evicted.
+func (h *History) IsEvicted(f File) bool {
+	i, _ := slices.BinarySearchFunc(h.Evicted, f.Path, comparePath)
+	for ; i < len(h.Evicted) && h.Evicted[i].Path == f.Path; i++ {
+		if h.Evicted[i].Same(f) {
+			return true
+		}
+	}
+	return false
+}
+
+// Follows reports whether a file of the copy follows the source, so that a policy may replace or remove it.
+func (h *History) Follows(f File) bool {
+	return (h.MirrorsAll || h.Mirrored.Has(f.Path)) && !h.IsEvicted(f)
+}
+
+// PathSet holds paths by the first eight bytes of their SHA-256, sorted: a million take 8 MB.
+type PathSet []uint64
+
+func pathKey(path string) uint64 {
+	sum := sha256.Sum256([]byte(path))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// Has reports whether a sealed set has the path.
+func (s PathSet) Has(path string) bool {
+	_, found := slices.BinarySearch(s, pathKey(path))
+	return found
+}
+
+// Add adds a path. Seal must follow before the set is used.
+func (s *PathSet) Add(path string) { *s = append(*s, pathKey(path)) }
+
+// Seal sorts the set.
+func (s *PathSet) Seal() {
+	slices.Sort(*s)
+	*s = slices.Compact(*s)
+}
+
+// Bytes is the stored form.
+func (s PathSet) Bytes() []byte {
+	b := make([]byte, 0, 8*len(s))
+	for _, key := range s {
+		b = binary.BigEndian.AppendUint64(b, key)
+	}
+	return b
+}
+
+// ParsePathSet reads what Bytes has written.
+func ParsePathSet(b []byte) PathSet {
+	s := make(PathSet, len(b)/8)
+	for i := range s {
+		s[i] = binary.BigEndian.Uint64(b[8*i:])
+	}
+	return s
+}

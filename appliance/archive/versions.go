@@ -1,0 +1,28 @@
+package archive
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// AsOf is the ID under which a daemon with CapVersions serves a folder as it was at a time. No inventory lists it.
+func AsOf(resourceID string, at time.Time) string {
+	return resourceID + "@" + strconv.FormatInt(at.UnixMicro(), 10)
+}
+
+// ParseAsOf is the reverse of AsOf. For any other ID it returns that ID and the zero time.
+func ParseAsOf(id string) (resourceID string, at time.Time) {
+	resourceID, micros, _ := strings.Cut(id, "@")
+	n, err := strconv.ParseInt(micros, 10, 64)
+	if err != nil || !strings.HasPrefix(id, "tree:") {
+		return id, time.Time{}
+	}
+	return resourceID, time.UnixMicro(n).UTC()
+}
+
+// IsAsOf reports an ID of AsOf.
+func IsAsOf(id string) bool {
+	_, at := ParseAsOf(id)
+	return !at.IsZero()
+}

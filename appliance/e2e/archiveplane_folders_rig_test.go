@@ -1,0 +1,155 @@
+package e2e
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/transport/api/shape"
+)
+
+// folderRig has two machines with plain directories, on two disks, and the route that a policy makes.
+type folderRig struct{ *safeRig }
+
+func newFolderRig(t *testing.T) folderRig {
+	t.Parallel()
+	r := folderRig{&safeRig{clientRig: newClientRig(t)}}
+	r.from = r.holder("from", nil)
+	r.holders = nil // neither sees the other's outbox, so files are sent
+	r.to = r.holder("to", nil)
+	r.holders = []*holder{r.from, r.to}
+	r.nas, r.vault = r.from.machine, r.to.machine
+	r.to.Options.Dialer = mounting{r.to.Options.Dialer}
+	for _, h := range r.holders {
+		h.Config.Roots[0].Disk = h.Name
+	}
+	r.startAll()
+	r.online(r.nas)
+	r.online(r.vault)
+	return r
+}
+
+// fill writes n files of different content into a folder.
+func (h *holder) fill(folder string, n int) {
+	for i := range n {
+		h.Put("content", fmt.Sprintf("%s/%02d.jpg", folder, i), []byte(fmt.Sprint("the picture ", folder, i)))
+	}
+}
+
+func (h *holder) at(name string) string { return h.Path("content", name) }
+
+func (h *holder) put(name, text string) { h.Put("content", name, []byte(text)) }
+
+// keeps enables the policy, with its route.
+func (r folderRig) keeps(change func(*shape.PolicyRule)) {
+	r.t.Helper()
+	plan := r.keepTwo(change)
+	var routes shape.PolicyRoutes
+	r.Do("POST", keepPolicy+"/routes", map[string]any{}, 200, &routes)
+	r.route = routes.Routes[0].Route.ID
+	r.enable(plan)
+}
+
+func refreshing(rule *shape.PolicyRule) { rule.Refresh = true }
+
+// atOnce lets no job see half of a change.
+func (r folderRig) atOnce(change func()) {
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
+	change()
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
+}
+
+func (r folderRig) rename(h *holder, from, to string) {
+	r.t.Helper()
+	must(r.t, os.MkdirAll(filepath.Dir(h.at(to)), 0o755))
+	must(r.t, os.Rename(h.at(from), h.at(to)))
+}
+
+func (r folderRig) has(h *holder, name, want string) {
+	r.t.Helper()
+	if got, err := os.ReadFile(h.at(name)); string(got) != want || err != nil && want != "" {
+		r.t.Errorf("%s at %s is %q (%v), want %q", name, h.Name, got, err, want)
+	}
+}
+
+// shows waits until the list of copies has one row for each text, which holds that text.
+func (r folderRig) shows(want ...string) {
+	r.t.Helper()
+	last := ""
+	r.Eventually(fmt.Sprintf("the copies %q", want), func() bool {
+		var got []string
+		for _, c := range r.copiesNow(r.from.machine, r.to.machine).Items {
+			got = append(got, c.Name+" "+c.Verdict+": "+c.Reason)
+		}
+		if now := fmt.Sprint(got); now != last {
+			last = now
+			r.t.Log(now)
+		}
+		return slices.EqualFunc(got, want, strings.Contains)
+	})
+}
+
+// quiet fails if anything has asked for a person.
+func (r folderRig) quiet() {
+	r.t.Helper()
+	var status shape.Status
+	r.Do("GET", "/status", nil, 200, &status)
+	for _, c := range status.Attention {
+		r.t.Errorf("needs attention: %+v", c)
+	}
+	if n := r.Count(`SELECT count(*) FROM archive_policies WHERE told_at IS NOT NULL`); n > 0 {
+		r.t.Error("the policy has notified")
+	}
+}
+
+// lastSent is what the last transfer says of the bytes that it has fetched.
+func (r folderRig) lastSent() string {
+	var jobs shape.Page[shape.Job]
+	r.Do("GET", "/jobs?state=completed&operation=transfer", nil, 200, &jobs)
+	j := r.job(jobs.Items[0].ID)
+	_, evidence := j.step("transfer")
+	return fmt.Sprint(evidence)
+}
+
+func (r folderRig) versions(path string) (page shape.VersionPage) {
+	r.t.Helper()
+	r.Do("GET", "/archive/versions?path="+url.QueryEscape(path), nil, 200, &page)
+	return page
+}
+
+// restore runs a restore to its end, and returns the directory that it went into.
+func (r folderRig) restore(request shape.RestoreRequest) (into string) {
+	r.t.Helper()
+	var made shape.RestorePreview
+	r.Do("POST", "/archive/versions/restore", request, 202, &made)
+	var p archivePreview
+	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+	r.await(r.startJob(p).ID, "completed")
+	return made.Into
+}
+
+// later moves all clocks. The daemons connect afresh, because the server takes them for offline after the jump.
+func (r folderRig) later(by time.Duration) {
+	for _, h := range r.holders {
+		h.Stop()
+	}
+	r.Eventually("the daemons to be offline", func() bool {
+		r.clock.By(min(by, 2*time.Hour))
+		for _, h := range r.holders {
+			h.clock.By(min(by, 2*time.Hour))
+		}
+		by -= min(by, 2*time.Hour)
+		return r.Count(`SELECT count(*) FROM daemons WHERE online`) == 0
+	})
+	r.clock.By(by)
+	for _, h := range r.holders {
+		h.clock.By(by)
+		h.Start()
+		r.online(h.machine)
+	}
+}

@@ -1,0 +1,368 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"signalbox/appliance/daemonhost"
+	"signalbox/transport/api/shape"
+)
+
+func TestACopyWithStrayFilesCounts(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 5)
+	r.from.put("#recycle/x", "old")
+	for _, h := range r.holders {
+		h.put(".DS_Store", h.Name)
+		h.put("@eaDir/"+h.Name, h.Name)
+	}
+	r.keeps(refreshing)
+	r.plans("photos met")
+	r.atOnce(func() {
+		r.to.put("photos/@eaDir/00.jpg/thumb.jpg", "small")
+		r.to.put("photos/notes.txt", "somebody else's")
+		r.from.put("photos/.DS_Store", "view")
+	})
+	r.plans("photos met: 2 copies; only at to: 1 file (photos/notes.txt)")
+	r.shows("photos safe")
+
+	must(t, os.Remove(r.from.at("photos/01.jpg")))
+	r.Eventually("the deletion to reach the copy", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.versions("photos").Total == 1
+	})
+	r.plans("photos met")
+	r.shows("photos safe")
+	r.has(r.to, "photos/notes.txt", "somebody else's")
+	r.has(r.to, "photos/@eaDir/00.jpg/thumb.jpg", "small")
+	r.has(r.to, "photos/.DS_Store", "")
+	r.quiet()
+}
+
+func TestAStrayFileHoldsNoPurge(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("films", 3)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{RetentionSeconds: new(int64(3600))}
+	})
+	r.Eventually("the eviction", func() bool { return len(trash(t, r.from.machine)) == 3 })
+	r.to.put("films/.DS_Store", "view")
+	r.to.put("films/notes.txt", "somebody else's")
+	r.plans("films met")
+	r.later(2 * time.Hour)
+	r.Eventually("the purge", func() bool { return len(trash(t, r.from.machine)) == 0 })
+	r.plans("films met")
+	r.quiet()
+}
+
+func TestTheRestIsCopiedAndExceptionsAreNamed(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("project", 3)
+	r.from.put("project/build/out.o", "built")
+	r.from.put("only litter/.DS_Store", "view")
+	must(t, syscall.Mkfifo(r.from.at("project/pipe"), 0o600))
+	must(t, os.Mkdir(r.from.at("empty"), 0o755))
+	must(t, os.Mkdir(r.from.at("lost+found"), 0o700))
+	must(t, os.Symlink("project", r.from.at("link")))
+	r.keeps(func(rule *shape.PolicyRule) { rule.Ignore = &[]string{".DS_Store", "/build/"} })
+	r.plans("empty met: nothing to copy", "link met: not copied", "only litter met: nothing to copy",
+		"project met: 2 copies; not copied: 1 file (project/pipe: ")
+	if _, err := os.Lstat(r.to.at("project/build")); err == nil {
+		t.Error("the ignored directory was copied")
+	}
+	r.quiet()
+
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{RetentionSeconds: new(int64(0))}
+	})
+	r.plans("empty met", "link met", "only litter met", "project met: nothing to copy: not copied: 1 file", "project met: 1 copy")
+	r.has(r.from, "project/00.jpg", "")
+	r.has(r.from, "project/build/out.o", "built")
+	if _, err := os.Lstat(r.from.at("project/pipe")); err != nil {
+		t.Errorf("what was not copied is gone: %v", err)
+	}
+}
+
+func TestAGrowingLogStopsNoFolder(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("app", 20)
+	log, err := os.Create(r.from.at("app/log"))
+	must(t, err)
+	stop, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for tick := time.Tick(time.Millisecond); ; {
+			select {
+			case <-tick:
+				_, _ = log.WriteString("one more line\n")
+			case <-stop:
+				return
+			}
+		}
+	}()
+	defer func() {
+		close(stop)
+		<-stopped
+		must(t, log.Close())
+	}()
+	r.keeps(refreshing)
+	for _, name := range []string{"first", "second"} {
+		r.from.put("app/"+name, name)
+		r.Eventually("the "+name+" copy", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			_, err := os.Lstat(r.to.at("app/" + name))
+			return err == nil
+		})
+	}
+	r.has(r.to, "app/19.jpg", "the picture app19")
+	r.quiet()
+}
+
+func TestRenamesAndMovesSendNothing(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("inbox/day", 10)
+	r.from.fill("inbox/rest", 2)
+	r.from.fill("holiday", 10)
+	r.keeps(refreshing)
+	r.plans("holiday met", "inbox met")
+	was := inode(t, r.to.at("holiday/03.jpg"))
+
+	r.atOnce(func() { r.rename(r.from, "holiday", "summer") })
+	r.plans("inbox met", "summer met")
+	r.shows("inbox safe", "summer safe")
+	if inode(t, r.to.at("summer/03.jpg")) != was {
+		t.Error("the renamed folder was copied again")
+	}
+	for _, move := range [][2]string{{"inbox/day", "inbox/monday"}, {"inbox/monday", "summer/monday"}} {
+		r.atOnce(func() { r.rename(r.from, move[0], move[1]) })
+		r.plans("inbox met", "summer met")
+		sameListing(t, listing(t, r.to.at("")), listing(t, r.from.at("")))
+	}
+	var jobs shape.Page[shape.Job]
+	r.Do("GET", "/jobs?state=completed&operation=transfer", nil, 200, &jobs)
+	reused := 0
+	for _, listed := range jobs.Items {
+		j := r.job(listed.ID)
+		if _, evidence := j.step("transfer"); strings.Contains(fmt.Sprint(evidence), "the target had them: 10 files") {
+			reused++
+		}
+	}
+	if reused != 2 {
+		t.Errorf("%d of both moves sent nothing; the last job says %s", reused, r.lastSent())
+	}
+	r.quiet()
+}
+
+func TestAFolderDeletedAtTheSourceIsKept(t *testing.T) {
+	r := newFolderRig(t)
+	for _, name := range []string{"a", "b", "c", "d"} {
+		r.from.fill(name, 2)
+	}
+	r.keeps(refreshing)
+	r.plans("a met", "b met", "c met", "d met")
+	r.to.put("b/.DS_Store", "view")
+	r.shows("a safe", "b safe", "c safe", "d safe")
+	r.plans("a met", "b met", "c met", "d met")
+	for _, name := range []string{"a", "b"} {
+		must(t, os.RemoveAll(r.from.at(name)))
+	}
+	r.plans("a met: deleted or renamed at from; it stays at to", "b met: deleted", "c met", "d met")
+	r.shows("a kept", "b kept", "c safe", "d safe")
+	r.quiet()
+}
+
+func TestACopySeededByRsyncIsAdopted(t *testing.T) {
+	r := newFolderRig(t)
+	for _, h := range r.holders {
+		h.fill("agrees", 5)
+		h.fill("differs", 5)
+	}
+	r.to.put("agrees/older.jpg", "deleted before rsync ran last")
+	r.to.put("differs/00.jpg", "another picture")
+	r.from.put("agrees/new.jpg", "new")
+	r.from.put("stranger/a", "mine")
+	r.to.put("stranger/b", "theirs")
+	r.keeps(refreshing)
+	r.plans("differs unmet: the refresh of the copy at to is held: it would replace 1 file (differs/00.jpg) that did not come from this source",
+		"stranger unmet: the refresh of the copy at to is held: a folder of that name is there already",
+		"agrees met: 2 copies; only at to: 1 file (agrees/older.jpg)")
+	r.has(r.to, "differs/00.jpg", "another picture")
+	r.has(r.to, "stranger/a", "")
+
+	var plan shape.PolicyPlan
+	r.Do("GET", keepPolicy+"/plan", nil, 200, &plan)
+	r.Do("POST", keepPolicy+"/approve", map[string]any{"previews": []string{plan.Items[0].Held[0].PreviewID, plan.Items[1].Held[0].PreviewID}}, 200, nil)
+	r.from.put("agrees/00.jpg", "edited")
+	r.plans("agrees met", "differs met", "stranger met")
+	r.has(r.to, "agrees/00.jpg", "edited")
+	r.has(r.to, "agrees/older.jpg", "deleted before rsync ran last")
+	r.has(r.to, "stranger/b", "theirs")
+	if n := r.versions("differs/00.jpg").Total; n != 1 {
+		t.Errorf("%d versions of the replaced file", n)
+	}
+}
+
+func TestAFolderThatRefillsIsEvictedAgain(t *testing.T) {
+	r := newFolderRig(t)
+	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{} })
+	for day := range 3 {
+		r.from.put(fmt.Sprintf("Camera/IMG_%d.jpg", day), fmt.Sprint("day ", day))
+		r.Eventually("the eviction", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			return len(trash(t, r.from.machine)) == day+1
+		})
+		r.plans("Camera met: 1 copy")
+	}
+	r.quiet()
+	r.later(8 * 24 * time.Hour)
+	r.Eventually("the purges", func() bool { return len(trash(t, r.from.machine)) == 0 })
+
+	r.atOnce(func() {
+		r.from.put("Camera/IMG_0.jpg", "the counter has started again")
+		r.from.put("Camera/IMG_9.jpg", "new")
+	})
+	r.plans("has evicted files under the names of 1 file (Camera/IMG_0.jpg); give the new files other names", "Camera met")
+	sameListing(t, listing(t, r.to.at("Camera")), map[string]string{"IMG_0.jpg": "day 0", "IMG_1.jpg": "day 1", "IMG_2.jpg": "day 2", "IMG_9.jpg": "new"})
+	r.has(r.from, "Camera/IMG_0.jpg", "the counter has started again")
+
+	must(t, os.Remove(r.to.at("Camera/IMG_1.jpg")))
+	r.plans("its source was evicted, and the copy at to lacks 1 file (Camera/IMG_1.jpg)", "Camera unmet", "Camera met")
+}
+
+func TestAChangeReadsOnlyWhatChanged(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.Put("content", "big/video", noise(1, 1<<20))
+	r.from.fill("big", 5)
+	r.keeps(refreshing)
+	r.plans("big met")
+	r.from.put("big/00.jpg", "two")
+	r.plans("big met")
+	j := r.job(mirrorRig(r).lastJob())
+	if _, evidence := j.step("verify"); fmt.Sprint(evidence["bytes_read"]) != "3" {
+		t.Errorf("VERIFY: %v", evidence)
+	}
+	r.shows("big safe")
+}
+
+func TestVersionsComeBack(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 20)
+	r.keeps(refreshing)
+	r.plans("photos met")
+	first, had := shape.At(r.clock.Now()), listing(t, r.from.at("photos"))
+	r.atOnce(func() {
+		r.from.put("photos/00.jpg", "edited")
+		r.from.put("photos/new [1].jpg", "new")
+		must(t, os.Remove(r.from.at("photos/01.jpg")))
+	})
+	r.plans("photos met")
+	if v := r.versions("photos"); v.Total != 2 || v.Items[0].Deleted || !v.Items[1].Deleted {
+		t.Fatalf("versions: %+v", v)
+	}
+	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
+
+	into := r.restore(shape.RestoreRequest{Path: "photos", AsOf: first, Beside: true})
+	sameListing(t, listing(t, r.from.at(into+"/photos")), had)
+	must(t, os.RemoveAll(r.from.at(into)))
+	r.restore(shape.RestoreRequest{Path: "photos/01.jpg"})
+	r.has(r.from, "photos/01.jpg", had["01.jpg"])
+	r.from.put("photos/new [1].jpg", "not saved yet")
+	r.restore(shape.RestoreRequest{Path: "photos/new [1].jpg"})
+	r.has(r.from, "photos/new [1].jpg", "new")
+	if kept := fmt.Sprint(trash(t, r.from.machine)); !strings.Contains(kept, "not saved yet") {
+		t.Errorf("the restore has overwritten an edit; the trash has %s", kept)
+	}
+	r.restore(shape.RestoreRequest{Path: "photos", AsOf: first})
+	r.has(r.from, "photos/00.jpg", had["00.jpg"])
+	r.has(r.from, "photos/new [1].jpg", "new")
+	r.restore(shape.RestoreRequest{Path: "photos", AsOf: first, Delete: true})
+	sameListing(t, listing(t, r.from.at("photos")), had)
+}
+
+func TestVersionsExpireOnlyAsThePolicySays(t *testing.T) {
+	const day = 24 * time.Hour
+	r := newFolderRig(t)
+	r.from.fill("photos", 20)
+	keeping := func(versions, deleted time.Duration) {
+		r.keeps(func(rule *shape.PolicyRule) {
+			rule.Refresh, rule.KeepVersionsSeconds, rule.KeepDeletedSeconds = true, int64(versions.Seconds()), int64(deleted.Seconds())
+		})
+		r.plans("photos met")
+	}
+	expireTo := func(n int) {
+		t.Helper()
+		r.Eventually(fmt.Sprint(n, " versions"), func() bool {
+			r.later(day)
+			r.plans("photos met")
+			return r.versions("photos").Total == n
+		})
+	}
+	keeping(2*day, 0)
+	r.atOnce(func() {
+		r.from.put("photos/00.jpg", "edited")
+		must(t, os.Remove(r.from.at("photos/01.jpg")))
+	})
+	r.plans("photos met")
+
+	had := listing(t, r.from.at("photos"))
+	r.atOnce(func() {
+		for name := range had {
+			r.from.put("photos/"+name, "encrypted")
+		}
+	})
+	r.plans("is held")
+	for range 4 {
+		r.later(day)
+		r.plans("is held")
+	}
+	if n := r.versions("photos").Total; n != 2 {
+		t.Errorf("%d versions are left while a refresh is held", n)
+	}
+	r.restore(shape.RestoreRequest{Path: "photos"})
+	sameListing(t, listing(t, r.from.at("photos")), had)
+	expireTo(1 + len(had)) // the restore has kept what it replaced, at the source
+	keeping(2*day, 3*day)
+	expireTo(len(had))
+}
+
+func TestASourceIsRestoredAfterItsDiskDied(t *testing.T) {
+	r := newFolderRig(t)
+	for _, name := range []string{"music", "photos", "papers", "old"} {
+		r.from.fill(name, 3)
+	}
+	r.keeps(refreshing)
+	r.plans("music met", "old met", "papers met", "photos met")
+	must(t, os.RemoveAll(r.from.at("old")))
+	r.to.put("photos/.DS_Store", "view")
+	r.plans("old met: deleted", "music met", "papers met", "photos met")
+	r.shows("music safe", "old kept", "papers safe", "photos safe")
+	want := listing(t, r.from.at(""))
+
+	r.from.Stop()
+	must(t, os.RemoveAll(r.from.at("")))
+	must(t, os.Mkdir(r.from.at(""), 0o755))
+	_, err := daemonhost.Accept(r.from.Config, "from-content", true)
+	must(t, err)
+	r.from.Start()
+	r.plans("music unmet", "papers unmet", "photos unmet", "old met")
+
+	var plan shape.SourceRestore
+	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, &plan)
+	if len(plan.Batches) != 1 || len(plan.Batches[0].Resources) != 3 || len(plan.Unavailable) > 0 {
+		t.Fatalf("%+v", plan)
+	}
+	var b shape.Batch
+	r.Do("POST", "/batches?wait=60", map[string]any{"operation": "transfer", "source": r.to.ID, "target": r.from.ID,
+		"select": map[string]any{"names": plan.Batches[0].Resources}, "policies": map[string]any{"keep_free_bytes": 1}}, 202, &b)
+	r.Eventually("the batch to start", func() bool {
+		status, _ := r.Admin("POST", "/batches/"+b.ID+"/start", map[string]any{})
+		return status == 200
+	})
+	r.plans("old met", "music met", "papers met", "photos met")
+	want["photos/.DS_Store"] = "view"
+	sameListing(t, listing(t, r.from.at("")), want)
+}

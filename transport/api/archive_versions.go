@@ -1,0 +1,189 @@
+package api
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/kit/fault"
+	"signalbox/transport/api/shape"
+)
+
+func versionRoutes() []route {
+	return archiveSection("Versions").of(
+		route{at: "GET /archive/versions", id: "listVersions", op: withQuery[shape.VersionsQuery, shape.VersionPage]((*API).listVersions),
+			about: "List the old versions of a folder's files. The daemons are asked."},
+		route{at: "POST /archive/versions/restore", id: "previewRestore",
+			op: withBody[shape.RestoreRequest, shape.RestorePreview]((*API).previewRestore), status: 202,
+			about: "Preview the restore of a folder or a part of it, and create its route if there is none. No file changes until the " +
+				"preview is started as a job."},
+		route{at: "POST /archive/policies/{id}/restore", id: "planSourceRestore",
+			op: withBody[shape.SourceRestoreRequest, shape.SourceRestore]((*API).planSourceRestore), bodyOptional: true,
+			about: "Find a copy of everything that a policy's source has lost, and create the routes back. Nothing is queued."},
+	)
+}
+
+func (a *API) listVersions(c *call, q shape.VersionsQuery) (out shape.VersionPage, err error) {
+	keepers, err := a.Archive.Copies.Keepers(c.Context(), q.Path, q.Daemon.ID())
+	if err != nil {
+		return out, err
+	}
+	all := []shape.FileVersion{}
+	out.Unasked = []string{}
+	for _, k := range keepers {
+		list, err := a.Archive.Copies.Versions(c.Context(), k)
+		if fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Conflict) {
+			out.Unasked = append(out.Unasked, fault.Message(err))
+		} else if err != nil {
+			return out, err
+		}
+		for _, v := range list {
+			out.TotalBytes += v.GetBytes()
+			all = append(all, shape.FileVersion{Path: v.GetPath(), DaemonID: k.Daemon.ID.String(), Daemon: k.Daemon.Name, Bytes: v.GetBytes(),
+				Mtime: stampOrNull(v.GetMtime()), Until: shape.Time(copies.Before(v.GetRetiredAt().AsTime())), Deleted: v.GetDeleted(), JobID: v.GetJobId()})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b shape.FileVersion) int {
+		return cmp.Or(cmp.Compare(a.Path, b.Path), b.Until.Std().Compare(a.Until.Std()))
+	})
+	from, limit := int(min(max(q.Cursor.Or(0), 0), int64(len(all)))), a.pageLimit(q.Limit)
+	out.Total, out.Items = len(all), all[from:]
+	if len(out.Items) > limit {
+		out.Items, out.NextCursor = out.Items[:limit], new(strconv.Itoa(from+limit))
+	}
+	return out, nil
+}
+
+func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.RestorePreview, err error) {
+	if in.Beside && in.Delete {
+		return out, fault.Field("delete", "is for a restore in place")
+	}
+	from, there, err := a.restoreEnds(c, in)
+	if err != nil {
+		return out, err
+	}
+	to, err := a.restoreTarget(c, in, from)
+	if err != nil {
+		return out, err
+	}
+	at, err := a.restoreTime(c, in, from)
+	if err != nil {
+		return out, err
+	}
+	source := &batch.Machine{No: from.Daemon.No, ID: from.Daemon.ID, Name: from.Daemon.Name, Online: from.Daemon.Online}
+	over, err := a.awaitRoute(c, source, to)
+	if err != nil {
+		return out, err
+	}
+	d := &pb.Destination{ContentRootId: in.Root, RelativeDir: from.Summary.GetRelativeDir(), PreserveLayout: true}
+	if i := slices.IndexFunc(there, func(k *copies.Keeper) bool { return k.Daemon.ID == to.ID }); i >= 0 && in.Root == "" {
+		d.ContentRootId, d.RelativeDir = there[i].Summary.GetContentRootId(), there[i].Summary.GetRelativeDir()
+	}
+	if in.Beside {
+		d.RelativeDir = path.Join(d.RelativeDir, "restored-"+at.UTC().Format("2006-01-02-150405"))
+	}
+	// It copies, since a link would let a later edit change the kept version.
+	req := job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: source.ID, Target: to.ID, Route: over, Destination: d,
+		ResourceID: archive.AsOf(from.ResourceID(), at), Refresh: !in.Beside, KeepOthers: !in.Delete, LeaveOut: true,
+		Policies: &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}},
+		Origin:   job.Origin{Reason: archive.Clip("it restores "+from.Path, 400) + " as of " + at.UTC().Format(time.RFC3339)}}
+	id, err := a.Archive.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), req, patternsFor(from.Path), by(c).Principal)
+	if err != nil {
+		return out, err
+	}
+	p, err := a.Archive.Previews.Show(c.Context(), id)
+	return shape.RestorePreview{Preview: showPreview(&p), Path: from.Path, AsOf: shape.Time(at), From: *showMachine(source), To: *showMachine(to),
+		Into: d.RelativeDir}, err
+}
+
+// restoreEnds finds the copy to restore from, and all folders of that path.
+func (a *API) restoreEnds(c *call, in shape.RestoreRequest) (from *copies.Keeper, all []*copies.Keeper, err error) {
+	if all, err = a.Archive.Copies.Keepers(c.Context(), in.Path, uuid.Nil); err != nil {
+		return nil, nil, err
+	}
+	fit := slices.DeleteFunc(slices.Clone(all), func(k *copies.Keeper) bool {
+		return k.Daemon.ID == in.To.ID() || in.From != "" && k.Daemon.ID != in.From.ID()
+	})
+	switch {
+	case len(fit) == 0:
+		return nil, nil, fault.Field("from", "must be a daemon that has a copy of the folder, and differ from the one to restore to")
+	case len(fit) > 1 && fit[1].Daemon == fit[0].Daemon:
+		return nil, nil, fault.Field("path", "is ambiguous: begin with %s or %s", copies.FolderPath(fit[0].Summary), copies.FolderPath(fit[1].Summary))
+	case !fit[0].Daemon.Online:
+		return nil, nil, fault.New(fault.Unavailable, "daemon %s, which has the copy, is offline", fit[0].Daemon.Name)
+	case !fit[0].KeepsVersions:
+		return nil, nil, fault.New(fault.Conflict, "daemon %s is too old to restore versions; upgrade it", fit[0].Daemon.Name)
+	}
+	return fit[0], all, nil
+}
+
+func (a *API) restoreTarget(c *call, in shape.RestoreRequest, from *copies.Keeper) (*batch.Machine, error) {
+	id := in.To.ID()
+	if id == uuid.Nil && from.Source == nil {
+		return nil, fault.Field("to", "is required, because the source of the folder at %s is not known", from.Daemon.Name)
+	}
+	if id == uuid.Nil {
+		id = from.Source.ID
+	}
+	d, err := a.Archive.Daemons.Daemon(c.Context(), id)
+	return &batch.Machine{No: d.No, ID: d.ID, Name: d.Name, Online: d.Online}, err
+}
+
+func (a *API) restoreTime(c *call, in shape.RestoreRequest, from *copies.Keeper) (time.Time, error) {
+	if in.AsOf == "" {
+		return a.Archive.Copies.LastSeen(c.Context(), from)
+	}
+	if now := a.opts.Clock.Now(); in.AsOf.Time().After(now) { // such as the end of today
+		return now, nil
+	}
+	if in.AsOf.Time().Unix() <= 0 {
+		return time.Time{}, fault.Field("as_of", "must be after 1970")
+	}
+	return in.AsOf.Time(), nil
+}
+
+// wildcards leaves backslashes alone, which in a path of a tree begin the escapes that patterns know too.
+var wildcards = strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`)
+
+// patternsFor chooses a path of a tree with all below it.
+func patternsFor(treePath string) []string {
+	if !strings.Contains(treePath, "/") {
+		return nil
+	}
+	return []string{wildcards.Replace(treePath) + "/**"}
+}
+
+// awaitRoute is ensureRoute with a wait for the probe. If the route does not work, the preview says why.
+func (a *API) awaitRoute(c *call, source, target *batch.Machine) (uuid.UUID, error) {
+	id, _, err := a.ensureRoute(c, source, target)
+	if err == nil {
+		_, err = a.routeDetail(c, id.String(), probePatience)
+	}
+	return id, err
+}
+
+func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out shape.SourceRestore, err error) {
+	r, err := a.Archive.Policies.Restoration(c.Context(), c.PathValue("id"), in.To.ID())
+	if err != nil {
+		return out, err
+	}
+	for _, s := range r.From {
+		if _, err := a.awaitRoute(c, s.Daemon, r.Target); err != nil {
+			return out, err
+		}
+	}
+	return shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Batches: each(r.From, func(s *policy.Shipment) shape.Shipment {
+		return shape.Shipment{From: *showMachine(s.Daemon), Resources: s.Resources}
+	})}, nil
+}
