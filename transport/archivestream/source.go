@@ -128,7 +128,7 @@ func (o *outbox) path(name string) (string, error) {
 		return layout.ProbeName(o.routeID), nil
 	case o.dir == "":
 	case name == layout.MarkerFile, name == layout.ManifestFile, (dir == layout.Payload || dir == layout.Aux) && !strings.Contains(base, "/"):
-		return o.dir + "/" + name, nil // the root refuses "..", and follows no link
+		return layout.OnDisk(o.root, o.dir, name), nil // the root refuses "..", and follows no link
 	}
 	return "", backend.Fail("PERMISSION_DENIED", "no file of that name is served")
 }

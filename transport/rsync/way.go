@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -70,28 +71,53 @@ func (c *Client) Carry(ctx context.Context, d *work.Delivery) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p.To, p.Limit = dir.Path(), copyfile.All(d.Limits...)
-	for _, p.Sparse = range []bool{false, true} {
-		for {
-			grown, err := c.bring(ctx, dir, p)
-			if err == nil {
-				break
-			}
-			if !grown || backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_TRANSFER_INTERRUPTED {
-				return "", err
-			}
+	p.Limit = copyfile.All(d.Limits...)
+	payload := p
+	payload.To = dir.Path()
+	for _, payload.Sparse = range []bool{false, true} {
+		if err := c.bringAll(ctx, dir, payload, false); err != nil {
+			return "", err
 		}
+	}
+	if err := c.bringArtifacts(ctx, dir, p); err != nil {
+		return "", err
 	}
 	return fmt.Sprintf("rsync over ssh from %s@%s", p.Login.GetUser(), address(p.Login)), nil
 }
 
-// bring runs rsync once for the files that lack something and are sparse, or not, as p says. What counts is what the disk shows;
-// rsync's output only says where to look.
-func (c *Client) bring(ctx context.Context, dir *arrival.Dir, p Pull) (grown bool, err error) {
+// bringArtifacts has a run of its own, because either end may have another name for their directory.
+func (c *Client) bringArtifacts(ctx context.Context, dir *arrival.Dir, p Pull) error {
+	jobDir := p.From
+	p.From, p.To = path.Join(jobDir, layout.Aux), dir.AuxPath()
+	err := c.bringAll(ctx, dir, p, true)
+	if backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_TRANSFER_INTERRUPTED {
+		return err
+	}
+	p.From = path.Join(jobDir, layout.AuxOnWindows)
+	if c.bringAll(ctx, dir, p, true) == nil {
+		return nil
+	}
+	return err
+}
+
+// bringAll repeats bring for as long as that brings bytes.
+func (c *Client) bringAll(ctx context.Context, dir *arrival.Dir, p Pull, artifacts bool) error {
+	for {
+		grown, err := c.bring(ctx, dir, p, artifacts)
+		if !grown || backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_TRANSFER_INTERRUPTED {
+			return err
+		}
+	}
+}
+
+// bring runs rsync once for the files that lack something: the artifacts, or else the payload that is
+// sparse, or not, as p says. What counts is what the disk shows; rsync's output only says where to look.
+func (c *Client) bring(ctx context.Context, dir *arrival.Dir, p Pull, artifacts bool) (grown bool, err error) {
 	index := map[string]int{}
 	for i, f := range dir.Files() {
-		if !dir.Whole(i) && f.Data < f.Bytes == p.Sparse {
-			index[f.Name], p.Names, p.MaxBytes = i, append(p.Names, f.Name), max(p.MaxBytes, uint64(f.Bytes))
+		name, artifact := strings.CutPrefix(f.Name, layout.Aux+"/")
+		if !dir.Whole(i) && artifact == artifacts && f.Data < f.Bytes == p.Sparse {
+			index[name], p.Names, p.MaxBytes = i, append(p.Names, name), max(p.MaxBytes, uint64(f.Bytes))
 		}
 	}
 	if len(index) == 0 {

@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"io"
 	"path"
+	"strings"
 	"sync"
 
 	"signalbox/appliance/archive/files/beneath"
@@ -43,6 +44,7 @@ const whole = -1
 // Dir is a job directory that is being filled. It is safe for concurrent use, by one goroutine for each file.
 type Dir struct {
 	o       Options
+	aux     string           // the name of layout.Aux on this disk
 	flusher *beneath.Flusher // nil: each file is flushed
 	due     chan struct{}
 
@@ -61,12 +63,16 @@ type Dir struct {
 func Open(ctx context.Context, o Options) (*Dir, error) {
 	d := &Dir{o: o, due: make(chan struct{}, 1), have: make([]int64, len(o.Files)), exists: make([]bool, len(o.Files)), dirty: map[int]int64{}}
 	names := map[string]bool{}
-	for _, sub := range []string{layout.Payload, layout.Aux} {
-		// A process may have been killed while it made the job directory.
-		if _, err := o.Root.MkdirAll(path.Join(o.Dir, sub), 0o700); err != nil {
-			return nil, err
-		}
-		if err := o.Root.ReadDir(path.Join(o.Dir, sub), func(e beneath.Entry) error {
+	// A process may have been killed while it made the job directory.
+	_, err := o.Root.MkdirAll(path.Join(o.Dir, layout.Payload), 0o700)
+	if err != nil {
+		return nil, err
+	}
+	if d.aux, err = layout.MakeAux(o.Root, o.Dir); err != nil {
+		return nil, err
+	}
+	for sub, onDisk := range map[string]string{layout.Payload: layout.Payload, layout.Aux: d.aux} {
+		if err := o.Root.ReadDir(path.Join(o.Dir, onDisk), func(e beneath.Entry) error {
 			names[sub+"/"+e.Name] = true
 			return nil
 		}); err != nil {
@@ -113,7 +119,12 @@ func (d *Dir) survey(i int, kept int64) error {
 	return nil
 }
 
-func (d *Dir) name(i int) string { return d.o.Dir + "/" + d.o.Files[i].Name }
+func (d *Dir) name(i int) string {
+	if base, ok := strings.CutPrefix(d.o.Files[i].Name, layout.Aux+"/"); ok {
+		return d.o.Dir + "/" + d.aux + "/" + base
+	}
+	return d.o.Dir + "/" + d.o.Files[i].Name
+}
 
 // advance moves a file's offset and the counters. The data of a file that is not whole is an estimate.
 func (d *Dir) advance(i int, to int64) {

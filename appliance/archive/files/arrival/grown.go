@@ -71,6 +71,9 @@ func (d *Dir) Place(i int, put func(root *beneath.Root, name string) error) erro
 // Path is the directory for another program that fills it, by appending to what is right.
 func (d *Dir) Path() string { return d.o.Root.Path(d.o.Dir) }
 
+// AuxPath is where that program must put the artifacts.
+func (d *Dir) AuxPath() string { return d.o.Root.Path(d.o.Dir + "/" + d.aux) }
+
 // Grown takes over what such a program has added to a file, and reports whether there was anything.
 func (d *Dir) Grown(i int) (bool, error) {
 	if d.Whole(i) {

@@ -81,7 +81,7 @@ func (d *Dir) sync(files map[int]int64) error {
 			return err
 		}
 	}
-	for _, sub := range []string{layout.Payload, layout.Aux} {
+	for _, sub := range []string{layout.Payload, d.aux} {
 		if _, err := d.o.Root.SyncDir(path.Join(d.o.Dir, sub)); err != nil {
 			return err
 		}

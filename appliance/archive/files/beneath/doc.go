@@ -3,7 +3,7 @@
 //
 // A *Root stays bound to the directory that was opened. When another file system is mounted over it, or it is unmounted,
 // operations still reach the old directory or fail; they never reach what took its place. Verify reports whether the
-// configured path still leads to the same directory.
+// configured path still leads to the same directory. After ReleaseWhenIdle it is bound to that directory without keeping it open.
 //
 // Paths are relative and separated by "/"; "" and "." name the root itself. Names are bytes: nothing is normalized.
 // All failures are *Error with a code of the protocol. Operations block for as long as the file system does.

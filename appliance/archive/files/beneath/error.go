@@ -109,6 +109,9 @@ func IsCrossDevice(err error) bool { return IsUnsupported(err) && errors.Is(err,
 
 // codeOf maps an answer of the kernel to the protocol's code.
 func codeOf(op Op, err error) Code {
+	if errors.Is(err, ErrAway) {
+		return Unavailable
+	}
 	var errno syscall.Errno
 	if !errors.As(err, &errno) {
 		return Internal

@@ -1,7 +1,6 @@
 package beneath
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -77,7 +76,7 @@ func (r *Root) MkdirAll(name string, mode fs.FileMode) (created []string, err er
 // RenameNoReplace moves a name to a name in dst, which may be the same root. It never replaces: an existing name is
 // PATH_CONFLICT. Where the file system cannot promise that, a file is linked to the new name and then unlinked from the
 // old one; a directory is refused as unsupported, so that the caller publishes file by file. A crash between link and
-// unlink leaves both names on one inode. Neither directory is flushed.
+// unlink leaves both names on one inode. See also ChecksRenames. Neither directory is flushed.
 func (r *Root) RenameNoReplace(old string, dst *Root, name string) error {
 	err := r.pair(OpRename, old, dst, name, r.renameNoReplace)
 	if !IsUnsupported(err) || errors.Is(err, unix.EXDEV) {
@@ -90,10 +89,14 @@ func (r *Root) RenameNoReplace(old string, dst *Root, name string) error {
 	if st.Mode.IsDir() {
 		return err
 	}
-	if err := r.Link(old, dst, name); err != nil {
-		return err
+	err = r.Link(old, dst, name)
+	switch {
+	case err == nil:
+		return r.Unlink(old)
+	case IsUnsupported(err) && dst.ChecksRenames():
+		return r.pair(OpRename, old, dst, name, renameChecked)
 	}
-	return r.Unlink(old)
+	return err
 }
 
 // RenameDir is RenameNoReplace for a directory of our own, on any file system. Where it must, it claims the name with an empty
@@ -111,12 +114,7 @@ func (r *Root) RenameDir(old, name string) error {
 // RenameEmptyDir is Mkdir by moving an empty directory of our own, which keeps its disk in a pool. An existing name is PATH_CONFLICT.
 // All that it can replace is an empty directory that is made during the call.
 func (r *Root) RenameEmptyDir(old, name string) error {
-	return r.pair(OpRename, old, r, name, func(fd int, base string, dfd int, dbase string) error {
-		if _, err := r.statAt(dfd, dbase, name); err != unix.ENOENT {
-			return cmp.Or[error](err, unix.EEXIST)
-		}
-		return unix.Renameat(fd, base, dfd, dbase)
-	})
+	return r.pair(OpRename, old, r, name, renameChecked)
 }
 
 func (r *Root) renameNoReplace(fd int, base string, dfd int, dbase string) error {
@@ -274,7 +272,11 @@ func (r *Root) SyncDir(name string) (supported bool, err error) {
 		}
 		return false, err
 	}
-	fd := r.fd
+	fd, err := r.hold()
+	if err != nil {
+		return false, r.fail(OpSyncDir, name, err)
+	}
+	defer r.drop()
 	if checked != "." {
 		if fd, err = r.openat(checked, unix.O_RDONLY|unix.O_DIRECTORY, 0); err != nil {
 			return false, r.resolveFailed(OpSyncDir, name, err)
@@ -293,8 +295,13 @@ func (r *Root) Space() (total, free uint64, err error) {
 	if err := r.before(OpStatfs, ""); err != nil {
 		return 0, 0, r.fail(OpStatfs, "", err)
 	}
+	fd, err := r.hold()
+	if err != nil {
+		return 0, 0, r.fail(OpStatfs, "", err)
+	}
+	defer r.drop()
 	var st unix.Statfs_t
-	if err := retryErr(func() error { return unix.Fstatfs(r.fd, &st) }); err != nil {
+	if err := retryErr(func() error { return unix.Fstatfs(fd, &st) }); err != nil {
 		return 0, 0, r.fail(OpStatfs, "", err)
 	}
 	size := fragmentSize(&st)

@@ -165,7 +165,9 @@ func (r *Root) writeOwner(o Owner, mark string, replace bool) error {
 	case replace:
 		err = r.pair(OpRename, temp, r, OwnerFile, unix.Renameat)
 	default:
-		err = r.RenameNoReplace(temp, r, OwnerFile)
+		if err = r.RenameNoReplace(temp, r, OwnerFile); IsUnsupported(err) {
+			err = fmt.Errorf("%w (%w)", ErrNoSafeRename, err)
+		}
 	}
 	if err != nil {
 		return errors.Join(err, ignoreNotFound(r.Unlink(temp)))

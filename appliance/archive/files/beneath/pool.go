@@ -12,7 +12,7 @@ import (
 
 func mayBeRemote(dir string) bool {
 	var fs unix.Statfs_t
-	return unix.Statfs(dir, &fs) != nil || slices.Contains(remote, uint32(fs.Type))
+	return unix.Statfs(dir, &fs) != nil || slices.Contains(remote, uint32(fs.Type)) && !onBlockDevice(deviceOf(dir))
 }
 
 // Remote reports that the root's disks may belong to another machine. A mergerfs pool is local if all its branches are.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -22,6 +23,9 @@ type Root struct {
 	dev, ino uint64
 	walk     bool // openat2 is missing: components are opened one by one
 	hook     Hook
+
+	idle    *idleHandle // replaces handle and fd after ReleaseWhenIdle
+	isState bool        // it is the state directory of idle
 
 	fsType       uint32 // statfs's magic number
 	numbersNames bool
@@ -66,7 +70,7 @@ func Open(dir string, o Options) (*Root, error) {
 	if unix.Fstatfs(fd, &fs) == nil {
 		r.fsType = uint32(fs.Type)
 	}
-	r.numbersNames = r.countsLookups()
+	r.numbersNames = slices.Contains(fat, r.fsType) || r.countsLookups()
 	if r.inside = r; o.StateDir == "" {
 		return r, nil
 	}
@@ -102,6 +106,10 @@ func (r *Root) Path(name string) string {
 
 // Close releases the handle. No operation may be running, and none may follow.
 func (r *Root) Close() error {
+	if r.idle != nil {
+		r.idle.close()
+		return nil
+	}
 	if r.state != nil {
 		return errors.Join(r.state.Close(), r.handle.Close())
 	}
@@ -124,13 +132,17 @@ func (r *Root) Verify() error {
 	if err := r.before(OpVerify, ""); err != nil {
 		return &Error{Code: Unavailable, Op: OpVerify, Err: err}
 	}
-	var st unix.Stat_t
-	if err := unix.Stat(r.dir, &st); err != nil {
+	fd, err := r.hold()
+	if err != nil {
+		return &Error{Code: Unavailable, Op: OpVerify, Err: err}
+	}
+	defer r.drop()
+	var st, held unix.Stat_t
+	if err := cmp.Or(unix.Stat(r.dir, &st), unix.Fstat(fd, &held)); err != nil {
 		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf("root %s: %w", r.dir, err)}
 	}
-	if uint64(st.Dev) != r.dev || st.Ino != r.ino {
-		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf(
-			"root %s is now another directory than at the daemon's start: mount the file system that belongs there, and restart the daemon", r.dir)}
+	if st.Dev != held.Dev || st.Ino != held.Ino {
+		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf("root %s is now another directory: mount the file system that belongs there", r.dir)}
 	}
 	r.mu.Lock()
 	owner := r.owner
@@ -196,12 +208,17 @@ func (r *Root) openat(name string, flags int, mode uint32) (int, error) {
 	if flags&oPath == 0 {
 		flags |= oLargeFile // unix.Openat adds it, unix.Openat2 does not
 	}
+	top, err := r.hold()
+	if err != nil {
+		return -1, err
+	}
+	defer r.drop()
 	if r.walk {
-		return r.openWalk(name, flags, mode)
+		return openWalk(top, name, flags, mode)
 	}
 	for range 32 { // EAGAIN: the tree was renamed while the kernel walked it
 		fd, err := retry(func() (int, error) {
-			return openBeneath(r.fd, name, flags, mode)
+			return openBeneath(top, name, flags, mode)
 		})
 		if err != unix.EAGAIN {
 			return fd, err
@@ -211,8 +228,8 @@ func (r *Root) openat(name string, flags int, mode uint32) (int, error) {
 }
 
 // openWalk opens one component after the other, each without following a link.
-func (r *Root) openWalk(name string, flags int, mode uint32) (int, error) {
-	at, own := r.fd, false
+func openWalk(top int, name string, flags int, mode uint32) (int, error) {
+	at, own := top, false
 	drop := func() {
 		if own {
 			unix.Close(at)
@@ -257,7 +274,8 @@ func (r *Root) parent(name string) (fd int, base string, done func(), err error)
 	}
 	dir, base := path.Split(name)
 	if dir == "" {
-		return r.fd, base, func() {}, nil
+		fd, err = r.hold()
+		return fd, base, r.drop, err
 	}
 	fd, err = r.openat(strings.TrimSuffix(dir, "/"), oPath|unix.O_DIRECTORY, 0)
 	if err != nil {

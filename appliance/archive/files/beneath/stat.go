@@ -27,7 +27,7 @@ type Stat struct {
 	Special   fs.FileMode // ModeSetuid, ModeSetgid and ModeSticky
 	UnixMode  uint32      // st_mode: the exact type, and all that chmod takes in its low twelve bits
 
-	// FUSE is set on a file system that may give a file another inode number with each new name.
+	// FUSE is set on a file system that may give a file another inode number with each new name, which includes FAT.
 	FUSE bool
 	node uint64 // the kernel's number, where Ino is derived from the name
 }
@@ -78,17 +78,20 @@ func (r *Root) statAt(fd int, base, name string) (Stat, error) {
 	if s.Dev != r.dev {
 		return s, nil
 	}
-	if s.FUSE = r.fsType == fuseMagic; r.numbersNames {
+	if s.FUSE = r.fsType == fuseMagic || r.numbersNames; r.numbersNames {
 		sum := sha256.Sum256([]byte(r.Path(name)))
 		s.node, s.Ino = s.Ino, binary.BigEndian.Uint64(sum[:])
 	}
 	return s, nil
 }
 
-// NumbersNames reports a FUSE mount without use_ino. It numbers names as they are looked up, and anew whenever the kernel has
+// NumbersNames reports FAT, exFAT or a FUSE mount without use_ino. It numbers names as they are looked up, and anew whenever the kernel has
 // dropped them from its cache. Stat.Ino is then derived from the path, so that journals and caches can keep it; hard links look
 // like separate files.
 func (r *Root) NumbersNames() bool { return r.numbersNames }
+
+// unknownInode is what libfuse lists for a name that it has not numbered.
+const unknownInode = math.MaxUint32
 
 // countsLookups recognizes such a mount without writing: stat gives a counter, and the listing gives another number.
 func (r *Root) countsLookups() bool {
@@ -110,7 +113,7 @@ func (r *Root) countsLookups() bool {
 			if size == 0 {
 				return false
 			}
-			if ino := binary.NativeEndian.Uint64(rest); entry.Name == "." {
+			if ino := binary.NativeEndian.Uint64(rest); entry.Name == "." || ino == unknownInode {
 				return ino != 0 && ino != r.ino
 			}
 			rest = rest[size:]

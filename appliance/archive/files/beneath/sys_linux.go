@@ -20,6 +20,12 @@ var remote = []uint32{unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPE
 // renumbered are those whose inode numbers may change with each mount.
 var renumbered = []uint32{unix.FUSE_SUPER_MAGIC, unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC}
 
+// fat are the kernel's drivers for file systems without inodes: they number a file whenever they load it.
+var fat = []uint32{unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC}
+
+// keepsInodes are those where a directory surely keeps its inode number and its time of birth.
+var keepsInodes = []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC}
+
 // flushedWhole are those where syncfs proves as much as a flush of each file.
 var flushedWhole = []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.TMPFS_MAGIC}
 
@@ -75,6 +81,15 @@ func freshStat(fd int, base string) (Stat, error) {
 		x, err = oldStat(fd, base, flags)
 	}
 	return statOf(&x), err
+}
+
+// birth is when an open file was made, in Unix nanoseconds; 0 where that is not told.
+func birth(fd int) int64 {
+	var x unix.Statx_t
+	if unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &x) != nil || x.Mask&unix.STATX_BTIME == 0 {
+		return 0
+	}
+	return x.Btime.Sec*1e9 + int64(x.Btime.Nsec)
 }
 
 func oldStat(fd int, base string, flags int) (unix.Statx_t, error) {

@@ -10,12 +10,13 @@ func openRoot(string) (int, error) { return -1, unix.ENOSYS }
 
 const oPath, oLargeFile, oDirect, utimeNow, utimeOmit, fuseMagic = 0, 0, 0, 0, 0, 0
 
-var remote, renumbered, flushedWhole []uint32
+var remote, renumbered, fat, keepsInodes, flushedWhole []uint32
 
 func openBeneath(int, string, int, uint32) (int, error) { return -1, unix.ENOSYS }
 func faccessat2(int, string, uint32, int) error         { return unix.ENOSYS }
 func renameExclusive(int, string, int, string) error    { return unix.ENOSYS }
 func getdents(int, []byte) (int, error)                 { return 0, unix.ENOSYS }
+func birth(int) int64                                   { return 0 }
 func syncfs(int) error                                  { return unix.ENOSYS }
 func fallocate(int, int64) error                        { return unix.ENOSYS }
 func cloneFile(int, int) error                          { return unix.ENOSYS }

@@ -147,7 +147,7 @@ func (r *Report) content(ctx context.Context, root *beneath.Root, progress func(
 			}
 			return nil
 		}
-		found, err := copyfile.Digest(ctx, root, name, o)
+		found, err := copyfile.Digest(ctx, root, OnDisk(root, "", name), o)
 		if err == nil && hex.EncodeToString(found.SHA256[:]) != digest {
 			err = failure(integrity, name, "has SHA-256 %x, the manifest says %s", found.SHA256, digest)
 		}

@@ -11,10 +11,13 @@ func CreateJobDir(root *beneath.Root, jobID string, attempt uint32) error {
 		return err
 	}
 	dir := JobDir(jobID, attempt)
-	for _, name := range []string{dir, dir + "/" + Payload, dir + "/" + Aux} {
+	for _, name := range []string{dir, dir + "/" + Payload} {
 		if err := root.Mkdir(name, dirMode); err != nil {
 			return err
 		}
+	}
+	if _, err := MakeAux(root, dir); err != nil {
+		return err
 	}
 	_, err := syncDirs(root, dir, Jobs, "")
 	return err

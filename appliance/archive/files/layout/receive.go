@@ -172,7 +172,7 @@ func checkSizes(ctx context.Context, root *beneath.Root, dir string, r *Received
 			return context.Cause(ctx)
 		}
 		names[name] = true
-		st, err := root.Lstat(join(dir, name))
+		st, err := root.Lstat(OnDisk(root, dir, name))
 		if err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
@@ -204,7 +204,7 @@ func checkTorrent(root *beneath.Root, dir string, m *pb.TransferManifest) error 
 		if !isMetainfo(a) {
 			continue
 		}
-		name := join(dir, a.Payload)
+		name := OnDisk(root, dir, a.Payload)
 		content, err := root.ReadFile(name, torrent.MaxMetainfoBytes)
 		if err != nil {
 			return err
@@ -222,10 +222,11 @@ func checkTorrent(root *beneath.Root, dir string, m *pb.TransferManifest) error 
 // extras lists the names in a job directory that are not in names.
 func extras(root *beneath.Root, dir string, names map[string]bool) (Extras, error) {
 	var x Extras
+	aux := auxIn(root, dir)
 	for _, at := range []string{"", Payload + "/", Aux + "/"} {
-		err := root.ReadDir(join(dir, at), func(e beneath.Entry) error {
+		err := root.ReadDir(OnDisk(root, dir, at), func(e beneath.Entry) error {
 			name := at + e.Name
-			own := at == "" && (name == ManifestFile || name == MarkerFile || e.Type.IsDir() && (name == Payload || name == Aux))
+			own := at == "" && (name == ManifestFile || name == MarkerFile || e.Type.IsDir() && (name == Payload || name == aux))
 			if !own && !names[name] {
 				x.add(name, IsTemporary(e.Name))
 			}

@@ -27,11 +27,11 @@ func WriteManifest(root *beneath.Root, m *pb.TransferManifest) (Written, error) 
 		return Written{}, invalid(name, "%w", err)
 	}
 	for file, size := range listed(m) {
-		if err := flush(root, dir+"/"+file, size); err != nil {
+		if err := flush(root, OnDisk(root, dir, file), size); err != nil {
 			return Written{}, err
 		}
 	}
-	durable, err := syncDirs(root, dir+"/"+Payload, dir+"/"+Aux, dir)
+	durable, err := syncDirs(root, dir+"/"+Payload, dir+"/"+auxIn(root, dir), dir)
 	if err != nil {
 		return Written{}, err
 	}
