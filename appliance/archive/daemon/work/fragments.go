@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -153,7 +152,7 @@ func (s *staging) fragments(ctx context.Context, metainfo []byte) error {
 	if err != nil || len(e.list) == 0 {
 		return err
 	}
-	name := path.Join(s.dir, layout.Fragments)
+	name := layout.OnDisk(s.root, s.dir, layout.Fragments)
 	if err := s.root.Unlink(name); err != nil && !isNotFound(err) { // of an earlier process
 		return err
 	}

@@ -63,7 +63,7 @@ func (m *build) payloadBack(ctx context.Context, incomplete error) (*layout.Rece
 	}
 	dir := path.Join(layout.Jobs, params.GetJobDir())
 	for _, a := range got.Manifest.GetArtifacts() {
-		if st, there, err := found(m.from, path.Join(dir, a.GetPayload())); err != nil || !there || uint64(st.Size) != a.GetBytes() {
+		if st, there, err := found(m.from, layout.OnDisk(m.from, dir, a.GetPayload())); err != nil || !there || uint64(st.Size) != a.GetBytes() {
 			return nil, incomplete
 		}
 	}

@@ -352,7 +352,7 @@ func (s *staging) artifacts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, err := layout.WriteAtomic(s.root, path.Join(s.dir, layout.Metainfo), metainfo)
+	w, err := layout.WriteAtomic(s.root, layout.OnDisk(s.root, s.dir, layout.Metainfo), metainfo)
 	if err != nil {
 		return err
 	}

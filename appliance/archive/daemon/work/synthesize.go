@@ -119,7 +119,7 @@ func (m *build) synthesize(ctx context.Context, f *target) error {
 }
 
 func (m *build) openFragments() (*beneath.File, error) {
-	return m.from.Open(path.Join(m.jobDir, layout.Fragments))
+	return m.from.Open(layout.OnDisk(m.from, m.jobDir, layout.Fragments))
 }
 
 func (m *build) pour(f *target, to *beneath.File) error {

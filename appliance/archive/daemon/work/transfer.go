@@ -121,7 +121,7 @@ func (s *share) Carry(ctx context.Context, d *Delivery) (string, error) {
 		if ctx.Err() != nil {
 			return "", context.Cause(ctx)
 		}
-		if err := s.bring(ctx, dir, i, path.Join(at, f.Name)); err != nil {
+		if err := s.bring(ctx, dir, i, layout.OnDisk(s.from, at, f.Name)); err != nil {
 			return "", err
 		}
 	}

@@ -361,7 +361,7 @@ func readMetainfo(r *beneath.Root, dir string, m *pb.TransferManifest) ([]byte, 
 		if a.GetKind() != pb.ArtifactKind_ARTIFACT_KIND_METAINFO {
 			continue
 		}
-		name := path.Join(layout.Jobs, dir, a.GetPayload())
+		name := layout.OnDisk(r, path.Join(layout.Jobs, dir), a.GetPayload())
 		data, err := r.ReadFile(name, torrent.MaxMetainfoBytes)
 		if err != nil {
 			return nil, nil, err
