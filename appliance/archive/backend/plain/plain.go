@@ -131,18 +131,16 @@ func New(o Options) (*Backend, error) {
 	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}}}, nil
 }
 
-// Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened.
+// Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened; the description
+// holds all the same.
 func (b *Backend) Describe(context.Context) (backend.Description, error) {
-	if err := b.verifyRoots(); err != nil {
-		return backend.Description{}, err
-	}
 	return backend.Description{
 		Kind:             "directory",
 		Version:          "1",
 		Capabilities:     []string{"backend.export_metainfo", "content.v2", "verify.pieces"},
 		MaxFiles:         torrent.MaxFiles,
 		SparseUnselected: true,
-	}, nil
+	}, b.verifyRoots()
 }
 
 func (b *Backend) verifyRoots() error {
