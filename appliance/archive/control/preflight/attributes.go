@@ -73,17 +73,32 @@ func (f *File) closedTo(p *pb.Publishing) bool {
 	return f.Kind == kindDirectory && o.known && p.GetKeepsModes() && !p.GetSetsOwner() && o.uid != p.GetUid() && o.mode&write == 0
 }
 
+// fatEpoch is a day after 1980 began, in Unix microseconds. FAT and exFAT hold no earlier date, and count in local time.
+const fatEpoch = (315_532_800 + 24*60*60) * 1e6
+
+// timesDiffer compares two mtimes in microseconds. The target's own shows how coarse its file system may be.
+func timesDiffer(source, target int64, keepsModes bool) bool {
+	if source == 0 || target == 0 || !keepsModes && source < fatEpoch && target < fatEpoch {
+		return false
+	}
+	step := time.Microsecond
+	switch {
+	case !keepsModes:
+		step = 2 * time.Second // FAT
+	case target%2e6 == 0 && source%1e6 != 0 && source > target:
+		step = 2 * time.Second // FAT below a layer that keeps modes; between whole seconds, an edit is likelier
+	case target%1e6 == 0:
+		step = time.Second
+	case target%1e4 == 0:
+		step = 10 * time.Millisecond // exFAT
+	}
+	return max(source-target, target-source) >= step.Microseconds()
+}
+
 // attributesDiffer reports whether t lacks a mode, owner or time of s that the target can keep.
 func (f *Facts) attributesDiffer(s, t *File) bool {
 	p := f.contentRoot().GetPublishing()
-	step := time.Microsecond
-	switch {
-	case !p.GetKeepsModes():
-		step = 2 * time.Second // FAT
-	case t.Mtime%1e6 == 0:
-		step = time.Second
-	}
-	if s.Mtime != 0 && t.Mtime != 0 && max(s.Mtime-t.Mtime, t.Mtime-s.Mtime) >= step.Microseconds() {
+	if timesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) {
 		return true
 	}
 	want, setting := f.published(s)
