@@ -128,7 +128,7 @@ func (o *outbox) path(name string) (string, error) {
 		return layout.ProbeName(o.routeID), nil
 	case o.dir == "":
 	case name == layout.MarkerFile, name == layout.ManifestFile, (dir == layout.Payload || dir == layout.Aux) && !strings.Contains(base, "/"):
-		return layout.OnDisk(o.root, o.dir, name), nil // the root refuses "..", and follows no link
+		return o.dir + "/" + name, nil // the root refuses "..", and follows no link
 	}
 	return "", backend.Fail("PERMISSION_DENIED", "no file of that name is served")
 }
@@ -187,6 +187,9 @@ func (s *sender) answer(r request) error {
 	name, err := s.path(r.name)
 	if err != nil {
 		return err
+	}
+	if s.dir != "" {
+		name = layout.OnDisk(s.root, s.dir, r.name)
 	}
 	f, err := s.root.Open(name)
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/appliance/kit/clock"
 	"signalbox/transport/rsync"
@@ -322,5 +323,29 @@ func TestInteropRsyncTrustsOnlyWhatIsKnown(t *testing.T) {
 	}
 	if sent, missing := r.Sent.Load()-cut, 5*mib-had[1]; sent > missing+128<<10 {
 		t.Errorf("after the cut %d bytes were sent for %d that were missing", sent, missing)
+	}
+}
+
+func TestInteropRsyncBringsArtifactsUnderEitherName(t *testing.T) {
+	for _, aux := range []string{layout.Aux, layout.AuxOnWindows} {
+		t.Run(aux, func(t *testing.T) {
+			r := newRig(t)
+			r.put(aux+"/metainfo", []byte("torrent"))
+			disk := t.TempDir()
+			beneathtest.NewUSB(t, beneathtest.NTFS).Plug(disk)
+			root := testkit.Must(beneath.Open(disk, beneath.Options{}))
+			defer root.Close()
+			dir := testkit.Must(arrival.Open(t.Context(), arrival.Options{Root: root, Dir: "job", Progress: func(int, int64, int64) {},
+				Files: []arrival.File{{Name: layout.Metainfo, Bytes: 7, Data: 7}}}))
+			defer dir.Close()
+			c := rsync.New(filepath.Join(r.home, "ssh"), []rsync.Key{r.key})
+			defer c.Close()
+			_, err := c.Carry(t.Context(), &work.Delivery{JobDir: "j", Begin: func(work.ReadFunc) (*arrival.Dir, error) { return dir, nil },
+				Route: &pb.Route{Source: &pb.RouteEndpoint{Endpoint: &pb.RouteEndpoint_Rsync{Rsync: r.Login}}}})
+			testkit.NoError(t, err)
+			if got, err := root.ReadFile(layout.OnDisk(root, "job", layout.Metainfo), 7); string(got) != "torrent" || !dir.Whole(0) {
+				t.Errorf("got %q, %v", got, err)
+			}
+		})
 	}
 }
