@@ -21,5 +21,5 @@ const (
 	AlertPurgeWaits        AlertKind = "purge_waits"         // the retention is over and the purge cannot begin
 	AlertLastCopy          AlertKind = "last_copy"           // the target's copy is absent or changed: the trash may hold the last one
 	AlertTorrentClient     AlertKind = "torrent_client"      // the daemon cannot use its torrent client
-	AlertContentRoot       AlertKind = "content_root"        // a content root of a torrent client's daemon is not mounted
+	AlertContentRoot       AlertKind = "content_root"        // a root of the daemon is not mounted
 )

@@ -80,7 +80,20 @@ func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool) (was beneat
 	if err != nil {
 		return was, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
 	}
-	return was, nil
+	return was, acceptVolume(c, opened{r, dir})
+}
+
+// acceptVolume has a running daemon take the root although it is not on the volume that it was on.
+func acceptVolume(c *daemonconfig.Config, o opened) error {
+	known, err := readKnown(c.DataDir)
+	if err != nil {
+		return err
+	}
+	if err := known.checkVolume(o); !errors.Is(err, errOtherVolume) {
+		return err
+	}
+	known.volumes[o.ID] = knownVolume{Device: known.volumes[o.ID].Device}
+	return known.write(c.DataDir)
 }
 
 // acceptUnmarked takes the present fingerprint of a read-only root.

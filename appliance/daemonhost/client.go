@@ -14,7 +14,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/client"
-	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/filemode"
@@ -101,7 +100,7 @@ func (h *Host) openClient() (*content, error) {
 	}
 	h.driver = d
 	o := clientOptions(&c.Backend, d, h.roots.list)
-	o.Cache, o.Clock, o.Verify = daemon.HashCache(h.db), cmp.Or(h.o.QuietWith, h.o.Clock), verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}
+	o.Cache, o.Clock, o.Verify = h.hashCache(), cmp.Or(h.o.QuietWith, h.o.Clock), verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}
 	b, err := client.New(o)
 	if err != nil {
 		return nil, fmt.Errorf("backend: %w", err)

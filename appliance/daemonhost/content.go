@@ -25,7 +25,7 @@ type content struct {
 }
 
 func (h *Host) openContent(ctx context.Context) (*content, error) {
-	for _, r := range h.roots.list {
+	for _, r := range h.roots.mounted() {
 		if r.Kind != daemonconfig.Content {
 			continue
 		}
@@ -41,16 +41,17 @@ func (h *Host) openContent(ctx context.Context) (*content, error) {
 		return nil, err
 	}
 	about, err := b.Describe(ctx)
-	if err != nil {
+	if err != nil && h.roots.absent == nil {
 		return nil, fmt.Errorf("backend: %w", err)
 	}
-	return &content{Backend: b, inventory: &reportingBackend{Backend: b, tell: h.refused}, capabilities: about.Capabilities, refused: b.Refused}, nil
+	return &content{Backend: b, inventory: &reportingBackend{Backend: b, roots: h.roots, tell: h.refused}, capabilities: about.Capabilities, refused: b.Refused}, nil
 }
 
 // reportingBackend is the plain backend as inventory. It reports what a scan refuses once, and again if that was mended and
 // came back.
 type reportingBackend struct {
 	*plain.Backend
+	roots *roots
 	tell  func(error)
 	mu    sync.Mutex
 	known map[string]bool
@@ -58,11 +59,19 @@ type reportingBackend struct {
 
 // ListResources lists, and tells what was refused.
 func (b *reportingBackend) ListResources(ctx context.Context) (*backend.Listing, error) {
+	defer b.roots.pin()()
 	list, err := b.Backend.ListResources(ctx)
-	if err == nil {
-		b.look()
+	if err != nil {
+		return nil, err
 	}
-	return list, err
+	// What could not be read because its disk was pulled meanwhile must not be reported as gone.
+	for _, id := range b.roots.ContentRoots() {
+		if _, err := b.roots.Root(id); err != nil {
+			return nil, err
+		}
+	}
+	b.look()
+	return list, nil
 }
 
 func (b *reportingBackend) look() {

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/daemon/scrub"
@@ -60,19 +61,24 @@ type Options struct {
 
 // Host is one daemon. Close frees what is open and may be called more than once.
 type Host struct {
-	o       Options
-	log     zerolog.Logger
-	db      *store.DB
-	roots   *roots
-	others  []*beneath.Root
-	engine  *daemon.Daemon
-	content *content
-	scrubs  *scrub.Scrubber
-	driver  driver // nil without a torrent client
-	rsync   *rsync.Client
-	status  *statusServer
-	streams *streams
-	fatal   chan error
+	o      Options
+	log    zerolog.Logger
+	db     *store.DB
+	rsync  *rsync.Client
+	status *statusServer
+	fatal  chan error
+
+	diskDoubt chan struct{} // has the disks checked now
+
+	// What follows is built anew when a disk is back. The status socket reads it under rebuilding.
+	rebuilding sync.RWMutex
+	roots      *roots
+	others     []*beneath.Root
+	engine     *daemon.Daemon
+	content    *content
+	scrubs     *scrub.Scrubber
+	driver     driver // nil without a torrent client
+	streams    *streams
 }
 
 // New opens the database and the roots and builds the daemon; nothing runs yet and control is not called.
@@ -80,7 +86,7 @@ func New(ctx context.Context, o Options) (*Host, error) {
 	if o.Clock == nil {
 		o.Clock = clock.System()
 	}
-	h := &Host{o: o, log: o.Log, rsync: newRsync(o.Config), fatal: make(chan error, 1)}
+	h := &Host{o: o, log: o.Log, rsync: newRsync(o.Config), fatal: make(chan error, 1), diskDoubt: make(chan struct{}, 1)}
 	if err := h.open(ctx); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
@@ -101,9 +107,16 @@ func (h *Host) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open database: %w", err)
 	}
-	if h.roots, err = openRoots(c, h.o.Files); err != nil {
+	return h.build(ctx, false)
+}
+
+// build opens the roots and makes all that works on them. again says that a disk is back.
+func (h *Host) build(ctx context.Context, again bool) (err error) {
+	c := h.o.Config
+	if h.roots, err = openRoots(c, h.o.Files, again); err != nil {
 		return err
 	}
+	defer h.roots.pin()()
 	if h.content, err = h.openContent(ctx); err != nil {
 		return err
 	}
@@ -121,18 +134,23 @@ func (h *Host) open(ctx context.Context) error {
 			return err
 		}
 	}
-	if h.streams, err = h.newStreams(id); err != nil {
+	if h.streams, err = h.newStreams(uuid.MustParse(c.ClientID)); err != nil {
 		return err
 	}
 	h.scrubs = h.scrubber(h.content.Backend)
 	list, shares := h.roots.engineRoots()
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
-		Store: h.db, Dialer: dialer, Steps: h.worker(h.content.Backend, publish), Inventory: h.content.inventory, Scrubs: h.scrubs, Roots: list,
-		Routes:  h.routeKinds(list, shares),
+		Store: h.db, Dialer: dialer, Steps: diskSteps{h.worker(h.content.Backend, publish), h}, Inventory: h.content.inventory, Scrubs: h.scrubs, Roots: list,
+		Routes: h.routeKinds(list, shares), Devices: h.roots.devices,
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
+	if err == nil && (again || h.roots.absent != nil) {
+		h.engine.ReportDisks(h.roots.absent)
+	}
 	return err
 }
+
+func (h *Host) hashCache() hashcache.Cache { return h.roots.devices.Cache(daemon.HashCache(h.db)) }
 
 func newDialer(c *daemonconfig.Config) (*archiveclient.Dialer, error) {
 	return archiveclient.New(archiveclient.Options{URL: c.Control, AllowPlain: c.AllowPlain, TokenFile: c.TokenFile, CAFile: c.TLS.CAFile,
@@ -160,7 +178,7 @@ func (h *Host) backend() (*plain.Backend, error) {
 	if depth == 0 {
 		depth = -1 // only the root itself
 	}
-	o := plain.Options{Cache: daemon.HashCache(h.db), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
+	o := plain.Options{Cache: h.hashCache(), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
@@ -175,9 +193,10 @@ func (h *Host) backend() (*plain.Backend, error) {
 			continue
 		}
 		dir, err := beneath.Open(d.path, beneath.Options{})
-		if err != nil {
+		if err != nil && h.roots.absent == nil { // or else it may be on the disk that is away
 			return nil, fmt.Errorf("%s (%s): %w", d.key, d.path, err)
 		}
+		dir = orAbsent(d.path, dir, err)
 		h.others = append(h.others, dir)
 		*d.to = dir
 	}
@@ -192,7 +211,7 @@ func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	if rate == 0 {
 		rate = c.Work.ReadRate.Bytes()
 	}
-	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: daemon.HashCache(h.db),
+	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: h.hashCache(),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
 		FileMode: o.FileMode, DirMode: o.DirMode, Group: o.Group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
 		Committed: h.scrubs.Committed, Readings: h.scrubs})
@@ -228,11 +247,16 @@ func groupID(group string) (int, error) {
 // capabilities adds what the roots can do, as measured, to what the backend brings. Nothing is announced that is not there.
 func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error) {
 	sparse := true
-	var hard, clone bool
+	var hard, clone, splitPool bool
 	earlier, measured := readMeasurements(h.o.Config.DataDir), measurements{}
 	for _, r := range h.roots.list {
 		r.dir.Recall(earlier[r.Path])
 		m, err := r.dir.Probe(ctx)
+		if r.dir.IsAbsent() { // what its disk could do still holds for the jobs that wait for it
+			if m, err = earlier[r.Path], nil; m == nil {
+				continue
+			}
+		}
 		if beneath.CodeOf(err) == beneath.NoSpace {
 			h.log.Warn().Err(err).Str("root", r.ID).Msg("root is full: it cannot be used until some space is free")
 			continue
@@ -247,6 +271,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 		sparse = sparse && m.Profile.GetSupportsSparse()
 		hard = hard || m.Profile.GetSupportsHardlink()
 		clone = clone || m.Profile.GetSupportsReflink()
+		splitPool = splitPool || r.Kind == daemonconfig.Content && r.dir.SplitsRenames()
 		measured[r.Path] = m
 	}
 	if err := measured.save(h.o.Config.DataDir); err != nil {
@@ -254,8 +279,8 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 	}
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone, archive.CapRepairInPlace: true,
 		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
-		archive.CapTrace: true, archive.CapAccept: true,
-		archive.CapUnhashed: true, archive.CapBackendProblem: h.o.Config.Backend.IsClient(), archive.CapRootProblem: h.o.Config.Backend.IsClient(),
+		archive.CapTrace: true, archive.CapSplitPool: splitPool, archive.CapAccept: true,
+		archive.CapUnhashed: true, archive.CapBackendProblem: true, archive.CapRootProblem: true,
 		archive.CapLimitAction: true, archive.CapReadState: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
 		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",
 		archive.CapGroups: true, archive.CapTorrentDetails: true, archive.CapExtendSelection: true, archive.CapDisks: true, archive.CapUndoRefresh: true,
@@ -281,8 +306,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var err error
-	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.engine, h.o.Config.Control, h.content.refused,
-		h.roots); err != nil {
+	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus); err != nil {
 		return err
 	}
 	defer h.status.close()
@@ -306,23 +330,62 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	if ready != nil {
 		ready()
 	}
-	err = h.engine.Run(ctx)
-	h.streams.close()
+	err = h.runEngines(ctx)
 	if cause := context.Cause(ctx); err == nil && cause != nil && !errors.Is(cause, context.Canceled) {
 		err = cause
 	}
 	return err
 }
 
-// Close frees everything. It must not be called while Run runs.
-func (h *Host) Close() error {
-	var err error
-	if h.streams != nil {
-		h.streams.close()
+// runEngines runs the engine, and a new one each time that a disk is back.
+func (h *Host) runEngines(ctx context.Context) error {
+	for {
+		back, err := h.runEngine(ctx)
+		if err != nil || !back || ctx.Err() != nil {
+			return err
+		}
+		h.log.Info().Msg("a disk is back")
+		h.rebuilding.Lock()
+		h.dismantle()
+		err = h.build(context.WithoutCancel(ctx), true)
+		h.rebuilding.Unlock()
+		if err != nil {
+			return err
+		}
 	}
+}
+
+func (h *Host) runEngine(ctx context.Context) (diskBack bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		diskBack = h.watchDisks(ctx)
+		cancel()
+	})
+	err = h.engine.Run(ctx)
+	cancel()
+	watcher.Wait()
+	h.streams.close()
+	return diskBack, err
+}
+
+// Close frees everything. It must not be called while Run runs.
+func (h *Host) Close() (err error) {
+	h.rebuilding.Lock()
+	defer h.rebuilding.Unlock()
+	h.dismantle()
 	if h.db != nil {
 		err = h.db.Close()
 		h.db = nil
+	}
+	h.rsync.Close()
+	return err
+}
+
+// dismantle frees what build has made.
+func (h *Host) dismantle() {
+	if h.streams != nil {
+		h.streams.close()
 	}
 	if h.roots != nil {
 		h.roots.close()
@@ -336,8 +399,6 @@ func (h *Host) Close() error {
 		_ = r.Close()
 	}
 	h.others = nil
-	h.rsync.Close()
-	return err
 }
 
 // refused logs a torrent file that the backend does not use.

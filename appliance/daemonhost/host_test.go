@@ -56,11 +56,16 @@ func mkdir(t *testing.T, dir string) {
 	}
 }
 
+// open also fails for a daemon that starts without one of its roots.
 func open(t *testing.T, c *daemonconfig.Config, log *bytes.Buffer) (*Host, error) {
 	t.Helper()
 	h, err := New(t.Context(), Options{Config: c, Version: "test", Log: zerolog.New(log), Dialer: silence{}})
 	if err == nil {
 		t.Cleanup(func() { _ = h.Close() })
+	}
+	if err == nil && h.roots.absent != nil {
+		absent := h.roots.absent
+		return nil, errors.Join(absent, h.Close())
 	}
 	return h, err
 }
@@ -97,9 +102,6 @@ func TestRootsLieApart(t *testing.T) {
 			t.Cleanup(func() { _ = unix.Unmount(c.Roots[1].Path, unix.MNT_DETACH) })
 		}, "belongs to root"},
 		{"missing root", func(t *testing.T, c *daemonconfig.Config) { c.Roots[1].Path += "/not/there" }, "root receive: there is no directory"},
-		{"missing share", func(t *testing.T, c *daemonconfig.Config) {
-			c.Shared = []daemonconfig.Share{{Marker: "other", Path: filepath.Join(c.DataDir, "gone")}}
-		}, "shared other: there is no directory"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := machine(t)
@@ -139,6 +141,18 @@ func TestEmptyMountPoint(t *testing.T) {
 	}
 	if entries, _ := os.ReadDir(m.Roots[1].Path); len(entries) > 0 {
 		t.Errorf("it wrote %v", entries)
+	}
+}
+
+// A shared outbox may be on a disk in a drawer.
+func TestMissingShareStopsNoDaemon(t *testing.T) {
+	m := machine(t)
+	m.Shared = []daemonconfig.Share{{Marker: "other", Path: filepath.Join(m.DataDir, "gone")}}
+	if _, err := open(t, m, &bytes.Buffer{}); err != nil {
+		t.Error(err)
+	}
+	if !slices.ContainsFunc(Inspect(t.Context(), m, false), func(f Finding) bool { return !f.OK && f.Subject == "shared other" }) {
+		t.Error("the check does not name it")
 	}
 }
 

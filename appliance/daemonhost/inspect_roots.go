@@ -35,7 +35,7 @@ func inspectRoots(ctx context.Context, c *daemonconfig.Config, known *knownRoots
 			writable[r.Kind] = append(writable[r.Kind], opened{r, dir})
 		}
 		if f.OK && r.Kind == daemonconfig.Content {
-			out = append(out, inspectContentRoot(c, opened{r, dir}, !f.Warning)...)
+			out = append(out, inspectContentRoot(ctx, c, opened{r, dir}, !f.Warning)...)
 		}
 	}
 	if !sound {
@@ -74,7 +74,13 @@ func inspectRoot(ctx context.Context, c *daemonconfig.Config, o opened, known *k
 	if err != nil {
 		return "", false, err
 	}
+	if !m.Profile.GetSupportsHardlink() && !m.Profile.GetSupportsNoreplaceRename() && !o.dir.ChecksRenames() {
+		return "", false, fmt.Errorf("%s: %w", o.Path, beneath.ErrNoSafeRename)
+	}
 	text = fmt.Sprintf("%s: %s free, %s", o.Path, human.Size(free), abilities(m.Profile))
+	if !m.Symlinks {
+		text += "; has no symbolic links"
+	}
 	if !m.KeepsModes {
 		text += "; keeps no modes"
 	}
@@ -82,12 +88,18 @@ func inspectRoot(ctx context.Context, c *daemonconfig.Config, o opened, known *k
 }
 
 // inspectContentRoot warns of what works, but at a price.
-func inspectContentRoot(c *daemonconfig.Config, o opened, writable bool) (out []Finding) {
+func inspectContentRoot(ctx context.Context, c *daemonconfig.Config, o opened, writable bool) (out []Finding) {
+	var can *pb.FilesystemProfile
+	if m, err := o.dir.Probe(ctx); err == nil {
+		can = m.Profile
+	}
 	for _, w := range []struct {
 		applies bool
 		text    string
 	}{
-		{o.dir.NumbersNames(), "this FUSE mount hides which names are hard links of one file, so each is copied by itself; mount it with use_ino"},
+		{writable && !can.GetSupportsHardlink() && !can.GetSupportsNoreplaceRename(), "this driver cannot rename without replacing, so the " +
+			"daemon checks each name just before; let no other program write where a job does, or use the kernel's driver"},
+		{o.dir.NumbersNames() && (!writable || can.GetSupportsHardlink()), "this FUSE mount hides which names are hard links of one file, so each is copied by itself; mount it with use_ino"},
 		{writable && o.dir.SplitsRenames(), "this mergerfs pool refuses renames between its disks, so jobs and the trash need copies; mount it with " +
 			"ignorepponrename=true"},
 		{o.Disk == "" && o.dir.Remote(), "its disks may belong to another machine, so its copies stay unproven; name the disks of both " +
@@ -119,6 +131,12 @@ func abilities(p *pb.FilesystemProfile) string {
 	}
 	if !p.GetCaseSensitive() {
 		text += "; folds case"
+	}
+	if p.GetWindowsNames() {
+		text += "; takes only names that Windows allows"
+	}
+	if most := p.GetMaxFileBytes(); most > 0 && most < 1<<32 {
+		text += "; takes only files below 4 GiB"
 	}
 	return text
 }

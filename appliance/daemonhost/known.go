@@ -20,6 +20,7 @@ import (
 const (
 	rootsFile    = "roots.json"
 	unmarkedFile = "roots-unmarked.json"
+	volumesFile  = "roots-volumes.json"
 )
 
 // knownRoots are the roots that this daemon has used. One of them that lacks its owner file is most likely an empty mount point.
@@ -27,11 +28,13 @@ type knownRoots struct {
 	ids []string
 	// unmarked are the fingerprints of the roots that were read-only and so got no owner file, by ID.
 	unmarked map[string]string
+	// volumes are the disks of the roots, by ID.
+	volumes map[string]knownVolume
 }
 
 func readKnown(dataDir string) (*knownRoots, error) {
-	k := &knownRoots{}
-	for name, into := range map[string]any{rootsFile: &k.ids, unmarkedFile: &k.unmarked} {
+	k := &knownRoots{volumes: map[string]knownVolume{}}
+	for name, into := range map[string]any{rootsFile: &k.ids, unmarkedFile: &k.unmarked, volumesFile: &k.volumes} {
 		text, err := os.ReadFile(filepath.Join(dataDir, name))
 		if err == nil {
 			err = json.Unmarshal(text, into)
@@ -57,6 +60,9 @@ func (k *knownRoots) write(dataDir string) error {
 			return err
 		}
 	}
+	if err := store(volumesFile, k.volumes); err != nil {
+		return err
+	}
 	return store(rootsFile, k.ids)
 }
 
@@ -76,6 +82,33 @@ func (k *knownRoots) claim(c *daemonconfig.Config, o opened) error {
 	}
 	if err == nil {
 		k.note(o.ID)
+	}
+	return err
+}
+
+// reopen opens a root that this daemon has used, if it is there. With sameVolume it refuses a copy of the root on another disk.
+func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook beneath.Hook, sameVolume bool) (*beneath.Root, error) {
+	dir, err := openRoot(r, hook)
+	if err != nil {
+		return nil, err
+	}
+	err = k.claim(c, opened{r, dir})
+	if err == nil && sameVolume {
+		err = k.checkVolume(opened{r, dir})
+	}
+	if err != nil {
+		_ = dir.Close()
+		return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, remedy(r, err))
+	}
+	return dir, nil
+}
+
+var errOtherVolume = errors.New("it is another disk than before, with a copy of the owner file; if it replaces that disk, run `signalbox daemon accept` for this root")
+
+func (k *knownRoots) checkVolume(o opened) error {
+	volume, err := o.dir.Volume()
+	if was := k.volumes[o.ID].Volume; err == nil && was != "" && was != volume {
+		return errOtherVolume
 	}
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"syscall"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -14,11 +16,14 @@ import (
 	"signalbox/appliance/daemonconfig"
 )
 
-// roots are the open directories of one daemon. They stay what they were when they were opened; a file system that is
-// mounted anew is taken up by the next start. Shares are not so.
+// roots are the directories of one daemon. They stay what they were when they were opened, but hold nothing open while they are idle.
+// A disk that is mounted anew is taken up by the next roots; see watchDisks. Shares are not so.
 type roots struct {
-	list   []opened
-	shares map[string]*share
+	list    []opened
+	shares  map[string]*share
+	devices daemon.Devices
+	absent  error    // why a root was away when they were opened
+	gone    sync.Map // the IDs of those that were ever found away
 }
 
 type opened struct {
@@ -32,8 +37,8 @@ var kinds = map[daemonconfig.RootKind]pb.RootKind{
 	daemonconfig.Outbox:  pb.RootKind_ROOT_KIND_OUTBOX,
 }
 
-// openRoots opens and claims every root.
-func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r *roots, err error) {
+// openRoots opens and claims every root. One that was used before may be away. With sameVolumes, so is one on another disk.
+func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sameVolumes bool) (r *roots, err error) {
 	r = &roots{shares: map[string]*share{}}
 	defer func() {
 		if err != nil {
@@ -45,26 +50,78 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook) (r 
 		return r, err
 	}
 	for _, root := range c.Roots {
-		dir, err := openRoot(root, hookOf(files, root.ID))
+		if slices.Contains(known.ids, root.ID) {
+			err = r.addKnown(c, known, root, hookOf(files, root.ID), sameVolumes)
+		} else {
+			err = r.addNew(c, known, root, hookOf(files, root.ID))
+		}
 		if err != nil {
 			return r, err
 		}
-		r.list = append(r.list, opened{root, dir})
-		if err := apart(r.list); err != nil {
-			return r, err
-		}
-		if err := known.claim(c, opened{root, dir}); err != nil {
-			return r, fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(root, err))
-		}
+	}
+	if err := r.releaseWhenIdle(known); err != nil {
+		return r, err
 	}
 	for _, s := range c.Shared {
 		dir, err := openDir(fmt.Sprintf("shared %s", s.Marker), s.Path, hookOf(files, s.Marker))
-		if err != nil {
-			return r, err
-		}
-		r.shares[s.Marker] = &share{Share: s, machine: c.Name, hook: hookOf(files, s.Marker), dirs: []*beneath.Root{dir}}
+		r.shares[s.Marker] = &share{Share: s, machine: c.Name, hook: hookOf(files, s.Marker), dirs: []*beneath.Root{orAbsent(s.Path, dir, err)}}
 	}
 	return r, known.write(c.DataDir)
+}
+
+func (r *roots) addNew(c *daemonconfig.Config, known *knownRoots, root daemonconfig.Root, hook beneath.Hook) error {
+	dir, err := openRoot(root, hook)
+	if err != nil {
+		return err
+	}
+	r.list = append(r.list, opened{root, dir})
+	if err := apart(r.mounted()); err != nil {
+		return err
+	}
+	if err := known.claim(c, opened{root, dir}); err != nil {
+		return fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(root, err))
+	}
+	return nil
+}
+
+func (r *roots) addKnown(c *daemonconfig.Config, known *knownRoots, root daemonconfig.Root, hook beneath.Hook, sameVolume bool) error {
+	dir, err := known.reopen(c, root, hook, sameVolume)
+	if err != nil {
+		r.list = append(r.list, opened{root, beneath.Absent(root.Path, err)})
+		r.absent = cmp.Or(r.absent, err)
+		return nil
+	}
+	r.list = append(r.list, opened{root, dir})
+	return apart(r.mounted())
+}
+
+// mounted are the roots that were there when they were opened.
+func (r *roots) mounted() []opened {
+	return slices.DeleteFunc(slices.Clone(r.list), func(o opened) bool { return o.dir.IsAbsent() })
+}
+
+// releaseWhenIdle notes which disk each root is on, and lets go of it.
+func (r *roots) releaseWhenIdle(known *knownRoots) error {
+	var list []mountedRoot
+	for _, o := range r.mounted() {
+		volume, err := o.dir.ReleaseWhenIdle()
+		if err != nil {
+			return fmt.Errorf("root %s (%s): %w", o.ID, o.Path, err)
+		}
+		device, _ := o.dir.Identity()
+		list = append(list, mountedRoot{id: o.ID, volume: volume, device: device, numbersNames: o.dir.NumbersNames()})
+	}
+	r.devices = known.numberDevices(list)
+	return nil
+}
+
+// orAbsent makes a directory that is no root hold nothing open while it is idle, or stands in for one that could not be opened.
+func orAbsent(path string, dir *beneath.Root, err error) *beneath.Root {
+	if err != nil {
+		return beneath.Absent(path, err)
+	}
+	_, _ = dir.ReleaseWhenIdle() // one with an owner file that cannot be read stays open, and its use reports that
+	return dir
 }
 
 // remedy adds what to do about a root of another daemon, or of none.

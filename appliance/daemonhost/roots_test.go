@@ -94,6 +94,27 @@ func TestCheckRunsAJob(t *testing.T) {
 	}
 }
 
+func TestCheckOnUSBDisks(t *testing.T) {
+	says := map[string][]string{
+		"exFAT": {"folds case", "keeps no modes", "has no symbolic links", "cannot rename without replacing"},
+		"NTFS":  {"names that Windows allows", "hard links"},
+		"FAT":   {"names that Windows allows", "below 4 GiB"},
+	}
+	for _, format := range beneathtest.Formats {
+		t.Run(format.Name, func(t *testing.T) {
+			t.Parallel()
+			m := machine(t)
+			beneathtest.NewUSB(t, format).Plug(m.Roots[0].Path)
+			nest(t, m)
+			wantFindings(t, m, true, append(says[format.Name], "true test job")...)
+			if got := findings(t, m); strings.Contains(got, "use_ino") || strings.Contains(got, "another machine") {
+				t.Errorf("advice for another kind of mount:\n%s", got)
+			}
+			must(t, start(t, m))
+		})
+	}
+}
+
 func TestReadOnlySource(t *testing.T) {
 	m := machine(t)
 	dir := m.Roots[0].Path

@@ -37,7 +37,7 @@ func (s *share) open() (*beneath.Root, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dirs = append(s.dirs, dir)
+	s.dirs = append(s.dirs, orAbsent(s.Path, dir, nil))
 	return dir, nil
 }
 

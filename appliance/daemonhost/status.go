@@ -50,6 +50,8 @@ type Status struct {
 	OldVersions []Leftover `json:"old_versions"`
 	// Refused tells which torrent files the backend does not use, and why; at most 100.
 	Refused []string `json:"refused"`
+	// Disks tells which disks are away, and which can be unplugged.
+	Disks []DiskStatus `json:"disks"`
 }
 
 // JobStatus is one job of a daemon.
@@ -181,13 +183,42 @@ func statusOf(s daemon.Status, control string, refused []error) Status {
 	return out
 }
 
+// readStatus asks the engine and looks at the roots.
+func (h *Host) readStatus(ctx context.Context) (Status, error) {
+	h.rebuilding.RLock()
+	defer h.rebuilding.RUnlock()
+	if h.roots == nil {
+		return Status{}, ErrNotRunning
+	}
+	ofEngine := func() (Status, error) {
+		s, err := h.engine.Status(ctx)
+		return statusOf(s, h.o.Config.Control, h.content.refused()), err
+	}
+	out, err := ofEngine()
+	if err != nil {
+		return out, err
+	}
+	at := out.owned()
+	out.Leftovers, out.ForgottenTrash, out.OldVersions = h.roots.leftovers(at), h.roots.forgottenTrash(out), h.roots.oldVersions()
+	// A job that began meanwhile is no leftover either.
+	after, err := ofEngine()
+	if err != nil {
+		return out, err
+	}
+	maps.Copy(at, after.owned())
+	out.ForgottenTrash = slices.DeleteFunc(out.ForgottenTrash, func(l Leftover) bool { return after.knowsTrash(l.job) })
+	out.Leftovers = slices.DeleteFunc(out.Leftovers, func(l Leftover) bool { return at[l.job] })
+	out.Disks, err = h.roots.disks(h.o.Config.DataDir, ofEngine) // last, for the listings above have used the disks
+	return out, err
+}
+
 type statusServer struct {
 	server *http.Server
 	path   string
 }
 
 // serveStatus listens on a socket that only the daemon's own user may use.
-func serveStatus(ctx context.Context, path string, d *daemon.Daemon, control string, refused func() []error, own *roots) (*statusServer, error) {
+func serveStatus(ctx context.Context, path string, read func(context.Context) (Status, error)) (*statusServer, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("status socket: %w", err)
 	}
@@ -200,18 +231,7 @@ func serveStatus(ctx context.Context, path string, d *daemon.Daemon, control str
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
-		s, err := d.Status(r.Context())
-		out := statusOf(s, control, refused())
-		if err == nil {
-			at := out.owned()
-			out.Leftovers, out.ForgottenTrash, out.OldVersions = own.leftovers(at), own.forgottenTrash(out), own.oldVersions()
-			// A job that began meanwhile is no leftover either.
-			s, err = d.Status(r.Context())
-			after := statusOf(s, control, nil)
-			maps.Copy(at, after.owned())
-			out.ForgottenTrash = slices.DeleteFunc(out.ForgottenTrash, func(l Leftover) bool { return after.knowsTrash(l.job) })
-			out.Leftovers = slices.DeleteFunc(out.Leftovers, func(l Leftover) bool { return at[l.job] })
-		}
+		out, err := read(r.Context())
 		if err != nil {
 			http.Error(w, "the daemon's database could not be read", http.StatusInternalServerError)
 			return

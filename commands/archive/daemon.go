@@ -133,6 +133,8 @@ func newDaemonStatusCommand(opts *cli.Options, load func() (*daemonconfig.Config
 		Long: `Show the running daemon's connection, jobs, routes and undelivered events, read from the socket in its data directory.
 Exit code 6 if it is not running.
 
+For each disk other than that of the data directory, it says whether the disk is away or can be unplugged, and flushes an idle one.
+
 Leftovers are listed too: directories of inactive jobs, directories moved to .archive-control/leftovers after the loss of a
 database, trash that the daemon has no record of, and old versions kept by refreshes. None of these is removed automatically.`,
 		Example: `  signalbox daemon status --config nas.toml
@@ -163,6 +165,9 @@ func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 			[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
 		if err != nil {
 			return err
+		}
+		for _, d := range s.Disks {
+			fmt.Fprintf(o.Stdio.Out, "\nThe disk of %s %s\n", d.Path, diskText(d))
 		}
 		if len(s.Jobs) > 0 {
 			rows := make([][]string, 0, len(s.Jobs))
@@ -225,6 +230,16 @@ func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 			"(JOB is the directory's name); if the job has ended, move the files back by hand")
 		return leftoverTable(o, "FORGOTTEN TRASH", s.ForgottenTrash)
 	})
+}
+
+func diskText(d daemonhost.DiskStatus) string {
+	switch d.State {
+	case daemonhost.DiskIdle:
+		return "can be unmounted and unplugged: no job is open, the daemon is not using it, and all is flushed."
+	case daemonhost.DiskAway:
+		return "is away: " + d.Why
+	}
+	return "cannot be unplugged yet: " + d.Why
 }
 
 func leftoverTable(o *cli.Options, title string, list []daemonhost.Leftover) error {

@@ -96,7 +96,7 @@ func systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// serviceUnit is a unit that restarts the daemon until its disks are mounted.
+// serviceUnit is a unit that requires no mounts: the daemon waits for its disks itself.
 func serviceUnit(program, config, scope string) string {
 	quote := func(path string) string { return strings.ReplaceAll(strconv.Quote(path), "%", "%%") }
 	return fmt.Sprintf(`# Written by signalbox daemon join.

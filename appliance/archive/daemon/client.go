@@ -61,12 +61,15 @@ func (s *session) reportClientBack() error {
 	return s.sendHeartbeat()
 }
 
-// backendProblem is what a heartbeat says of the torrent client, and whether a content root is to blame.
+// backendProblem is what a heartbeat says of the disks or the torrent client, and whether a root is to blame.
 func (s *session) backendProblem() (problem string, ofRoot bool) {
 	if !s.accepts(archive.CapBackendProblem) {
 		return "", false
 	}
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
+	if s.d.diskProblem != "" && s.accepts(archive.CapRootProblem) {
+		return s.d.diskProblem, true
+	}
 	return s.d.clientProblem, s.d.rootProblem && s.accepts(archive.CapRootProblem)
 }

@@ -47,6 +47,8 @@ type Options struct {
 	Scrubs Scrubs
 	// Roots are the configured directories, for STORAGE answers.
 	Roots []Root
+	// Devices translates the device numbers in journals.
+	Devices Devices
 	// Routes are the kinds of routes that this daemon has.
 	Routes map[pb.RouteKind]RouteKind
 	// Offer is what the daemon can take; nil means the defaults of archive 5.2.
@@ -96,6 +98,10 @@ type Daemon struct {
 
 	clientProblem string // why the torrent client cannot be used
 	rootProblem   bool   // that lies with a content root
+
+	diskProblem   string // see ReportDisks
+	disksReported bool
+	diskNews      chan struct{}
 }
 
 // New checks the options and reads the identity. Nothing runs yet.
@@ -124,7 +130,8 @@ func New(ctx context.Context, o Options) (*Daemon, error) {
 	}
 	d := &Daemon{o: o, hub: wake.New(), confirmed: map[uuid.UUID]*session{}, quiet: map[uuid.UUID]time.Duration{},
 		runners: map[uuid.UUID]*runner{}, slots: map[string]chan struct{}{}, probers: map[routeKey]*prober{}, passages: map[routeKey]*passage{},
-		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1)}
+		hashing: map[string]*queuedReading{}, hasher: make(chan struct{}, 1), surveyor: make(chan struct{}, 1),
+		diskNews: make(chan struct{}, 1)}
 	err := o.Store.View(ctx, func(tx store.Reader) (err error) {
 		d.id, err = selectIdentity(tx)
 		return err

@@ -27,6 +27,7 @@ const (
 // Put inserts or replaces the entries in one transaction.
 func (j *journal) Put(ctx context.Context, entries ...JournalEntry) error {
 	effect := false
+	entries = slices.Clone(entries)
 	for i, e := range entries {
 		switch {
 		case e.Name == "" || len(e.Name) > maxJournalName || len(e.TempName) > maxJournalName:
@@ -35,6 +36,7 @@ func (j *journal) Put(ctx context.Context, entries ...JournalEntry) error {
 			return fault.Field("journal", "entry %d: the detail must have at most %d bytes", i, maxJournalDetail)
 		}
 		effect = effect || e.State != Intent
+		entries[i].Device = j.d.o.Devices.stored(e.Device)
 	}
 	if effect {
 		if err := j.d.at(EffectDone, j.job); err != nil {
@@ -63,6 +65,7 @@ func (j *journal) List(ctx context.Context, fn func(JournalEntry) bool, steps ..
 			return err
 		}
 		for _, e := range page {
+			e.Device = j.d.o.Devices.present(e.Device)
 			if (len(steps) == 0 || slices.Contains(steps, e.Step)) && !fn(e) {
 				return nil
 			}
@@ -80,5 +83,6 @@ func (j *journal) Get(ctx context.Context, step pb.JobStep, index int64, name st
 		e, ok, err = SelectJournalEntry(tx, j.job, step, index, name)
 		return err
 	})
+	e.Device = j.d.o.Devices.present(e.Device)
 	return e, ok, err
 }

@@ -227,6 +227,9 @@ func (d *Daemon) lookAtRoute(ctx context.Context, key routeKey, by *prober, fail
 		}
 		return false, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_READY, result, nil)
 	}
+	if row.State == pb.RouteState_ROUTE_STATE_READY && d.diskIsAway() {
+		return false, err // that is reported by itself, and no fault of the route
+	}
 	detail := backend.Detail(err)
 	if !archive.Retryable(detail.GetCode()) {
 		return true, d.routeState(ctx, row, pb.RouteState_ROUTE_STATE_FAILED, result, detail)

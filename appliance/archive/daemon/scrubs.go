@@ -86,6 +86,9 @@ func (s *session) reportCopies() error {
 	return s.d.o.Scrubs.Report(s.ctx, s.d.machine.ClientID, func(m *pb.CopyReports) (*pb.CopyReportsAck, error) {
 		sequence++
 		m.Sequence = sequence
+		if m.Hardware != nil && len(m.Hardware.Roots) == 0 && s.d.diskIsAway() {
+			m.Hardware = nil // control keeps what it knows: the copies are still on that disk
+		}
 		for _, r := range m.GetCopies() {
 			s.fit(r)
 		}

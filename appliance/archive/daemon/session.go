@@ -53,6 +53,7 @@ func (s *session) serve(ctx context.Context) error {
 	s.d.session, s.d.state = s, Registered
 	s.d.mu.Unlock()
 	s.group.Go(func() { s.end(s.beat()) })
+	s.group.Go(func() { s.end(s.reportDisks()) })
 	s.group.Go(s.pump)
 	s.group.Go(s.pumpRoutes)
 	if s.d.o.Scrubs != nil && s.accepts(archive.CapScrub) {

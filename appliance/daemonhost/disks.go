@@ -1,0 +1,136 @@
+package daemonhost
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive/files/beneath"
+)
+
+// The pauses between two checks of the disks. A change of the mount table ends them early.
+const (
+	checkMountedEvery = time.Minute
+	checkAwayEvery    = 10 * time.Second
+)
+
+// away says which root's disk is not there now; nil when all are.
+func (r *roots) away() error {
+	for _, o := range r.list {
+		if err := o.away(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o opened) away() error {
+	if err := o.dir.CheckMounted(); err != nil {
+		return &beneath.Error{Code: beneath.Unavailable, Op: beneath.OpVerify, Path: o.ID, Err: err}
+	}
+	return nil
+}
+
+// wentAway reports a root that is away, or was found so before.
+func (r *roots) wentAway(o opened) bool {
+	if o.away() != nil {
+		r.gone.Store(o.ID, true)
+	}
+	_, gone := r.gone.Load(o.ID)
+	return gone
+}
+
+// pin keeps all disks from being unmounted until unpin is called.
+func (r *roots) pin() (unpin func()) {
+	var all []func()
+	for _, o := range r.list {
+		all = append(all, o.dir.Pin())
+	}
+	return func() {
+		for _, unpin := range all {
+			unpin()
+		}
+	}
+}
+
+// watchDisks reports a disk that goes away, until ctx ends or one is back. All that works on roots must then be built anew, as after
+// a restart, so that nothing which was measured or remembered of the earlier mount is used on this one.
+func (h *Host) watchDisks(ctx context.Context) (back bool) {
+	mounts, stop := watchMounts()
+	defer stop()
+	reported := ""
+	for {
+		back, problem := h.checkDisks(ctx)
+		if back {
+			return true
+		}
+		pause := checkMountedEvery
+		if problem != nil {
+			pause = checkAwayEvery
+		}
+		if problem != nil && problem.Error() != reported {
+			reported = problem.Error()
+			h.log.Warn().Err(problem).Msg("a disk is away; jobs wait for it")
+			h.engine.ReportDisks(problem)
+		}
+		timer := h.o.Clock.NewTimer(pause)
+		select {
+		case <-mounts:
+		case <-h.diskDoubt:
+		case <-timer.C():
+		case <-ctx.Done():
+		}
+		timer.Stop()
+		if ctx.Err() != nil {
+			return false
+		}
+	}
+}
+
+// checkDisks returns the problem of the first root that is away, or that one which was away can be used again.
+func (h *Host) checkDisks(ctx context.Context) (back bool, problem error) {
+	for _, o := range h.roots.list {
+		if !h.roots.wentAway(o) {
+			continue
+		}
+		err := h.tryRoot(ctx, o)
+		if err == nil {
+			return true, nil
+		}
+		if problem == nil {
+			problem = err
+		}
+	}
+	return false, problem
+}
+
+// tryRoot says why a root that was away cannot be used yet. It writes only to the disk that the root was on.
+func (h *Host) tryRoot(ctx context.Context, o opened) error {
+	known, err := readKnown(h.o.Config.DataDir) // `daemon accept` may have changed it
+	if err != nil {
+		return err
+	}
+	dir, err := known.reopen(h.o.Config, o.Root, nil, true)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }()
+	_, err = dir.Probe(ctx)
+	if err == nil || beneath.CodeOf(err) == beneath.NoSpace || mayStayReadOnly(h.o.Config, o, err) {
+		return nil
+	}
+	return fmt.Errorf("root %s (%s): %w", o.ID, o.Path, err)
+}
+
+// noticeAway reports whether a root went away. If so, the engine is sure to end when it is back.
+func (h *Host) noticeAway() bool {
+	if !slices.ContainsFunc(h.roots.list, h.roots.wentAway) {
+		return false
+	}
+	select {
+	case h.diskDoubt <- struct{}{}:
+	default:
+	}
+	return true
+}
