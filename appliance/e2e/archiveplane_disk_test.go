@@ -200,14 +200,13 @@ func TestArchiveReceiveRootUnmounted(t *testing.T) {
 	kept := untouched(t, r.nas.Path("content", ""))
 	r.start()
 	r.vault.onStep(pb.JobStep_JOB_STEP_TRANSFER, func(*pb.Command) { unmount() })
-	j := r.awaitWait(r.run("films", nil).ID, "retry_backoff")
-	r.fails(j, "unavailable", "another directory")
-	r.explained(j.ID, "after a delay")
+	j := r.run("films", nil)
+	r.alerted("content_root")
 	if below, err := os.ReadDir(root); err != nil || len(below) > 0 {
 		t.Errorf("below the mount point: %v, %v", below, err)
 	}
+	r.vault.reset()
 	mount()
-	r.clock.By(10 * time.Second)
 	r.await(j.ID, "completed")
 	sameListing(t, listing(t, r.vault.Path("content", "")), listing(t, r.nas.Path("content", "")))
 	kept()

@@ -181,6 +181,10 @@ func (g *crossSeeds) moveByBatch() {
 	evictions := g.awaitTrashed("/batches/" + b.ID + "/resume")
 	g.arrivedOnce()
 	g.seeds(g.from)
+	if g.Count(`SELECT count(*) FROM archive_jobs e, archive_jobs c WHERE e.operation = 3 AND c.operation = 1
+		AND e.source_daemon_no = c.source_daemon_no AND e.started_at < c.ended_at`) > 0 {
+		g.t.Error("a member was evicted before all had arrived")
+	}
 	g.clock.By(61 * time.Minute)
 	g.from.clock.By(g.clock.Now().Sub(g.from.clock.Now()))
 	for _, id := range evictions {
@@ -200,6 +204,30 @@ func TestBatchMovesAWholeGroup(t *testing.T) {
 	g.from, g.to, g.sent = directory, last, groupBytes+ownBytes
 	g.between(directory, last)
 	g.moveByBatch()
+}
+
+func TestBatchKeepsAGroupOfWhichAMemberFails(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	g := mockedGroup(t, "qbittorrent 5.0.4")
+	var b struct{ ID, State string }
+	awaitLeaving := func(state string) {
+		g.Eventually("the batch to leave "+state, func() bool {
+			g.Admin("POST", "/batches/"+b.ID+"/resume", map[string]any{})
+			g.Do("GET", "/batches/"+b.ID, nil, 200, &b)
+			return b.State != state
+		})
+	}
+	g.Do("POST", "/batches", map[string]any{"operation": "move", "source": g.from.ID, "target": g.to.ID,
+		"select": map[string]any{"labels": []string{"done"}}, "policies": map[string]any{"keep_free_bytes": 1}}, 202, &b)
+	awaitLeaving("previewing")
+	g.to.Put("content", "linked/1.nfo", []byte("in the way"))
+	g.Do("POST", "/batches/"+b.ID+"/start", map[string]any{}, 200, nil)
+	awaitLeaving("started")
+	g.seeds(g.from, groupMembers...)
+	if n := g.Count(`SELECT count(*) FROM archive_batch_items WHERE detail LIKE '%not evicted: linked%could not be copied'`); n != 2 {
+		t.Errorf("%d items say why their source stays", n)
+	}
 }
 
 // TestGroupIsRememberedAfterAPurge moves the members one by one, each after the last has gone for good.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -74,6 +75,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 	p.daemons.SetHooks(registry.Hooks{
 		OnRegister:   p.onRegister,
 		OnClientLost: p.clientLost,
+		OnDiskBack:   p.diskBack,
 		OnOffline:    []func(*store.Tx, int64) error{p.inventory.OnOffline, p.routes.OnOffline, p.jobs.OnOffline, p.daemonWentOffline},
 		OnForget:     []func(*store.Tx, int64) error{p.inventory.OnForget, p.copies.OnForget, p.routes.OnForget},
 	})
@@ -314,6 +316,17 @@ func (p *archiveControl) onRegister(tx *store.Tx, link archive.Link, cursors []*
 		}
 	}
 	return p.jobs.OnRegister(tx, link, cursors, found)
+}
+
+// diskBack has the daemon listed again, and its queued work started.
+func (p *archiveControl) diskBack(tx *store.Tx, d archive.DaemonRef) error {
+	for _, scope := range []pb.InventoryScope{pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, pb.InventoryScope_INVENTORY_SCOPE_STORAGE} {
+		_, err := p.inventory.Ask(tx, d, &pb.InventoryQuery{Scope: scope}, pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION)
+		if err != nil && !errors.Is(err, inventory.ErrBusy) {
+			return err
+		}
+	}
+	return batch.HurryDaemon(tx, d.No)
 }
 
 // commandPruneRows is what one transaction of the retention of daemon commands removes at most.

@@ -111,7 +111,7 @@ var (
 		Name: "content_root", Level: Failing, Scope: Archive, Of: "daemon", Timing: WithCause,
 		Title:  "archive daemon {id} has a content root that is missing or not mounted",
 		Remedy: "signalbox daemons show {id}",
-		Cause:  "a content root of a torrent client's daemon is not where it was",
+		Cause:  "the disk of a daemon's root is [away](../archive-disks.md), or another one is in its place",
 	})
 	RouteBroken = declare(Condition{
 		Name: "route_broken", Level: Failing, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: WithCause,

@@ -28,6 +28,8 @@ type Agreed struct {
 
 	WarningCodes []string `json:"warning_codes,omitempty"` // absent or empty in rows of older versions
 
+	Group []string `json:"group,omitempty"` // of a move: the resources that share files with it
+
 	Approved bool `json:"approved,omitempty"` // a policy's refresh that a user has approved
 }
 

@@ -31,10 +31,11 @@ type Machine struct {
 
 // board is all that decides whether an item may start, at one moment.
 type board struct {
-	now      time.Time
-	paused   bool
-	machines map[int64]*Machine
-	routes   []route.View
+	now       time.Time
+	paused    bool
+	machines  map[int64]*Machine
+	disksAway map[int64]time.Time // by daemon
+	routes    []route.View
 }
 
 // lane is what items of a batch have in common that wait for the same things.
@@ -58,6 +59,8 @@ func atWork(state pb.JobState, wait pb.WaitReason) bool {
 	}
 	return true
 }
+
+func (b *board) diskAway(daemonNo int64) bool { return !b.disksAway[daemonNo].IsZero() }
 
 // count notes a job of the two daemons.
 func (b *board) count(sourceNo, targetNo int64, working bool) {
@@ -102,6 +105,8 @@ func (b *board) blocked(batch *Batch, l lane, named uuid.UUID) string {
 		switch {
 		case !m.Online:
 			return fmt.Sprintf("daemon %s is offline", m.Name)
+		case b.diskAway(m.No):
+			return fmt.Sprintf("the disk of daemon %s is away", m.Name)
 		case m.Barred:
 			return fmt.Sprintf("daemon %s gets no jobs while two databases use its id", m.Name)
 		}

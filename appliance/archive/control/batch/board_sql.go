@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
@@ -44,6 +45,9 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 	if b.machines, err = Machines(tx); err != nil {
 		return nil, err
 	}
+	if b.disksAway, err = registry.DisksAway(tx); err != nil {
+		return nil, err
+	}
 	return b, store.Each(tx, func(row *store.Row) error {
 		var (
 			sourceNo, targetNo int64
@@ -52,7 +56,8 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 			onHold             bool
 		)
 		err := row.Scan(&sourceNo, &targetNo, &state, &wait, &onHold)
-		b.count(sourceNo, targetNo, atWork(state, wait) && !onHold)
+		// A job that waits for a disk in a drawer must not take a place at its other daemon for weeks.
+		b.count(sourceNo, targetNo, atWork(state, wait) && !onHold && !b.diskAway(sourceNo) && !b.diskAway(targetNo))
 		return err
 	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason, `+job.SQLOnHold+` FROM archive_jobs
 		WHERE `+jobsql.Open+` AND job_no <> ?`, exceptNo)

@@ -30,6 +30,16 @@ func (p *previewer) discount(a *Agreed, v *preflight.Preview) {
 	}
 }
 
+// noteGroup records the members that the eviction of a move waits for.
+func (p *previewer) noteGroup(a *Agreed, v *preflight.Preview) {
+	if p.wish.Operation != Move {
+		return
+	}
+	for _, m := range v.Summary.Group {
+		a.Group = append(a.Group, m.ResourceID)
+	}
+}
+
 // restOfGroup makes items of the members that the batch lacks, so that a group is copied, moved or evicted as a whole.
 func (p *previewer) restOfGroup(ctx context.Context, it *Item, group []preflight.GroupMember) (more []*Item, err error) {
 	if it.State == Refused || p.wish.Operation == Adopt || p.wish.Operation == Refresh {

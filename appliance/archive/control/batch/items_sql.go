@@ -109,6 +109,13 @@ func Hurry(tx *store.Tx, batchNo int64) error {
 	return err
 }
 
+// HurryDaemon is Hurry for the items of all batches that need a daemon, except those that wait for a job.
+func HurryDaemon(tx *store.Tx, daemonNo int64) error {
+	_, err := tx.Exec(`UPDATE archive_batch_items SET retry_at = NULL WHERE state = 'queued' AND retry_at IS NOT NULL AND holder_id IS NULL
+		AND ? IN (source_daemon_no, target_daemon_no)`, daemonNo)
+	return err
+}
+
 const sqlHolderEnded = `holder_id IS NOT NULL AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.id = holder_id AND j.` + jobsql.Ended + `)`
 
 func anyHolderEnded(tx store.Reader) (found bool, err error) {

@@ -247,6 +247,7 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 	default:
 		it.State, it.Detail, it.Agreed, it.Bytes = Queued, "", agreedOf(&v), v.Summary.RequestedBytes
 		p.discount(&it.Agreed, &v)
+		p.noteGroup(&it.Agreed, &v)
 		for _, n := range it.Agreed.Needs {
 			if root, stays, _ := lasting(n, it.Agreed.Carried); stays > 0 {
 				it.Root, it.RootBytes = root, stays

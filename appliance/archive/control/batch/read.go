@@ -161,6 +161,11 @@ func (v *viewer) item(b *Batch, it Item) (ItemView, error) {
 		}
 		if j.state == pb.JobState_JOB_STATE_PENDING {
 			out.Why = "it is copied; its evict starts when the pause ends"
+			if wait, err := awaitsGroup(v.tx, &it); err != nil {
+				return out, err
+			} else if wait.why != "" {
+				out.Why = "it is copied; the source stays: " + wait.why
+			}
 		}
 		if j.detail != "" && (j.state == pb.JobState_JOB_STATE_WAITING || j.state == pb.JobState_JOB_STATE_MANUAL) {
 			out.Why += "; " + j.detail

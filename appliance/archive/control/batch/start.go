@@ -40,6 +40,11 @@ func (q *Queue) beginItem(ctx context.Context, b Batch, it Item, board *board) {
 // start makes the item's fresh preview, and then its job. What stands in the way is written into the item; the error is the
 // database's.
 func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, routes []route.View) error {
+	if d, err := q.refusalForGroup(ctx, it); err != nil {
+		return err
+	} else if d != nil {
+		return q.setBack(ctx, it, d)
+	}
 	p, err := q.freshPreview(ctx, b, req)
 	if err != nil {
 		return q.setBack(ctx, it, detailOf(err))
@@ -125,8 +130,10 @@ func (q *Queue) take(tx *store.Tx, itemNo, jobNo int64, routes []route.View) err
 	}
 	it.State, it.JobNo, it.Detail, it.Holder = Running, jobNo, "", uuid.Nil
 	q.Changed(tx)
-	_, err = updateItem(tx, &it, Queued)
-	return err
+	if _, err = updateItem(tx, &it, Queued); err != nil {
+		return err
+	}
+	return bringMembersForward(tx, &it)
 }
 
 // setBack ends an item that did not start, or puts it off. Where the cause is not its own, those behind it are put off too:

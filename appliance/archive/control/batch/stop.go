@@ -45,14 +45,23 @@ func (q *Queue) StopStanding(tx *store.Tx, batchNo int64, why string) error {
 	return Drop(tx, batchNo, 0)
 }
 
-// Hold says which pause keeps an evict of the queue from starting or from purging.
+// Hold says what keeps an evict of the queue from starting or from purging: a pause, or the rest of its group.
 func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
 	id := j.Asked().Origin.Batch
 	if id == uuid.Nil {
 		return job.Hold{}, nil
 	}
 	starts := j.State == pb.JobState_JOB_STATE_PENDING
-	return pausedBy(tx, id, starts, j.SourceNo, j.TargetNo)
+	hold, err := pausedBy(tx, id, starts, j.SourceNo, j.TargetNo)
+	if err != nil || hold.Why != "" || !starts {
+		return hold, err
+	}
+	it, ok, err := selectMoveOf(tx, id, j.No, j.ParentNo)
+	if err != nil || !ok {
+		return hold, err
+	}
+	wait, err := awaitsGroup(tx, &it)
+	return job.Hold{Why: wait.why}, err
 }
 
 func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64) (job.Hold, error) {
@@ -75,21 +84,34 @@ func pausedBy(tx store.Reader, batchID uuid.UUID, starts bool, daemons ...int64)
 	return job.Hold{}, err
 }
 
-// startEvicts starts the second halves of moves that a pause has held back.
+// startEvicts starts the second halves of moves that were held back, and ends those whose group cannot arrive.
 func (q *Queue) startEvicts(ctx context.Context) error {
 	var due []int64
+	var stranded []Item
 	if err := q.o.Store.View(ctx, func(tx store.Reader) error {
 		waiting, err := itemsWithPendingJob(tx)
 		for _, it := range waiting {
-			if hold, err := pausedBy(tx, it.Request.Origin.Batch, true, it.SourceNo, it.TargetNo); err != nil {
+			hold, err := pausedBy(tx, it.Request.Origin.Batch, true, it.SourceNo, it.TargetNo)
+			if err != nil {
 				return err
-			} else if hold.Why == "" {
+			}
+			switch group, err := awaitsGroup(tx, &it); {
+			case err != nil:
+				return err
+			case group.failed:
+				stranded = append(stranded, it)
+			case hold.Why == "" && group.why == "":
 				due = append(due, it.JobNo)
 			}
 		}
 		return err
 	}); err != nil {
 		return err
+	}
+	for _, it := range stranded {
+		if err := q.update(ctx, "keep_group", func(tx *store.Tx) error { return q.keepForGroup(tx, it) }); err != nil {
+			return err
+		}
 	}
 	for _, no := range due {
 		if err := q.o.Jobs.StartEvict(ctx, no); err != nil {

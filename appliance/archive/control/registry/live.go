@@ -2,6 +2,8 @@ package registry
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -64,6 +66,9 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 					return err
 				}
 			}
+			if err := r.noteDisk(tx, link.Daemon, hb.RootProblem && hb.BackendProblem != ""); err != nil {
+				return err
+			}
 			return r.noteClient(tx, link.Daemon, hb)
 		}); err != nil {
 			return nil, err
@@ -76,7 +81,30 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 	return &pb.HeartbeatAck{Sequence: hb.Sequence, ServerTime: timestamppb.New(now)}, nil
 }
 
-// noteClient keeps an alert open for as long as the daemon cannot use its torrent client, or a content root of that.
+// noteDisk records whether a disk of the daemon is away.
+func (r *Registry) noteDisk(tx *store.Tx, d archive.DaemonRef, away bool) error {
+	was, err := setDiskAway(tx, d.No, away)
+	if err != nil || was == away {
+		return err
+	}
+	tx.Hint(r.changedForAll)
+	if away || r.hooks.OnDiskBack == nil {
+		return nil
+	}
+	return r.hooks.OnDiskBack(tx, d)
+}
+
+// changedForAll wakes the senders of all daemons: a command to one may have waited for the disk of another.
+func (r *Registry) changedForAll() {
+	r.mu.Lock()
+	daemons := slices.Collect(maps.Keys(r.live))
+	r.mu.Unlock()
+	for _, no := range daemons {
+		r.changed(no)
+	}
+}
+
+// noteClient keeps an alert open for as long as the daemon cannot use its torrent client, or a root.
 func (r *Registry) noteClient(tx *store.Tx, d archive.DaemonRef, hb *pb.Heartbeat) error {
 	kind, other := archive.AlertTorrentClient, archive.AlertContentRoot
 	if hb.RootProblem {

@@ -295,3 +295,36 @@ func TestAlerts(t *testing.T) {
 		t.Fatalf("%+v, %v", all, err)
 	}
 }
+
+func TestDiskIsAwaySinceItsFirstReport(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	p := r.peer()
+	report := func(problem string) (since time.Time) {
+		t.Helper()
+		link := p.register().Link
+		_, err := r.reg.Heartbeat(ctx, link, &pb.Heartbeat{Sequence: 1, BackendProblem: problem, RootProblem: problem != ""})
+		alerts, _ := r.reg.Alerts(ctx, registry.AlertFilter{Kind: archive.AlertContentRoot})
+		for _, a := range alerts {
+			err = errors.Join(err, r.reg.Dismiss(ctx, a.No))
+		}
+		err = errors.Join(err, r.update(func(tx *store.Tx) error {
+			away, err := registry.DisksAway(tx)
+			since = away[link.Daemon.No]
+			return err
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.clock.Advance(time.Second)
+		return since
+	}
+	for _, problem := range []string{"not mounted", "another disk"} {
+		if since := report(problem); !since.Equal(begin) {
+			t.Errorf("%s: since %v", problem, since)
+		}
+	}
+	if since := report(""); !since.IsZero() {
+		t.Errorf("still away since %v", since)
+	}
+}
