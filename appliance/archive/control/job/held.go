@@ -5,6 +5,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -66,6 +67,9 @@ func (jt *jobTx) heldRemoval(row command.Row) (string, error) {
 	}
 	if replaced := jt.e.o.Replaced; replaced != nil && replaced() {
 		return "Another server has taken over: this one removes no content.", nil
+	}
+	if away, err := registry.DisksAway(jt.rtx); err != nil || !away[jt.row.TargetNo].IsZero() && (row.Step == pb.JobStep_JOB_STEP_PURGE || !jt.row.Committed) {
+		return "The disk with the remaining copy is away.", err
 	}
 	if on, err := jobOnHold(jt.rtx, jt.row.No); err != nil || !on {
 		return "", err
