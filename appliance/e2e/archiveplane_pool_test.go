@@ -81,6 +81,9 @@ func TestJobWarnsOfLinksThatAPoolForbids(t *testing.T) {
 	}
 	g.copy("pack")
 	must(t, os.Mkdir(filepath.Join(disks[0], "linked"), 0o755))
+	p := g.preview(g.request("linked", false))
+	g.warns(p, "stored once", false)
+	g.warns(p, "stored twice", true)
 	var j shape.JobDetail
 	g.Do("GET", "/jobs/"+g.copy("linked"), nil, 200, &j)
 	if said := strings.Join(j.Explanation.Sentences, " "); !strings.Contains(said, "Warning: daemon to stores at least 2 shared files twice") ||

@@ -235,10 +235,22 @@ func (f *Facts) groupWarning() (out term.Sentences) {
 	for _, m := range f.members() {
 		names = append(names, fmt.Sprintf("%s [%.8s]", m.GetName(), strings.TrimPrefix(m.GetResourceId(), "torrent:")))
 	}
-	then := "the shared bytes are stored once, and a batch takes the whole group"
+	then := f.sharedBytesAtTarget()
 	if f.Operation == evict || f.EvictAfter {
-		then = "a shared file leaves daemon " + f.Source.Name + " with the last of them, and a batch takes the whole group"
+		then = "a shared file leaves daemon " + f.Source.Name + " with the last of them"
 	}
-	out.Addf(term.CodeGroup, "shares files with %s; %s: %s", human.Count(count, "other torrent"), then, some(names, count))
+	out.Addf(term.CodeGroup, "shares files with %s; %s, and a batch takes the whole group: %s", human.Count(count, "other torrent"), then, some(names, count))
 	return out
+}
+
+// sharedBytesAtTarget says how often the target stores the bytes that members share. Which disk of a pool gets a file is known only
+// when the job runs.
+func (f *Facts) sharedBytesAtTarget() string {
+	switch {
+	case !f.Target.Has(archive.CapGroups) || !f.profile().GetSupportsHardlink():
+		return "daemon " + f.Target.Name + " cannot link them, so bytes under different names are stored twice"
+	case f.Target.Has(archive.CapSplitPool):
+		return "the shared bytes may be stored twice unless the mergerfs pool of daemon " + f.Target.Name + " is mounted with ignorepponrename=true"
+	}
+	return "the shared bytes are stored once"
 }
