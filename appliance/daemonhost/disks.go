@@ -15,26 +15,9 @@ const (
 	checkAwayEvery    = 10 * time.Second
 )
 
-// away says which root's disk is not there now; nil when all are.
-func (r *roots) away() error {
-	for _, o := range r.list {
-		if err := o.away(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (o opened) away() error {
-	if err := o.dir.CheckMounted(); err != nil {
-		return &beneath.Error{Code: beneath.Unavailable, Op: beneath.OpVerify, Path: o.ID, Err: err}
-	}
-	return nil
-}
-
 // wentAway reports a root that is away, or was found so before.
 func (r *roots) wentAway(o opened) bool {
-	if o.away() != nil {
+	if o.dir.CheckMounted() != nil {
 		r.gone.Store(o.ID, true)
 	}
 	_, gone := r.gone.Load(o.ID)

@@ -88,6 +88,9 @@ func (k *knownRoots) claim(c *daemonconfig.Config, o opened) error {
 
 // reopen opens a root that this daemon has used, if it is there. With sameVolume it refuses a copy of the root on another disk.
 func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook beneath.Hook, sameVolume bool) (*beneath.Root, error) {
+	if _, err := os.Stat(r.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("root %s: there is no directory %s; mount its disk", r.ID, r.Path)
+	}
 	dir, err := openRoot(r, hook)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package daemonhost
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,10 +35,11 @@ func (r *roots) disks(dataDir string, jobs func() (Status, error)) ([]DiskStatus
 	out := []DiskStatus{}
 	for _, disk := range r.byDisk() {
 		s := DiskStatus{Path: disk[0].Path, State: DiskBusy}
+		var away error
 		for _, o := range disk {
 			s.Roots = append(s.Roots, o.ID)
+			away = cmp.Or(away, o.dir.CheckMounted())
 		}
-		away := (&roots{list: disk}).away()
 		if device, _ := disk[0].dir.Identity(); away == nil && liesOn(dataDir, device) {
 			continue
 		}

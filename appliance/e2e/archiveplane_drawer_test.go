@@ -55,6 +55,7 @@ func newDrawerRig(t *testing.T, format beneathtest.Format) *drawerRig {
 	})
 	r.from.Put("content", "photos/2024/a.jpg", noise(1, 70_000))
 	r.from.Put("content", "photos/b.jpg", noise(2, 500))
+	r.must(os.Chtimes(r.from.Path("content", "photos/2024/a.jpg"), time.Time{}, time.Unix(1e8, 0))) // before FAT's first day
 	r.startAll()
 	r.between(r.from, r.usb)
 	return r
@@ -137,6 +138,7 @@ func TestDiskInADrawer(t *testing.T) {
 		if n := r.reads.Load(); n > 0 {
 			r.t.Errorf("%d reads of content only because the disk is back", n)
 		}
+		r.content("photos", "as verified", func(c shape.Content) bool { return !strings.Contains(c.Reason, "since it was verified") })
 		r.neverAlarmed()
 		r.hurry(r.startJob(r.eviction("photos", copied, 0)).ID, "completed")
 	})

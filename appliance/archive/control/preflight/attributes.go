@@ -78,7 +78,7 @@ const fatEpoch = (315_532_800 + 24*60*60) * 1e6
 
 // timesDiffer compares two mtimes in microseconds. The target's own shows how coarse its file system may be.
 func timesDiffer(source, target int64, keepsModes bool) bool {
-	if source == 0 || target == 0 || !keepsModes && source < fatEpoch && target < fatEpoch {
+	if source == 0 || target == 0 || !keepsModes && source < fatEpoch && target <= fatEpoch {
 		return false
 	}
 	step := time.Microsecond

@@ -3,7 +3,9 @@ package beneath
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,4 +32,23 @@ func renameChecked(fd int, base string, dfd int, dbase string) error {
 		return cmp.Or[error](err, unix.EEXIST)
 	}
 	return unix.Renameat(fd, base, dfd, dbase)
+}
+
+// The dates that FAT and exFAT hold in every time zone.
+var (
+	firstFATDate = time.Date(1980, 1, 2, 0, 0, 0, 0, time.UTC)
+	lastFATDate  = time.Date(2107, 12, 30, 0, 0, 0, 0, time.UTC)
+)
+
+// storableTime moves a time into that range. exfat-fuse shows any time until it is unmounted, and the file would then seem changed.
+func (r *Root) storableTime(t time.Time) time.Time {
+	switch {
+	case !slices.Contains(fat, r.fsType) && !r.ChecksRenames():
+		return t
+	case t.Before(firstFATDate):
+		return firstFATDate
+	case t.After(lastFATDate):
+		return lastFATDate
+	}
+	return t
 }

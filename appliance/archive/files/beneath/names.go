@@ -248,7 +248,7 @@ func (r *Root) SetTime(name string, t time.Time) error {
 }
 
 func (r *Root) mtimeOnly(t time.Time) ([]unix.Timespec, error) {
-	m, err := unix.TimeToTimespec(t)
+	m, err := unix.TimeToTimespec(r.storableTime(t))
 	if err != nil {
 		return nil, unix.EOVERFLOW // seconds of 32 bits
 	}

@@ -158,10 +158,11 @@ func (p *prober) lists(name string) (found bool, err error) {
 	return found, err
 }
 
-// refusesName reports an answer about the name itself, not about space, rights or the medium.
+// refusesName reports an answer about the name itself, not about space, rights or the medium. Some drivers say EPERM; missing
+// rights would have stopped the first file of the probe.
 func refusesName(err error) bool {
 	code := CodeOf(err)
-	return code == PathUnsafe || code == FilesystemLimit || errors.Is(err, unix.EINVAL)
+	return code == PathUnsafe || code == FilesystemLimit || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM)
 }
 
 func (p *prober) letterCase() error {
