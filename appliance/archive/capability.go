@@ -50,6 +50,10 @@ const CapFolders = "content.folders"
 
 // CapVersions gates listing, reading and expiring the old versions that refreshes keep.
 const CapVersions = "content.versions"
+	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning, CapSplitPool}
+
+// CapSplitPool says that a content root is a pool which refuses links between its disks.
+const CapSplitPool = "content.split_pool"
 
 // CapScrub gates reports of copies, scrubs and mends.
 const CapScrub = "content.scrub"

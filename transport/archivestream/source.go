@@ -188,6 +188,9 @@ func (s *sender) answer(r request) error {
 	if err != nil {
 		return err
 	}
+	if s.dir != "" {
+		name = layout.OnDisk(s.root, s.dir, r.name)
+	}
 	f, err := s.root.Open(name)
 	if err != nil {
 		return err
