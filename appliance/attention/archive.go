@@ -97,9 +97,17 @@ func (v survey) batches(ctx context.Context) error {
 
 func (v survey) daemons(ctx context.Context) error {
 	daemons, err := v.src.Archive.Daemons.Daemons(ctx)
+	if err != nil {
+		return err
+	}
+	absentees, err := v.src.Archive.Policies.Absentees(ctx)
 	for _, d := range daemons {
-		if !d.Online {
+		switch away := absentees[d.No]; {
+		case away.Allowed == 0 && !d.Online:
 			v.add(condition.DaemonOffline, Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt})
+		case away.Allowed > 0 && !away.Since.IsZero() && !away.Excused(v.src.Clock.Now()):
+			v.add(condition.AwayTooLong, Concern{Key: "away-" + d.ID.String(), ID: d.ID, Name: d.Name, Since: away.Since,
+				Detail: "it may be away for " + human.FlooredSpan(away.Allowed)})
 		}
 		if d.Paused { // also while it is offline, or each return would notify again
 			v.add(condition.DaemonPaused, Concern{ID: d.ID, Name: d.Name, Detail: "two databases use its id", Since: d.EpochSince})
@@ -114,6 +122,10 @@ func (v survey) torrentClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	absentees, err := v.src.Archive.Policies.Absentees(ctx)
+	if err != nil {
+		return err
+	}
 	for c, prefix := range map[*condition.Condition]string{condition.TorrentClient: "client-", condition.ContentRoot: "root-"} {
 		alerts, err := v.alerts(ctx, c)
 		if err != nil {
@@ -121,7 +133,7 @@ func (v survey) torrentClients(ctx context.Context) error {
 		}
 		for _, d := range daemons {
 			i := slices.IndexFunc(alerts, func(a registry.Alert) bool { return a.DaemonNo == d.No })
-			if i >= 0 && d.Online {
+			if i >= 0 && d.Online && (c != condition.ContentRoot || absentees[d.No].Allowed == 0) {
 				v.add(c, Concern{Key: prefix + d.ID.String(), ID: d.ID, Name: d.Name, Detail: alerts[i].Detail, Since: alerts[i].RaisedAt})
 			}
 		}

@@ -52,7 +52,7 @@ var finders = []finder{
 	{rows: rows(condition.PolicyUnmet), ask: survey.policies},
 	{rows: rows(condition.PolicyBehind), ask: survey.backlogs},
 	{rows: rows(condition.PolicyMissing), ask: survey.unkeptCopies},
-	{rows: rows(condition.DaemonOffline, condition.DaemonPaused), ask: survey.daemons},
+	{rows: rows(condition.DaemonOffline, condition.AwayTooLong, condition.DaemonPaused), ask: survey.daemons},
 	{rows: rows(condition.TorrentClient, condition.ContentRoot), ask: survey.torrentClients},
 	{rows: daemonAlertRows, ask: survey.daemonAlerts},
 	{rows: rows(condition.RouteBroken, condition.RouteQuarantined, condition.RouteFallback), ask: survey.routes},

@@ -10,17 +10,30 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/transport/api/shape"
 )
 
 // folderRig has two machines with plain directories, on two disks, and the route that a policy makes.
 type folderRig struct{ *safeRig }
 
-func newFolderRig(t *testing.T) folderRig {
+func newFolderRig(t *testing.T) folderRig { return startFolderRig(t, false) }
+
+// newSharedFolderRig has routes over shared directories in both directions, which are ready at once after a restart.
+func newSharedFolderRig(t *testing.T) folderRig {
+	r := startFolderRig(t, true)
+	r.between(r.to, r.from)
+	r.between(r.from, r.to)
+	return r
+}
+
+func startFolderRig(t *testing.T, shared bool) folderRig {
 	t.Parallel()
 	r := folderRig{&safeRig{clientRig: newClientRig(t)}}
 	r.from = r.holder("from", nil)
-	r.holders = nil // neither sees the other's outbox, so files are sent
+	if !shared {
+		r.holders = nil // neither sees the other's outbox
+	}
 	r.to = r.holder("to", nil)
 	r.holders = []*holder{r.from, r.to}
 	r.nas, r.vault = r.from.machine, r.to.machine
@@ -151,5 +164,18 @@ func (r folderRig) later(by time.Duration) {
 		h.clock.By(by)
 		h.Start()
 		r.online(h.machine)
+	}
+}
+
+// anHourPasses with the daemons online, so that the server's hourly work finds them.
+func (r folderRig) anHourPasses() {
+	for range 2 {
+		for _, clock := range []*appliancetest.Jump{r.clock, r.from.clock, r.to.clock} {
+			clock.By(31 * time.Minute)
+		}
+		for _, h := range r.holders {
+			h.Restart()
+			r.online(h.machine)
+		}
 	}
 }

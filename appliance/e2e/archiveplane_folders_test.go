@@ -285,7 +285,7 @@ func TestVersionsComeBack(t *testing.T) {
 
 func TestVersionsExpireOnlyAsThePolicySays(t *testing.T) {
 	const day = 24 * time.Hour
-	r := newFolderRig(t)
+	r := newSharedFolderRig(t)
 	r.from.fill("photos", 20)
 	keeping := func(versions, deleted time.Duration) {
 		r.keeps(func(rule *shape.PolicyRule) {
@@ -298,6 +298,7 @@ func TestVersionsExpireOnlyAsThePolicySays(t *testing.T) {
 		r.Eventually(fmt.Sprint(n, " versions"), func() bool {
 			r.later(day)
 			r.plans("photos met")
+			r.anHourPasses()
 			return r.versions("photos").Total == n
 		})
 	}
@@ -318,6 +319,7 @@ func TestVersionsExpireOnlyAsThePolicySays(t *testing.T) {
 	for range 4 {
 		r.later(day)
 		r.plans("is held")
+		r.anHourPasses()
 	}
 	if n := r.versions("photos").Total; n != 2 {
 		t.Errorf("%d versions are left while a refresh is held", n)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/transport/api/shape"
 )
@@ -38,7 +39,7 @@ func TestAYearOfPhotos(t *testing.T) {
 		_, err := fmt.Sscan(text, &seed)
 		must(t, err)
 	}
-	y := &year{folderRig: newFolderRig(t), rand: rand.New(rand.NewPCG(seed, 0)), names: []string{"photos", "music", "papers"}}
+	y := &year{folderRig: newSharedFolderRig(t), rand: rand.New(rand.NewPCG(seed, 0)), names: []string{"photos", "music", "papers"}}
 	for _, name := range y.names {
 		y.from.fill(name+"/old", 30)
 	}
@@ -136,17 +137,19 @@ func (y *year) killDaemon() {
 	})
 	y.edit()
 	y.Eventually("the kill", func() bool {
-		y.Admin("POST", keepPolicy+"/dry-run", nil)
+		y.Admin("POST", "/daemons/"+y.from.ID.String()+"/inventory", map[string]any{"scope": "resources", "wait": 1})
 		return killed.Load()
 	})
 	y.crashed(h.machine)
 	y.crashes++
+	y.later(2 * time.Hour) // when the server repeats its command
 }
 
 func (y *year) restartServer() {
 	y.ordinaryDay()
 	y.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 	y.restartWith(func() {})
+	y.later(2 * time.Hour)
 }
 
 // ransomware overwrites a folder, which the policy must not follow, and the user restores it.
@@ -172,7 +175,20 @@ func (y *year) endWeek() {
 	}
 	y.online(y.nas)
 	y.online(y.vault)
+	y.Eventually("the copies", func() bool {
+		var plan shape.PolicyPlan
+		y.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
+		if y.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued' AND tries > 0`) > 0 { // put off, as after a restart
+			for _, clock := range []*appliancetest.Jump{y.clock, y.from.clock, y.to.clock} {
+				clock.By(10 * time.Second)
+			}
+		}
+		return plan.Counts["met"] == len(plan.Items)
+	})
 	y.plans(met...)
+	if len(y.weeks) > 10 { // scrubs come due
+		y.anHourPasses()
+	}
 	y.shows(safe...)
 	y.rest()
 	w := week{end: shape.At(y.clock.Now())}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -53,6 +54,46 @@ var archiveCases = map[*condition.Condition]conditionCase{
 			a.Do("POST", path+"/enable", `{"revision":2}`, 200, nil)
 		}
 	}),
+	condition.PolicyBehind: withFilms(func(a *archiveRig) func() {
+		a.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
+		a.keepsOnVault(nil)
+		a.Eventually("the backlog", func() bool {
+			return a.Count(`SELECT count(*) FROM archive_policy_content WHERE behind_at IS NOT NULL`) == 1
+		})
+		for range 5 { // in steps, so that the daemons stay online
+			a.clock.By(15 * time.Minute)
+			a.connectedAgain()
+		}
+		return func() { a.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil) }
+	}),
+	condition.PolicyMissing: func(r *conditionRig) func() {
+		earlier := newArchiveRig(r.t)
+		earlier.nas.Put("content", "films/a", noise(1, 1000))
+		earlier.start()
+		earlier.copied("films")
+		earlier.rest()
+		earlier.vault.Stop()
+		a := newArchiveRig(r.t)
+		a.vault = a.machine("vault", func(m *appliancetest.Machine) {
+			m.Config.ClientID, m.ID, m.Config.DataDir, m.Config.Roots = earlier.vault.Config.ClientID, earlier.vault.ID, earlier.vault.Config.DataDir, earlier.vault.Config.Roots
+		})
+		r.attachArchive(a, a.nas, a.vault)
+		a.nas.Start()
+		a.vault.Start()
+		return func() { a.keepsOnVault(nil) }
+	},
+	condition.AwayTooLong: func(r *conditionRig) func() {
+		a := newArchiveRig(r.t)
+		r.attachArchive(a, a.vault)
+		a.start()
+		a.keepsOnVault(map[string]any{"max_away_seconds": 7200})
+		a.vault.Stop()
+		r.step = time.Hour
+		return func() {
+			r.step = 0
+			a.vault.Start()
+		}
+	},
 	condition.DaemonPaused: func(r *conditionRig) func() {
 		a := newArchiveRig(r.t, configure(func(c *config.Config) { c.Archive.StableReset = config.Duration(30 * time.Minute) }))
 		r.attachArchive(a, a.nas) // vault does not count as online while it is paused
@@ -238,4 +279,13 @@ func takeAway(a *archiveRig, m *machine, name string) (putBack func()) {
 	}
 	moved(here, away, 1)
 	return func() { moved(away, here, 0) }
+}
+
+// keepsOnVault enables a policy that keeps a copy on vault of what nas has.
+func (r *archiveRig) keepsOnVault(more map[string]any) {
+	rule := map[string]any{"source": r.nas.ID, "select": map[string]any{"all": true}, "copies": 2, "on": []any{map[string]any{"daemon": r.vault.ID}},
+		"keep_free_bytes": 1, "every_seconds": 60}
+	maps.Copy(rule, more)
+	r.Do("POST", "/archive/policies", map[string]any{"name": "keep", "rule": rule}, 201, nil)
+	r.Do("POST", keepPolicy+"/enable", `{"revision":1}`, 200, nil)
 }

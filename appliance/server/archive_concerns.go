@@ -5,6 +5,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
@@ -62,6 +63,9 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	if err != nil {
 		return err
 	}
+	if away, err := copies.Absentees(tx); err != nil || away[no].Allowed > 0 {
+		return err
+	}
 	return p.notify.Began(tx, labelled(condition.DaemonOffline, d.ID, d.Name))
 }
 
@@ -69,6 +73,9 @@ func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef, kind arch
 	row := condition.TorrentClient
 	if kind == archive.AlertContentRoot {
 		row = condition.ContentRoot
+		if away, err := copies.Absentees(tx); err != nil || away[d.No].Allowed > 0 {
+			return err
+		}
 	}
 	return p.beganAt(tx, d.ID, notify.About(row, d.ID))
 }

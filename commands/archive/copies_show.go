@@ -237,6 +237,8 @@ func scrubText(x *shape.Copy) string {
 	switch s := x.Scrub; {
 	case !x.CanScrub:
 		return "unable: upgrade the daemon"
+	case x.DiskAway:
+		return "disk away"
 	case !x.Online:
 		return "offline"
 	case x.ScrubQueued():

@@ -32,6 +32,7 @@ type policyFlags struct {
 	giveUp, libraryLinks, refresh         bool
 	leaveStopped                          bool
 	seeded, retention, every              time.Duration
+	maxAway                               time.Duration
 	ratio                                 float64
 	given                                 func(flag string) bool
 }
@@ -59,6 +60,7 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f.StringVar(&r.ignoreFile, "ignore-file", "", "also ignore files by the patterns in this gitignore file; - is stdin")
 	f.StringVar(&r.keepVersions, "keep-versions", "", "how long to keep the files that refreshes replace, such as 90d (default forever)")
 	f.StringVar(&r.keepDeleted, "keep-deleted", "", "how long to keep the last version of a deleted file, such as 365d (default forever)")
+	cli.DurationVar(f, &r.maxAway, "max-away", 0, "how long the daemons of --on and --to may be offline or without their disks before an alert, such as 30d")
 	f.BoolVar(&r.leaveStopped, "leave-stopped", false, "do not start torrents at their copies, so that only the source seeds")
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
@@ -97,6 +99,9 @@ func (r *policyFlags) apply(ctx context.Context, c *cli.Client, rule *shape.Poli
 	}
 	if r.given("leave-stopped") {
 		rule.LeaveStopped = r.leaveStopped
+	}
+	if r.given("max-away") {
+		rule.MaxAwaySeconds = int64(r.maxAway / time.Second)
 	}
 	if r.given("hours") {
 		rule.Hours = r.hours

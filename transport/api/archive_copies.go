@@ -183,7 +183,8 @@ func showCopies(list []*copies.Copy) []shape.Copy {
 
 func showCopy(x *copies.Copy) shape.Copy {
 	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: x.CanScrub, ResourceID: x.ResourceID,
-		Root: x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
+		DiskAway: x.Away.Disk,
+		Root:     x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
 		Complete: x.Complete, Verifying: x.Verifying, Downloading: x.Downloading(), Claimed: x.Claimed && x.Complete,
 		SinceRead: optional.Of(string(x.SinceRead)), ChangedFile: optional.Of(x.ChangedFile), Acceptable: x.Acceptable(),
 		ReadAt: instant(x.ReadAt), ReadByJob: idOrNull(x.ReadBy), RottenFiles: x.Damaged, RottenSince: instant(x.DamagedSince)}

@@ -105,6 +105,8 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 				Value: span(r.KeepDeletedSeconds), Advanced: true},
 			{Name: "rule.ignore", Label: "Ignore these files inside folders", Kind: "textarea", Help: "One pattern per line, as in a .gitignore file.",
 				Value: strings.Join(optional.Value(r.Ignore), "\n"), Advanced: true},
+			{Name: "rule.max_away_seconds", Label: "The chosen machines or their disks may be away for", Help: "Such as 30d, for a disk in a drawer.",
+				Value: span(r.MaxAwaySeconds), Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
 			{Name: "rule.every_seconds", Label: "Refresh inventory every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
@@ -131,6 +133,7 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 		r.RefreshLimitPercent = a.whole("rule.refresh_limit_percent")
 		r.KeepVersionsSeconds, r.KeepDeletedSeconds = a.seconds("rule.keep_versions_seconds"), a.seconds("rule.keep_deleted_seconds")
 	}
+	r.MaxAwaySeconds = a.seconds("rule.max_away_seconds")
 	if v.PostForm.Has("rule.ignore") {
 		r.Ignore = new(append([]string{}, v.lineValues("rule.ignore")...))
 	}

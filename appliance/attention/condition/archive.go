@@ -100,6 +100,12 @@ var (
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a daemon is offline and not forgotten",
 	})
+	AwayTooLong = declare(Condition{
+		Name: "away_too_long", Level: Waiting, Scope: Archive, Of: "daemon", AllClear: true,
+		Title:  "archive daemon {id} or its disk has been away for longer than its policy allows",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a [disk in a drawer](../archive-disks.md#while-it-is-away) is overdue; it stands for `daemon_offline` and `content_root` there",
+	})
 	StateMismatch = declare(Condition{
 		Name: "state_mismatch", Level: Failing, Scope: Archive, Of: "daemon",
 		Title:  "the records of archive daemon {id} did not match the server's",

@@ -152,7 +152,8 @@ func (c Content) Remedy() string {
 type Copy struct {
 	DaemonID    string  `json:"daemon_id"`
 	Daemon      string  `json:"daemon"`
-	Online      bool    `json:"online"`
+	Online      bool    `json:"online" doc:"False also while its disk is away"`
+	DiskAway    bool    `json:"disk_away,omitempty"`
 	CanScrub    bool    `json:"can_scrub"`
 	ResourceID  string  `json:"resource_id"`
 	Root        string  `json:"root"`

@@ -33,6 +33,7 @@ type PolicyRule struct {
 	RefreshLimitPercent int `json:"refresh_limit_percent,omitempty" check:"min=1,max=100" doc:"Share of a copy that refreshes may remove or replace within a week without approval; default 30"`
 
 	Ignore              *[]string `json:"ignore,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"Patterns for files inside folders, in gitignore's syntax; absent: system litter in a new policy, otherwise unchanged"`
+	MaxAwaySeconds      int64     `json:"max_away_seconds,omitempty" check:"min=1" limit:"min=60" doc:"How long the daemons of on and to may be offline or without their disks before an alert"`
 	KeepVersionsSeconds int64     `json:"keep_versions_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long replaced files are kept; absent: for ever"`
 	KeepDeletedSeconds  int64     `json:"keep_deleted_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long the last version of a deleted file is kept; absent: for ever"`
 }

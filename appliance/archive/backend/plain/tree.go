@@ -112,7 +112,7 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
 	missing, err := b.recall(ctx, s)
 	if err == nil && s.m == nil && b.unrest.settle(s, missing, b.o.Clock.Now()) {
-		return nil, nil
+		return b.recall(ctx, s)
 	}
 	return missing, err
 }

@@ -3,6 +3,7 @@ package plain
 import (
 	"crypto/sha256"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ const (
 	restTime = time.Minute
 	// maxStrikes is how often in a row hashing may be overtaken by writes. Once is an edit.
 	maxStrikes    = 2
+	maxWatched    = 1000
 	keepsChanging = "it keeps changing, and is copied after a minute without changes"
 )
 
@@ -29,12 +31,13 @@ type folderUnrest struct {
 	hashed   [sha256.Size]byte // the state that the last pass has read, as snapshot.written names it
 	hashedAt time.Time         // zero: no pass has ended since the last look
 	strikes  int
+	written  map[string]bool      // the paths that the last strike found unhashed
 	aside    map[string]lastWrite // by path
 }
 
 type lastWrite struct {
 	size, mtime int64
-	at          time.Time
+	at, seenAt  time.Time
 }
 
 func (u *unrest) folder(id string) *folderUnrest {
@@ -56,8 +59,8 @@ func (u *unrest) passEnded(s *snapshot, now time.Time) {
 	f.hashed, f.hashedAt = written, now
 }
 
-// settle is given each look at a folder, with its unhashed files. If writes have overtaken the last passes, it takes those files
-// out of the snapshot and reports true.
+// settle is given each look at a folder, with its unhashed files. If writes have overtaken the last passes, it takes the files
+// that did so out of the snapshot and reports true.
 func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -76,11 +79,20 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	}
 	f.hashedAt = time.Time{}
 	f.strikes++
-	if f.strikes < maxStrikes {
+	before := f.written
+	f.written = map[string]bool{}
+	for _, i := range missing[:min(len(missing), maxWatched)] {
+		f.written[s.files[i].path] = true
+	}
+	if f.strikes < 2*maxStrikes { // after that, new files keep arriving, and they wait too
+		missing = slices.DeleteFunc(slices.Clone(missing), func(i int) bool { return !before[s.files[i].path] })
+	}
+	if f.strikes < maxStrikes || len(missing) == 0 {
 		return false
 	}
+	f.strikes = 0
 	for _, i := range missing {
-		f.aside[s.files[i].path] = lastWrite{s.files[i].stat.Size, s.files[i].stat.MtimeNS, now}
+		f.aside[s.files[i].path] = lastWrite{s.files[i].stat.Size, s.files[i].stat.MtimeNS, now, now}
 	}
 	s.setAside(missing, keepsChanging)
 	return true
@@ -107,7 +119,7 @@ func (s *snapshot) setAside(places []int, why string) {
 func (b *Backend) SetAside(id, path string) {
 	b.unrest.mu.Lock()
 	defer b.unrest.mu.Unlock()
-	b.unrest.folder(id).aside[path] = lastWrite{size: -1}
+	b.unrest.folder(id).aside[path] = lastWrite{size: -1, at: b.o.Clock.Now()}
 }
 
 // asideIn returns what a walk asks about each file: whether it is still set aside. nil: none is.
@@ -126,11 +138,13 @@ func (u *unrest) asideIn(id string, now time.Time) func(path string, st beneath.
 			return false
 		}
 		if last.size != st.Size || last.mtime != st.MtimeNS {
-			last = lastWrite{st.Size, st.MtimeNS, now}
-			if written := time.Unix(0, st.CtimeNS); written.Before(now) {
+			last.size, last.mtime, last.at = st.Size, st.MtimeNS, now
+			// The clock of a file server may be wrong, but the write came after the last look.
+			if written := time.Unix(0, st.CtimeNS); written.Before(now) && written.After(last.seenAt) {
 				last.at = written
 			}
 		}
+		last.seenAt = now
 		f.aside[path] = last
 		if now.Sub(last.at) < restTime {
 			return true

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
@@ -19,7 +20,8 @@ type Machine struct {
 	No      int64
 	ID      uuid.UUID
 	Name    string
-	Online  bool
+	Online  bool // and its disk is mounted
+	Away    copies.Away
 	Barred  bool // two databases answer to its id
 	Limit   int
 	Working int // jobs that count against the limit, whoever started them
@@ -31,11 +33,10 @@ type Machine struct {
 
 // board is all that decides whether an item may start, at one moment.
 type board struct {
-	now       time.Time
-	paused    bool
-	machines  map[int64]*Machine
-	disksAway map[int64]time.Time // by daemon
-	routes    []route.View
+	now      time.Time
+	paused   bool
+	machines map[int64]*Machine
+	routes   []route.View
 }
 
 // lane is what items of a batch have in common that wait for the same things.
@@ -60,7 +61,9 @@ func atWork(state pb.JobState, wait pb.WaitReason) bool {
 	return true
 }
 
-func (b *board) diskAway(daemonNo int64) bool { return !b.disksAway[daemonNo].IsZero() }
+func (b *board) diskAway(daemonNo int64) bool {
+	return b.machines[daemonNo] != nil && b.machines[daemonNo].Away.Disk
+}
 
 // count notes a job of the two daemons.
 func (b *board) count(sourceNo, targetNo int64, working bool) {
@@ -103,10 +106,10 @@ func (b *board) blocked(batch *Batch, l lane, named uuid.UUID) string {
 	both := []*Machine{source, target}
 	for _, m := range both {
 		switch {
+		case m.Away.Disk:
+			return fmt.Sprintf("the disk of daemon %s is away", m.Name)
 		case !m.Online:
 			return fmt.Sprintf("daemon %s is offline", m.Name)
-		case b.diskAway(m.No):
-			return fmt.Sprintf("the disk of daemon %s is away", m.Name)
 		case m.Barred:
 			return fmt.Sprintf("daemon %s gets no jobs while two databases use its id", m.Name)
 		}

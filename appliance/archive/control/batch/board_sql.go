@@ -7,9 +7,9 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/archive/control/job"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
@@ -20,6 +20,10 @@ const pausedKey = "archive_queue_paused"
 
 // Machines reads the daemons that are not forgotten, without their jobs.
 func Machines(tx store.Reader) (map[int64]*Machine, error) {
+	away, err := copies.Absentees(tx)
+	if err != nil {
+		return nil, err
+	}
 	all := map[int64]*Machine{}
 	return all, store.Each(tx, func(row *store.Row) error {
 		var raw []byte
@@ -28,6 +32,8 @@ func Machines(tx store.Reader) (map[int64]*Machine, error) {
 			return err
 		}
 		_, err := archive.ReadStored(raw, limits)
+		m.Away = away[m.No]
+		m.Online = m.Online && !m.Away.Disk
 		m.Most, all[m.No] = int(limits.GetMaxActiveCursors()), m
 		return err
 	}, `SELECT d.daemon_no, d.id, d.name, d.online, d.paused, d.limits, coalesce(l.jobs, ?),
@@ -43,9 +49,6 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 	}
 	b := &board{now: tx.Now(), paused: paused != 0, routes: routes}
 	if b.machines, err = Machines(tx); err != nil {
-		return nil, err
-	}
-	if b.disksAway, err = registry.DisksAway(tx); err != nil {
 		return nil, err
 	}
 	return b, store.Each(tx, func(row *store.Row) error {

@@ -98,7 +98,8 @@ type Copy struct {
 	DaemonNo   int64
 	DaemonID   uuid.UUID
 	Daemon     string
-	Online     bool
+	Online     bool // and its disk is mounted
+	Away       Away
 	CanScrub   bool
 	ResourceID string
 	Summary    *pb.ResourceSummary
@@ -140,6 +141,29 @@ type place struct {
 
 // Sound reports whether the copy counts.
 func (x *Copy) Sound() bool { return x.Complete && x.Damaged == 0 }
+
+// Unreachable says why a copy that is not Online cannot be read.
+func (x *Copy) Unreachable() string {
+	if x.Away.Disk {
+		return "the disk of " + x.Daemon + " is away"
+	}
+	return "daemon " + x.Daemon + " is offline"
+}
+
+// Ages says how old the knowledge of the copies that are away is; "" if none is.
+func (c *Content) Ages() (text string) {
+	for _, x := range c.Copies {
+		if x.Sound() && !x.Away.Since.IsZero() && (x.Away.Disk || x.Away.Allowed > 0) {
+			text += fmt.Sprintf("; %s, and its copy was last seen %s", x.Unreachable(), ago(c.now.Sub(x.SeenAt)))
+		}
+	}
+	return text
+}
+
+// Missed reports a copy whose disk is away without leave, or for longer than allowed.
+func (x *Copy) Missed(now time.Time) bool {
+	return !x.Away.Since.IsZero() && (x.Away.Disk || x.Away.Allowed > 0) && !x.Away.Excused(now)
+}
 
 // Outside reports a torrent that its client keeps outside the content roots, where no daemon can check its files.
 func (x *Copy) Outside() bool { return outside(x.Summary) }

@@ -29,7 +29,12 @@ func selectMachines(tx store.Reader) ([]*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
+	away, err := Absentees(tx)
+	if err != nil {
+		return nil, err
+	}
 	for _, m := range list {
+		m.Away = away[m.No]
 		roots, err := inventory.SelectStorage(tx, m.No)
 		if err != nil {
 			return nil, err
@@ -258,8 +263,8 @@ func markCurrent(tx *store.Tx, daemonNo int64, c change) (current bool, err erro
 // to be since the time.
 func selectOverdue(tx store.Reader, daemonNo int64, before time.Time, limit int) ([]string, error) {
 	return store.Column[string](tx, `SELECT c.resource_id FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
-		WHERE c.daemon_no = ? AND max(c.verified_at, coalesce(c.scrubbed_at, 0), coalesce(c.ordered_at, 0)) < ? AND c.rotten_since IS NULL
-			AND r.absent = 0 AND substr(c.verified_key, 6) = `+digestOf+` LIMIT ?`, daemonNo, before, limit)
+		WHERE c.daemon_no = ? AND max(coalesce(c.whole_at, c.verified_at), coalesce(c.scrubbed_at, 0), coalesce(c.ordered_at, 0)) < ?
+			AND c.rotten_since IS NULL AND r.absent = 0 AND (c.whole_at IS NOT NULL OR substr(c.verified_key, 6) = `+digestOf+`) LIMIT ?`, daemonNo, before, limit)
 }
 
 // selectDueSources returns readable copies that no job has committed and that their daemon does not scrub by itself: those that a

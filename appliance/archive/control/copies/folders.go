@@ -116,7 +116,7 @@ func (c *Content) Skipped() (n int) {
 // asShown is the content as lists show it: a copy counts if it does for any policy, or but for system litter.
 func (c *Content) asShown() *Content {
 	view := c.with(func(r *Relation) bool { return r.JobNo == 0 })
-	view.Reason += view.Exceptions()
+	view.Reason += view.Ages() + view.Exceptions()
 	if view.Verdict == Safe || view.Verdict == Rotten {
 		return view
 	}

@@ -102,7 +102,7 @@ func (s *Service) List(ctx context.Context, f Filter, cursor string, limit int) 
 		}
 	}
 	for _, m := range snap.machines {
-		if involved[m.No] && (!m.Online || m.Problem != "" || m.ListedAt.IsZero()) {
+		if involved[m.No] && !m.Away.Excused(snap.at) && (!m.Online || m.Problem != "" || m.ListedAt.IsZero()) {
 			p.Unasked = append(p.Unasked, m)
 		}
 	}

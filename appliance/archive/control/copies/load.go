@@ -26,6 +26,8 @@ type Machine struct {
 	Unhashed    inventory.Unhashed // only in a Page
 	Problem     string             // why its content could not be listed; only in a Page
 
+	Away Away
+
 	hardware *pb.Hardware
 	free     map[string]*uint64 // by root
 }
@@ -176,7 +178,8 @@ type arrival struct {
 // copyAt judges one copy. What was read before since no longer bears out a client's word.
 func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Copy {
 	s := r.summary
-	x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
+	x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online && !m.Away.Disk, Away: m.Away,
+		CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
 		Summary: s, SeenAt: r.seenAt, FreeBytes: m.free[s.GetContentRootId()], Damaged: int(r.report.GetRottenCount()), DamagedSince: r.rottenSince,
 		Report: r.report, identity: s.GetResource().GetIdentity(), hardware: m.hardware, origin: r.origin, linked: r.linked}
 	if x.Damaged > 0 {

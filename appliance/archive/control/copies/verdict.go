@@ -56,6 +56,9 @@ func (c *Content) verdict(now time.Time, maxAge time.Duration) (Verdict, string)
 	if now.Sub(youngest.ReadAt) > maxAge {
 		return Unread, fmt.Sprintf("%d copies, but the last verification is too old: %s", n, read)
 	}
+	if c.IndependentAmong(func(x *Copy) bool { return !x.Missed(now) }) < 2 {
+		return Unproven, fmt.Sprintf("%d copies, but not all can be checked", n)
+	}
 	if doubt := c.Doubt(2, Any); doubt != "" {
 		return Unproven, fmt.Sprintf("%d copies, but %s", n, doubt)
 	}

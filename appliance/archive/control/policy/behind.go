@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -52,6 +53,25 @@ func (s *Service) Behind(ctx context.Context) (list []Backlog, err error) {
 func (pl *planner) lacksCopy(c *copies.Content) bool {
 	source := pl.p.source(c)
 	return source != nil && source.Sound() && (c.Independent() < pl.p.Rule.Copies || len(pl.missing(&pl.p.Rule, c)) > 0)
+}
+
+// missesDisk reports content whose copies suffice only with one that is away without leave.
+func (pl *planner) missesDisk(c *copies.Content) bool {
+	for _, x := range c.Copies {
+		if x.Missed(pl.now) && slices.ContainsFunc(pl.p.Rule.On, func(p Place) bool { return p.Daemon == x.DaemonID }) {
+			return true
+		}
+	}
+	return c.IndependentAmong(func(x *copies.Copy) bool { return !x.Missed(pl.now) }) < min(pl.p.Rule.Copies, c.Independent())
+}
+
+// Absentees says, by number, which daemons are away and for how long they may be.
+func (s *Service) Absentees(ctx context.Context) (all map[int64]copies.Away, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		all, err = copies.Absentees(tx)
+		return err
+	})
+	return all, err
 }
 
 // trackBacklog notes since when each member has waited for a copy, and returns what is to be stored. Unmet content is left to

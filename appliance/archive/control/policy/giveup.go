@@ -54,7 +54,7 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 		case n < want:
 			return problemf("the source cannot be evicted: policy %s keeps %s, and %d would stay", q.Name, copiesText(want), n), nil
 		case c.IndependentAmong(online) < want:
-			return waitf("the source stays while daemon %s is offline", first(stays, online).Daemon), nil
+			return waitf("the source stays while %s", first(stays, online).Unreachable()), nil
 		case !c.Apart(want, online):
 			return problemf("the source cannot be evicted: policy %s keeps %s, and %s", q.Name, copiesText(want), c.Doubt(want, online)), nil
 		case !c.Apart(want, proven):
@@ -62,7 +62,7 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 		}
 		for _, p := range q.Rule.On {
 			if x := c.At(pl.machine(p.Daemon).No); !x.Online {
-				return waitf("the source stays while daemon %s is offline", x.Daemon), nil
+				return waitf("the source stays while %s", x.Unreachable()), nil
 			} else if !proven(x) {
 				unread = x
 			}
@@ -101,7 +101,7 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		return problemf("the source is not evicted: neither %s nor %s can store all of its files", partial[0].Copy.Daemon, partial[1].Copy.Daemon)
 	}
 	if len(partial) == 1 && !partial[0].Copy.Online {
-		return waitf("the source stays while daemon %s is offline", partial[0].Copy.Daemon)
+		return waitf("the source stays while %s", partial[0].Copy.Unreachable())
 	}
 	for _, x := range c.Copies {
 		if x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online || len(partial) == 1 && x != partial[0].Copy {

@@ -185,6 +185,8 @@ func (pl *planner) notes(covered int) term.Sentences {
 	for _, m := range pl.daemonsOf(r) {
 		if at := pl.listed[m.No]; at.IsZero() {
 			notes = append(notes, term.Say("daemon %s has not reported its inventory yet", m.Name))
+		} else if m.Away.Disk {
+			notes = append(notes, term.Say("the disk of daemon %s is away; its inventory is as of %s", m.Name, archive.TimePart(at, pl.now)))
 		} else if !m.Online {
 			notes = append(notes, term.Say("daemon %s is offline; its inventory is as of %s", m.Name, archive.TimePart(at, pl.now)))
 		}
@@ -238,6 +240,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		o, comparing = pl.next(c), false
 	}
 	d.comparing, d.lacksCopy = comparing, pl.lacksCopy(c)
+	if s := o.step; s != nil && !s.Target.Online && s.Target.Away.Allowed > 0 { // its absence has a limit of its own
+		d.lacksCopy = false
+	}
 	if s := o.step; s != nil && !isTorrent(c) {
 		if use := (spot{s.Target.No, s.Request.ResourceID}); pl.using[use] {
 			o = waitf("another job is to bring its folder to %s", s.Target.Name)
@@ -272,8 +277,10 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Verdict, d.Why = Due, o.why
 	case o.why != "":
 		d.Verdict, d.Why = Waiting, o.why
+	case pl.missesDisk(c):
+		d.Verdict, d.Why = Waiting, copiesText(d.Copies)+c.Ages()
 	default:
-		d.Verdict, d.Why = Met, copiesText(d.Copies)
+		d.Verdict, d.Why = Met, copiesText(d.Copies)+c.Ages()
 		if c.Partial {
 			d.Why += " of the selected files"
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
@@ -170,11 +171,14 @@ func selectFolderKey(tx store.Reader, daemonNo int64, resourceID string) (key st
 	return key, store.NoRowIsZero(err)
 }
 
+// selectUnkept goes by the reports of copies that this server has had neither made nor scrubbed.
 func selectUnkept(tx store.Reader, metSince time.Time) ([]Unkept, error) {
 	return store.All(tx, func(row *store.Row) (u Unkept, err error) {
 		err = row.Scan(&u.Daemon, &u.Name, &u.Copies, &u.Since)
 		return u, err
 	}, `SELECT d.id, d.name, count(*), d.created_at FROM daemons d CROSS JOIN archive_copies c USING (daemon_no)
 		WHERE d.forgotten_at IS NULL AND d.created_at > ? AND NOT EXISTS (SELECT 1 FROM archive_policies WHERE enabled)
-			AND c.scrubbed_at < d.created_at AND c.verified_job_no IS NULL GROUP BY d.daemon_no`, metSince)
+			AND c.report IS NOT NULL AND coalesce(c.scrubbed_at, 0) < d.created_at
+			AND NOT EXISTS (SELECT 1 FROM daemon_commands k WHERE k.daemon_no = d.daemon_no AND k.kind IN (?, ?))
+		GROUP BY d.daemon_no`, metSince, int64(archive.ExecuteStep), int64(archive.ScrubCopies))
 }

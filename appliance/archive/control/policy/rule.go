@@ -71,6 +71,8 @@ type Rule struct {
 	// KeepVersions is how long a replaced file is kept, and KeepDeleted how long the last version of a deleted one; 0: for ever.
 	KeepVersions time.Duration `json:"keep_versions,omitempty"`
 	KeepDeleted  time.Duration `json:"keep_deleted,omitempty"`
+	// MaxAway is how long the daemons of On and To may be offline or without their disks before anybody is told.
+	MaxAway time.Duration `json:"max_away,omitempty"`
 	// Groups is set by enabling the policy, see takesGroups.
 	Groups bool `json:"groups,omitempty"`
 }
@@ -117,6 +119,10 @@ func (r *Rule) complete() error {
 		return fault.Field("ignore", "%v", err)
 	}
 	switch g := r.GiveUp; {
+	case r.MaxAway != 0 && (r.MaxAway < time.Minute || r.MaxAway > 3650*day):
+		return fault.Field("max_away_seconds", "must be from a minute to 10 years")
+	case r.MaxAway != 0 && len(r.On)+len(r.To) == 0:
+		return fault.Field("max_away_seconds", "applies to the daemons that the policy names, and it names none")
 	case r.KeepVersions != 0 && (r.KeepVersions < day || r.KeepVersions > maxKeep):
 		return fault.Field("keep_versions_seconds", "must be from a day to 100 years")
 	case r.KeepVersions != 0 && !r.Refresh:
@@ -180,6 +186,9 @@ func (r *Rule) Text(name func(uuid.UUID) string) string {
 	}
 	if len(r.To) > 0 {
 		text += ", others on " + list(r.To, " or ")
+	}
+	if r.MaxAway != 0 {
+		text += ", which may be away for " + human.FlooredSpan(r.MaxAway)
 	}
 	if r.Refresh {
 		text += "; refresh them when the source changes"

@@ -307,11 +307,17 @@ func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.Re
 
 // tree fetches a content tree afresh.
 func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
+	if t, d, err := p.unchangedTree(ctx, peer, resourceID); t != nil || d != nil || err != nil {
+		return t, d, err
+	}
 	_, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}})
 	if d != nil || err != nil {
 		return nil, d, err
 	}
 	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
+	for tries := 0; tries < askTimes && fault.Is(err, fault.Stale); tries++ { // what has replaced it is newer still
+		t, err = p.storedTree(ctx, peer.Ref.ID, resourceID)
+	}
 	if fault.Is(err, fault.Stale) {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again", fmt.Sprintf("the content tree of daemon %s was fetched again meanwhile",
 			peer.Name)), nil

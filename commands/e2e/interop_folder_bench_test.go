@@ -1,0 +1,181 @@
+//go:build interop
+
+package e2e
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// BenchmarkFolderBesideRsync is the CPU time of the server and both daemons for a policy's first copy of a folder, and for one
+// changed file, over that of rsync on loopback. The first copy's baseline includes sha256sum at both ends. It runs once.
+func BenchmarkFolderBesideRsync(b *testing.B) {
+	binary := buildBinary(b)
+	for _, c := range []struct {
+		name        string
+		files, size int
+	}{{"2000-small", 2000, 4 << 10}, {"20000-small", 20_000, 4 << 10}, {"2GiB", 8, 256 << 20}, {"200000-small", 200_000, 100}} {
+		b.Run(c.name, func(b *testing.B) {
+			f := newFolderBench(b, binary)
+			f.fill(c.files, c.size)
+			baseline := f.rsync() + f.sums(f.from.path("content", "photos")) + f.sums(f.mirror)
+			first, _ := f.measure(func() { f.run("policies", "enable", "keep", "--yes") })
+			b.ReportMetric(first, "first-s")
+			b.ReportMetric(first/baseline, "first/baseline")
+
+			f.measure(func() { f.change("settle") }) // what the first copy has left to do is no cost of a change
+			f.rsync()
+			changed, read := f.measure(func() { f.change("again") })
+			b.ReportMetric(changed, "change-s")
+			b.ReportMetric(changed/f.rsync(), "change/rsync")
+			b.ReportMetric(read/(1<<20), "change-MiB-read")
+			b.ReportMetric(f.peak(), "peak-MiB")
+		})
+	}
+}
+
+type folderBench struct {
+	libraries
+	from, to *daemonProcess
+	mirror   string
+}
+
+func newFolderBench(b *testing.B, binary string) *folderBench {
+	f := &folderBench{libraries: libraries{b: b, control: newProcess(b, binary)}, mirror: b.TempDir()}
+	f.control.start()
+	f.from, f.to = bareMachine(b, f.control, "nas"), bareMachine(b, f.control, "vault")
+	for _, d := range []*daemonProcess{f.from, f.to} {
+		d.setUp(f.control, nil, "--listen", "127.0.0.1:"+freeLoopbackPort(b))
+		d.start()
+	}
+	f.pids = map[string][]int{"server": {f.control.cmd.Process.Pid}, "source": {f.from.cmd.Process.Pid}, "target": {f.to.cmd.Process.Pid}}
+	f.run("policies", "create", "keep", "--from", "nas", "--all", "--copies", "1", "--on", "vault", "--refresh", "--keep-free", "1MiB")
+	return f
+}
+
+func freeLoopbackPort(b *testing.B) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer l.Close()
+	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+}
+
+func (f *folderBench) fill(files, size int) {
+	for i := range files {
+		name := f.from.path("content", fmt.Sprintf("photos/%03d/%06d.jpg", i/200, i))
+		f.must(os.MkdirAll(filepath.Dir(name), 0o755))
+		out, err := os.Create(name)
+		f.must(err)
+		_, err = io.CopyN(out, rand.Reader, int64(size))
+		f.must(err)
+		f.must(out.Close())
+	}
+	f.change("first")
+}
+
+func (f *folderBench) change(text string) {
+	f.must(os.WriteFile(f.from.path("content", "photos/note"), []byte(text), 0o644))
+}
+
+// measure returns the CPU seconds until the policy is met again, and the bytes that the daemons have read from any file or socket.
+func (f *folderBench) measure(cause func()) (seconds, read float64) {
+	before, readBefore, jobs := f.cpu(), f.procSum("io", "rchar:"), len(f.jobs())
+	cause()
+	f.run("inventory", "resources", "nas", "--refresh")
+	for deadline := time.Now().Add(30 * time.Minute); !f.met(jobs); <-time.After(time.Second) {
+		if time.Now().After(deadline) {
+			f.b.Fatalf("%s", f.run("policies", "show", "keep"))
+		}
+	}
+	<-time.After(3 * time.Second) // the daemons remove the job's own files
+	for who, ms := range f.cpu() {
+		f.b.Logf("%s: %.2f s", who, (ms-before[who])/1000)
+		seconds += (ms - before[who]) / 1000
+	}
+	return seconds, f.procSum("io", "rchar:") - readBefore
+}
+
+func (f *folderBench) met(jobsBefore int) bool {
+	jobs := f.jobs()
+	if len(jobs) == jobsBefore || jobs[0].State != "completed" {
+		return false
+	}
+	var shown struct {
+		Plan struct{ Counts map[string]int }
+	}
+	f.must(json.Unmarshal(f.run("policies", "show", "keep"), &shown))
+	return shown.Plan.Counts["met"] == 1
+}
+
+func (f *folderBench) procField(pid int, file, key string) float64 {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+	f.must(err)
+	_, rest, _ := strings.Cut(string(text), key)
+	n, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
+	f.must(err)
+	return n
+}
+
+func (f *folderBench) procSum(file, key string) float64 {
+	return f.procField(f.from.cmd.Process.Pid, file, key) + f.procField(f.to.cmd.Process.Pid, file, key)
+}
+
+// peak is the resident memory of the largest process.
+func (f *folderBench) peak() (most float64) {
+	for who, pids := range f.pids {
+		mib := f.procField(pids[0], "status", "VmHWM:") / 1024
+		f.b.Logf("%s: at most %.0f MiB", who, mib)
+		most = max(most, mib)
+	}
+	return most
+}
+
+func cpuOf(commands ...*exec.Cmd) (seconds float64) {
+	for _, c := range commands {
+		seconds += (c.ProcessState.UserTime() + c.ProcessState.SystemTime()).Seconds()
+	}
+	return seconds
+}
+
+func (f *folderBench) sums(dir string) float64 {
+	c := exec.Command("find", dir, "-type", "f", "-exec", "sha256sum", "{}", "+")
+	f.must(c.Run())
+	return cpuOf(c)
+}
+
+// rsync updates the mirror from a daemon that serves one connection.
+func (f *folderBench) rsync() float64 {
+	config := filepath.Join(f.b.TempDir(), "rsyncd.conf")
+	f.must(os.WriteFile(config, fmt.Appendf(nil, "use chroot = no\nuid = %d\ngid = %d\nlog file = /dev/null\n[photos]\npath = %s\n", os.Getuid(), os.Getgid(),
+		f.from.path("content", "photos")), 0o600))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	f.must(err)
+	defer l.Close()
+	client := exec.Command("rsync", "-a", "--fsync", "--delete", "rsync://"+l.Addr().String()+"/photos/", f.mirror)
+	f.must(client.Start())
+	conn, err := l.Accept()
+	f.must(err)
+	socket, err := conn.(*net.TCPConn).File()
+	f.must(err)
+	server := exec.Command("rsync", "--daemon", "--config", config)
+	server.Stdin = socket
+	f.must(server.Start())
+	f.must(socket.Close())
+	f.must(conn.Close())
+	f.must(client.Wait())
+	f.must(server.Wait())
+	f.b.Logf("rsync: %.2f s", cpuOf(client, server))
+	return cpuOf(client, server)
+}
