@@ -12,10 +12,13 @@ import (
 const proven = "proven"
 
 // HashCache returns the cache of what reading files has proven. Losing it costs time only, so a value that cannot be read
-// counts as not known.
-func HashCache(db store.Lane) hashcache.Cache { return hashes{db} }
+// counts as not known. A database must have only one.
+func HashCache(db store.Lane) hashcache.Cache { return hashes{db, &recentDigests{}} }
 
-type hashes struct{ db store.Lane }
+type hashes struct {
+	db     store.Lane
+	recent *recentDigests
+}
 
 var _ hashcache.Cache = hashes{}
 
@@ -43,10 +46,14 @@ func cached(tx store.Reader, k hashcache.Key) (v hashcache.Value, used time.Time
 func (h hashes) Get(ctx context.Context, keys []hashcache.Key, found func(int, hashcache.Value)) error {
 	values := make([]hashcache.Value, len(keys))
 	known := make([]bool, len(keys))
+	writes := h.recent.get(keys, values, known)
 	var stale []hashcache.Key
 	err := h.db.View(ctx, func(tx store.Reader) (err error) {
 		stale = stale[:0]
 		for i, k := range keys {
+			if known[i] {
+				continue
+			}
 			var used time.Time
 			if values[i], used, known[i], err = cached(tx, k); err != nil {
 				return err
@@ -60,6 +67,7 @@ func (h hashes) Get(ctx context.Context, keys []hashcache.Key, found func(int, h
 	if err != nil {
 		return err
 	}
+	h.recent.keep(writes, keys, values)
 	_ = h.use(ctx, stale) // a use that is not noted costs, at worst, reading the file once more
 	for i, v := range values {
 		if known[i] {
@@ -94,6 +102,7 @@ func expireHashes(tx *store.Tx, before time.Time, limit int) (int64, error) {
 
 // Put implements hashcache.Cache.
 func (h hashes) Put(ctx context.Context, entries []hashcache.Entry) error {
+	defer h.recent.forget(entries)
 	return h.db.Update(ctx, "daemon.hash_cache", func(tx *store.Tx) error {
 		for _, e := range entries {
 			v, _, _, err := cached(tx, e.Key)

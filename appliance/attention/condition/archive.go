@@ -67,7 +67,7 @@ var (
 		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
 	})
 	PolicyBehind = declare(Condition{
-		Name: "policy_behind", Level: Waiting, Scope: Archive, Of: "policy", AllClear: true,
+		Name: "policy_behind", Level: Waiting, Scope: Archive, Of: "policy",
 		Title:  "archive policy {id} is behind: some content has waited too long for its copy",
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a [policy is behind](../archive-policies.md#know-when-a-policy-is-behind)",
@@ -101,7 +101,7 @@ var (
 		Cause:  "a daemon is offline and not forgotten",
 	})
 	AwayTooLong = declare(Condition{
-		Name: "away_too_long", Level: Waiting, Scope: Archive, Of: "daemon", AllClear: true,
+		Name: "away_too_long", Level: Waiting, Scope: Archive, Of: "daemon",
 		Title:  "archive daemon {id} or its disk has been away for longer than its policy allows",
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a [disk in a drawer](../archive-disks.md#while-it-is-away) is overdue; it stands for `daemon_offline` and `content_root` there",

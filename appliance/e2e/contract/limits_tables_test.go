@@ -74,7 +74,9 @@ var companions = fieldTable{
 	{"/inventory", "resource", `{"scope":"content_tree"}`},
 	{"", "select.exclude", `{"select":{"all":true}}`},
 	{"", "select", `{"select":{}}`},
-	{"/policies", "refresh_limit_percent", `{"refresh":true}`},
+	{"/policies", "refresh_limit_percent keep_versions_seconds", `{"refresh":true}`},
+	{"/policies", "keep_deleted_seconds", `{"refresh":true,"keep_versions_seconds":86400}`},
+	{"/policies", "max_away_seconds", `{"on":[{"daemon":"{target}"}],"to":null}`},
 	{"/policies", "on", `{"on":[{"daemon":"{target}"}],"to":null}`},
 	{"/policies", "to", `{"to":[{"daemon":"{target}"}]}`},
 	{"/routes", "ssh", `{"kind":"rsync_ssh","ssh":{"host":"127.0.0.1","user":"u",` +

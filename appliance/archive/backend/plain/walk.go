@@ -27,12 +27,13 @@ type walker struct {
 	*snapshot
 	unreadable map[hashcache.Key]error
 	aside      func(path string, st beneath.Stat) bool // may be nil
+	lstat      func(name string) (beneath.Stat, error) // for the entries of the directory at hand; nil: the root's
 }
 
 // readTree lists a top-level entry without following links, sorted by path.
 func (s *snapshot) readTree(ctx context.Context, unreadable map[hashcache.Key]error, aside func(string, beneath.Stat) bool) error {
 	top := diskFile{path: s.res.name}
-	if err := (walker{s, unreadable, aside}).add(ctx, &top); err != nil {
+	if err := (walker{snapshot: s, unreadable: unreadable, aside: aside}).add(ctx, &top); err != nil {
 		return err
 	}
 	s.files, s.others = byPath(s.files), byPath(s.others)
@@ -49,7 +50,10 @@ func byPath(list []diskFile) []diskFile {
 // add enters what stands at f.path, and all below it.
 func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 	name := w.diskName(f)
-	if f.stat, err = w.root.Lstat(name); err != nil {
+	if w.lstat == nil {
+		w.lstat = w.root.Lstat
+	}
+	if f.stat, err = w.lstat(name); err != nil {
 		return err
 	}
 	f.there = true
@@ -96,6 +100,11 @@ func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 	if err != nil {
 		return err
 	}
+	var done func()
+	if w.lstat, done, err = w.root.LstatIn(join(w.res.dir, dir.path)); err != nil {
+		return err
+	}
+	defer done()
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return err

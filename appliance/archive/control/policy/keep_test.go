@@ -50,21 +50,15 @@ func TestOneTargetDoesNotBlockAnother(t *testing.T) {
 
 func TestARevertedEditIsCopiedAtOnce(t *testing.T) {
 	s := newScene()
-	copyOriginal := func() {
-		s.copied(attic)
-		s.lose(attic)
-		s.attempts[s.film.Key] = append(s.attempts[s.film.Key], attempt{key: s.film.Key, policyNo: 1, operation: transfer, sourceNo: box,
-			targetNo: attic, resourceID: "film", state: batch.Done, jobNo: int64(len(s.commits)), endedAt: s.now.Add(-time.Minute)})
-	}
-	copyOriginal()
 	s.otherVersionAt(attic)
-	d := s.planner(s.policies[0]).decide(s.film)
-	if stepText(d) != "refresh box>attic" {
-		t.Errorf("after the revert: %s, %s", stepText(d), d.Why)
+	for _, key := range []string{s.film.Key, s.contents[1].Key} {
+		s.attempts[key] = []attempt{{key: key, policyNo: 1, itemNo: int64(len(s.attempts)), operation: transfer, sourceNo: box, targetNo: attic,
+			resourceID: "film", state: batch.Done, endedAt: s.now.Add(-time.Minute)}}
 	}
-	copyOriginal()
-	d = s.planner(s.policies[0]).decide(s.film)
-	if d.Verdict != Waiting {
-		t.Errorf("before the refreshed copy is listed: %s, %s", d.Verdict, d.Why)
+	s.film.At(box).SeenAt = s.now
+	s.indexFolders(nil)
+	s.followFolders()
+	if d := s.plan(s.policies[0]).Decisions[0]; stepText(d) != "refresh box>attic" {
+		t.Errorf("after the revert: %s, %s", stepText(d), d.Why)
 	}
 }

@@ -78,10 +78,16 @@ func (s *scene) content(name string) *copies.Content {
 // put is a copy that nobody has read back.
 func (s *scene) put(c *copies.Content, no int64) *copies.Copy {
 	x := &copies.Copy{DaemonNo: no, DaemonID: idOf(no), Daemon: daemonNames[no], Online: true, ResourceID: c.Name, Complete: true,
-		Summary: &pb.ResourceSummary{ContentRootId: "media", RelativeDir: "finished", Resource: &pb.ResourceRef{ResourceId: c.Name, Identity: c.Identity}}}
+		Summary: &pb.ResourceSummary{ContentRootId: "media", RelativeDir: "finished", FileCount: 1,
+			Resource: &pb.ResourceRef{ResourceId: c.Name, Identity: c.Identity}}}
 	c.Copies = append(c.Copies, x)
 	setApart(c)
 	return x
+}
+
+func (s *scene) plan(p *Policy) Plan {
+	s.indexFolders(nil)
+	return s.world.plan(p)
 }
 
 // setApart gives each copy a disk of its own.
@@ -133,7 +139,7 @@ func (s *scene) offline(no int64) {
 }
 
 func (s *scene) tried(op pb.JobOperation, target int64, state batch.ItemState, ago time.Duration) {
-	s.attempts[s.film.Key] = append(s.attempts[s.film.Key], attempt{policyNo: 1, operation: op, sourceNo: box, targetNo: target, state: state,
+	s.attempts[s.film.Key] = append(s.attempts[s.film.Key], attempt{key: s.film.Key, policyNo: 1, operation: op, sourceNo: box, targetNo: target, state: state,
 		detail: "it broke", endedAt: s.now.Add(-ago)})
 }
 
@@ -243,11 +249,16 @@ func TestPlan(t *testing.T) {
 		{"a refresh comes before a new copy", func(s *scene) { s.rule.On, s.rule.Refresh = nil, true; s.commit(s.put(s.content("film"), shed)) },
 			Due, "refresh box>shed", ""},
 		{"or refreshed", func(s *scene) { s.rule.Refresh = true; s.commit(s.put(s.content("film"), attic)) }, Due, "refresh box>attic", ""},
-		{"but not one that is kept", func(s *scene) {
+		{"also one with evicted files, which the job leaves alone", func(s *scene) {
 			old := s.content("film")
 			s.commit(s.put(old, attic))
 			s.rule.Copies, s.rule.Refresh, s.givenUp[old.Key] = 1, true, []givenUp{{policyNo: 1, daemonNo: box, name: "film", at: s.now}}
-		}, Unmet, "-", "other content exists"},
+		}, Due, "refresh box>attic", ""},
+		{"but not one that is copied back", func(s *scene) {
+			s.commit(s.put(s.content("film"), attic))
+			s.rule.Copies = 1
+			s.policy(Rule{Source: idOf(attic), Copies: 2, On: at(box)})
+		}, Unmet, "-", "which policy p2 keeps"},
 	} {
 		s := newScene()
 		c.set(s)

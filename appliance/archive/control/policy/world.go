@@ -129,9 +129,7 @@ func (w *world) evicted(p *Policy, c *copies.Content) bool {
 // scope is the content as the policy counts it: of a torrent the files that its source selects. An evicted source had them all.
 // A folder has the copies that hold it by the policy's patterns.
 func (w *world) scope(p *Policy, c *copies.Content) *copies.Content {
-	if !isTorrent(c) {
-		return c.Under(p.No)
-	}
+	c = c.Under(p.No)
 	if source := p.source(c); source != nil || w.evicted(p, c) {
 		return c.For(source)
 	}

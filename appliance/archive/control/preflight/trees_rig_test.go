@@ -146,7 +146,7 @@ func (r *rig) completed(parent *pb.JobDefinition) job.Check {
 	evidence, _ := proto.Marshal(&pb.StepEvidence{Evidence: &pb.StepEvidence_Commit{Commit: commit}})
 	r.exec(`INSERT INTO archive_jobs (job_no, id, operation, title, request, state, definition, created_at) VALUES (7, ?, 1, '', '{}', 90, ?, 0)`, id, def)
 	r.exec(`INSERT INTO archive_evidence (job_no, step, command_no, sha256, evidence, stored_at) VALUES (7, 50, 1, '', ?, 0)`, evidence)
-	return job.Check{JobNo: 8, Parent: parent, Commit: commit, Request: job.Request{Operation: pb.JobOperation_JOB_OPERATION_EVICT,
+	return job.Check{JobNo: int64(r.count(`SELECT max(job_no) FROM archive_jobs`)), Parent: parent, Commit: commit, Request: job.Request{Operation: pb.JobOperation_JOB_OPERATION_EVICT,
 		Source: r.s.link.Daemon.ID, Target: r.n.link.Daemon.ID, ResourceID: "r1", Parent: id}}
 }
 

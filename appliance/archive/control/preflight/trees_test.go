@@ -250,8 +250,9 @@ func TestEvictionOfAPlainTree(t *testing.T) {
 		{name: "a link edited since", source: "l>a", committed: "l>a", sourceNow: "l>b", consent: true, refusal: "another version"},
 		{name: "indices have moved", source: "b=2", committed: "b=2", sourceNow: "a=2 b=2", refusal: `"T/a" (it is not in the copy)`},
 		{name: "only the rest", source: "b=2", committed: "b=2", sourceNow: "a=2 b=2", consent: true, released: "b", allDirectories: true},
-		{name: "the copy was edited", source: "a=1 b=2", committed: "a=1 b=2", targetNow: "a=1 b=3", consent: true, refusal: `"T/b"`},
-		{name: "equal, but not what VERIFY proves", source: "a=1", committed: "a=1", sourceNow: "a=2", targetNow: "a=2", refusal: "has changed since job"},
+		{name: "the copy was edited", source: "a=1 b=2", committed: "a=1 b=2", targetNow: "a=1 b=3", refusal: `"T/b"`},
+		{name: "the copy has got more", source: "a=1", committed: "a=1", targetNow: "a=1 z=1", released: "a", allDirectories: true},
+		{name: "both were edited", source: "a=1", committed: "a=1", sourceNow: "a=2", targetNow: "a=2", released: "a", allDirectories: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -261,7 +262,7 @@ func TestEvictionOfAPlainTree(t *testing.T) {
 			c := r.completed(parent)
 			r.s.hold(cmp.Or(test.sourceNow, test.source))
 			r.n.hold(cmp.Or(test.targetNow, test.committed))
-			if o, err := r.pre.Check(ctx, c); err != nil || (o.Error == nil) != (test.sourceNow+test.targetNow == "") {
+			if o, err := r.pre.Check(ctx, c); err != nil || (o.Error == nil) != (test.sourceNow == "" && test.refusal == "") {
 				t.Errorf("as the end of a move: %+v, %v", o, err)
 			}
 			c.Request.LeaveOut = test.consent
@@ -276,10 +277,15 @@ func TestEvictionOfAPlainTree(t *testing.T) {
 			if o, err := r.pre.Check(ctx, c); err != nil || !proto.Equal(o.Definition, v.Draft) {
 				t.Errorf("the job is not the previewed one: %+v, %v", o, err)
 			}
-			for _, now := range []string{test.committed, strings.Replace(test.committed, "=", "=9", 1), ""} {
+			kept := cmp.Or(test.targetNow, test.committed)
+			if proven := v.Draft.GetEviction().GetTargetCommit(); test.targetNow != "" && proto.Equal(proven.GetResource(), c.Commit.GetResource()) {
+				t.Errorf("VERIFY would prove another tree than was compared: %v", proven)
+			}
+			v.Draft.JobId = c.Request.Parent.String()
+			for _, now := range []string{kept, kept + " zz=1", strings.ReplaceAll(kept, "=", "=9"), ""} {
 				r.n.hold(now)
 				d, err := r.pre.CheckKept(ctx, job.Peer{No: r.n.link.Daemon.No, ID: r.n.link.Daemon.ID}, v.Draft, "")
-				if err != nil || (d == nil) != (now == test.committed) {
+				if err != nil || (d == nil) != strings.HasPrefix(now, kept) {
 					t.Errorf("before the purge, with %q: %v, %v", now, d, err)
 				}
 			}
@@ -292,7 +298,14 @@ func evicting(t *testing.T, source, committed string) (*rig, preflight.Preview) 
 	r := treeRig(t, source, "")
 	parent := r.passed(r.arrange("")).Draft
 	r.n.hold(committed)
-	return r, r.passed(r.completed(parent).Request)
+	c := r.completed(parent)
+	v := r.passed(c.Request)
+	c.PreviewNo = v.No
+	if o, err := r.pre.Check(ctx, c); err != nil || o.Error != nil {
+		t.Fatal(o, err)
+	}
+	v.Draft.JobId = c.Request.Parent.String()
+	return r, v
 }
 
 func TestEvictionTellsWhatTheCopyLacks(t *testing.T) {
@@ -315,8 +328,8 @@ func TestEmptyDirectoriesAreCheckedBeforeThePurge(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ source, now, refusal string }{
 		{"a=1 e/", "a=1 e/,m700", ""},
-		{"a=1 e/", "a=1", "directories"},
-		{"a=1 e/", "a=1 f/", "directories"},
+		{"a=1 e/", "a=1", `directory "T/e" is missing`},
+		{"a=1 e/", "a=1 f/", `directory "T/e" is missing`},
 		{"a=1", "a=1", ""},
 	} {
 		r, v := evicting(t, test.source, "a=1 e/")

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"strings"
 	"time"
 
@@ -309,4 +310,31 @@ func (r *Root) Space() (total, free uint64, err error) {
 		size = uint64(st.Bsize)
 	}
 	return st.Blocks * size, st.Bavail * size, nil
+}
+
+// LstatIn returns an Lstat for the entries of one directory, which resolves that directory only once. It takes names below the
+// root, as Lstat does. done must be called.
+func (r *Root) LstatIn(dir string) (lstat func(name string) (Stat, error), done func(), err error) {
+	checked, err := check(OpStat, dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	fd, _, done, err := r.parent(checked + "/entry")
+	if err != nil {
+		return nil, nil, r.resolveFailed(OpStat, dir, err)
+	}
+	return func(name string) (s Stat, _ error) {
+		entry, err := check(OpStat, name)
+		if err != nil {
+			return s, err
+		}
+		if err := r.before(OpStat, name); err != nil {
+			return s, r.fail(OpStat, name, err)
+		}
+		err = retryErr(func() (err error) {
+			s, err = r.statAt(fd, path.Base(entry), name)
+			return err
+		})
+		return s, r.fail(OpStat, name, err)
+	}, done, nil
 }

@@ -213,7 +213,8 @@ func folderCommands() map[string]*pb.Command {
 	rename.TargetClientId, rename.RouteId, rename.Baseline, rename.Eviction = Client, "", nil, nil
 	assign := func(def *pb.JobDefinition) *pb.Command {
 		c := proto.CloneOf(Commands()[0])
-		c.GetAssignJob().Definition, c.Precondition.DefinitionSha256 = def, canonical.Sum(def)
+		c.GetAssignJob().Definition, c.GetAssignJob().DefinitionSha256 = def, canonical.Sum(def)
+		c.Precondition.DefinitionSha256 = canonical.Sum(def)
 		return c
 	}
 	return map[string]*pb.Command{
@@ -222,7 +223,7 @@ func folderCommands() map[string]*pb.Command {
 			ReplacedBefore: at(23), DeletedBefore: at(22)}}},
 		"command_versions": {Operation: &pb.Command_InventoryQuery{InventoryQuery: &pb.InventoryQuery{QueryId: UUID(8),
 			Scope: pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT,
-			ResourceIds: []string{"tree:1"}, Path: "holiday/a"}}},
+			ResourceIds: []string{"tree:1"}, Path: "holiday/a", PageSize: 100}}},
 	}
 }
 
