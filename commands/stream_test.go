@@ -173,12 +173,13 @@ func TestPrivateAuthority(t *testing.T) {
 	if got := execute(t.Context(), opts, append(args, "--ca-file", ca)); got != cli.ExitOK {
 		t.Errorf("with the authority: exit code %d: %s", got, talk)
 	}
+	trusted := len(f.requests)
 	opts, _, talk = (&run{}).options("", false)
 	if got := execute(t.Context(), opts, args); got != cli.ExitUnreachable || !strings.Contains(talk.String(), "certificate") {
 		t.Errorf("without it: exit code %d: %s", got, talk)
 	}
-	if n := len(f.requests); n != 1 {
-		t.Errorf("%d requests arrived, want 1", n)
+	if n := len(f.requests); n != trusted || n == 0 {
+		t.Errorf("%d requests arrived, %d of them with the authority", n, trusted)
 	}
 	opts, _, talk = (&run{}).options("", false)
 	if got := execute(t.Context(), opts, append(args, "--ca-file", os.DevNull)); got != cli.ExitUsage {

@@ -143,9 +143,14 @@ func (v survey) torrentClients(ctx context.Context) error {
 
 func (v survey) routes(ctx context.Context) error {
 	routes, err := v.src.Archive.Routes.List(ctx, false)
+	if err != nil {
+		return err
+	}
+	away, err := v.src.Archive.Policies.Absentees(ctx)
 	for _, r := range routes {
 		quarantined := quarantinedSide(&r)
 		switch {
+		case away[r.Source.Ref.No].Disk:
 		case r.OutOfOrder():
 			v.add(condition.RouteBroken, Concern{ID: r.ID, Name: r.Name, Detail: r.Error.GetMessage(), Since: r.UpdatedAt})
 		case quarantined != nil:

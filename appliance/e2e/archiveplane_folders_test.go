@@ -246,6 +246,26 @@ func TestAChangeReadsOnlyWhatChanged(t *testing.T) {
 		t.Errorf("VERIFY: %v", evidence)
 	}
 	r.shows("big safe")
+
+	c := r.hasVerdict("big", "safe")
+	r.Do("POST", "/copies/"+c.Key+"/scrub", map[string]any{"daemon": r.from.ID}, 202, nil)
+	scrubbed := func() (ended string) {
+		for _, x := range r.hasVerdict("big", "safe").Copies {
+			if x.Daemon == "from" && x.Scrub != nil && x.Scrub.EndedAt != nil && !x.Scrub.Running {
+				ended = x.Scrub.EndedAt.Std().String()
+			}
+		}
+		return ended
+	}
+	r.Eventually("the scrub of the source", func() bool { return scrubbed() != "" })
+	once := scrubbed()
+	for _, text := range []string{"three", "and four"} {
+		r.from.put("big/00.jpg", text)
+		r.plans("big met")
+	}
+	if again := scrubbed(); again != once {
+		t.Errorf("an edit has had the source scrubbed again: %s after %s", again, once)
+	}
 }
 
 func TestVersionsComeBack(t *testing.T) {
@@ -367,4 +387,84 @@ func TestASourceIsRestoredAfterItsDiskDied(t *testing.T) {
 	r.plans("old met", "music met", "papers met", "photos met")
 	want["photos/.DS_Store"] = "view"
 	sameListing(t, listing(t, r.from.at("")), want)
+}
+
+func TestADiskMayBeAwayAsLongAsItsPolicyAllows(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 10)
+	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.MaxAwaySeconds = true, 30*24*3600 })
+	r.plans("photos met")
+	r.rest()
+	disk := r.to.at("")
+	r.to.Stop()
+	must(t, os.Rename(disk, disk+".drawer"))
+	r.to.Start()
+	r.plans("photos met: 2 copies; the disk of to is away, and its copy was last seen within the last day")
+
+	r.from.put("photos/00.jpg", "edited")
+	r.plans("photos due")
+	r.later(20 * 24 * time.Hour)
+	r.plans("photos due")
+	r.quiet()
+	r.later(20 * 24 * time.Hour)
+	r.Eventually("the condition", func() bool { return r.statusSays("away for longer than its policy allows") })
+
+	must(t, os.Rename(disk+".drawer", disk))
+	r.plans("photos met")
+	r.has(r.to, "photos/00.jpg", "edited")
+	r.shows("photos safe")
+}
+
+func TestAChainOfPoliciesKeepsItsDirection(t *testing.T) {
+	r := newSharedFolderRig(t)
+	usb := r.holder("usb", nil)
+	usb.Options.Dialer, usb.Config.Roots[0].Disk = mounting{mounting{usb.Options.Dialer}}, "usb"
+	for _, h := range r.holders {
+		h.fill("photos", 10)
+	}
+	r.from.Restart()
+	r.to.Restart()
+	usb.Start()
+	r.between(r.to, usb)
+	r.between(r.from, r.to)
+	for i, pair := range [][2]*holder{{r.from, r.to}, {r.to, usb}} {
+		name := []string{"keep", "drawer"}[i]
+		rule := shape.PolicyRule{Source: shape.UUID(pair[0].ID.String()), Copies: 2, Refresh: true, KeepFreeBytes: 1,
+			On: []shape.PolicyPlace{{Daemon: shape.UUID(pair[1].ID.String())}}}
+		rule.Select.All = true
+		r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: name, Rule: rule}, 201, nil)
+		r.Do("POST", "/archive/policies/"+name+"/enable", `{"revision":1}`, 200, nil)
+	}
+	arrives := func(text string) {
+		r.Eventually(text+" at the end of the chain", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			var plan shape.PolicyPlan
+			r.Do("POST", "/archive/policies/drawer/dry-run", nil, 200, &plan)
+			return listing(t, usb.at("photos"))["00.jpg"] == text && plan.Counts["met"] == 1 && len(plan.Items) == 1
+		})
+		r.plans("photos met")
+	}
+	arrives("the picture photos0")
+	before := shape.At(r.clock.Now())
+	r.from.put("photos/00.jpg", "edited")
+	arrives("edited")
+
+	for _, from := range []shape.UUID{"", shape.UUID(usb.ID.String())} {
+		var made shape.RestorePreview
+		if from != "" {
+			r.between(r.from, r.to)
+			r.Do("POST", "/routes", map[string]any{"name": "back", "kind": "shared_directory", "source": usb.ID, "target": r.from.ID,
+				"source_root": "usb-outbox", "target_root": "from-receive", "shared_marker": "usb-outbox"}, 201, nil)
+		}
+		r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "photos", From: from}, 202, &made)
+		if made.To.Name != "from" || from == "" && made.From.Name != "to" {
+			t.Errorf("a restore from %q goes from %s to %s", from, made.From.Name, made.To.Name)
+		}
+	}
+	r.restore(shape.RestoreRequest{Path: "photos/00.jpg", AsOf: before})
+	arrives("the picture photos0")
+
+	usb.Stop()
+	r.from.put("photos/00.jpg", "while the last copy is away")
+	r.shows("photos safe: 2 copies; every byte at to was verified within the last day; the copy at usb has another version of 1 file")
 }

@@ -14,8 +14,8 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/sweep"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/server"
@@ -79,7 +79,7 @@ func (w *heapWatch) above(base int64) (grown int64, looks int) {
 // Under the race detector the whole of it takes minutes on a busy machine; there it tells a tenth.
 func TestScaleOfDaemons(t *testing.T) {
 	part := sweep.Length(10, 1) // each change takes a tenth of the resources and files
-	resources, files := 10_000/part, inventory.MaxTreeFiles/part
+	resources, files := 10_000/part, archive.MaxJobFiles/part
 	const (
 		daemons = 50
 		// idleBytes is what a registered connection may take at both ends together, sockets' buffers included.

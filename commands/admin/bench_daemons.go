@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/server"
 	"signalbox/commands/bench"
 	"signalbox/commands/cli"
@@ -82,8 +82,8 @@ func (b *benchDaemons) check(opts *cli.Options) error {
 		return cli.Usagef("--duration: must not be negative")
 	case b.Entries < 0 || b.Entries > 100_000:
 		return cli.Usagef("--entries: must be 0 to 100000, got %d", b.Entries)
-	case b.Files < 0 || b.Files > inventory.MaxTreeFiles:
-		return cli.Usagef("--files: must be 0 to %d, got %d", inventory.MaxTreeFiles, b.Files)
+	case b.Files < 0 || b.Files > archive.MaxJobFiles:
+		return cli.Usagef("--files: must be 0 to %d, got %d", archive.MaxJobFiles, b.Files)
 	case b.Progress < 0 || b.Progress > 10_000:
 		return cli.Usagef("--progress: must be 0 to 10000, got %d", b.Progress)
 	case b.Window < 1 || b.Window > 64:

@@ -220,7 +220,7 @@ func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 			return err
 		}
 		if len(s.OldVersions) > 0 {
-			o.Out.Say("old versions are what a refresh replaced or found deleted at the source; nothing purges them: once the job has ended, " +
+			o.Out.Say("old versions are what a refresh replaced or found deleted at the source; unless a policy expires them, they stay: once the job has ended, " +
 				"remove the directory when you no longer need them")
 		}
 		if err := leftoverTable(o, "LEFT BY A JOB", s.Leftovers); err != nil || len(s.ForgottenTrash) == 0 {

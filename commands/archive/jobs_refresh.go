@@ -62,6 +62,6 @@ func oldVersionsText(v *shape.OldVersions) string {
 	if v == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s, in the trash of root %s at %s, until they expire or you remove them; `signalbox versions list FOLDER` lists them",
+	return fmt.Sprintf("%s, %s, in the trash of root %s at %s, until you remove them or they expire; `signalbox daemon status --config FILE` there shows the path",
 		human.Count(uint64(v.Files), "file"), sizeText(v.Bytes), v.Root, v.Daemon)
 }

@@ -131,7 +131,7 @@ func (a *API) restoreEnds(c *call, in shape.RestoreRequest) (from *copies.Keeper
 func (a *API) restoreTarget(c *call, in shape.RestoreRequest, from *copies.Keeper) (*batch.Machine, error) {
 	id := in.To.ID()
 	if id == uuid.Nil && from.Source == nil {
-		return nil, fault.Field("to", "is required, because the source of the folder at %s is not known", from.Daemon.Name)
+		return nil, fault.Field("to", "is required, because the folder at %s is not known to be a copy of another", from.Daemon.Name)
 	}
 	if id == uuid.Nil {
 		id = from.Source.ID

@@ -76,7 +76,13 @@ func (s *Service) OnListed(tx *store.Tx, d archive.DaemonRef, asked time.Time, l
 		if k.changed == restored && readable(m) {
 			back = append(back, at.resource)
 		}
-		if k.changed == readingEnded && state != stateChanged && state != stateTouched && len(k.readings(m)) == 0 && readable(m) {
+		switch {
+		case k.changed != readingEnded || state == stateChanged || state == stateTouched || len(k.readings(m)) > 0 || !readable(m):
+		case plain(m.GetResource().GetIdentity()) && !k.committed && state == stateAsRead: // a source in use is scrubbed by age, not for each edit
+			if err := setChanged(tx, at, unchanged); err != nil {
+				return err
+			}
+		default:
 			due = append(due, at.resource)
 		}
 	}

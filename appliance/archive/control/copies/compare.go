@@ -163,11 +163,13 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	if err != nil {
 		return err
 	}
-	copied := source
-	if stateOfFolder(d.copy.summary) != source.state || len(source.Skipped) > 0 {
-		if copied, err = c.load(ctx, d.copy); err != nil {
-			return err
-		}
+	// The tree of an equal copy is fetched too, since its disk may be away at the next change.
+	copied, err := c.load(ctx, d.copy)
+	if err != nil && stateOfFolder(d.copy.summary) == source.state && len(source.Skipped) == 0 && ctx.Err() == nil {
+		copied, err = source, nil
+	}
+	if err != nil {
+		return err
 	}
 	terms := folder.Terms{Ignore: folder.Litter(), Top: path.Join(d.copy.summary.GetRelativeDir(), inventory.NameOf(d.copy.summary))}
 	if d.PolicyNo != 0 {

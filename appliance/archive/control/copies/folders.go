@@ -117,14 +117,16 @@ func (c *Content) Skipped() (n int) {
 func (c *Content) asShown() *Content {
 	view := c.with(func(r *Relation) bool { return r.JobNo == 0 })
 	view.Reason += view.Ages() + view.Exceptions()
-	if view.Verdict == Safe || view.Verdict == Rotten {
-		return view
-	}
+	settled := view.Verdict == Safe || view.Verdict == Rotten
 	for _, r := range c.Relations {
-		if r.JobNo == 0 && !r.Renamed && r.Lacking() > 0 && (r.Same > 0 || r.follows()) && view.listed(r.copied()) == nil {
-			view.Reason += fmt.Sprintf("; the copy at %s %s", r.Copy.Daemon, r.Lack(c.Name))
+		said := slices.ContainsFunc(view.Behind, func(other *Relation) bool { return other.Copy == r.Copy && (other.follows() || !r.follows()) })
+		if r.JobNo == 0 && !r.Renamed && r.Lacking() > 0 && (r.Same > 0 && !settled || r.follows()) && view.listed(r.copied()) == nil && !said {
+			view.Behind = slices.DeleteFunc(view.Behind, func(other *Relation) bool { return other.Copy == r.Copy })
 			view.Behind = append(view.Behind, r)
 		}
+	}
+	for _, r := range view.Behind {
+		view.Reason += fmt.Sprintf("; the copy at %s %s", r.Copy.Daemon, r.Lack(c.Name))
 	}
 	return view
 }
@@ -142,7 +144,7 @@ func shown(list []*Content, deleted map[string]string) []*Content {
 		for _, c := range list {
 			hidden[c] = isHidden(c)
 			for _, r := range slices.Concat(c.Held, c.Behind) {
-				if !hidden[c] && r.follows() == directed && KeyOf(r.Copy.identity) != c.Key && r.absorbs() {
+				if (!hidden[c] || r.PolicyNo != 0 && r.Adopted) && r.follows() == directed && KeyOf(r.Copy.identity) != c.Key && r.absorbs() {
 					absorbed[r.Copy] = true
 				}
 			}

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -114,9 +115,14 @@ func noteWholeJob(tx *store.Tx, p place, j *proven) error {
 		j.verifiedAt, p.daemonNo, p.resource, !j.def.GetBaseline().GetBackendHasResource() && j.def.GetTree() != nil, j.no)
 }
 
-// selectKeeper reads the daemon that a folder is a copy of, 0 if none is known, and whether its own daemon keeps versions.
-func selectKeeper(tx store.Reader, daemonNo int64, folderPath string) (sourceNo int64, keepsVersions bool, err error) {
-	err = tx.QueryRow(`SELECT coalesce((SELECT source_daemon_no FROM archive_mirrors WHERE daemon_no = ?1 AND path = ?2 ORDER BY rowid DESC LIMIT 1), 0),
-		EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ?1 AND name = ?3)`, daemonNo, folderPath, archive.CapVersions).Scan(&sourceNo, &keepsVersions)
-	return sourceNo, keepsVersions, err
+// selectKeeper completes a keeper, and returns the daemon that it is a copy of; 0 if none is known.
+func selectKeeper(tx store.Reader, k *Keeper) (sourceNo int64, err error) {
+	var policySource int64
+	err = tx.QueryRow(`SELECT coalesce((SELECT daemon_no FROM archive_comparisons WHERE copy_daemon_no = ?1 AND copy_resource_id = ?4 AND policy_no <> 0
+				AND difference ->> 'adopted' ORDER BY compared_at DESC LIMIT 1), 0),
+			coalesce((SELECT source_daemon_no FROM archive_mirrors WHERE daemon_no = ?1 AND path = ?2 ORDER BY rowid DESC LIMIT 1), 0),
+			EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ?1 AND name = ?3)`,
+		k.Daemon.No, FolderPath(k.Summary), archive.CapVersions, k.ResourceID()).Scan(&policySource, &sourceNo, &k.KeepsVersions)
+	k.ofPolicy = policySource != 0
+	return cmp.Or(policySource, sourceNo), err
 }

@@ -39,6 +39,7 @@ type known struct {
 	verifiedBy                   uuid.NullUUID
 	verifiedFiles, verifiedBytes int64
 	origin                       place
+	committed                    bool // by a job; only selectKnown reads it
 	linked, outdated             bool
 	report                       *pb.CopyReport
 	scrubbedAt, rottenSince      time.Time

@@ -26,10 +26,14 @@ type Keeper struct {
 	Summary *pb.ResourceSummary
 	// Path is as in the folder's tree: it begins with the folder's name.
 	Path string
-	// Source is the daemon that the folder is a copy of; nil if it is not known to be a copy.
+	// Source is the daemon with the original, also through a chain of policies; nil if that is not known.
 	Source *Machine
 	// KeepsVersions: its daemon has archive.CapVersions.
 	KeepsVersions bool
+
+	parent   *Machine // that it is a copy of
+	ofPolicy bool     // a policy keeps it up to date; after a restore, its source is a copy of it too
+	byName   bool     // the path fits only without the folder's directory
 }
 
 // ResourceID is that of the folder.
@@ -53,21 +57,34 @@ func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (
 		}
 		folders, _, origins, err := selectFolders(tx)
 		for at, f := range folders {
-			k := &Keeper{Daemon: machine(at.daemonNo), Summary: f.summary, Path: pathIn(f.summary, typed)}
-			if err != nil || k.Path == "" || k.Daemon == nil || daemon != uuid.Nil && k.Daemon.ID != daemon {
+			k := &Keeper{Daemon: machine(at.daemonNo), Summary: f.summary}
+			k.Path, k.byName = pathIn(f.summary, typed)
+			if err != nil || k.Path == "" || k.Daemon == nil {
 				continue
 			}
 			var sourceNo int64
-			sourceNo, k.KeepsVersions, err = selectKeeper(tx, at.daemonNo, FolderPath(f.summary))
-			k.Source, list = machine(cmp.Or(sourceNo, origins[at].daemonNo)), append(list, k)
+			sourceNo, err = selectKeeper(tx, k)
+			if !archive.IsAsOf(origins[at].resource) {
+				sourceNo = cmp.Or(sourceNo, origins[at].daemonNo)
+			}
+			k.parent, list = machine(sourceNo), append(list, k)
 		}
 		return err
 	})
+	if slices.ContainsFunc(list, func(k *Keeper) bool { return !k.byName && k.parent != nil }) {
+		list = slices.DeleteFunc(list, func(k *Keeper) bool { return k.byName })
+	}
+	direct := map[*Keeper]bool{}
+	for _, k := range list {
+		k.Source, direct[k] = origin(k, list), k.parent == origin(k, list)
+	}
+	list = slices.DeleteFunc(list, func(k *Keeper) bool { return daemon != uuid.Nil && k.Daemon.ID != daemon })
 	if err == nil && len(list) == 0 {
 		err = fault.New(fault.NotFound, "%q is in no listed folder; begin with the folder's name, as in photos/2026/a.jpg", archive.Clip(typed, 200)).At("path")
 	}
 	rank := func(k *Keeper) int {
-		return slices.Index([]bool{k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
+		ready := k.ofPolicy && k.Daemon.Online && !k.Daemon.Away.Disk
+		return slices.Index([]bool{ready && direct[k], ready, k.ofPolicy, k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
 	}
 	slices.SortFunc(list, func(a, b *Keeper) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Daemon.Name, b.Daemon.Name), cmp.Compare(FolderPath(a.Summary), FolderPath(b.Summary)))
@@ -75,21 +92,37 @@ func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (
 	return list, err
 }
 
+// origin follows the policies back to the original. Of two folders that jobs have copied in both directions, neither is known to be it.
+func origin(k *Keeper, all []*Keeper) *Machine {
+	for range all {
+		i := slices.IndexFunc(all, func(other *Keeper) bool { return other.Daemon == k.parent })
+		switch {
+		case i >= 0 && all[i].ofPolicy && k.ofPolicy:
+			k = all[i]
+		case i >= 0 && !k.ofPolicy && (all[i].ofPolicy || all[i].parent == k.Daemon):
+			return nil
+		default:
+			return k.parent
+		}
+	}
+	return nil
+}
+
 // pathIn is a typed path as the tree of a folder has it; "" if it does not lie in the folder.
-func pathIn(s *pb.ResourceSummary, typed string) string {
+func pathIn(s *pb.ResourceSummary, typed string) (_ string, byName bool) {
 	name := inventory.NameOf(s)
 	parts := strings.Split(typed, "/")
-	for _, top := range []string{name, path.Join(s.GetRelativeDir(), name), FolderPath(s)} {
+	for i, top := range []string{FolderPath(s), path.Join(s.GetRelativeDir(), name), name} {
 		n := strings.Count(top, "/") + 1
 		if len(parts) >= n && norm.NFC.String(path.Join(parts[:n]...)) == norm.NFC.String(top) {
 			inTree := path.Join(name, path.Join(parts[n:]...))
 			if pathrule.CheckSpelled(inTree) != nil {
-				return pathrule.Spell(inTree)
+				inTree = pathrule.Spell(inTree)
 			}
-			return inTree
+			return inTree, i == 2
 		}
 	}
-	return ""
+	return "", false
 }
 
 // Versions asks a keeper for the old versions at or below its path.

@@ -63,7 +63,7 @@ func TestPlanNamesAbsentCopies(t *testing.T) {
 	} {
 		s, got := newScene(), ""
 		s.members, s.absent, s.rule.To, s.film.Identity.InfohashV1 = map[heldKey]member{}, map[string][]copies.Absence{}, at(attic), "ab"
-		s.film.Key = "btih:ab"
+		s.asTorrent()
 		s.copied(attic)
 		s.attempts[s.film.Key] = []attempt{{key: s.film.Key, policyNo: 1, operation: transfer, sourceNo: box, targetNo: attic, resourceID: "film",
 			state: batch.Done, jobNo: 1, endedAt: s.now.Add(-time.Minute)}}

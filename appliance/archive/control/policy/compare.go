@@ -24,7 +24,7 @@ func (pl *planner) wish(c *copies.Content, source, to *copies.Copy) copies.Wish 
 // wishes are the comparisons that the policy needs for a listed folder. An equal copy gets one too, which adopts it.
 func (pl *planner) wishes(c *copies.Content, source *copies.Copy) (list []copies.Wish) {
 	for _, m := range pl.daemons {
-		if m.No == source.DaemonNo {
+		if m.No == source.DaemonNo || !pl.mayCopyTo(pl.p, m) {
 			continue
 		}
 		found := slices.DeleteFunc(slices.Clone(pl.folders.byName[inventory.NameOf(source.Summary)]), func(x *copies.Copy) bool {
@@ -34,7 +34,9 @@ func (pl *planner) wishes(c *copies.Content, source *copies.Copy) (list []copies
 			found = pl.formerNames(source, m.No)
 		}
 		for _, x := range found {
-			list = append(list, pl.wish(c, source, x))
+			if pl.upstream(x) == nil {
+				list = append(list, pl.wish(c, source, x))
+			}
 		}
 	}
 	return list

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -117,34 +119,55 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 	return waitf("the copy at %s is being verified", s.Target.Name)
 }
 
-// rival is another policy that would undo what this one does to a folder: one that copies it back, or that was there first.
+// rival is another policy that would undo what this one does to a folder: one whose source it is, or that keeps it already.
 func (pl *planner) rival(old copies.Member, copied bool) *Policy {
+	if q := pl.upstream(old.Copy); q != nil {
+		return q
+	}
 	for _, q := range pl.policies {
-		mine := func(r *copies.Comparison) bool { return r.PolicyNo == q.No }
-		switch {
-		case q.Rule.Source == pl.p.Rule.Source:
-		case q.Rule.Source == old.Copy.DaemonID:
-			if q.selects(old.Copy) && pl.mayCopyTo(q, pl.machine(pl.p.Rule.Source)) {
-				return q
-			}
-		case !copied && (pl.covers(q, old.Content) || slices.ContainsFunc(pl.folders.byCopy[spotOf(old.Copy)], mine)):
+		there := pl.machines[old.Copy.DaemonNo]
+		if q.Rule.Source == pl.p.Rule.Source || q.Rule.Source == there.ID || !pl.mayCopyTo(q, there) {
+			continue
+		}
+		adopted := slices.ContainsFunc(pl.folders.byCopy[spotOf(old.Copy)], func(r *copies.Comparison) bool { return r.PolicyNo == q.No })
+		ours, theirs := pl.p.Rule.names(there.ID), q.Rule.names(there.ID)
+		if (adopted || pl.covers(q, old.Content)) && (theirs && !ours || theirs == ours && !copied) {
 			return q
 		}
 	}
 	return nil
 }
 
+// upstream is the policy that copies a folder to this one's source; nil if there is none. A route back, as a restore makes it,
+// does not turn the direction: a daemon that is named counts before a route, and then the older policy.
+func (pl *planner) upstream(x *copies.Copy) *Policy {
+	source := pl.machine(pl.p.Rule.Source)
+	for _, q := range pl.policies {
+		if q.Rule.Source == x.DaemonID && q.selects(x) && pl.mayCopyTo(q, source) &&
+			(q.Rule.names(source.ID) || !pl.p.Rule.names(x.DaemonID) && q.No < pl.p.No) {
+			return q
+		}
+	}
+	return nil
+}
+
+func (r *Rule) names(daemon uuid.UUID) bool {
+	return slices.ContainsFunc(slices.Concat(r.On, r.To), func(at Place) bool { return at.Daemon == daemon })
+}
+
 // mayCopyTo reports a daemon that a policy names, or that a route lets it use.
 func (w *world) mayCopyTo(p *Policy, m *batch.Machine) bool {
 	_, routed := w.routes[way{w.machine(p.Rule.Source).No, m.No}]
-	named := slices.ContainsFunc(slices.Concat(p.Rule.On, p.Rule.To), func(at Place) bool { return at.Daemon == m.ID })
-	return named || routed && len(p.Rule.To) == 0
+	return p.Rule.names(m.ID) || routed && len(p.Rule.To) == 0
 }
 
 // followDeletions is the refresh of a copy that counts, but still has files which were deleted at the source.
 func (pl *planner) followDeletions(c *copies.Content) (out outcome) {
 	for _, r := range c.Held {
 		if !pl.p.Rule.Refresh || r.JobNo != 0 || r.Deleted.Count == 0 || !pl.mayCopyTo(pl.p, pl.machines[r.CopyDaemonNo]) {
+			continue
+		}
+		if !pl.p.Rule.names(r.Copy.DaemonID) && pl.rival(pl.folders.byID[spotOf(r.Copy)], true) != nil {
 			continue
 		}
 		o := pl.copyTo(c, Place{Daemon: r.Copy.DaemonID})

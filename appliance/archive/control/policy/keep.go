@@ -318,7 +318,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return outcome{problem: hold.problem()}
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
-		return problemf("daemon %s has no space for %s below root %s", target.Name, human.Size(s.Bytes), s.Root)
+		return problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,
+			human.Size(cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes)))
 	}
 	return outcome{step: s}
 }

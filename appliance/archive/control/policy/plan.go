@@ -270,6 +270,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}
+		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect {
+			d.Why = fmt.Sprintf("%s no longer has it, nor most of the rest; `signalbox policies restore %s` copies it back", pl.nameOf(pl.p.Rule.Source), pl.p.Name)
+		}
 		if d.Dropped {
 			d.Why += forgetAdvice
 		}

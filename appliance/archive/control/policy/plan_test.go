@@ -90,6 +90,8 @@ func (s *scene) plan(p *Policy) Plan {
 	return s.world.plan(p)
 }
 
+func (s *scene) asTorrent() { s.film.Key, s.film.Identity.InfohashV1 = "btih:ab", "ab" }
+
 // setApart gives each copy a disk of its own.
 func setApart(c *copies.Content) {
 	c.Pairs = nil
@@ -228,7 +230,10 @@ func TestPlan(t *testing.T) {
 			s.open["film0"] = openJob{trash: true, sourceNo: box}
 		}, Unmet, "-", "jobs restore"},
 
-		{"just copied, not listed yet", func(s *scene) { s.tried(transfer, attic, batch.Done, time.Minute) }, Waiting, "-", "attic has yet to list"},
+		{"just copied, not listed yet", func(s *scene) {
+			s.asTorrent()
+			s.tried(transfer, attic, batch.Done, time.Minute)
+		}, Waiting, "-", "attic has yet to list"},
 		{"copied twice, gone twice", func(s *scene) {
 			s.rule.Copies = 1
 			s.tried(transfer, attic, batch.Done, 3*time.Hour)

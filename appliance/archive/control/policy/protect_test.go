@@ -50,6 +50,7 @@ func TestPoliciesProtectWhatThereIs(t *testing.T) {
 			s.rule.To = at(attic)
 		}, "due transfer box>attic"},
 		{"the extended copy is not listed yet", func(s *scene) {
+			s.asTorrent()
 			selects(s.film.At(box), 0, 1)
 			selects(s.copied(attic), 0)
 			s.tried(transfer, attic, batch.Done, time.Minute)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"signalbox/appliance/archive/control/preflight"
@@ -41,6 +42,9 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 		t.paths = map[string]sizeChange{}
 	}
 	for _, f := range changes {
+		if strings.Contains(f.Path, "/.git/") { // git replaces most of these files whenever it packs them
+			continue
+		}
 		size, seen := t.paths[f.Path]
 		if !seen && f.Change != preflight.Gone {
 			size.after = int64(f.Logical)

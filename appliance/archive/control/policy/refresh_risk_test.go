@@ -74,3 +74,17 @@ func TestDiskChange(t *testing.T) {
 		}
 	}
 }
+
+func TestGitMayPackItsObjects(t *testing.T) {
+	for dir, held := range map[string]bool{".git/objects": false, "src": true} {
+		var changes []preflight.PlannedFile
+		for i := range 18 {
+			changes = append(changes, preflight.PlannedFile{Path: fmt.Sprint("project/", dir, "/", i), Change: preflight.Gone, OldBytes: new(int64(100))})
+		}
+		var over turnover
+		over.rewind(preflight.Baseline{CopyFiles: 44, CopyBytes: 4400}, changes)
+		if why := over.unusual(0); (why != "") != held {
+			t.Errorf("%s: %q", dir, why)
+		}
+	}
+}

@@ -124,6 +124,9 @@ func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb
 	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes()+r.OtherBytes != m.GetLogicalBytes() {
 		return err
 	}
+	if busy, err := s.refreshing(ctx, r.id); busy || err != nil {
+		return err
+	}
 	was := proto.CloneOf(m)
 	was.Resource.Identity.TreeFingerprint, was.CompletedSelectedBytes = r.Tree, m.GetSelectedBytes()
 	if l.Former == nil {
@@ -142,13 +145,6 @@ func (r *reading) bytes() (n uint64) {
 
 // Check implements daemon.Scrubs.
 func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
-	var refreshing []string // their files differ from the reading only until the job renews it or rolls back
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		refreshing, err = daemon.Refreshing(tx)
-		return err
-	}); err != nil {
-		return err
-	}
 	for i, m := range list {
 		if err := s.compareListed(ctx, m); err != nil {
 			return err
@@ -158,7 +154,7 @@ func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routin
 			r, err = selectReading(tx, m.GetResource().GetResourceId())
 			return err
 		})
-		if err == nil && r.version > 0 && m.GetContentRootId() != "" && !exchanged(refreshing, m) && !(routine && s.checkedLately(r, m)) {
+		if err == nil && r.version > 0 && m.GetContentRootId() != "" && !(routine && s.checkedLately(r, m)) {
 			r, err = s.check(ctx, m)
 		}
 		if err != nil {
@@ -174,8 +170,14 @@ func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routin
 	return nil
 }
 
-func exchanged(refreshing []string, m *pb.ResourceSummary) bool {
-	return m.GetResource().GetIdentity().GetTreeFingerprint() != "" && slices.Contains(refreshing, m.GetResource().GetResourceId())
+// refreshing reports a folder whose files differ from its reading only until a job renews that, or rolls back.
+func (s *Scrubber) refreshing(ctx context.Context, id string) (is bool, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		ids, err := daemon.Refreshing(tx)
+		is = slices.Contains(ids, id)
+		return err
+	})
+	return is, err
 }
 
 func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
@@ -215,6 +217,11 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 			return false, nil
 		}
 		d := s.compare(r.Root, r.files)
+		if !isTorrent && d.state != asRead {
+			if busy, err := s.refreshing(ctx, r.id); busy || err != nil {
+				return false, err
+			}
+		}
 		if !isTorrent || !d.lost && !r.relocated(m) {
 			r.located(m)
 		} else if newFiles, err = s.locate(ctx, r, m, &d); err != nil {
@@ -229,6 +236,7 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 		switch r.become(d.state, d.path); {
 		case d.state != asRead && !whole(m) && isTorrent:
 			r.Queued = ""
+		case d.state == changed && r.inUse():
 		case d.state != asRead && d.digest != r.Queued:
 			r.Queued, r.due = d.digest, true
 		case d.state == asRead && !isTorrent && archive.Identified(id) && r.Whole && r.bytes() <= m.GetLogicalBytes():

@@ -53,7 +53,13 @@ type readingState struct {
 	Entries uint32 `json:"entries,omitempty"`
 	// OtherBytes are those of its files that the reading does not cover.
 	OtherBytes uint64 `json:"other_bytes,omitempty"`
+	// Sent: a job has copied the folder from here. Received: one has verified it here.
+	Sent     bool `json:"sent,omitempty"`
+	Received bool `json:"received,omitempty"`
 }
+
+// inUse reports a folder that is only a source. Edits are its owner's daily work, so they are no reason to read all of it again.
+func (r *readingState) inUse() bool { return r.Sent && !r.Received }
 
 // readFile is a regular file that is not empty.
 type readFile struct {
@@ -92,7 +98,7 @@ func (r *reading) renew(at backend.Location, selection string, whole bool, d dif
 	r.Root, r.Dir, r.Selection = at.RootID, at.Dir, selection
 	r.Whole, r.missingAt, r.Tree, r.Queued, r.due = whole, time.Time{}, "", "", false
 	if r.become(d.state, d.path); d.state != asRead {
-		r.Queued, r.due = d.digest, true
+		r.Queued, r.due = d.digest, d.state != changed || !r.inUse()
 	}
 }
 
@@ -134,7 +140,10 @@ func (s *Scrubber) Staged(ctx context.Context, tree *backend.Tree, sent func(ind
 func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat, proven bool) error {
 	id := tree.Header.GetResource().GetResourceId()
 	_, err := s.revise(ctx, id, func(r *reading) (bool, error) {
-		if !proven && r.version > 0 && (r.Whole || r.State != asRead) {
+		if tree.State != nil {
+			r.Sent, r.Received = r.Sent || !proven, r.Received || proven
+		}
+		if !proven && r.version > 0 && (r.Whole || r.State != asRead) && (!r.inUse() || r.State != changed) {
 			return false, nil
 		}
 		before := make(map[string]fileStat, len(r.files))
@@ -148,6 +157,7 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 				continue
 			}
 			was, recorded := before[e.GetPath()]
+			recorded = recorded && (!r.inUse() || was.Size != void)
 			if st, ok := read[e.GetPath()]; ok && (proven || !recorded) {
 				was = statOf(st)
 			} else if !e.GetSelected() && tree.Header.GetMetainfoAvailable() {
