@@ -46,7 +46,7 @@ type Status struct {
 	// ForgottenTrash is released content that no job here will purge: the database is older than the release, or a person
 	// ended the job. It may be the last copy. At most 100.
 	ForgottenTrash []Leftover `json:"forgotten_trash"`
-	// OldVersions is the trash of refreshes: files that were changed or gone at the source. Nothing purges it. At most 100.
+	// OldVersions is the trash of refreshes: files that were changed or gone at the source. At most 100.
 	OldVersions []Leftover `json:"old_versions"`
 	// Refused tells which torrent files the backend does not use, and why; at most 100.
 	Refused []string `json:"refused"`
@@ -63,6 +63,8 @@ type JobStatus struct {
 	Revision  uint64 `json:"revision"`
 	Sequence  uint64 `json:"sequence"`
 	Committed bool   `json:"committed"`
+
+	rests bool // an eviction between two steps, which may be days apart
 }
 
 // Leftover is a directory of a job that ended here, or is not known here.
@@ -170,7 +172,8 @@ func statusOf(s daemon.Status, control string, refused []error) Status {
 	}
 	for _, j := range s.Jobs {
 		out.Jobs = append(out.Jobs, JobStatus{JobID: j.GetJobId(), Role: archive.Word(j.GetRole()), State: archive.Word(j.GetState()), Step: archive.Word(j.GetActiveStep()),
-			Revision: j.GetRevision(), Sequence: j.GetLastEventSequence(), Committed: j.GetCommitted()})
+			Revision: j.GetRevision(), Sequence: j.GetLastEventSequence(), Committed: j.GetCommitted(),
+			rests: j.GetActiveStep() == 0 && slices.Contains(s.Evictions, j.GetJobId())})
 	}
 	for _, id := range s.Closing {
 		out.Closing = append(out.Closing, id.String())

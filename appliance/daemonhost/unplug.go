@@ -91,9 +91,10 @@ func whyBusy(disk []opened, jobs func() (Status, error)) (string, error) {
 
 // work names what the daemon has yet to do on any of its disks.
 func (s Status) work() string {
+	working := slices.DeleteFunc(slices.Clone(s.Jobs), func(j JobStatus) bool { return j.rests })
 	switch {
-	case len(s.Jobs) > 0:
-		return "the daemon has " + human.Count(len(s.Jobs), "open job")
+	case len(working) > 0:
+		return "the daemon has " + human.Count(len(working), "open job")
 	case len(s.Closing) > 0:
 		return "the working files of an ended job are being removed"
 	case len(s.Reading) > 0:

@@ -233,6 +233,30 @@ func TestAFolderThatRefillsIsEvictedAgain(t *testing.T) {
 	r.plans("its source was evicted, and the copy at to lacks 1 file (Camera/IMG_1.jpg)", "Camera unmet", "Camera met")
 }
 
+func TestAFolderRefillsWhileItsEvictionRestsOnAnotherDaemon(t *testing.T) {
+	r := newSharedFolderRig(t)
+	third := r.holder("third", nil)
+	third.Options.Dialer, third.Config.Roots[0].Disk = mounting{mounting{third.Options.Dialer}}, "third"
+	r.from.Restart()
+	third.Start()
+	r.between(r.from, third)
+	r.between(r.from, r.to)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.GiveUp, rule.To = &shape.PolicyGiveUp{}, append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(third.ID.String())})
+	})
+	for day := range 3 {
+		r.from.put(fmt.Sprintf("Camera/IMG_%d.jpg", day), fmt.Sprint("day ", day))
+		r.Eventually("the eviction", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			return len(trash(t, r.from.machine)) == day+1
+		})
+		r.plans("Camera met: 2 copies")
+	}
+	sameListing(t, listing(t, third.at("Camera")), listing(t, r.to.at("Camera")))
+	r.later(8 * 24 * time.Hour)
+	r.Eventually("the purges", func() bool { return len(trash(t, r.from.machine)) == 0 })
+}
+
 func TestAChangeReadsOnlyWhatChanged(t *testing.T) {
 	r := newFolderRig(t)
 	r.from.Put("content", "big/video", noise(1, 1<<20))
@@ -288,6 +312,9 @@ func TestVersionsComeBack(t *testing.T) {
 	into := r.restore(shape.RestoreRequest{Path: "photos", AsOf: first, Beside: true})
 	sameListing(t, listing(t, r.from.at(into+"/photos")), had)
 	must(t, os.RemoveAll(r.from.at(into)))
+	if n := r.Count(`SELECT count(*) FROM audit_log WHERE action = 'route.create'`); n != 2 {
+		t.Errorf("%d routes are audited", n)
+	}
 	r.restore(shape.RestoreRequest{Path: "photos/01.jpg"})
 	r.has(r.from, "photos/01.jpg", had["01.jpg"])
 	r.from.put("photos/new [1].jpg", "not saved yet")

@@ -71,7 +71,7 @@ func TestPolicyKeepsASelection(t *testing.T) {
 	}
 }
 
-// policyKeepsASelection also has the policy wait for a download, evict no selection, and miss a copy that the source drops.
+// policyKeepsASelection also has the policy wait for a download, evict no selection, and keep the copy of what the source drops.
 func policyKeepsASelection(t *testing.T, kind holding) {
 	needs.Time(t)
 	t.Parallel()
@@ -97,10 +97,7 @@ func policyKeepsASelection(t *testing.T, kind holding) {
 	})
 
 	must(t, r.from.program.Driver.Remove(t.Context(), p.hash))
-	r.plans("pack unmet: from no longer has it: 1 of 2 copies", waits)
-	r.Eventually("the alert", func() bool { return r.Count(`SELECT unmet FROM archive_policies`) == 1 })
-	r.Do("POST", keepPolicy+"/forget", map[string]any{}, 200, nil)
-	r.plans(waits)
+	r.plans(waits, "pack met: deleted or renamed at from; it stays at to")
 	if n := r.Count(`SELECT count(*) FROM archive_jobs`); n != 1 {
 		t.Errorf("%d jobs, want one transfer", n)
 	}

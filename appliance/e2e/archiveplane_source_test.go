@@ -137,6 +137,13 @@ func (r *archiveRig) refreshing(name string) archivePreview {
 
 // Real bit rot moves no ctime, so the hash cache goes on giving the old digest.
 func TestRotBehindTheHashCacheIsNotSent(t *testing.T) {
+	// A copy reads the file. A link does not, so the target finds the rot.
+	for method, words := range map[string]string{"copy": "films/a is corrupt at the source", "hardlink": "films/a does not have the SHA-256"} {
+		t.Run(method, func(t *testing.T) { rotBehindTheHashCache(t, method, words) })
+	}
+}
+
+func rotBehindTheHashCache(t *testing.T, method, words string) {
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -151,11 +158,15 @@ func TestRotBehindTheHashCacheIsNotSent(t *testing.T) {
 	r.nas.Start()
 	r.connectedAgain()
 
-	r.fails(r.await(r.run("films", nil).ID, "failed"), "integrity_failure", "films/a is corrupt at the source")
+	staged := map[string]any{"policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{method}}}
+	r.fails(r.await(r.run("films", staged).ID, "failed"), "integrity_failure", words)
 	r.rest()
+	sameListing(t, listing(t, r.vault.Path("content", "")), map[string]string{})
 	r.nas.clock.By(2 * time.Minute) // scrubs wait a minute after a step
 	r.content("films", "corrupt", func(c shape.Content) bool { return c.Reason == "films/a is corrupt at nas" })
-	r.Do("POST", "/copies/"+key+"/accept", map[string]any{}, 409, nil)
+	if method == "copy" { // a link moves the ctime, as an edit does
+		r.Do("POST", "/copies/"+key+"/accept", map[string]any{}, 409, nil)
+	}
 }
 
 func TestRefreshStillReplacesRotInTheCopy(t *testing.T) {

@@ -58,7 +58,8 @@ func TestDroppedContentGoesToAMachineThatJoinsLater(t *testing.T) {
 	r.rest()
 	r.removeTorrent(r.from)
 	r.plans("pack unmet: from no longer has it: 1 of 2 copies; no other daemon may take one (add a machine with `signalbox daemons invite`, " +
-		"and name it among the policy's targets); `signalbox policies forget keep` stops keeping it")
+		"and name it among the policy's targets); if its disk has failed, `signalbox policies restore keep` copies it back; " +
+		"`signalbox policies forget keep` stops keeping it")
 
 	third.Start()
 	r.enable(r.keepTwo(func(rule *shape.PolicyRule) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
@@ -43,7 +44,11 @@ func (v *visit) readPreview(id string) (*previewView, error) {
 	p.ByDigests = p.dropWarning(term.CodeByDigests) // every plain directory gets it: as a warning, it would teach people to skip the others
 	p.Source, p.Target = labelOf(daemons, p.Asked.SourceID), labelOf(daemons, p.Asked.TargetID)
 	if p.JobID == nil {
-		p.Name, err = v.resourceName(p.Asked.SourceID, p.Asked.ResourceID)
+		resource, asOf := archive.ParseAsOf(p.Asked.ResourceID)
+		p.Name, err = v.resourceName(p.Asked.SourceID, resource)
+		if !asOf.IsZero() {
+			p.Name += " as of " + asOf.Format("2006-01-02 15:04 UTC")
+		}
 		return p, err
 	}
 	var j jobRow

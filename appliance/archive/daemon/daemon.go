@@ -255,6 +255,7 @@ type Status struct {
 	OutboxDepth       uint64
 	BusyWorkers       int
 	Jobs              []*pb.JobCursor
+	Evictions         []string    // the IDs of those among the jobs
 	Closing           []uuid.UUID // jobs that ended and whose own files are still being removed
 	Routes            []RouteRow
 	Reading           []Reading // what is read to be identified, then what waits for it, by name
@@ -282,6 +283,15 @@ func (d *Daemon) Status(ctx context.Context) (Status, error) {
 		}
 		if s.Jobs, err = activeCursors(tx); err != nil {
 			return err
+		}
+		jobs, err := activeJobs(tx)
+		if err != nil {
+			return err
+		}
+		for _, j := range jobs {
+			if j.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT {
+				s.Evictions = append(s.Evictions, j.Definition.GetJobId())
+			}
 		}
 		if s.Closing, err = closingJobs(tx); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 
 // borrows reports whether the job may take a reservation over from its holder.
 func (jt *jobTx) borrows(r Reservation, holder int64) (bool, error) {
-	if shares, err := SharesFolder(jt.rtx, holder, jt.row.SourceNo, jt.row.Asked().ResourceID, jt.row.TargetNo); shares || err != nil {
+	if shares, err := SharesFolder(jt.rtx, holder, jt.row.SourceNo, jt.row.Asked().ResourceID); shares || err != nil {
 		return shares, err
 	}
 	if jt.row.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER || r.DaemonNo != jt.row.SourceNo {

@@ -19,11 +19,11 @@ func Lends(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {
 	return lends, err
 }
 
-// SharesFolder reports whether a job is a waiting eviction of this folder to this target, and lets other such jobs have its reservations.
-func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string, targetNo int64) (shares bool, err error) {
+// SharesFolder reports whether a job is a waiting eviction of this folder, and lets other such jobs have its reservations.
+func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string) (shares bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.source_daemon_no = ? AND j.request ->> 'resource_id' = ?
-		AND j.target_daemon_no = ? AND j.state = ? AND j.restore = 0 AND instr(j.definition, ?) > 0 AND `+sqlInTrash+`)`,
-		jobNo, sourceNo, resourceID, targetNo, int32(pb.JobState_JOB_STATE_WAITING), []byte(archive.CapFolders)).Scan(&shares)
+		AND j.state = ? AND j.restore = 0 AND instr(j.definition, ?) > 0 AND `+sqlInTrash+`)`,
+		jobNo, sourceNo, resourceID, int32(pb.JobState_JOB_STATE_WAITING), []byte(archive.CapFolders)).Scan(&shares)
 	return shares, err
 }
 

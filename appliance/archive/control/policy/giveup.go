@@ -96,17 +96,18 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		keeper *copies.Copy
 	)
 	// The eviction leaves what its keeper lacks, so a copy that cannot store all files must be the keeper.
-	partial := slices.DeleteFunc(slices.Clone(c.Held), func(r *copies.Relation) bool { return r.Unfit.Count == 0 })
+	partial := slices.DeleteFunc(slices.Clone(c.Held), func(r *copies.Relation) bool { return r.Unfit.Count == 0 || !r.Copy.Sound() })
 	if len(partial) > 1 {
 		return problemf("the source is not evicted: neither %s nor %s can store all of its files", partial[0].Copy.Daemon, partial[1].Copy.Daemon)
 	}
 	if len(partial) == 1 && !partial[0].Copy.Online {
 		return waitf("the source stays while %s", partial[0].Copy.Unreachable())
 	}
-	for _, x := range c.Copies {
-		if x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online || len(partial) == 1 && x != partial[0].Copy {
-			continue
-		}
+	candidates := pl.keepers(c, source)
+	if len(partial) == 1 {
+		candidates = []*copies.Copy{partial[0].Copy}
+	}
+	for _, x := range candidates {
 		if b := pl.basis(source, x); keeper == nil || b != nil && (basis == nil || b.JobNo > basis.JobNo) {
 			basis, keeper = b, x
 		}
@@ -140,6 +141,21 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	stay := c.IndependentAmong(func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo })
 	return outcome{why: fmt.Sprintf("%s; %s will stay", why, copiesText(stay)),
 		step: &Step{Source: pl.machines[source.DaemonNo], Target: pl.machines[keeper.DaemonNo], Request: req}}
+}
+
+// keepers are the copies that an eviction may rest on. It reserves one until its purge, so the policy's own targets come first,
+// and of those the ones that are not allowed to be away.
+func (pl *planner) keepers(c *copies.Content, source *copies.Copy) []*copies.Copy {
+	list := slices.DeleteFunc(slices.Clone(c.Copies), func(x *copies.Copy) bool { return x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online })
+	for _, worse := range []func(*copies.Copy) bool{
+		func(x *copies.Copy) bool { return !isTorrent(c) && !pl.mayCopyTo(pl.p, pl.machines[x.DaemonNo]) },
+		func(x *copies.Copy) bool { return x.Away.Allowed > 0 },
+	} {
+		if better := slices.DeleteFunc(slices.Clone(list), worse); len(better) > 0 {
+			list = better
+		}
+	}
+	return list
 }
 
 // basis is the newest job that has made or verified a copy; nil if there is none.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -60,5 +61,22 @@ func TestARevertedEditIsCopiedAtOnce(t *testing.T) {
 	s.followFolders()
 	if d := s.plan(s.policies[0]).Decisions[0]; stepText(d) != "refresh box>attic" {
 		t.Errorf("after the revert: %s, %s", stepText(d), d.Why)
+	}
+}
+
+func TestAnUpgradedTorrentGoesBesideTheOldOne(t *testing.T) {
+	s := newScene()
+	s.asTorrent()
+	old := s.content("film")
+	old.Bytes, old.Identity.InfohashV1 = 1<<20, "cd"
+	s.commit(s.put(old, attic))
+	s.members = map[heldKey]member{{1, old.Key}: {resourceID: "old", dropped: true, fate: deleted}}
+	s.rule.Copies = 1
+	plan := s.plan(s.policies[0]).Decisions
+	if d := plan[0]; stepText(d) != "transfer box>attic" || d.Step.Request.Destination.GetRelativeDir() != "finished/ab" {
+		t.Errorf("the new one: %s, %s", stepText(d), d.Why)
+	}
+	if d := plan[1]; d.Verdict != Met || !strings.Contains(d.Why, "it stays at attic") {
+		t.Errorf("the old one: %s, %s", d.Verdict, d.Why)
 	}
 }

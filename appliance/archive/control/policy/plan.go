@@ -271,7 +271,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 			d.Why = cause + ": " + d.Why
 		}
 		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect {
-			d.Why = fmt.Sprintf("%s no longer has it, nor most of the rest; `signalbox policies restore %s` copies it back", pl.nameOf(pl.p.Rule.Source), pl.p.Name)
+			d.Why += fmt.Sprintf("; if its disk has failed, `signalbox policies restore %s` copies it back", pl.p.Name)
 		}
 		if d.Dropped {
 			d.Why += forgetAdvice
@@ -438,7 +438,8 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		}
 	}
 	if i := slices.IndexFunc(c.Relations, func(r *copies.Relation) bool { return r.JobNo != 0 && r.Lacking() > 0 }); i >= 0 {
-		return problemf("its source was evicted, and the copy at %s %s", c.Relations[i].Copy.Daemon, c.Relations[i].Lack(c.Name))
+		return problemf("its source was evicted, and the copy at %s %s; if you have moved or deleted them yourself, "+term.ForgetContent+" stops keeping them",
+			c.Relations[i].Copy.Daemon, c.Relations[i].Lack(c.Name))
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")

@@ -170,7 +170,7 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 		}
 		shared := false // its purge is proven file by file, and neither a policy nor a plain transfer replaces those files
 		if ok && e.Active && (f.OfPolicy || !f.Refresh) {
-			if shared, err = job.SharesFolder(tx, e.no, f.Source.Ref.No, o.request.ResourceID, f.Target.Ref.No); err != nil {
+			if shared, err = job.SharesFolder(tx, e.no, f.Source.Ref.No, o.request.ResourceID); err != nil {
 				return err
 			}
 		}
@@ -179,7 +179,7 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 		}
 	}
 	h, ok, err := selectHolder(tx, names(f), func(holderNo, daemonNo int64) (bool, error) {
-		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID, f.Target.Ref.No); shares || err != nil {
+		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID); shares || err != nil {
 			return shares, err
 		}
 		if f.Operation != transfer || daemonNo != f.Source.Ref.No {

@@ -1,0 +1,45 @@
+package console_test
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
+)
+
+func TestAVersionIsListedAndRestored(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newArchiveRig(t, func(_, _ *appliancetest.Machine) {})
+	policy := r.post("/policies/new", "name", "keep", "rule.source", r.nas.ID.String(), "rule.select.all", "true", "rule.on", r.attic.ID.String(),
+		"rule.copies", "1", "rule.refresh", "true", "rule.refresh_limit_percent", "100", "rule.keep_versions_seconds", "90d",
+		"rule.ignore", "*.tmp\r\n<b>").shows("keep old versions for 90 days", "Ignores *.tmp", "<b>")
+	r.post(policy.path+"/enable", "revision", "1")
+	r.until("/jobs", "to attic completed")
+
+	const photo = "holiday/beach/1.jpg"
+	original, err := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.nas.Put(appliancetest.ContentRoot, photo, []byte("a mistake"))
+	r.s.Eventually("the version", func() bool {
+		r.post(policy.path + "/dry-run")
+		return strings.Contains(r.get("/versions?path=holiday").text(), "1 old version")
+	})
+	r.until("/jobs", "Refresh attic from nas completed")
+	r.get("/versions?path=nothing").shows("No listed folder")
+	ask := r.get("/versions?path=holiday").shows(photo, "Replaced").leads("Restore…")
+	r.get(ask).shows("The preview changes no file")
+	r.post("/versions/restore", "path", photo, "as_of", "last week").is(http.StatusUnprocessableEntity)
+	preview := r.post(ask)
+	r.until(preview.path, "1 changed")
+	r.post(r.get(preview.path).shows("holiday as of").leads("Refresh…"))
+	r.s.Eventually("the restored file", func() bool {
+		got, _ := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
+		return string(got) == string(original)
+	})
+}
