@@ -179,10 +179,11 @@ func TestPolicyKeepsAFolderThatIsEditedAndDropped(t *testing.T) {
 	must(t, os.Remove(r.from.Path("content", "papers/notes")))
 	must(t, os.Mkdir(r.from.Path("content", "papers/empty"), 0o755))
 	put(map[string]string{"cv": "second", "notes/a": "now a directory", "new/letter": "hello"})
-	r.plans("papers unmet: 1 of 2 copies; new files were copied to to, which keeps its versions")
+	const behind = "papers unmet: 1 of 2 copies; the copy at to has another version of 2 files (papers/cv, papers/notes/a); to update it"
+	r.plans(behind)
 	holds(r.to, map[string]string{"cv": "first", "notes": "a file", "new/letter": "hello"})
 	put(map[string]string{"cv": "the third"})
-	r.plans(`has every new file, but not "papers/cv"`)
+	r.plans(behind)
 
 	r.enable(r.keepTwo(func(rule *shape.PolicyRule) {
 		rule.Refresh, rule.To = true, append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(third.ID.String())})

@@ -85,14 +85,45 @@ func (c *comparison) onlyAtSource(f File) {
 	case skips(c.copy.Skipped, f.Path):
 		c.Blocked.Add(f.Path, f.Size)
 	default:
-		c.Missing.Add(f.Path, f.Size)
-		c.wanted = append(c.wanted, f)
+		c.lacks(f, c.inTheWay(f))
 	}
 }
 
+// inTheWay returns the copy's files that leave no room for f, as when a file has become a directory or the other way round.
+func (c *comparison) inTheWay(f File) []File {
+	for name := parent(f.Path); name != ""; name = parent(name) {
+		if there, found := Find(c.copy.Files, name); found {
+			return []File{there}
+		}
+	}
+	byPath := func(f File, name string) int { return strings.Compare(f.Path, name) }
+	first, _ := slices.BinarySearchFunc(c.copy.Files, f.Path+"/", byPath)
+	end, _ := slices.BinarySearchFunc(c.copy.Files, f.Path+"0", byPath) // "0" follows "/"
+	return c.copy.Files[first:end]
+}
+
+// lacks counts a file that the copy does not have, by what a transfer would have to replace.
+func (c *comparison) lacks(f File, replaced []File) {
+	group := &c.Edited
+	if len(replaced) == 0 {
+		group = &c.Missing
+	}
+	for _, there := range replaced {
+		switch {
+		case c.history.Follows(there):
+		case c.history.IsEvicted(there):
+			c.Reused.Add(f.Path, f.Size)
+			return
+		default:
+			group = &c.Conflicts
+		}
+	}
+	group.Add(f.Path, f.Size)
+	c.wanted = append(c.wanted, f)
+}
+
 func (c *comparison) inBoth(f, copied File) {
-	follows := f.Same(copied) || c.history.Follows(copied)
-	if follows {
+	if f.Same(copied) || c.history.Follows(copied) {
 		c.mirrored.Add(f.Path)
 	}
 	switch {
@@ -101,14 +132,8 @@ func (c *comparison) inBoth(f, copied File) {
 		c.Same++
 	case !c.fits(f):
 		c.Unfit.Add(f.Path, f.Size)
-	case follows:
-		c.Edited.Add(f.Path, f.Size)
-		c.wanted = append(c.wanted, f)
-	case c.history.IsEvicted(copied):
-		c.Reused.Add(f.Path, f.Size)
 	default:
-		c.Conflicts.Add(f.Path, f.Size)
-		c.wanted = append(c.wanted, f)
+		c.lacks(f, []File{copied})
 	}
 }
 

@@ -50,6 +50,10 @@ func TestCompare(t *testing.T) {
 		{source: "a=1 d!", copied: "a=1 d/b=3", mirrored: "d/b", want: "skipped1", holds: true, adopted: true},
 		{source: "a=1", copied: "a=1 b=3", mirrored: "b", evicted: "b=3", want: "evicted1", holds: true, adopted: true},
 		{source: "b=4", copied: "b=3", mirrored: "b", evicted: "b=3", want: "reused1", adopted: true},
+		{source: "a=1 b/c=2", copied: "a=1 b=3", mirrored: "b", want: "deleted1 edited1", adopted: true},
+		{source: "a=1 b=2", copied: "a=1 b.x=4 b/c=3", mirrored: "b/c", want: "deleted1 edited1 extra1", adopted: true},
+		{source: "a=1 b/c=2", copied: "a=1 b=3", want: "conflicts1 extra1"},
+		{source: "b=4", copied: "b/c=3", mirrored: "b/c", evicted: "b/c=3", want: "evicted1 reused1", adopted: true},
 		{source: "a=1 b=2", copied: "a=1 b!", want: "blocked1", adopted: true},
 	} {
 		h := &History{Adopted: c.mirrored != "", Evicted: listing(c.evicted).Files}
