@@ -88,7 +88,7 @@ func TestLostContent(t *testing.T) {
 	must(t, os.RemoveAll(at("diary")))
 	must(t, os.Remove(at("films/a")))
 	must(t, os.Remove(at("films/b")))
-	const lost = "diary lost nas:gone!, films lost nas:gone!, films single, photos single"
+	const lost = "diary lost nas:gone!, films lost nas:gone!, photos single"
 	r.settles(lost, r.nas)
 	r.alarms(2, 0)
 	r.clock.By(2 * time.Minute) // messages are collected for a while

@@ -73,7 +73,8 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 	for _, p := range w.policies {
 		pl := w.planner(p)
 		for _, m := range w.folders.byID {
-			if x := m.Copy; x.DaemonID == p.Rule.Source && p.selects(x) && x.Complete {
+			// A corrupt folder is listed under the key that it should have, which no comparison of its files confirms.
+			if x := m.Copy; x.DaemonID == p.Rule.Source && p.selects(x) && x.Complete && x.Damaged == 0 {
 				add(pl.wishes(m.Content, x))
 			}
 		}
