@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
@@ -21,6 +22,7 @@ func newFolderRig(t *testing.T) folderRig { return startFolderRig(t, false) }
 
 // newSharedFolderRig has routes over shared directories in both directions, which are ready at once after a restart.
 func newSharedFolderRig(t *testing.T) folderRig {
+	needs.Time(t)
 	r := startFolderRig(t, true)
 	r.between(r.to, r.from)
 	r.between(r.from, r.to)

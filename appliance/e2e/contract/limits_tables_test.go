@@ -51,6 +51,7 @@ var formats = fieldTable{
 	{"", "email", "*@example.com"},
 	{"", "icon_url", "http://localhost/*"},
 	{"", "destination.dir", "%a"},
+	{"/archive/versions", "path", "%a"},
 	{"", "path", "{dir}/%a"},
 	{"", "scopes.0", "tasks:read"},
 	{"", "ids.0", "{unknown}"},

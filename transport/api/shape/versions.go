@@ -34,7 +34,7 @@ type RestoreRequest struct {
 	AsOf   Timestamp `json:"as_of,omitzero" doc:"Default: the latest time at which the copy had the path"`
 	From   UUID      `json:"from,omitzero" doc:"The daemon with the copy; default: one that is online"`
 	To     UUID      `json:"to,omitzero" doc:"Default: the source of the copy"`
-	Root   string    `json:"root,omitzero" limit:"bytes=128" doc:"The content root there; default: that of the folder, or the only one"`
+	Root   string    `json:"root,omitzero" check:"max=128" doc:"The content root there; default: that of the folder, or the only one"`
 	Beside bool      `json:"beside,omitzero" doc:"Restore into a new directory beside the folder"`
 	Delete bool      `json:"delete,omitzero" doc:"In place: also move the files that did not exist then to the trash"`
 }
