@@ -53,6 +53,7 @@ var typedFields = map[string][]string{
 	"override_kwargs":   {"--kwargs"},
 	"owner_id":          {"--owner"},
 	"password":          {"--password-file"},
+	"path":              {"PATH"},
 	"paths":             {"--path"},
 	"paused":            {"--all"},
 	"person":            {"PERSON"},

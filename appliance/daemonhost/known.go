@@ -106,7 +106,7 @@ func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook be
 	return dir, nil
 }
 
-var errOtherVolume = errors.New("it is another disk than before, with a copy of the owner file; if it replaces that disk, run `signalbox daemon accept` for this root")
+var errOtherVolume = errors.New("it is another disk than before, with a copy of the owner file; if it replaces that disk, run `signalbox daemon accept ROOT`")
 
 func (k *knownRoots) checkVolume(o opened) error {
 	volume, err := o.dir.Volume()

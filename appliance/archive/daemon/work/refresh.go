@@ -73,6 +73,19 @@ func (m *build) notShared(ctx context.Context, tree *backend.Tree) error {
 		"resource_id", shared[0])
 }
 
+// noteStaying records the inodes of the copy's unchanged files, which a job of changes alone does not have in its manifest.
+func (m *build) noteStaying(tree *backend.Tree, retired archive.IndexSet) {
+	if tree.State == nil {
+		return
+	}
+	for i := range tree.Files.Len() {
+		if !retired.Contains(tree.Files.Entry(i).GetIndex()) {
+			key := tree.State(i)
+			m.inodes[[2]uint64{key.Device, key.Inode}] = true
+		}
+	}
+}
+
 // openRefresh finds and journals what is to be retired. Nothing changes yet.
 func (m *build) openRefresh(ctx context.Context) error {
 	if refreshOf(m.job) == nil {
@@ -106,6 +119,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 			}
 		}
 	}
+	m.noteStaying(tree, retired)
 	all := slices.Concat(m.refresh.files, m.refresh.dirs)
 	if uint64(len(all)+spared) != retired.Count() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")

@@ -64,8 +64,12 @@ func (f *fetching) reuseOne(ctx context.Context, from localFile, to *beneath.Roo
 	if err != nil {
 		return err
 	}
+	st, err := root.Lstat(from.Name)
+	if err != nil {
+		return err
+	}
 	methods := shareMethods
-	if !from.retired {
+	if !from.retired || st.Nlink > 1 { // its other name may be a present file
 		methods = shareMethods[1:]
 	}
 	r, err := copyfile.Place(ctx, root, from.Name, to, name, methods, copyfile.Options{SHA256: &from.SHA256, Limit: f.w.o.Write})
