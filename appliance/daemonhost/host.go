@@ -61,9 +61,6 @@ type Options struct {
 
 // Host is one daemon. Close frees what is open and may be called more than once.
 type Host struct {
-	hashes     hashcache.Cache // one for all, since it keeps digests in memory
-	hashesOnce sync.Once
-
 	o      Options
 	log    zerolog.Logger
 	db     *store.DB
@@ -153,10 +150,7 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 	return err
 }
 
-func (h *Host) hashCache() hashcache.Cache {
-	h.hashesOnce.Do(func() { h.hashes = daemon.HashCache(h.db) })
-	return h.roots.devices.Cache(h.hashes)
-}
+func (h *Host) hashCache() hashcache.Cache { return h.roots.devices.Cache(daemon.HashCache(h.db)) }
 
 func newDialer(c *daemonconfig.Config) (*archiveclient.Dialer, error) {
 	return archiveclient.New(archiveclient.Options{URL: c.Control, AllowPlain: c.AllowPlain, TokenFile: c.TokenFile, CAFile: c.TLS.CAFile,

@@ -12,13 +12,10 @@ import (
 const proven = "proven"
 
 // HashCache returns the cache of what reading files has proven. Losing it costs time only, so a value that cannot be read
-// counts as not known. A database must have only one.
-func HashCache(db store.Lane) hashcache.Cache { return hashes{db, &recentDigests{}} }
+// counts as not known.
+func HashCache(db store.Lane) hashcache.Cache { return hashes{db} }
 
-type hashes struct {
-	db     store.Lane
-	recent *recentDigests
-}
+type hashes struct{ db store.Lane }
 
 var _ hashcache.Cache = hashes{}
 
@@ -30,44 +27,47 @@ const (
 	usedEvery = 7 * 24 * time.Hour
 )
 
-// cached reads the value of exactly this state of the file, and when it was used last.
-func cached(tx store.Reader, k hashcache.Key) (v hashcache.Value, used time.Time, ok bool, err error) {
-	var text []byte
-	err = tx.QueryRow(`SELECT value, used_at FROM hash_cache WHERE device = ? AND inode = ? AND key = ? AND size = ? AND mtime_ns = ? AND ctime_ns = ?`,
-		wide(k.Device), wide(k.Inode), proven, k.Size, k.MtimeNS, k.CtimeNS).Scan(&text, &used)
-	if ok, err = store.Found(err); !ok {
-		return v, used, false, err
+// cached calls found for each key of which exactly that state of the file is known, with the time of its last use.
+func cached(tx store.Reader, keys []hashcache.Key, found func(i int, v hashcache.Value, used time.Time)) error {
+	files := make([]byte, 0, 16*len(keys))
+	for _, k := range keys {
+		files = append(append(files, wide(k.Device)...), wide(k.Inode)...)
 	}
-	v, bad := hashcache.Parse(text)
-	return v, used, bad == nil, nil
+	return store.Each(tx, func(row *store.Row) error {
+		var i int
+		var state hashcache.Key
+		var text []byte
+		var used time.Time
+		if err := row.Scan(&i, &state.Size, &state.MtimeNS, &state.CtimeNS, &text, &used); err != nil {
+			return err
+		}
+		state.Device, state.Inode = keys[i].Device, keys[i].Inode
+		if v, bad := hashcache.Parse(text); bad == nil && state == keys[i] {
+			found(i, v, used)
+		}
+		return nil
+	}, `WITH RECURSIVE asked (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM asked WHERE i + 1 < ?2)
+		SELECT i, size, mtime_ns, ctime_ns, value, used_at FROM asked CROSS JOIN hash_cache
+			ON device = substr(?1, 16 * i + 1, 8) AND inode = substr(?1, 16 * i + 9, 8) AND key = ?3`, files, len(keys), proven)
 }
 
 // Get implements hashcache.Cache.
 func (h hashes) Get(ctx context.Context, keys []hashcache.Key, found func(int, hashcache.Value)) error {
 	values := make([]hashcache.Value, len(keys))
 	known := make([]bool, len(keys))
-	writes := h.recent.get(keys, values, known)
 	var stale []hashcache.Key
-	err := h.db.View(ctx, func(tx store.Reader) (err error) {
+	err := h.db.View(ctx, func(tx store.Reader) error {
 		stale = stale[:0]
-		for i, k := range keys {
-			if known[i] {
-				continue
+		return cached(tx, keys, func(i int, v hashcache.Value, used time.Time) {
+			values[i], known[i] = v, true
+			if tx.Now().Sub(used) >= usedEvery {
+				stale = append(stale, keys[i])
 			}
-			var used time.Time
-			if values[i], used, known[i], err = cached(tx, k); err != nil {
-				return err
-			}
-			if known[i] && tx.Now().Sub(used) >= usedEvery {
-				stale = append(stale, k)
-			}
-		}
-		return nil
+		})
 	})
 	if err != nil {
 		return err
 	}
-	h.recent.keep(writes, keys, values)
 	_ = h.use(ctx, stale) // a use that is not noted costs, at worst, reading the file once more
 	for i, v := range values {
 		if known[i] {
@@ -102,17 +102,21 @@ func expireHashes(tx *store.Tx, before time.Time, limit int) (int64, error) {
 
 // Put implements hashcache.Cache.
 func (h hashes) Put(ctx context.Context, entries []hashcache.Entry) error {
-	defer h.recent.forget(entries)
 	return h.db.Update(ctx, "daemon.hash_cache", func(tx *store.Tx) error {
+		keys := make([]hashcache.Key, len(entries))
+		for i, e := range entries {
+			keys[i] = e.Key
+		}
+		values := make(map[hashcache.Key]hashcache.Value, len(entries))
+		if err := cached(tx, keys, func(i int, v hashcache.Value, _ time.Time) { values[keys[i]] = v }); err != nil {
+			return err
+		}
 		for _, e := range entries {
-			v, _, _, err := cached(tx, e.Key)
-			if err != nil {
-				return err
-			}
-			_, err = tx.Exec(`INSERT INTO hash_cache(device, inode, size, mtime_ns, ctime_ns, key, value, used_at) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
+			values[e.Key] = values[e.Key].Merge(e.Value)
+			_, err := tx.Exec(`INSERT INTO hash_cache(device, inode, size, mtime_ns, ctime_ns, key, value, used_at) VALUES(?, ?, ?, ?, ?, ?, ?, ?)
 				ON CONFLICT (device, inode, key) DO UPDATE SET size = excluded.size, mtime_ns = excluded.mtime_ns, ctime_ns = excluded.ctime_ns,
 					value = excluded.value, used_at = excluded.used_at`,
-				wide(e.Key.Device), wide(e.Key.Inode), e.Key.Size, e.Key.MtimeNS, e.Key.CtimeNS, proven, v.Merge(e.Value).Bytes(), tx.Now())
+				wide(e.Key.Device), wide(e.Key.Inode), e.Key.Size, e.Key.MtimeNS, e.Key.CtimeNS, proven, values[e.Key].Bytes(), tx.Now())
 			if err != nil {
 				return err
 			}

@@ -28,12 +28,12 @@ func (s *snapshot) diskName(f *diskFile) string {
 	return join(s.res.dir, f.path)
 }
 
-func findPath(sorted []diskFile, name string) *diskFile {
-	i, found := slices.BinarySearchFunc(sorted, name, func(f diskFile, name string) int { return strings.Compare(f.path, name) })
+func findPath(sorted []*diskFile, name string) *diskFile {
+	i, found := slices.BinarySearchFunc(sorted, name, func(f *diskFile, name string) int { return strings.Compare(f.path, name) })
 	if !found {
 		return nil
 	}
-	return &sorted[i]
+	return sorted[i]
 }
 
 // rewind turns the snapshot of a folder into that of its resource's time.
@@ -48,9 +48,9 @@ func (s *snapshot) rewind(ctx context.Context) error {
 			first.At.Format(time.RFC3339))
 	}
 	present := *s
-	changed := func(f diskFile) bool { return changes[folder.Below(f.path)] != nil }
+	changed := func(f *diskFile) bool { return changes[folder.Below(f.path)] != nil }
 	s.files, s.old = slices.DeleteFunc(slices.Clone(s.files), changed), map[string]oldVersion{}
-	s.others = slices.DeleteFunc(slices.Clone(s.others), func(f diskFile) bool { return f.stat.Mode.IsDir() || changed(f) })
+	s.others = slices.DeleteFunc(slices.Clone(s.others), func(f *diskFile) bool { return f.stat.Mode.IsDir() || changed(f) })
 	for below, list := range changes {
 		if list[0].Kind != versions.Added {
 			if err := s.addOld(ctx, path.Join(s.res.name, below), list); err != nil {
@@ -60,9 +60,7 @@ func (s *snapshot) rewind(ctx context.Context) error {
 	}
 	s.files = byPath(s.files)
 	s.addDirectories(&present)
-	for i := range s.files {
-		s.files[i].group = 0 // a version may share its bytes with a renamed file, which never was a link to it
-	}
+	s.setGroups(nil) // a version may share its bytes with a renamed file, which never was a link to it
 	return nil
 }
 
@@ -99,7 +97,7 @@ func (s *snapshot) addDirectories(present *snapshot) {
 	add := func(dir, disk string) {
 		for ; !added[dir]; dir, disk = path.Dir(dir), path.Dir(disk) {
 			added[dir] = true
-			d := diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true}
+			d := &diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true}
 			if now := findPath(present.others, dir); now != nil && now.stat.Mode.IsDir() {
 				d.stat = now.stat
 			} else {
@@ -109,7 +107,7 @@ func (s *snapshot) addDirectories(present *snapshot) {
 		}
 	}
 	for i := range s.files {
-		add(path.Dir(s.files[i].path), path.Dir(s.diskName(&s.files[i])))
+		add(path.Dir(s.files[i].path), path.Dir(s.diskName(s.files[i])))
 	}
 	for _, d := range present.others {
 		if d.kind == archivepb.FileKind_FILE_KIND_DIRECTORY && !used[d.path] && findPath(s.files, d.path) == nil {
@@ -123,7 +121,7 @@ func (s *snapshot) addDirectories(present *snapshot) {
 func (s *snapshot) setAsideDamaged() {
 	var damaged []int
 	for i := 0; len(s.old) > 0 && i < len(s.files); i++ {
-		f := &s.files[i]
+		f := s.files[i]
 		if want := s.old[f.path].sha256; want != "" && want != hex.EncodeToString(f.digest[:]) {
 			damaged = append(damaged, i)
 		}

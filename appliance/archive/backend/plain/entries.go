@@ -193,6 +193,9 @@ func (b *Backend) learnProven(ctx context.Context, id string, r *verify.Result) 
 // learnDigests takes over digests of files without a torrent. Whoever verified may have had another list of files: they
 // are told apart by their keys.
 func (b *Backend) learnDigests(ctx context.Context, s *snapshot, r *verify.Result) error {
+	if _, err := b.recall(ctx, s); err != nil { // so that learn sees which digests it corrects
+		return err
+	}
 	proven := make(map[hashcache.Key]*verify.FileResult, len(r.Files))
 	for i := range r.Files {
 		if f := &r.Files[i]; f.Digested && f.State == verify.Complete {
@@ -207,6 +210,7 @@ func (b *Backend) learnDigests(ctx context.Context, s *snapshot, r *verify.Resul
 			sub.Files = append(sub.Files, *f)
 		}
 	}
+	defer b.share(s)
 	return b.learn(ctx, s, part, sub, false)
 }
 
@@ -245,7 +249,7 @@ func (b *Backend) Activate(ctx context.Context, id string) (archivepb.BackendSta
 	}
 	if b.o.Library != nil && !s.res.torrent.inLibrary() {
 		for i := range s.files {
-			if f := &s.files[i]; f.kind == archivepb.FileKind_FILE_KIND_REGULAR && !f.selected {
+			if f := s.files[i]; f.kind == archivepb.FileKind_FILE_KIND_REGULAR && !f.selected {
 				return none, backend.Fail("UNSAFE_STATE", "the file %s is not selected, and a client that watches the library would download it", shown(f.path)).
 					With("path", shown(f.path))
 			}

@@ -51,8 +51,8 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 
 // mayHaveMembers reports a torrent whose files others may share, which only a listing of all can name.
 func (s *snapshot) mayHaveMembers(ix *index) bool {
-	return s.m != nil && (slices.ContainsFunc(s.files, func(f diskFile) bool { return f.there && f.stat.Nlink > 1 }) ||
-		slices.ContainsFunc(ix.order, func(r *resource) bool { return r.id != s.res.id && r.root >= 0 && overlap(r, s.res) }))
+	return s.m != nil && (slices.ContainsFunc(s.files, func(f *diskFile) bool { return f.there && f.stat.Nlink > 1 }) ||
+		slices.ContainsFunc(ix.order, s.res.overlapsOther))
 }
 
 func (r *resource) isWanted(w backend.Wanted) bool {

@@ -46,7 +46,7 @@ func (b *Backend) Related(ctx context.Context, ids []string, linked []backend.Fi
 // held is nil if a selected file is missing.
 func (s *snapshot) held() (files []backend.HeldFile) {
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		whole := f.there && f.stat.Size == f.logical
 		if f.selected && f.kind == archivepb.FileKind_FILE_KIND_REGULAR && f.logical > 0 && !whole {
 			return nil
@@ -59,7 +59,7 @@ func (s *snapshot) held() (files []backend.HeldFile) {
 // fileKeys describes the selected, non-empty files of a torrent. s may be nil.
 func (s *snapshot) fileKeys() (keys []backend.FileKey) {
 	for i := 0; s != nil && s.m != nil && i < len(s.files); i++ {
-		if f := &s.files[i]; f.there && f.selected && f.stat.Mode.IsRegular() && f.stat.Size > 0 {
+		if f := s.files[i]; f.there && f.selected && f.stat.Mode.IsRegular() && f.stat.Size > 0 {
 			keys = append(keys, backend.KeyOf(f.stat))
 		}
 	}

@@ -27,7 +27,7 @@ func (s *snapshot) scopes() func(i int) [sha256.Size]byte {
 		h.Write(prefix)
 		var b []byte
 		for i := range s.files {
-			f := &s.files[i]
+			f := s.files[i]
 			if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.logical == 0 {
 				continue
 			}
@@ -44,7 +44,7 @@ func (s *snapshot) scopes() func(i int) [sha256.Size]byte {
 
 // needed lists the files that the cache has to know about: those with bytes that are there.
 func (s *snapshot) needed(i int) bool {
-	f := &s.files[i]
+	f := s.files[i]
 	if f.kind != archivepb.FileKind_FILE_KIND_REGULAR {
 		return false
 	}
@@ -56,12 +56,17 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 	var scope func(int) [sha256.Size]byte
 	if s.m != nil {
 		scope = s.scopes()
+	} else {
+		s.lineage.mu.Lock()
+		defer s.lineage.mu.Unlock()
+		s.inheritDigests()
+		defer b.lineages.publish(s)
 	}
 	var at []int
 	var keys []hashcache.Key
 	ask := func() error {
 		err := b.o.Cache.Get(ctx, keys, func(k int, v hashcache.Value) {
-			f := &s.files[at[k]]
+			f := s.edit(at[k])
 			if scope == nil {
 				f.digest, f.known, f.completed = v.SHA256, v.Digested, f.logical
 			} else {
@@ -78,9 +83,14 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 		return err
 	}
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		if !s.needed(i) {
-			f.known = true // nothing is there: 0 bytes are complete
+			if !f.known {
+				s.edit(i).known = true // nothing is there: 0 bytes are complete
+			}
+			continue
+		}
+		if f.known && s.m == nil {
 			continue
 		}
 		at, keys = append(at, i), append(keys, hashcache.KeyOf(f.stat))
@@ -110,7 +120,7 @@ type opener struct {
 }
 
 func (o opener) OpenFile(_ context.Context, i int) (verify.File, error) {
-	return o.s.root.Open(o.s.diskName(&o.s.files[o.at(i)]))
+	return o.s.root.Open(o.s.diskName(o.s.files[o.at(i)]))
 }
 
 // hash reads the files and puts what they prove into the cache and the snapshot. Long work is cut into parts, so that
@@ -124,7 +134,7 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked ba
 	}
 	done := total
 	done.Bytes, done.Files = 0, 0
-	for _, part := range s.parts(missing, total.TotalBytes) {
+	for n, part := range s.parts(missing, total.TotalBytes) {
 		o := b.o.Verify
 		o.PassUnreadable = s.m == nil
 		if rate := asked.BytesPerSecond; rate > 0 {
@@ -147,10 +157,15 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked ba
 			done.Bytes += s.files[i].logical
 		}
 		done.Files += len(part)
+		if n%sharedEvery == sharedEvery-1 {
+			b.share(s)
+		}
 	}
 	for i, first := range sameAs {
-		s.files[i].known, s.files[i].digest = s.files[first].known, s.files[first].digest
+		f, read := s.edit(i), s.files[first]
+		f.known, f.young, f.digest = read.known, read.young, read.digest
 	}
+	b.share(s)
 	return stale
 }
 
@@ -159,7 +174,7 @@ func (s *snapshot) oneNameEach(missing []int) (read []int, sameAs map[int]int) {
 	sameAs = map[int]int{}
 	first := map[hashcache.Key]int{}
 	for _, i := range missing {
-		if f := &s.files[i]; f.group != 0 {
+		if f := s.files[i]; f.extra().group != 0 {
 			key := hashcache.KeyOf(f.stat)
 			if j, seen := first[key]; seen {
 				sameAs[i] = j
@@ -172,7 +187,11 @@ func (s *snapshot) oneNameEach(missing []int) (read []int, sameAs map[int]int) {
 	return read, sameAs
 }
 
-const partBytes = 4 << 30
+const (
+	partBytes = 4 << 30
+	// sharedEvery is after how many parts the entries are shared again. Until then, a listing makes its own of the files in them.
+	sharedEvery = 10
+)
 
 // parts cuts the work.
 func (s *snapshot) parts(missing []int, total int64) [][]int {
@@ -262,24 +281,32 @@ func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.
 		scope = s.scopes()
 	}
 	var proven []hashcache.Entry
+	var corrected bool // a file has other bytes in the same state
 	var stale error
 	for k, i := range part {
-		got, f := &r.Files[s.at(k, i)], &s.files[i]
+		got, f := &r.Files[s.at(k, i)], s.files[i]
 		if err := s.spoilt(f, got); err != nil {
 			stale = cmp.Or(stale, err)
 			continue
 		}
 		v := hashcache.Value{SHA256: got.SHA256, Digested: got.Digested}
+		corrected = corrected || scope == nil && f.digest != got.SHA256 && f.digest != [sha256.Size]byte{}
+		f = s.edit(i)
 		f.completed, f.known, f.digest = f.logical, true, got.SHA256
 		if scope != nil {
 			v.Proofs, f.completed = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}, got.GoodBytes
 		}
-		if key := hashcache.KeyOf(f.stat); stood || got.Stood || disk.Youth(key, got.OpenedAt) == 0 {
+		key := hashcache.KeyOf(f.stat)
+		f.young = !stood && !got.Stood && disk.Youth(key, got.OpenedAt) != 0
+		if !f.young {
 			proven = append(proven, hashcache.Entry{Key: key, Value: v})
 		}
 	}
 	if stale != nil && s.m != nil {
 		return stale
+	}
+	if corrected {
+		defer b.forgetDigests(s.res.id)
 	}
 	for batch := range slices.Chunk(proven, hashcache.MaxBatch) {
 		if err := b.o.Cache.Put(ctx, batch); err != nil {
@@ -308,12 +335,12 @@ func (s *snapshot) fingerprint() (string, error) {
 		t.Symlink(s.res.name, "") // which no link gives; or all trees without files would be the same content
 	}
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		switch {
 		case !f.known:
 			return "", nil
 		case f.kind == archivepb.FileKind_FILE_KIND_SYMLINK:
-			t.Symlink(f.path, archive.LinkIdentity(f.target, f.text))
+			t.Symlink(f.path, archive.LinkIdentity(f.extra().target, f.extra().text))
 		default:
 			t.File(f.path, uint64(f.logical), f.digest)
 		}

@@ -19,7 +19,7 @@ func (s *snapshot) digestPrefixes() []uint32 {
 	}
 	list := make([]uint32, 0, len(s.files))
 	for i := range s.files {
-		if f := &s.files[i]; f.known && f.logical > 0 {
+		if f := s.files[i]; f.known && f.logical > 0 {
 			list = append(list, digestPrefix(f.digest))
 		}
 	}
@@ -52,7 +52,7 @@ func (b *Backend) Locate(ctx context.Context, wanted map[[sha256.Size]byte]bool,
 			return context.Cause(ctx)
 		}
 		for i := 0; err == nil && i < len(s.files); i++ { // a folder that cannot be read has nothing to give
-			if f := &s.files[i]; f.known && f.kind == archivepb.FileKind_FILE_KIND_REGULAR && wanted[f.digest] {
+			if f := s.files[i]; f.known && f.kind == archivepb.FileKind_FILE_KIND_REGULAR && wanted[f.digest] {
 				found(backend.Located{RootID: b.o.Roots[s.res.root].ID, Name: join(s.res.dir, f.path), SHA256: f.digest})
 			}
 		}

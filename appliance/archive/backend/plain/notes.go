@@ -24,7 +24,7 @@ func (s *snapshot) state(i int) hashcache.Key { return hashcache.KeyOf(s.files[i
 func (s *snapshot) touchedLast() *diskFile {
 	last := &diskFile{}
 	for i := range s.files {
-		if f := &s.files[i]; f.there && f.stat.CtimeNS > last.stat.CtimeNS {
+		if f := s.files[i]; f.there && f.stat.CtimeNS > last.stat.CtimeNS {
 			last = f
 		}
 	}

@@ -12,7 +12,7 @@ const (
 	// A tree that was reported stays long enough for its further pages and the start of a job, and one that a job uses for its transfer.
 	pinnedForQuery = 10 * time.Minute
 	pinnedForJob   = 24 * time.Hour
-	// pinnedEntries bounds the memory. The latest tree stays even if it has more.
+	// pinnedEntries bounds the memory, beside one more folder of any size. The trees of a folder share most entries, and count once.
 	pinnedEntries = 250_000
 	pinsPerFolder = 3
 )
@@ -48,11 +48,14 @@ func (p *pins) add(s *snapshot, tree *backend.Tree, now time.Time) {
 	entries, ofFolder := 0, map[string]int{}
 	for i, old := range slices.Backward(p.list) {
 		id := old.snapshot.res.id
-		entries += len(old.snapshot.files) + len(old.snapshot.others)
-		ofFolder[id]++
-		if old.tree != tree && (entries > pinnedEntries || ofFolder[id] > pinsPerFolder) {
+		if ofFolder[id] == 0 && entries > pinnedEntries || ofFolder[id] == pinsPerFolder {
 			p.list = slices.Delete(p.list, i, i+1)
+			continue
 		}
+		if ofFolder[id] == 0 {
+			entries += len(old.snapshot.files) + len(old.snapshot.others)
+		}
+		ofFolder[id]++
 	}
 }
 

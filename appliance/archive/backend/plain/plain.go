@@ -84,6 +84,7 @@ type Backend struct {
 	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
 	unrest   unrest
 	pins     pins
+	lineages lineages
 	failures failures
 
 	mu        sync.Mutex

@@ -35,7 +35,7 @@ func (b *Backend) Quiesce(ctx context.Context, id string) error {
 	}
 	files := map[inode]string{}
 	for i := range second.files {
-		if f := &second.files[i]; f.there && f.stat.Mode.IsRegular() {
+		if f := second.files[i]; f.there && f.stat.Mode.IsRegular() {
 			files[inode{f.stat.Dev, f.stat.KernelIno()}] = f.path
 		}
 	}
@@ -61,8 +61,8 @@ func difference(a, b *snapshot) (string, bool) {
 		case i >= len(b.files):
 			return a.files[i].path, true
 		}
-		x, y := &a.files[i], &b.files[i]
-		if x.path != y.path || x.there != y.there || x.target != y.target || !x.stat.Unchanged(y.stat) {
+		x, y := a.files[i], b.files[i]
+		if x.path != y.path || x.there != y.there || x.extra().target != y.extra().target || !x.stat.Unchanged(y.stat) {
 			return min(x.path, y.path), true
 		}
 	}

@@ -221,7 +221,7 @@ const (
 func (s *snapshot) fit() fit {
 	right, wrong := 0, 0
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR {
 			continue
 		}
@@ -338,6 +338,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 		}
 	}
 	b.failures.keepOnly(ix)
+	b.lineages.keepOnly(ix)
 	b.unrest.keepOnly(ix, b.o.Clock.Now())
 	b.pins.expire(b.o.Clock.Now())
 	out.Token = hexSum(h)

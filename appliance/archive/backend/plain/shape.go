@@ -17,9 +17,9 @@ import (
 // entries gives the files and then the others.
 func (s *snapshot) entries() iter.Seq[*diskFile] {
 	return func(yield func(*diskFile) bool) {
-		for _, list := range [][]diskFile{s.files, s.others} {
+		for _, list := range [][]*diskFile{s.files, s.others} {
 			for i := range list {
-				if !yield(&list[i]) {
+				if !yield(list[i]) {
 					return
 				}
 			}
@@ -30,25 +30,34 @@ func (s *snapshot) entries() iter.Seq[*diskFile] {
 // groupLinks numbers the inodes that have several names in the tree. The numbers follow from the paths alone, so a faithful
 // copy has the same.
 func (s *snapshot) groupLinks() {
-	first := map[hashcache.Key]*diskFile{}
+	first := map[hashcache.Key]int{}
+	groupOf := map[int]uint32{}
 	var groups uint32
-	for i := range s.files {
-		f := &s.files[i]
+	for i, f := range s.files {
 		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.stat.Nlink < 2 {
 			continue
 		}
 		key := hashcache.KeyOf(f.stat)
 		key.CtimeNS = 0 // a job may link the file between the looks at two of its names
-		other := first[key]
-		if other == nil {
-			first[key] = f
+		other, seen := first[key]
+		if !seen {
+			first[key] = i
 			continue
 		}
-		if other.group == 0 {
+		if groupOf[other] == 0 {
 			groups++
-			other.group = groups
+			groupOf[other] = groups
 		}
-		f.group = other.group
+		groupOf[i] = groupOf[other]
+	}
+	s.setGroups(groupOf)
+}
+
+func (s *snapshot) setGroups(byPlace map[int]uint32) {
+	for i, f := range s.files {
+		x := f.extra()
+		x.group = byPlace[i]
+		s.setExtra(i, x)
 	}
 }
 
@@ -61,8 +70,8 @@ func (s *snapshot) shape() string {
 	var b []byte
 	for f := range s.entries() {
 		b = append(append(b[:0], f.path...), 0)
-		b = append(append(b, f.text...), 0)
-		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode, f.stat.UID, f.stat.GID, f.group} {
+		b = append(append(b, f.extra().text...), 0)
+		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode, f.stat.UID, f.stat.GID, f.extra().group} {
 			b = binary.BigEndian.AppendUint32(b, n)
 		}
 		h.Write(b)
@@ -72,10 +81,10 @@ func (s *snapshot) shape() string {
 
 // note is what a person should know of the entry. An odd name of a directory is noted there, not on all below it.
 func (f *diskFile) note() string {
-	if f.reason == "" && pathrule.Odd(path.Base(f.path)) {
+	if f.extra().reason == "" && pathrule.Odd(path.Base(f.path)) {
 		return `its name has a backslash, a control character or bytes that are not UTF-8, shown as \xNN`
 	}
-	return f.reason
+	return f.extra().reason
 }
 
 func (s *snapshot) countNotes() (noted, uncarried uint32) {
@@ -100,12 +109,12 @@ func (s *snapshot) odd() error {
 		case archivepb.FileKind_FILE_KIND_DIRECTORY:
 			continue
 		case archivepb.FileKind_FILE_KIND_UNCARRIED:
-			return backend.Fail("UNSUPPORTED_FORMAT", "%s cannot be copied: %s", shown(f.path), f.reason).With("path", shown(f.path))
+			return backend.Fail("UNSUPPORTED_FORMAT", "%s cannot be copied: %s", shown(f.path), f.extra().reason).With("path", shown(f.path))
 		}
 		if err := pathrule.Check(pathrule.Raw(f.path)); err != nil {
 			return err
 		}
-		if f.kind == archivepb.FileKind_FILE_KIND_SYMLINK && pathrule.CheckSymlink(f.path, f.target) != nil {
+		if f.kind == archivepb.FileKind_FILE_KIND_SYMLINK && pathrule.CheckSymlink(f.path, f.extra().target) != nil {
 			return backend.Fail("PATH_UNSAFE", "the symbolic link %q leads out of its tree", shown(f.path)).With("path", shown(f.path))
 		}
 	}
@@ -121,7 +130,7 @@ func (s *snapshot) entriesDigest() string {
 	var b []byte
 	for f := range s.entries() {
 		b = append(append(b[:0], f.path...), 0)
-		b = append(append(b, f.reason...), 0)
+		b = append(append(b, f.extra().reason...), 0)
 		b = append(b, f.digest[:]...)
 		h.Write(appendKey(b, hashcache.KeyOf(f.stat)))
 	}

@@ -2,6 +2,7 @@ package plain
 
 import (
 	"context"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -18,18 +19,18 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 	b.mu.Lock()
 	ix := b.index
 	b.mu.Unlock()
-	if ix == nil {
+	if ix == nil || !slices.ContainsFunc(ix.order, s.res.overlapsOther) {
 		return nil, nil
 	}
 	inodes := map[inode]bool{}
 	for i := range s.files {
-		if f := &s.files[i]; f.there && f.stat.Mode.IsRegular() {
+		if f := s.files[i]; f.there && f.stat.Mode.IsRegular() {
 			inodes[inode{f.stat.Dev, f.stat.Ino}] = true
 		}
 	}
 	var out []string
 	for _, r := range ix.order {
-		if r.id == s.res.id || r.root < 0 || !overlap(r, s.res) {
+		if !s.res.overlapsOther(r) {
 			continue
 		}
 		other, err := b.snapshot(ctx, r)
@@ -41,7 +42,7 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 			continue
 		}
 		for i := range other.files {
-			if f := &other.files[i]; f.there && inodes[inode{f.stat.Dev, f.stat.Ino}] {
+			if f := other.files[i]; f.there && inodes[inode{f.stat.Dev, f.stat.Ino}] {
 				out = append(out, r.id)
 				break
 			}
@@ -49,6 +50,10 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 	}
 	sort.Strings(out)
 	return out, nil
+}
+
+func (r *resource) overlapsOther(other *resource) bool {
+	return other.id != r.id && other.root >= 0 && overlap(other, r)
 }
 
 // overlap reports whether the places of two resources are the same or one inside the other.

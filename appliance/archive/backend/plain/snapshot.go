@@ -14,38 +14,18 @@ import (
 	"signalbox/appliance/kit/truncate"
 )
 
-// diskFile is one entry of a content tree with what the file system says about it.
-type diskFile struct {
-	path      string // from the save directory
-	kind      archivepb.FileKind
-	logical   int64
-	selected  bool
-	there     bool // stat is known; in a torrent, it is that of a regular file or the right link
-	sparse    bool
-	stat      beneath.Stat
-	target    string
-	text      string // of a link in a plain tree
-	group     uint32 // of hard links in a plain tree; 0: none
-	reason    string // why it is not carried, or not what it leads to
-	completed int64
-	known     bool // completed, and for a tree digest, are known
-	digest    [sha256.Size]byte
-}
-
-// usable reports whether the file's bytes may be the torrent's.
-func (f *diskFile) usable() bool { return f.there && f.stat.Size <= f.logical }
-
 // snapshot is the state of one resource at one time.
 type snapshot struct {
 	res   *resource
 	m     *torrent.Metainfo // nil for a tree
 	root  *beneath.Root     // nil if the place is not known
-	files []diskFile
+	files []*diskFile
 	// others are the directories and what cannot be carried.
-	others []diskFile
+	others []*diskFile
 	// unreadable are the files that hashing found so. The next snapshot has them among the others.
 	unreadable map[hashcache.Key]error
 	old        map[string]oldVersion // by path, in a folder as of a time
+	lineage    *lineage              // nil for a torrent
 }
 
 // snapshot looks at all files of a resource at a place.
@@ -58,7 +38,7 @@ func (b *Backend) snapshot(ctx context.Context, r *resource) (*snapshot, error) 
 		s.root = b.o.Roots[r.root].Dir
 	}
 	if r.torrent == nil {
-		err := s.readTree(ctx, b.failures.get(r.id).files, b.unrest.asideIn(r.id, b.o.Clock.Now()))
+		err := b.readTree(ctx, s)
 		if err == nil && !r.asOf.IsZero() {
 			err = s.rewind(ctx)
 		}
@@ -73,10 +53,12 @@ func (b *Backend) snapshot(ctx context.Context, r *resource) (*snapshot, error) 
 }
 
 func (s *snapshot) readTorrent(ctx context.Context, side *Sidecar) error {
-	s.files = make([]diskFile, len(s.m.Files))
+	s.files = make([]*diskFile, len(s.m.Files))
 	for i := range s.m.Files {
-		t, f := &s.m.Files[i], &s.files[i]
-		f.path, f.logical, f.target = t.Path, t.Bytes, t.Target
+		t := &s.m.Files[i]
+		f := &diskFile{path: t.Path, logical: t.Bytes}
+		s.files[i] = f
+		f.setExtra(extras{target: t.Target})
 		f.selected = t.Kind != torrent.Padding && side.selects(i)
 		switch t.Kind {
 		case torrent.Padding:
@@ -115,7 +97,7 @@ func (s *snapshot) look(f *diskFile) error {
 			return nil
 		}
 		text, err := s.root.Readlink(name)
-		if err != nil || text != torrent.LinkText(f.path, f.target) {
+		if err != nil || text != torrent.LinkText(f.path, f.extra().target) {
 			return nil
 		}
 	case !stat.Mode.IsRegular():
@@ -139,7 +121,7 @@ func (s *snapshot) stampOf(ctimes bool) [sha256.Size]byte {
 	b := append([]byte(s.res.id), 0, byte(s.res.root), byte(s.res.root>>8))
 	h.Write(append(b, s.res.dir...))
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		b = append(b[:0], 0)
 		b = append(b, f.path...)
 		b = append(b, 0, byte(f.kind), boolByte(f.there), boolByte(f.selected))
@@ -148,7 +130,7 @@ func (s *snapshot) stampOf(ctimes bool) [sha256.Size]byte {
 			key.CtimeNS = 0
 		}
 		b = appendKey(b, key)
-		b = append(b, f.target...)
+		b = append(b, f.extra().target...)
 		h.Write(b)
 	}
 	return [sha256.Size]byte(h.Sum(nil))

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"hash"
+	"maps"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -112,6 +113,19 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	return sum, nil
 }
 
+// forgetDigests is for a folder with a file that has other bytes in the same state, as after it was replaced on exFAT by one of the
+// same size and mtime. The hash cache must have the new digest by then.
+func (b *Backend) forgetDigests(id string) {
+	b.lineages.forget()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.memo = maps.Clone(b.memo) // a listing under way may be reading it
+	if sum, listed := b.memo[id]; listed {
+		sum.known, sum.former = false, nil
+		b.memo[id] = sum
+	}
+}
+
 // remember keeps the summaries for the next listing, and returns backend.Listing.Former.
 func (b *Backend) remember(fresh map[string]summary, all bool) map[string]*archivepb.ResourceSummary {
 	b.mu.Lock()
@@ -148,7 +162,7 @@ func (s *snapshot) identity() (*archivepb.ResourceIdentity, error) {
 func (s *snapshot) totals() *archivepb.ContentTotals {
 	t := &archivepb.ContentTotals{FileCount: uint64(len(s.files))}
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		if f.kind == archivepb.FileKind_FILE_KIND_PADDING {
 			t.Padding += uint64(f.logical)
 			continue
@@ -168,7 +182,7 @@ func (s *snapshot) totals() *archivepb.ContentTotals {
 func (s *snapshot) selection() *archivepb.IndexSet {
 	var selection backend.Selection
 	for i := range s.files {
-		if f := &s.files[i]; f.kind != archivepb.FileKind_FILE_KIND_PADDING {
+		if f := s.files[i]; f.kind != archivepb.FileKind_FILE_KIND_PADDING {
 			selection.Add(f.logical, f.selected)
 		}
 	}
@@ -179,7 +193,7 @@ func (s *snapshot) selection() *archivepb.IndexSet {
 // a policy may leave them out.
 func (s *snapshot) incomplete() int {
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		if f.kind == archivepb.FileKind_FILE_KIND_REGULAR && f.selected && (!f.usable() || !f.known || f.completed < f.logical) {
 			return i
 		}
@@ -212,7 +226,7 @@ func (b *Backend) location(r *resource) backend.Location {
 func (b *Backend) revision(s *snapshot, id *archivepb.ResourceIdentity) string {
 	r := backend.NewRevision(id, b.location(s.res), 0, 0)
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		r.File(backend.RevisionFile{Index: uint32(i), Path: f.path, Kind: f.kind, Logical: uint64(f.logical),
 			Completed: uint64(f.completed), Selected: f.selected, Present: f.presence(), DiskBytes: f.diskBytes(), MtimeNS: f.mtime()})
 	}

@@ -71,7 +71,7 @@ func (b *Backend) current(ctx context.Context, id string, rescan bool) (*snapsho
 }
 
 func (s *snapshot) anythingThere() bool {
-	return slices.ContainsFunc(s.files, func(f diskFile) bool { return f.there })
+	return slices.ContainsFunc(s.files, func(f *diskFile) bool { return f.there })
 }
 
 // complete fills in what is proven, by the cache or by reading.
@@ -162,17 +162,19 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 // proves nothing).
 func (s *snapshot) findHoles(ctx context.Context) error {
 	for i := range s.files {
-		f := &s.files[i]
+		f := s.files[i]
 		if !f.there || !f.stat.Mode.IsRegular() || f.stat.Allocated >= f.stat.Size {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		x := f.extra()
 		var err error
-		if f.sparse, err = disk.HasHole(s.root, s.diskName(f)); err != nil && !beneath.IsNotFound(err) {
+		if x.sparse, err = disk.HasHole(s.root, s.diskName(f)); err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
+		s.setExtra(i, x)
 	}
 	return nil
 }
@@ -180,7 +182,7 @@ func (s *snapshot) findHoles(ctx context.Context) error {
 // fileList makes entries from a snapshot.
 type fileList struct {
 	s        *snapshot
-	list     []diskFile
+	list     []*diskFile
 	first    int // index of list[0]
 	revision string
 }
@@ -191,11 +193,11 @@ func (l *fileList) DiskPath(i int) string {
 	if l.s.root == nil {
 		return ""
 	}
-	return l.s.diskName(&l.list[i])
+	return l.s.diskName(l.list[i])
 }
 
 func (l *fileList) Entry(i int) *archivepb.FileEntry {
-	f := &l.list[i]
+	f := l.list[i]
 	e := &archivepb.FileEntry{
 		Index:           uint32(l.first + i),
 		Path:            f.path,
@@ -203,14 +205,14 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		LogicalBytes:    uint64(f.logical),
 		CompletedBytes:  uint64(f.completed),
 		Selected:        f.selected,
-		Sparse:          f.sparse,
+		Sparse:          f.extra().sparse,
 		Padding:         f.kind == archivepb.FileKind_FILE_KIND_PADDING,
 		DiskBytes:       f.diskBytes(),
-		SymlinkTarget:   f.target,
+		SymlinkTarget:   f.extra().target,
 		Present:         f.presence(),
 		ContentRevision: l.revision,
-		LinkText:        f.text,
-		LinkGroup:       f.group,
+		LinkText:        f.extra().text,
+		LinkGroup:       f.extra().group,
 		Note:            f.note(),
 	}
 	if f.there {
@@ -253,7 +255,8 @@ func (b *Backend) Check(ctx context.Context, id string, progress func(verify.Pro
 	}
 	var part []int
 	for i := range s.files {
-		if f := &s.files[i]; s.needed(i) {
+		if s.needed(i) {
+			f := s.edit(i)
 			f.known, f.completed = false, 0
 			part = append(part, i)
 		}
@@ -286,7 +289,7 @@ func (b *Backend) whole(s *snapshot, part []int, r *verify.Result) *verify.Resul
 		r.Files = files
 	}
 	for i := range s.files {
-		f, got := &s.files[i], &r.Files[i]
+		f, got := s.files[i], &r.Files[i]
 		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || got.State != verify.NotAsked {
 			continue
 		}
@@ -320,7 +323,7 @@ func (s *snapshot) fault(r *verify.Result) error {
 		}
 	}
 	if i := r.FirstBad; r.Files[i].State == verify.Unproven {
-		f := &s.files[i]
+		f := s.files[i]
 		return backend.Fail("RESOURCE_INCOMPLETE", "the file %s shares a piece with a file that is not there", shown(f.path)).With("path", shown(f.path))
 	}
 	return r.Err(c)

@@ -272,7 +272,7 @@ func TestProvenContentIsNotReadAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	open := opener{&snapshot{res: &resource{}, root: d.o.Roots[0].Dir, files: []diskFile{{path: "s/a"}, {path: "s/d/b"}, {path: "s/d/c"}}}, func(i int) int { return i }}
+	open := opener{&snapshot{res: &resource{}, root: d.o.Roots[0].Dir, files: []*diskFile{{path: "s/a"}, {path: "s/d/b"}, {path: "s/d/c"}}}, func(i int) int { return i }}
 	r, err := verify.Run(t.Context(), verify.Content{Torrent: m}, open, verify.Options{Clock: d.clock})
 	if err != nil || r.FirstBad != -1 {
 		t.Fatal(err)
@@ -311,7 +311,7 @@ func TestProvenTreesAreNotReadAgain(t *testing.T) {
 	if err := os.Symlink("a", filepath.Join(d.root, "t/a link")); err != nil {
 		t.Fatal(err)
 	}
-	open := opener{&snapshot{res: &resource{}, root: d.o.Roots[0].Dir, files: []diskFile{{path: "t/b"}, {path: "t/a"}}}, func(i int) int { return i }}
+	open := opener{&snapshot{res: &resource{}, root: d.o.Roots[0].Dir, files: []*diskFile{{path: "t/b"}, {path: "t/a"}}}, func(i int) int { return i }}
 	r, err := verify.Run(t.Context(), verify.Content{Files: []verify.Entry{{Path: "t/b", Bytes: 2}, {Path: "t/a", Bytes: 2}}}, open, verify.Options{Clock: d.clock})
 	if err != nil || r.FirstBad != -1 {
 		t.Fatal(err)

@@ -102,14 +102,13 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 func (s *snapshot) setAside(places []int, why string) {
 	kept := s.files[:0]
 	for i, f := range s.files {
-		f.group = 0
 		if len(places) == 0 || places[0] != i {
 			kept = append(kept, f)
 			continue
 		}
 		places = places[1:]
-		s.others = append(s.others, diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true,
-			stat: f.stat, reason: why})
+		s.others = append(s.others, &diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true,
+			stat: f.stat, rare: &extras{reason: why}})
 	}
 	s.files, s.others = kept, byPath(s.others)
 	s.groupLinks()

@@ -28,23 +28,31 @@ type walker struct {
 	unreadable map[hashcache.Key]error
 	aside      func(path string, st beneath.Stat) bool // may be nil
 	lstat      func(name string) (beneath.Stat, error) // for the entries of the directory at hand; nil: the root's
+	heir       *heir                                   // may be nil
 }
 
 // readTree lists a top-level entry without following links, sorted by path.
-func (s *snapshot) readTree(ctx context.Context, unreadable map[hashcache.Key]error, aside func(string, beneath.Stat) bool) error {
-	top := diskFile{path: s.res.name}
-	if err := (walker{snapshot: s, unreadable: unreadable, aside: aside}).add(ctx, &top); err != nil {
+func (b *Backend) readTree(ctx context.Context, s *snapshot) error {
+	now := b.o.Clock.Now()
+	present, _ := archive.ParseAsOf(s.res.id)
+	s.lineage = b.lineages.get(present, now)
+	s.lineage.mu.Lock()
+	defer s.lineage.mu.Unlock()
+	s.files = make([]*diskFile, 0, len(s.lineage.files))
+	w := walker{snapshot: s, unreadable: b.failures.get(s.res.id).files, aside: b.unrest.asideIn(s.res.id, now), heir: &heir{files: s.lineage.files}}
+	if err := w.add(ctx, &diskFile{path: s.res.name}); err != nil {
 		return err
 	}
 	s.files, s.others = byPath(s.files), byPath(s.others)
 	s.groupLinks()
+	b.lineages.publish(s)
 	return nil
 }
 
 // byPath sorts. A directory that changes while it is read may give a name twice.
-func byPath(list []diskFile) []diskFile {
-	slices.SortFunc(list, func(a, b diskFile) int { return strings.Compare(a.path, b.path) })
-	return slices.CompactFunc(list, func(a, b diskFile) bool { return a.path == b.path })
+func byPath(list []*diskFile) []*diskFile {
+	slices.SortFunc(list, func(a, b *diskFile) int { return strings.Compare(a.path, b.path) })
+	return slices.CompactFunc(list, func(a, b *diskFile) bool { return a.path == b.path })
 }
 
 // add enters what stands at f.path, and all below it.
@@ -67,6 +75,9 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 		if w.aside != nil && w.aside(f.path, f.stat) {
 			return w.leave(f, keepsChanging)
 		}
+		if same := w.heir.inherit(f.path, f.stat); same != nil {
+			return w.addFile(same)
+		}
 		f.kind, f.logical, f.completed = archivepb.FileKind_FILE_KIND_REGULAR, f.stat.Size, f.stat.Size
 	case f.stat.Mode&fs.ModeSymlink != 0:
 		text, err := w.root.Readlink(name)
@@ -76,16 +87,20 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 		if pathrule.CheckLinkText(text) != nil {
 			return w.leave(f, "a symbolic link whose text is too long")
 		}
-		f.kind, f.text, f.known = archivepb.FileKind_FILE_KIND_SYMLINK, text, true
-		w.resolve(f)
+		f.kind, f.known = archivepb.FileKind_FILE_KIND_SYMLINK, true
+		f.setExtra(w.resolve(f.path, text))
 	default:
 		return w.leave(f, specialKind(f.stat))
 	}
+	f.selected = true
+	return w.addFile(new(*f))
+}
+
+func (w walker) addFile(f *diskFile) error {
 	if len(w.files) == archive.MaxFolderFiles {
 		return w.tooMany(archive.MaxFolderFiles, "files")
 	}
-	f.selected = true
-	w.files = append(w.files, *f)
+	w.files = append(w.files, f)
 	return nil
 }
 
@@ -105,6 +120,7 @@ func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 		return err
 	}
 	defer done()
+	slices.Sort(names)
 	for _, name := range names {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -141,7 +157,8 @@ func shortened(p string) string {
 
 // leave enters something that cannot be carried.
 func (w walker) leave(f *diskFile, why string) error {
-	f.kind, f.reason = archivepb.FileKind_FILE_KIND_UNCARRIED, why
+	f.kind = archivepb.FileKind_FILE_KIND_UNCARRIED
+	f.setExtra(extras{reason: why})
 	if f.there && f.stat.Mode.IsRegular() {
 		f.logical = f.stat.Size
 	}
@@ -152,7 +169,7 @@ func (w walker) addOther(f *diskFile) error {
 	if len(w.others) == maxOthers {
 		return w.tooMany(maxOthers, "directories and special files")
 	}
-	w.others = append(w.others, *f)
+	w.others = append(w.others, new(*f))
 	return nil
 }
 
@@ -163,14 +180,16 @@ func (w walker) tooMany(most int, what string) error {
 }
 
 // resolve gives a link its target, a path from the save directory, if its text leads below the top of the tree.
-func (w walker) resolve(f *diskFile) {
-	target := path.Join(path.Dir(f.path), f.text)
+func (w walker) resolve(link, text string) extras {
+	x := extras{text: text}
+	target := path.Join(path.Dir(link), text)
 	switch {
-	case path.IsAbs(f.text) || !strings.HasPrefix(target+"/", w.res.name+"/"):
-		f.reason = "a symbolic link that leads out of the tree: the link is copied, not what it leads to"
+	case path.IsAbs(text) || !strings.HasPrefix(target+"/", w.res.name+"/"):
+		x.reason = "a symbolic link that leads out of the tree: the link is copied, not what it leads to"
 	case target != w.res.name && pathrule.CheckSpelled(target) == nil:
-		f.target = target
+		x.target = target
 	}
+	return x
 }
 
 func specialKind(s beneath.Stat) string {
@@ -194,7 +213,7 @@ func (s *snapshot) readDirectories() error {
 				return err
 			}
 			if stat.Mode.IsDir() {
-				s.others = append(s.others, diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true, stat: stat})
+				s.others = append(s.others, &diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true, stat: stat})
 			}
 		}
 	}
