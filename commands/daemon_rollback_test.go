@@ -29,6 +29,8 @@ func TestDaemonRollsBackWithoutStaleState(t *testing.T) {
 		"first release": {"schema-7", rot, "1 kept, 0 forgotten", "user_version = 1 AND " + jobKept},
 		"rot found": {"schema-31", rot, "1 kept, 0 forgotten", "user_version = 2 AND " + jobKept +
 			" AND EXISTS (SELECT 1 FROM copies WHERE state ->> '$.findings.a.kind' = 1 AND state -> 'partial' = 'true')"},
+		"record in parts": {"schema-56", rot + `; INSERT INTO copy_files VALUES ('new', 'c', '[{"p":"c"}]'), ('new', '', '[{"p":"a"},{"p":"b"}]')`,
+			"1 kept, 0 forgotten", `user_version = 4 AND (SELECT files FROM copy_files WHERE resource_id = 'new') = '[{"p":"a"},{"p":"b"},{"p":"c"}]'`},
 		"job advanced": {"schema-31", "UPDATE journal SET state = 'rolled_back'", "0 kept, 1 forgotten", noJob},
 		"job ended":    {"schema-31", "UPDATE jobs SET ended = 1, ended_at = 1", "0 kept, 0 forgotten", noJob},
 		"damaged":      {"schema-31", rot, "cannot be read", noJob + " AND NOT EXISTS (SELECT 1 FROM copies)"},

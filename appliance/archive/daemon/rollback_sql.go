@@ -24,6 +24,9 @@ var (
 	scrubTables = []string{"copies", "copy_files", "readings", "read_files"}
 )
 
+// partsVersion is the schema from which the files of a copy are stored in parts.
+const partsVersion = 5
+
 // Rollback leads to the schema from before the last upgrade. Files do not go back with the database, so nothing of the snapshot
 // is believed except the idle jobs whose every row is still the same. The daemon gets a new state epoch, and the server treats
 // the other jobs as after a lost database (archive 4.2 row 11). Scrub records come from the present database: older ones, or
@@ -121,7 +124,13 @@ func (r *Rollback) statements(columns map[string]string) []string {
 	}
 	out = append(out, r.AttachPresent())
 	for _, table := range scrubTables {
-		if list := columns[table]; list != "" {
+		switch list := columns[table]; {
+		case list == "":
+		case table == "copy_files" && r.Snapshot.Version < partsVersion && r.Version >= partsVersion:
+			out = append(out, `INSERT INTO main.copy_files (resource_id, files)
+				SELECT resource_id, '[' || group_concat(substr(files, 2, length(files) - 2), ',' ORDER BY first_path) || ']'
+				FROM present.copy_files GROUP BY resource_id`)
+		default:
 			out = append(out, fmt.Sprintf("INSERT INTO main.%[1]s (%[2]s) SELECT %[2]s FROM present.%[1]s", table, list))
 		}
 	}

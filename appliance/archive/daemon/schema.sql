@@ -182,8 +182,21 @@ CREATE INDEX copies_due ON copies (wanted, aged_from);
 
 -- Apart from the above, which a scrub writes again and again.
 CREATE TABLE copy_files (
-  resource_id TEXT PRIMARY KEY NOT NULL REFERENCES copies (resource_id) ON DELETE CASCADE,
-  files       TEXT NOT NULL -- JSON: size, time and digest of each
+  resource_id TEXT NOT NULL REFERENCES copies (resource_id) ON DELETE CASCADE,
+  first_path  TEXT NOT NULL, -- a part has the files from this path up to that of the next part
+  files       TEXT NOT NULL, -- JSON: size, time and digest of each
+  PRIMARY KEY (resource_id, first_path)
+) STRICT;
+
+CREATE INDEX copy_files_accepted ON copy_files (resource_id) WHERE instr(files, '"a":true') > 0;
+
+-- The new parts of a large folder wait here until one transaction puts them all in place.
+CREATE TABLE pending_copy_files (
+  process    INTEGER NOT NULL,
+  batch      INTEGER NOT NULL,
+  first_path TEXT    NOT NULL,
+  files      TEXT    NOT NULL,
+  PRIMARY KEY (process, batch, first_path)
 ) STRICT;
 
 -- The last reading of each copy, and how its files have changed since (archive 11.4).

@@ -20,7 +20,7 @@ func amend(tx *store.Tx, id string, order *pb.ScrubCopies) error {
 	if len(order.GetSuspects()) == 0 && order.GetAcceptCount() == 0 {
 		return nil
 	}
-	c, err := selectWhole(tx, id)
+	c, err := selectOrEmpty(tx, id)
 	if err != nil || !c.plain() {
 		return err
 	}
@@ -30,7 +30,9 @@ func amend(tx *store.Tx, id string, order *pb.ScrubCopies) error {
 	for _, f := range order.GetSuspects() {
 		c.Suspects[f.GetPath()] = suspect{Expected: f.GetSha256(), Found: f.GetFoundSha256()}
 	}
-	c.accept(int(order.GetAcceptCount()))
+	if err := c.accept(accessIn(tx), int(order.GetAcceptCount())); err != nil {
+		return err
+	}
 	c.Place = nil
 	return putCommitted(tx, c, false)
 }
@@ -44,37 +46,37 @@ func (c *record) applySuspect(f, now *file) {
 }
 
 // accept records the present bytes of the corrupt files as correct, unless there are more of them than the user was shown.
-func (c *record) accept(shown int) {
+func (c *record) accept(a access, shown int) error {
 	corrupt := 0
 	for _, f := range c.Findings {
 		if archive.IsRot(f.Kind) {
 			corrupt++
 		}
 	}
-	if corrupt > shown {
-		return
+	if corrupt == 0 || corrupt > shown {
+		return nil
 	}
-	for i := range c.files {
-		f := &c.files[i]
+	return a.edit(c, func(f *file) {
 		if f.Other != "" && c.Findings[f.Path].Kind == pb.FindingKind_FINDING_KIND_ROTTEN {
 			f.SHA256, f.Other, f.Accepted = f.Other, "", true
 			delete(c.Findings, f.Path)
 			c.Tree, c.ReadAt = "", time.Time{} // the next scrub or job computes the new fingerprint
 		}
-	}
+	})
 }
 
 // Accepted implements daemon.Scrubs.
 func (s *Scrubber) Accepted(ctx context.Context, id string) (map[string]string, error) {
 	digests := map[string]string{}
 	return digests, s.o.Store.View(ctx, func(tx store.Reader) error {
-		if has, err := hasAccepted(tx, id); err != nil || !has {
-			return err
-		}
-		files, err := selectFiles(tx, id)
-		for _, f := range files {
-			if f.Accepted {
-				digests[f.Path] = f.SHA256
+		starts, err := selectAcceptedParts(tx, id)
+		for i := 0; err == nil && i < len(starts); i++ {
+			var files []file
+			files, err = selectPart(tx, id, starts[i])
+			for _, f := range files {
+				if f.Accepted {
+					digests[f.Path] = f.SHA256
+				}
 			}
 		}
 		return err

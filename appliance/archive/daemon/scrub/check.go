@@ -31,37 +31,42 @@ const (
 // difference is how files on disk differ from those that were read.
 type difference struct {
 	state   pb.ReadState
-	path    string // the first file in that state
-	digest  string // of the files as they are
-	changed []int  // the files that are changed and were not void yet
-	lost    bool   // one of those is missing
+	path    string     // the first file in that state
+	digest  string     // of the files as they are
+	changed []readFile // the files that are changed and were not void yet
+	lost    bool       // one of those is missing
+	bytes   uint64     // of the files that are not changed
 }
 
 // compare reads no content. A file that cannot be examined counts as touched: nothing is known against it, or for it.
-func (s *Scrubber) compare(rootID string, files []readFile) difference {
-	root, err := s.o.Roots.Root(rootID)
-	if err != nil {
-		root = nil
+func (s *Scrubber) compare(rootID string, files readFiles) (difference, error) {
+	var stats *beneath.Statter
+	if root, err := s.o.Roots.Root(rootID); err == nil {
+		stats = root.Statter()
+		defer stats.Close()
 	}
 	d, sum := difference{state: asRead}, sha256.New()
-	for i, f := range files {
-		state, now, lost := f.compare(root)
-		if state == changed && f.Size != void {
-			d.changed, d.lost = append(d.changed, i), d.lost || lost
+	err := files(func(f readFile) error {
+		state, now, lost := f.compare(stats)
+		if state != changed {
+			d.bytes += uint64(f.Size)
+		} else if f.Size != void {
+			d.changed, d.lost = append(d.changed, f), d.lost || lost
 		}
 		if state > d.state {
 			d.state, d.path = state, f.path
 		}
 		fmt.Fprintln(sum, now.Size, now.Mtime, now.Inode, now.Ctime)
-	}
+		return nil
+	})
 	d.digest = fmt.Sprintf("%.12x", sum.Sum(nil))
-	return d
+	return d, err
 }
 
-func (f *readFile) compare(root *beneath.Root) (state pb.ReadState, now fileStat, lost bool) {
+func (f *readFile) compare(stats *beneath.Statter) (state pb.ReadState, now fileStat, lost bool) {
 	examined := false
-	if root != nil {
-		st, err := root.Lstat(f.disk)
+	if stats != nil {
+		st, err := stats.Lstat(f.disk)
 		code := beneath.CodeOf(err)
 		now, examined = statOf(st), err == nil
 		lost = examined && !st.Mode.IsRegular() || beneath.IsNotFound(err) || code == beneath.PathUnsafe || code == beneath.PathConflict
@@ -107,7 +112,8 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 			if err == nil && r.version == version {
 				r.become(changed, "")
 				r.missingAt, r.Whole, r.Queued, r.Tree, r.due = tx.Now(), false, "", "", false
-				err = s.storeReading(tx, r, true)
+				r.edits.dropAll = true
+				err = s.storeReading(tx, r)
 			}
 			if err != nil {
 				return err
@@ -121,7 +127,7 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 // does so too, but forgets at a restart, which is when disks are mounted anew.
 func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb.ResourceSummary) error {
 	r, err := s.check(ctx, m)
-	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes()+r.OtherBytes != m.GetLogicalBytes() {
+	if err != nil || r.Tree == "" || r.State == changed || r.Entries != m.GetFileCount() || r.bytes+r.OtherBytes != m.GetLogicalBytes() {
 		return err
 	}
 	if busy, err := s.refreshing(ctx, r.id); busy || err != nil {
@@ -134,13 +140,6 @@ func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb
 	}
 	l.Former[r.id] = was
 	return nil
-}
-
-func (r *reading) bytes() (n uint64) {
-	for _, f := range r.files {
-		n += uint64(max(f.Size, 0))
-	}
-	return n
 }
 
 // Check implements daemon.Scrubs.
@@ -212,11 +211,15 @@ func whole(m *pb.ResourceSummary) bool {
 func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, error) {
 	id := m.GetResource().GetIdentity()
 	isTorrent := id.GetInfohashV1() != "" || id.GetInfohashV2() != ""
-	return s.revise(ctx, m.GetResource().GetResourceId(), func(r *reading) (newFiles bool, err error) {
+	return s.revise(ctx, m.GetResource().GetResourceId(), func(r *reading) (bool, error) {
 		if r.version == 0 {
 			return false, nil
 		}
-		d := s.compare(r.Root, r.files)
+		d, err := s.compare(r.Root, s.access(ctx).readFiles(r.id))
+		if err != nil {
+			return false, err
+		}
+		r.bytes = d.bytes
 		if !isTorrent && d.state != asRead {
 			if busy, err := s.refreshing(ctx, r.id); busy || err != nil {
 				return false, err
@@ -224,11 +227,12 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 		}
 		if !isTorrent || !d.lost && !r.relocated(m) {
 			r.located(m)
-		} else if newFiles, err = s.locate(ctx, r, m, &d); err != nil {
+		} else if err := s.locate(ctx, r, m, &d); err != nil {
 			return false, err
 		}
-		for _, i := range d.changed {
-			r.files[i].Size, newFiles = void, true
+		for _, f := range d.changed {
+			f.Size = void
+			r.edits.put = append(r.edits.put, f)
 		}
 		if !r.missingAt.IsZero() || r.reselected(m) {
 			d.state = changed
@@ -239,44 +243,46 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 		case d.state == changed && r.inUse():
 		case d.state != asRead && d.digest != r.Queued:
 			r.Queued, r.due = d.digest, true
-		case d.state == asRead && !isTorrent && archive.Identified(id) && r.Whole && r.bytes() <= m.GetLogicalBytes():
-			r.Tree, r.Entries, r.OtherBytes = id.GetTreeFingerprint(), m.GetFileCount(), m.GetLogicalBytes()-r.bytes()
+		case d.state == asRead && !isTorrent && archive.Identified(id) && r.Whole && r.bytes <= m.GetLogicalBytes():
+			r.Tree, r.Entries, r.OtherBytes = id.GetTreeFingerprint(), m.GetFileCount(), m.GetLogicalBytes()-r.bytes
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.checked[r.id] = s.o.Clock.Elapsed()
-		return newFiles, nil
+		return false, nil
 	})
 }
 
 // locate asks the backend where a torrent's files are, and compares those: a client may have moved or renamed them, or have
 // been given the torrent again over other files.
-func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary, d *difference) (moved bool, err error) {
+func (s *Scrubber) locate(ctx context.Context, r *reading, m *pb.ResourceSummary, d *difference) error {
 	tree, err := s.o.Content.ContentTree(ctx, r.id, backend.TreeOptions{CachedOnly: true})
 	if ctx.Err() != nil || backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE {
-		return false, err
+		return err
 	}
 	if err != nil || tree.Location.RootID == "" {
 		if r.relocated(m) { // the files that were compared may not be the copy's any more
 			*d = difference{state: max(touched, r.State), digest: unlocated}
 		}
-		return false, nil
+		return nil
 	}
 	disk := map[string]string{}
 	for i, e := range regularFiles(tree) {
 		disk[e.GetPath()] = tree.Files.DiskPath(i)
 	}
-	for i := range r.files {
-		if f := &r.files[i]; disk[f.path] != f.disk && disk[f.path] != "" {
-			f.disk, moved = disk[f.path], true
-		}
-	}
-	if moved || r.Root != tree.Location.RootID {
-		*d = s.compare(tree.Location.RootID, r.files)
-	}
+	there, err := s.compare(tree.Location.RootID, func(do func(readFile) error) error {
+		return s.access(ctx).readFiles(r.id)(func(f readFile) error {
+			if disk[f.path] != f.disk && disk[f.path] != "" {
+				f.disk = disk[f.path]
+				r.edits.put = append(r.edits.put, f)
+			}
+			return do(f)
+		})
+	})
+	*d = there
 	r.located(m)
 	r.Root = tree.Location.RootID // it may have moved again since the listing
-	return moved, nil
+	return err
 }
 
 // queueDue asks for scrubs of the copies that listings have marked. It looks once more: a listing may have met a job between
@@ -291,10 +297,14 @@ func (s *Scrubber) queueDue(ctx context.Context) error {
 	}
 	for _, id := range ids {
 		if _, err := s.revise(ctx, id, func(r *reading) (bool, error) {
-			if r.State == touched && r.Queued != unlocated && s.compare(r.Root, r.files).state == asRead {
+			if r.State != touched || r.Queued == unlocated {
+				return false, nil
+			}
+			d, err := s.compare(r.Root, s.access(ctx).readFiles(r.id))
+			if d.state == asRead {
 				r.become(asRead, "")
 			}
-			return false, nil
+			return false, err
 		}); err != nil {
 			return err
 		}

@@ -69,13 +69,17 @@ func (s *Scrubber) compareListed(ctx context.Context, m *pb.ResourceSummary) err
 		if err != nil {
 			return false, nil
 		}
-		present := map[string]file{}
-		for _, e := range regularFiles(tree) {
-			present[e.GetPath()] = file{Size: int64(e.GetLogicalBytes()), Mtime: e.GetMtime().AsTime().UnixNano(), SHA256: e.GetSha256()}
-		}
-		for i := range c.files {
-			now := present[c.files[i].Path]
-			news = c.compareDigest(root, &c.files[i], &now) || news
+		find := tree.Places()
+		if err := s.access(ctx).edit(c, func(f *file) {
+			var now file
+			if i, found := find(f.Path); found {
+				if e := tree.Files.Entry(i); isRead(e) {
+					now = file{Size: int64(e.GetLogicalBytes()), Mtime: e.GetMtime().AsTime().UnixNano(), SHA256: e.GetSha256()}
+				}
+			}
+			news = c.compareDigest(root, f, &now) || news
+		}); err != nil {
+			return false, err
 		}
 		if news {
 			c.wanted = inHours // a scrub finds the hard links, and clears what an earlier one has found
@@ -96,20 +100,26 @@ func (s *Scrubber) StagedFolder(ctx context.Context, tree *backend.Tree, sent fu
 	}
 	var findings map[string]finding
 	err = s.reviseRecord(ctx, tree.Header.GetResource().GetResourceId(), func(c *record) (bool, error) {
-		fingerprint, files, found := c.Tree, c.files, maps.Clone(c.Findings)
-		if _, err := c.follow(root, tree, func(int) (string, bool) { return "", false }); err != nil {
+		fingerprint, found := c.Tree, maps.Clone(c.Findings)
+		f := follower{access: s.access(ctx), record: c, root: root, tree: tree}
+		place, err := c.trackPlace(f.access)
+		if err != nil {
+			return false, err
+		}
+		f.visit = place.visit
+		if _, err := f.follow(f.parts(c)); err != nil {
 			return false, err
 		}
 		// The edits are why the job runs, so they are not reported.
 		maps.DeleteFunc(c.Findings, func(path string, f finding) bool { return !archive.IsRot(f.Kind) && f.Kind != found[path].Kind })
 		findings, c.Gone = c.Findings, false
-		if slices.Equal(files, c.files) {
+		if !c.pending.changes() {
 			return c.Tree != fingerprint, nil
 		}
-		c.keepPlace(files)
+		c.keepPlace(place)
 		return true, nil
 	})
-	if err != nil {
+	if err != nil || len(findings) == 0 {
 		return err
 	}
 	for _, e := range regularFiles(tree) {
@@ -121,55 +131,60 @@ func (s *Scrubber) StagedFolder(ctx context.Context, tree *backend.Tree, sent fu
 	return nil
 }
 
+// trackedPlace finds the file that a scrub is at in a new list of files.
+type trackedPlace struct {
+	file    *file // nil: no scrub is at one
+	visited int
+	place   int // -1: it is not in the list
+}
+
+func (c *record) trackPlace(a access) (*trackedPlace, error) {
+	t := &trackedPlace{place: -1}
+	if c.Place == nil {
+		return t, nil
+	}
+	i := 0
+	return t, a.eachFile(c, func(f *file) error {
+		if i == c.Place.File {
+			t.file = new(*f)
+		}
+		i++
+		return nil
+	})
+}
+
+func (t *trackedPlace) visit(f *file) {
+	if t.file != nil && *f == *t.file {
+		t.place = t.visited
+	}
+	t.visited++
+}
+
 // keepPlace lets a scrub go on after the list of files has changed. If it began again each time, it might never reach the end of a
 // large folder that is refreshed daily.
-func (c *record) keepPlace(before []file) {
-	at := c.Place
-	if at == nil || at.File >= len(before) {
+func (c *record) keepPlace(t *trackedPlace) {
+	if t.place < 0 {
 		c.Place = nil
 		return
 	}
-	at.File, at.Spoilt = slices.Index(c.files, before[at.File]), true
-	if at.File < 0 {
-		c.Place = nil
-	}
+	c.Place.File, c.Place.Spoilt = t.place, true
 }
 
-// reviseRecord stores what change makes of a record, unless a refresh is exchanging its files. change may look at the disk, so it
-// runs outside the transaction, and again if somebody else has written meanwhile.
+// reviseRecord stores what change makes of a record, unless a refresh is exchanging its files.
 func (s *Scrubber) reviseRecord(ctx context.Context, id string, change func(*record) (changed bool, err error)) error {
-	for {
-		var c *record
-		var before string
-		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			if before, err = revisable(tx, id); err != nil {
-				return err
-			}
-			c, err = selectWhole(tx, id)
-			return err
-		}); err != nil || before == "" {
-			return err
-		}
+	return s.rewrite(ctx, id, revisable, func(c *record) (func(*store.Tx) error, error) {
 		if changed, err := change(c); err != nil || !changed {
-			return err
+			return nil, err
 		}
-		var stored bool
-		if err := s.o.Store.Update(ctx, "scrub.record", func(tx *store.Tx) error {
-			now, err := revisable(tx, id)
-			stored = now == before
-			if err != nil || !stored {
-				return err
-			}
+		return func(tx *store.Tx) error {
 			if err := putCommitted(tx, c, false); err != nil {
 				return err
 			}
 			s.changed(tx, id)
 			tx.Hint(func() { s.reconsider(func() {}) })
 			return want(tx, id, c.wanted)
-		}); err != nil || stored {
-			return err
-		}
-	}
+		}, nil
+	})
 }
 
 // revisable returns a text that differs after each write of a record; "" while a refresh is exchanging its files.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"syscall"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/wire/valid"
@@ -33,18 +32,15 @@ func writable(root *beneath.Root, f *file) bool {
 // findLinks adds the names of corrupt files that are renamed or have hard links to their findings, a file's own name first.
 // A library usually lies beside the client's folder, so the search widens from the copy's directory to the top of its file system,
 // and ends when every name is found. It opens no file.
-func (p *pass) findLinks(ctx context.Context) {
+func (p *pass) findLinks(ctx context.Context, rotten []file) {
 	base, err := filepath.EvalSymlinks(p.root.Dir())
 	if err != nil {
 		return
 	}
 	s := linkSearch{root: p.root, sizes: map[int64]bool{}, names: map[beneath.FileID][]string{}, budget: maxSearched}
 	corrupt := map[*file]beneath.FileID{}
-	for i := range p.files {
-		f := &p.files[i]
-		if !archive.IsRot(p.Findings[f.Path].Kind) {
-			continue
-		}
+	for i := range rotten {
+		f := &rotten[i]
 		if f.Disk != path.Join(p.Dir, f.Path) {
 			corrupt[f] = beneath.FileID{} // renamed in its client
 		}
@@ -133,20 +129,22 @@ func (s *Scrubber) repairedToo(ctx context.Context, id string, root *beneath.Roo
 			continue // its findings stay
 		}
 		shares := false
-		for i := range c.files {
-			f := &c.files[i]
+		err = s.access(ctx).edit(c, func(f *file) {
 			st, err := root.Lstat(f.Disk)
 			good, same := byInode[root.FileID(f.Disk, st)]
 			if err != nil || !same {
-				continue
+				return
 			}
 			if shares = true; f.SHA256 != "" && f.SHA256 == good.SHA256 {
 				f.Mtime = good.Mtime
 				delete(c.Findings, f.Path)
 			}
-		}
+		})
 		if shares {
 			c.Place, others = nil, append(others, c)
+		}
+		if err != nil {
+			return others, err
 		}
 	}
 	return others, nil

@@ -3,7 +3,6 @@ package scrub
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,9 +17,6 @@ import (
 // saveEvery is how much reading a kill costs at most.
 const saveEvery = 15 * time.Second
 
-// errReplaced ends a scrub of a record that a commit has replaced.
-var errReplaced = errors.New("the copy was committed again")
-
 // pass is one run of a scrub, from the stored place to the end or an interruption.
 type pass struct {
 	*Scrubber
@@ -29,29 +25,29 @@ type pass struct {
 	root      *beneath.Root
 	buf       []byte
 	savedAt   time.Time
-	newFiles  bool // the files are to be stored too
 	alarmed   bool
 	storeRead func(*store.Tx) error // stores the reading, once all was found good
-	tree      map[string]string     // where the backend has each file, once one was lost
+	// tree is the backend's, once a file was lost, and find gives the place of a file in it.
+	tree *backend.Tree
+	find func(path string) (int, bool)
 }
 
 // scrub reads a copy until reading ends. What is wrong with the copy goes into its record; an error is the database's.
 func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	p := &pass{Scrubber: s, record: c, storing: context.WithoutCancel(ctx), savedAt: s.o.Clock.Now()}
+	defer s.discard(ctx, c)
 	err := p.run(reading)
 	switch {
 	case errors.Is(err, errReplaced):
 		return nil
 	case err == nil:
-		p.findLinks(reading)
-		if err = p.noteFindings(); err == nil {
-			p.conclude()
+		if err = p.conclude(reading); err == nil {
 			err = p.save(ended)
 		}
 	case reading.Err() != nil:
 		err = p.save(paused)
 	case errors.Is(err, errGone):
-		p.state, p.files, p.newFiles = state{V1: p.V1, V2: p.V2, Tree: p.Tree, Gone: true}, nil, true
+		p.state, p.pending = state{V1: p.V1, V2: p.V2, Tree: p.Tree, Gone: true}, pending{replaceAll: true}
 		err = p.save(ended)
 	default:
 		p.Problem = backend.Detail(err).GetMessage()
@@ -79,8 +75,14 @@ func (p *pass) run(ctx context.Context) (err error) {
 		return err
 	}
 	p.Problem, p.buf = "", beneath.UncachedBuffer(chunkBytes)
-	if slices.ContainsFunc(p.files, func(f file) bool { return f.SHA256 == "" }) && !p.plain() {
-		err = p.byPieces(ctx)
+	var ofTorrent []file
+	if !p.plain() {
+		if ofTorrent, err = p.access(ctx).filter(p.record, everyFile); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(ofTorrent, func(f file) bool { return f.SHA256 == "" }) {
+		err = p.byPieces(ctx, ofTorrent)
 	} else {
 		err = p.byDigests(ctx)
 	}
@@ -95,7 +97,7 @@ func (p *pass) run(ctx context.Context) (err error) {
 func (p *pass) begin(ctx context.Context) error {
 	var tree *backend.Tree
 	var err error
-	if p.asRecorded() {
+	if p.asRecorded(ctx) {
 		// A torrent can only be hashed whole, which may take longer than the hours last; its record needs no hashing.
 		tree, err = p.o.Content.ContentTree(ctx, p.id, backend.TreeOptions{CachedOnly: true})
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
@@ -103,9 +105,7 @@ func (p *pass) begin(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			p.Place, p.Problem, p.newFiles = &place{Began: p.o.Clock.Now()}, "", true
-			p.noteStats(root)
-			return p.save(paused)
+			return p.start(root, func(next *record, noteStat func(*file)) error { return p.access(ctx).edit(next, noteStat) })
 		}
 	}
 	if tree == nil {
@@ -121,50 +121,72 @@ func (p *pass) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	next := *p.record // a failure leaves the record as it was
-	next.Findings = map[string]finding{}
-	for path, f := range p.Findings {
-		f.Earlier = true
-		next.Findings[path] = f
-	}
-	if next.files, err = p.withFilesThatWereRead(ctx, tree); err != nil {
+	return p.start(root, func(next *record, noteStat func(*file)) error {
+		next.Findings = map[string]finding{}
+		for path, f := range p.Findings {
+			f.Earlier = true
+			next.Findings[path] = f
+		}
+		f := follower{access: p.access(ctx), record: next, root: root, tree: tree, visit: noteStat}
+		_, err := f.follow(p.withFilesThatWereRead(f.access, tree))
 		return err
-	}
-	if _, err := next.follow(root, tree, func(int) (string, bool) { return "", false }); err != nil {
-		return err
-	}
+	})
+}
+
+// start stores the beginning of a scrub. list gives noteStat each file, to note how it is before any is read. A failure leaves the
+// record as it was.
+func (p *pass) start(root *beneath.Root, list func(next *record, noteStat func(*file)) error) error {
+	next := *p.record
 	next.Place, next.Gone, next.Problem = &place{Began: p.o.Clock.Now()}, false, ""
-	next.noteStats(root)
-	*p.record, p.newFiles = next, true
+	stats := root.Statter()
+	err := list(&next, func(f *file) {
+		f.Began = fileStat{Size: void}
+		if st, err := stats.Lstat(f.Disk); err == nil {
+			f.Began = statOf(st)
+		}
+	})
+	stats.Close()
+	if err != nil {
+		p.discard(p.storing, &next)
+		return err
+	}
+	*p.record = next
 	return p.save(paused)
 }
 
 // withFilesThatWereRead adds to the recorded files those that a job has read whole and that the torrent client no longer counts as
 // complete. A source has no record before its first scrub, so a file in which the client found a bad piece would pass for a download.
-func (p *pass) withFilesThatWereRead(ctx context.Context, tree *backend.Tree) ([]file, error) {
-	lacking := map[string]int64{}
-	for i := range tree.Files.Len() {
-		if e := tree.Files.Entry(i); e.GetSelected() && e.GetCompletedBytes() < e.GetLogicalBytes() && tree.Header.GetTorrent() != nil {
-			lacking[e.GetPath()] = int64(e.GetLogicalBytes())
-		}
+func (p *pass) withFilesThatWereRead(a access, tree *backend.Tree) parts {
+	if tree.IsFolder() {
+		return a.parts(p.record)
 	}
-	for _, f := range p.files {
-		delete(lacking, f.Path)
-	}
-	files := slices.Clip(p.files)
-	err := p.o.Store.View(ctx, func(tx store.Reader) error {
-		if len(lacking) == 0 {
-			return nil
+	return func(do func(part) error) error {
+		files, err := a.filter(p.record, everyFile)
+		if err != nil {
+			return err
 		}
-		read, err := selectReadFiles(tx, p.id)
-		for _, f := range read {
-			if size, ok := lacking[f.path]; ok && size == f.Size {
-				files = append(files, file{Path: f.path, Disk: f.disk, Size: f.Size, Mtime: f.Mtime})
+		lacking := map[string]int64{}
+		for i := range tree.Files.Len() {
+			if e := tree.Files.Entry(i); e.GetSelected() && e.GetCompletedBytes() < e.GetLogicalBytes() && tree.Header.GetTorrent() != nil {
+				lacking[e.GetPath()] = int64(e.GetLogicalBytes())
 			}
 		}
-		return err
-	})
-	return files, err
+		for _, f := range files {
+			delete(lacking, f.Path)
+		}
+		if len(lacking) > 0 {
+			err = a.readFiles(p.id)(func(f readFile) error {
+				if size, ok := lacking[f.path]; ok && size == f.Size {
+					files = append(files, file{Path: f.path, Disk: f.disk, Size: f.Size, Mtime: f.Mtime})
+				}
+				return nil
+			})
+		}
+		if err != nil {
+			return err
+		}
+		return do(part{files: files, unsaved: true})
+	}
 }
 
 // look asks the backend, which hashes the files whose inodes have changed: that too is reading for a scrub.
@@ -173,12 +195,16 @@ func (p *pass) look(ctx context.Context) (*backend.Tree, error) {
 }
 
 // asRecorded reports a whole torrent without findings whose files all have their places, sizes and times.
-func (p *pass) asRecorded() bool {
-	if p.plain() || p.Partial || p.Selection != "" || p.Gone || len(p.Findings) > 0 || len(p.files) == 0 {
+func (p *pass) asRecorded(ctx context.Context) bool {
+	if p.plain() || p.Partial || p.Selection != "" || p.Gone || len(p.Findings) > 0 {
+		return false
+	}
+	files, err := p.access(ctx).filter(p.record, everyFile)
+	if err != nil || len(files) == 0 {
 		return false
 	}
 	root, err := p.o.Roots.Root(p.Root)
-	return err == nil && !slices.ContainsFunc(p.files, func(f file) bool {
+	return err == nil && !slices.ContainsFunc(files, func(f file) bool {
 		st, err := root.Lstat(f.Disk)
 		return err != nil || !f.as(st)
 	})
@@ -200,15 +226,12 @@ func (p *pass) lost(ctx context.Context, f *file) error {
 		if err != nil {
 			return err
 		}
-		p.tree = map[string]string{}
-		for i := range tree.Files.Len() {
-			p.tree[tree.Files.Entry(i).GetPath()] = tree.Files.DiskPath(i)
-		}
+		p.tree, p.find = tree, tree.Places()
 		if tree.Location.RootID != p.Root {
 			return errMoved
 		}
 	}
-	if disk, listed := p.tree[f.Path]; listed && disk != f.Disk {
+	if i, listed := p.find(f.Path); listed && p.tree.Files.DiskPath(i) != f.Disk {
 		return errMoved
 	}
 	p.found(f, pb.FindingKind_FINDING_KIND_REMOVED)
@@ -242,51 +265,6 @@ func (p *pass) progressed() error {
 	return p.save(paused)
 }
 
-// conclude ends a scrub that has been through all files.
-func (p *pass) conclude() {
-	maps.DeleteFunc(p.Findings, func(_ string, f finding) bool { return f.Earlier })
-	// An edit of a plain tree that was there at the beginning is part of the identity, and its bytes were read like all others.
-	if !p.Place.Spoilt && p.noteReading() && !p.Partial {
-		p.ReadAt = p.Place.Began
-	}
-	p.Place, p.EndedAt = nil, p.o.Clock.Now()
-}
-
-// noteReading has the files stored as read, and reports whether they still are those: a long scrub does not see a write into
-// a file that it has passed.
-func (p *pass) noteReading() bool {
-	files, known := p.readFiles()
-	if !known {
-		return true
-	}
-	d := p.compare(p.Root, files)
-	p.storeRead = func(tx *store.Tx) error {
-		r, err := selectReading(tx, p.id)
-		if err != nil {
-			return err
-		}
-		r.files = files
-		r.renew(backend.Location{RootID: p.Root, Dir: p.Dir}, p.Selection, !p.Partial, d)
-		return p.storeReading(tx, r, true)
-	}
-	return d.state != changed
-}
-
-// noteFindings keeps files in which the scrub has found a fault from being queued again as they are.
-func (p *pass) noteFindings() error {
-	files, known := p.readFiles()
-	if !p.Place.Spoilt || !known || p.compare(p.Root, files).state != asRead {
-		return nil
-	}
-	_, err := p.revise(p.storing, p.id, func(r *reading) (bool, error) {
-		if d := p.compare(r.Root, r.files); d.state != asRead {
-			r.Queued, r.due = d.digest, false
-		}
-		return false, nil
-	})
-	return err
-}
-
 // outcome is how a run has ended.
 type outcome int
 
@@ -310,13 +288,11 @@ func (p *pass) save(how outcome) error {
 				return err
 			}
 		}
-		if p.newFiles {
-			return putFiles(tx, p.record)
-		}
-		return nil
+		return putFiles(tx, p.record)
 	})
 	if err == nil {
-		p.savedAt, p.newFiles = p.o.Clock.Now(), false
+		p.savedAt = p.o.Clock.Now()
+		p.discard(p.storing, p.record)
 	}
 	return err
 }

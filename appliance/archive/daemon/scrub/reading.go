@@ -3,7 +3,6 @@ package scrub
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -25,7 +24,8 @@ type reading struct {
 	id      string
 	version int64
 	readingState
-	files []readFile
+	edits fileEdits
+	bytes uint64 // of its files, once they were compared with the disk
 }
 
 // readingState is a reading without its files.
@@ -102,17 +102,6 @@ func (r *reading) renew(at backend.Location, selection string, whole bool, d dif
 	}
 }
 
-// regularFiles yields the files of a tree that a reading is about, with their places in it.
-func regularFiles(tree *backend.Tree) func(func(int, *pb.FileEntry) bool) {
-	return func(yield func(int, *pb.FileEntry) bool) {
-		for i := range tree.Files.Len() {
-			if e := tree.Files.Entry(i); e.GetKind() == pb.FileKind_FILE_KIND_REGULAR && e.GetLogicalBytes() > 0 && !yield(i, e) {
-				return
-			}
-		}
-	}
-}
-
 // Verified records the files that a job has read and found good, by path, as they were when it opened them.
 func (s *Scrubber) Verified(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat) error {
 	return s.recordReading(ctx, tree, read, true)
@@ -146,35 +135,48 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 		if !proven && r.version > 0 && (r.Whole || r.State != asRead) && (!r.inUse() || r.State != changed) {
 			return false, nil
 		}
-		before := make(map[string]fileStat, len(r.files))
-		for _, f := range r.files {
-			before[f.path] = f.fileStat
-		}
-		r.files = nil
 		whole := true
-		for i, e := range regularFiles(tree) {
-			if tree.State != nil && isLitter(e.GetPath()) {
-				continue
-			}
-			was, recorded := before[e.GetPath()]
-			recorded = recorded && (!r.inUse() || was.Size != void)
-			if st, ok := read[e.GetPath()]; ok && (proven || !recorded) {
-				was = statOf(st)
-			} else if !e.GetSelected() && tree.Header.GetMetainfoAvailable() {
-				continue
-			} else if !recorded && tree.State != nil { // the backend has hashed it in this state
-				k := tree.State(i)
-				was = fileStat{k.Size, k.MtimeNS, int64(k.Inode), k.CtimeNS}
-			} else if !recorded {
-				whole = false
-				continue
-			}
-			r.files = append(r.files, readFile{e.GetPath(), tree.Files.DiskPath(i), was})
-		}
-		r.renew(tree.Location, tree.SelectionToken(), whole, s.compare(tree.Location.RootID, r.files))
-		return true, nil
+		d, err := s.compare(tree.Location.RootID, func(do func(readFile) error) (err error) {
+			whole, err = s.access(ctx).merge(r).follow(tree, read, proven, do)
+			return err
+		})
+		r.renew(tree.Location, tree.SelectionToken(), whole, d)
+		return true, err
 	})
 	return err
+}
+
+// follow makes the reading one of a tree, and gives do each of its files. whole: it covers all of them.
+func (m *merge) follow(tree *backend.Tree, read map[string]beneath.Stat, proven bool, do func(readFile) error) (whole bool, err error) {
+	whole = true
+	for i, e := range regularFilesByPath(tree) {
+		if tree.IsFolder() && isLitter(e.GetPath()) {
+			continue
+		}
+		was, recorded, err := m.advance(e.GetPath())
+		if err != nil {
+			return false, err
+		}
+		recorded = recorded && (!m.inUse() || was.Size != void)
+		f := readFile{e.GetPath(), tree.Files.DiskPath(i), was.fileStat}
+		switch st, ok := read[f.path]; {
+		case ok && (proven || !recorded):
+			f.fileStat = statOf(st)
+		case !e.GetSelected() && tree.Header.GetMetainfoAvailable():
+			continue
+		case !recorded && tree.IsFolder(): // the backend has hashed it in this state
+			k := tree.State(i)
+			f.fileStat = fileStat{k.Size, k.MtimeNS, int64(k.Inode), k.CtimeNS}
+		case !recorded:
+			whole = false
+			continue
+		}
+		m.keep(f)
+		if err := do(f); err != nil {
+			return false, err
+		}
+	}
+	return whole, m.end()
 }
 
 // Unlinked takes the ctime of files as they are now that the source of their job has removed its names for them.
@@ -189,22 +191,20 @@ func (s *Scrubber) Unlinked(ctx context.Context, now []hashcache.Key) error {
 	})
 }
 
-// revise loads a reading, an empty one if there is none, and stores what change makes of it; change reports whether it has
-// altered the files. It looks at the disk outside the transaction, and so runs again if somebody else has written meanwhile.
-func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) (newFiles bool, err error)) (*reading, error) {
+// revise loads a reading, an empty one if there is none, and stores what change makes of it; change reports whether to store
+// it even if nothing differs. It looks at the disk outside the transaction, and so runs again if somebody else has written meanwhile.
+func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) (renewed bool, err error)) (*reading, error) {
 	for {
 		var r *reading
 		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-			if r, err = selectReading(tx, id); err == nil {
-				r.files, err = selectReadFiles(tx, id)
-			}
+			r, err = selectReading(tx, id)
 			return err
 		}); err != nil {
 			return nil, err
 		}
 		was := r.readingState
-		newFiles, err := change(r)
-		if err != nil || !newFiles && r.readingState == was {
+		renewed, err := change(r)
+		if err != nil || !renewed && r.edits.empty() && r.readingState == was {
 			return r, err
 		}
 		var stored bool
@@ -213,47 +213,22 @@ func (s *Scrubber) revise(ctx context.Context, id string, change func(*reading) 
 			if stored = err == nil && now.version == r.version; !stored {
 				return err
 			}
-			return s.storeReading(tx, r, newFiles)
+			edited := *r // the transaction may be repeated
+			return s.storeReading(tx, &edited)
 		}); err != nil || stored {
 			return r, err
 		}
 	}
 }
 
-func (s *Scrubber) storeReading(tx *store.Tx, r *reading, newFiles bool) error {
+func (s *Scrubber) storeReading(tx *store.Tx, r *reading) error {
 	if r.due {
 		tx.Hint(func() { poke(s.work) })
 	}
-	if err := putReading(tx, r); err != nil || !newFiles {
+	if err := putReading(tx, r); err != nil {
 		return err
 	}
 	return putReadFiles(tx, r)
-}
-
-// noteStats notes how the files are before a scrub reads any of them.
-func (c *record) noteStats(root *beneath.Root) {
-	c.files = slices.Clone(c.files)
-	for i := range c.files {
-		f := &c.files[i]
-		f.Began = fileStat{Size: void}
-		if st, err := root.Lstat(f.Disk); err == nil {
-			f.Began = statOf(st)
-		}
-	}
-}
-
-// readFiles gives the files as they were when the scrub began; false for one that an earlier version began.
-func (c *record) readFiles() (files []readFile, known bool) {
-	for _, f := range c.files {
-		if f.Size == 0 || c.plain() && isLitter(f.Path) {
-			continue
-		}
-		if f.Began == (fileStat{}) {
-			return nil, false
-		}
-		files = append(files, readFile{f.Path, f.Disk, f.Began})
-	}
-	return files, true
 }
 
 // isLitter reports a file of a folder that no reading covers: other programs rewrite it all the time, and each change would have the

@@ -34,8 +34,10 @@ func selectReadFilesByCtime(tx store.Reader, root string, ctimes []int64) ([]rea
 		WHERE ctime_ns IN (SELECT value FROM json_each(?)) AND state ->> 'root' = ?`, string(list), root)
 }
 
-func selectReadFiles(tx store.Reader, id string) ([]readFile, error) {
-	return store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files WHERE resource_id = ? ORDER BY path`, id)
+// selectReadFiles reads the files that follow a path.
+func selectReadFiles(tx store.Reader, id, after string, limit int) ([]readFile, error) {
+	return store.All(tx, scanReadFile, `SELECT path, disk, size, mtime_ns, inode, ctime_ns FROM read_files
+		WHERE resource_id = ? AND path > ? ORDER BY path LIMIT ?`, id, after, limit)
 }
 
 // selectExpected returns the copies that a listing should have, with the versions of their readings. One that was
@@ -81,14 +83,34 @@ func putReading(tx *store.Tx, r *reading) error {
 	return err
 }
 
+// putReadFiles stores the edits of a reading, and clears them.
 func putReadFiles(tx *store.Tx, r *reading) error {
-	_, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ?`, r.id)
-	for _, f := range r.files {
-		if err == nil {
-			_, err = tx.Exec(`INSERT INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns) VALUES (?, ?, ?, ?, ?, ?, ?)`,
-				r.id, f.path, f.disk, f.Size, f.Mtime, f.Inode, f.Ctime)
+	edits := r.edits
+	r.edits = fileEdits{}
+	if edits.dropAll {
+		if _, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ?`, r.id); err != nil {
+			return err
 		}
 	}
+	for _, path := range edits.drop {
+		if _, err := tx.Exec(`DELETE FROM read_files WHERE resource_id = ? AND path = ?`, r.id, path); err != nil {
+			return err
+		}
+	}
+	for _, f := range edits.put {
+		if _, err := tx.Exec(`INSERT OR REPLACE INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns) VALUES (?, ?, ?, ?, ?, ?, ?)`,
+			r.id, f.path, f.disk, f.Size, f.Mtime, f.Inode, f.Ctime); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyReadFiles gives a renamed folder the files of its old reading. name is its own, and disk its path below the root.
+func copyReadFiles(tx *store.Tx, oldID, id, name, disk string) error {
+	_, err := tx.Exec(`INSERT INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns)
+		SELECT ?1, ?2 || below, ?3 || below, size, mtime_ns, inode, ctime_ns
+		FROM (SELECT *, substr(path, instr(path || '/', '/')) AS below FROM read_files WHERE resource_id = ?4)`, id, name, disk, oldID)
 	return err
 }
 

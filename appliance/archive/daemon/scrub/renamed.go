@@ -16,48 +16,67 @@ func (s *Scrubber) Renamed(ctx context.Context, oldID string, tree *backend.Tree
 	if err != nil || tree.Files.Len() == 0 {
 		return err
 	}
-	id, first := tree.Header.GetResource().GetResourceId(), tree.Files.Entry(0).GetPath()
-	rename := func(old string) (name, disk string) {
-		name = path.Join(folder.Top(first), folder.Below(old))
-		return name, path.Join(tree.Location.Dir, name)
-	}
-	var c *record
-	var r *reading
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		if c, err = selectWhole(tx, oldID); err != nil {
+	id, name := tree.Header.GetResource().GetResourceId(), folder.Top(tree.Files.Entry(0).GetPath())
+	return s.rewrite(ctx, oldID, selectRevision, func(c *record) (func(*store.Tx) error, error) {
+		var recorded bool
+		if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			recorded, err = hasFiles(tx, oldID)
 			return err
+		}); err != nil {
+			return nil, err
 		}
-		if r, err = selectReading(tx, oldID); err != nil {
-			return err
-		}
-		r.files, err = selectReadFiles(tx, oldID)
-		return err
-	}); err != nil {
-		return err
-	}
-	for i := range c.files {
-		c.files[i].Path, c.files[i].Disk = rename(c.files[i].Path)
-	}
-	for i := range r.files {
-		r.files[i].path, r.files[i].disk = rename(r.files[i].path)
-	}
-	recorded := len(c.files) > 0
-	c.id, c.Findings, c.Place, r.id, r.Tree = id, nil, nil, id, ""
-	if _, err := c.follow(root, tree, func(int) (string, bool) { return "", false }); err != nil {
-		return err
-	}
-	return s.o.Store.Update(ctx, "scrub.renamed", func(tx *store.Tx) error {
 		if recorded {
-			if err := putCommitted(tx, c, false); err != nil {
-				return err
-			}
-			s.changed(tx, id)
-		}
-		if r.version > 0 {
-			if err := s.storeReading(tx, r, true); err != nil {
-				return err
+			f := follower{access: s.access(ctx), record: c, root: root, tree: tree}
+			stored := renamedParts(f.parts(c), tree.Location.Dir, name)
+			c.id, c.Findings, c.Place, c.pending.replaceAll = id, nil, nil, true
+			if _, err := f.follow(stored); err != nil {
+				return nil, err
 			}
 		}
-		return handOver(tx, oldID, id)
+		return func(tx *store.Tx) error {
+			if recorded {
+				if err := putCommitted(tx, c, false); err != nil {
+					return err
+				}
+				s.changed(tx, id)
+			}
+			if err := s.renameReading(tx, oldID, id, tree.Location.Dir, name); err != nil {
+				return err
+			}
+			return handOver(tx, oldID, id)
+		}, nil
 	})
+}
+
+// renamedParts are those of a folder under another name in a directory.
+func renamedParts(old parts, dir, name string) parts {
+	rename := func(old string) string {
+		if old == "" {
+			return ""
+		}
+		return path.Join(name, folder.Below(old))
+	}
+	return func(do func(part) error) error {
+		return old(func(p part) error {
+			p.from, p.until, p.unsaved = rename(p.from), rename(p.until), true
+			for i := range p.files {
+				f := &p.files[i]
+				f.Path = rename(f.Path)
+				f.Disk = path.Join(dir, f.Path)
+			}
+			return do(p)
+		})
+	}
+}
+
+func (s *Scrubber) renameReading(tx *store.Tx, oldID, id, dir, name string) error {
+	r, err := selectReading(tx, oldID)
+	if err != nil || r.version == 0 {
+		return err
+	}
+	r.id, r.Tree, r.edits.dropAll = id, "", true
+	if err := s.storeReading(tx, r); err != nil {
+		return err
+	}
+	return copyReadFiles(tx, oldID, id, name, path.Join(dir, name))
 }

@@ -9,8 +9,10 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -57,6 +59,8 @@ type Scrubber struct {
 	limit   *copyfile.Bucket
 	work    chan struct{} // there may be something to read
 	changes chan struct{} // or to tell
+	process int64         // tells its pending parts from those that a crash has left
+	batches atomic.Int64
 
 	mu       sync.Mutex
 	settings *settings     // nil until control has told them
@@ -96,7 +100,7 @@ const (
 
 // New makes a Scrubber.
 func New(o Options) *Scrubber {
-	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
+	return &Scrubber{o: o, process: rand.Int64(), limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
 		checked: map[string]time.Duration{}, compared: map[string]comparison{}}
 }
@@ -173,6 +177,10 @@ func (s *Scrubber) configure(ack *pb.CopyReportsAck) {
 
 // Run implements daemon.Scrubs.
 func (s *Scrubber) Run(ctx context.Context) {
+	err := s.o.Store.Update(ctx, "scrub.abandoned", func(tx *store.Tx) error { return deleteAbandoned(tx, s.process) })
+	if err != nil && ctx.Err() == nil {
+		s.o.Trouble(err)
+	}
 	loop.Loop{Clock: s.o.Clock, Hint: s.work, Turn: s.turn, Trouble: s.o.Trouble, Pause: time.Minute, MaxPause: lookEvery}.Run(ctx)
 }
 
@@ -242,9 +250,7 @@ func (s *Scrubber) choose(ctx context.Context, set *settings, now time.Time, ope
 				return err
 			}
 			if i := slices.IndexFunc(ids, func(id string) bool { return !slices.Contains(busy, id) }); i >= 0 {
-				if c, err = selectRecord(tx, ids[i]); err == nil {
-					c.files, err = selectFiles(tx, ids[i])
-				}
+				c, err = selectRecord(tx, ids[i])
 				return err
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"signalbox/store"
 )
 
-// selectRecord reads a record without its files; nil if there is none.
+// selectRecord reads a record; nil if there is none.
 func selectRecord(tx store.Reader, id string) (*record, error) {
 	c := &record{id: id}
 	var text string
@@ -21,23 +21,13 @@ func selectRecord(tx store.Reader, id string) (*record, error) {
 	return c, store.FromJSON(text, &c.state)
 }
 
-func selectFiles(tx store.Reader, id string) (files []file, err error) {
-	var text string
-	if ok, err := store.Found(tx.QueryRow(`SELECT files FROM copy_files WHERE resource_id = ?`, id).Scan(&text)); !ok {
-		return nil, err
-	}
-	err = store.FromJSON(text, &files)
-	return files, err
-}
-
-// selectWhole reads a record with its files; an empty one if there is none.
-func selectWhole(tx store.Reader, id string) (*record, error) {
+// selectOrEmpty reads a record; an empty one if there is none.
+func selectOrEmpty(tx store.Reader, id string) (*record, error) {
 	c, err := selectRecord(tx, id)
 	if c == nil || err != nil {
 		return &record{id: id}, err
 	}
-	c.files, err = selectFiles(tx, id)
-	return c, err
+	return c, nil
 }
 
 // selectRevision includes the state, which a scrub writes without raising the version.
@@ -46,15 +36,13 @@ func selectRevision(tx store.Reader, id string) (revision string, err error) {
 	return revision, err
 }
 
-// selectSuspects reads the other records that have findings or are being scrubbed, with their files.
+// selectSuspects reads the other records that have findings or are being scrubbed.
 func selectSuspects(tx store.Reader, except string) ([]*record, error) {
 	ids, err := store.Column[string](tx, `SELECT resource_id FROM copies
 		WHERE resource_id <> ? AND (state -> 'findings' IS NOT NULL OR state -> 'place' IS NOT NULL)`, except)
 	list := make([]*record, len(ids))
 	for i := 0; i < len(ids) && err == nil; i++ {
-		if list[i], err = selectRecord(tx, ids[i]); err == nil {
-			list[i].files, err = selectFiles(tx, ids[i])
-		}
+		list[i], err = selectRecord(tx, ids[i])
 	}
 	return list, err
 }
@@ -95,15 +83,6 @@ func putCommitted(tx *store.Tx, c *record, read bool) error {
 	return putFiles(tx, c)
 }
 
-func putFiles(tx *store.Tx, c *record) error {
-	text, err := json.Marshal(c.files)
-	if err == nil {
-		_, err = tx.Exec(`INSERT INTO copy_files (resource_id, files) VALUES (?, ?)
-			ON CONFLICT DO UPDATE SET files = excluded.files WHERE files <> excluded.files`, c.id, string(text))
-	}
-	return err
-}
-
 // updateRecord stores how far a scrub is, unless a commit has replaced the record. One that has begun stays wanted.
 func updateRecord(tx *store.Tx, c *record, how outcome) (bool, error) {
 	text, err := json.Marshal(c.state)
@@ -135,10 +114,4 @@ func handOver(tx *store.Tx, oldID, id string) error {
 		_, err = tx.Exec(`DELETE FROM readings WHERE resource_id = ?`, oldID)
 	}
 	return err
-}
-
-// hasAccepted spares parsing the files of a record, of which few have an accepted one.
-func hasAccepted(tx store.Reader, id string) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM copy_files WHERE resource_id = ? AND instr(files, '"a":true') > 0)`, id).Scan(&has)
-	return has, err
 }

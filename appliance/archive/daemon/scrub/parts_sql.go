@@ -1,0 +1,94 @@
+package scrub
+
+import (
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// checkVersion fails with errReplaced if the record has another one.
+func checkVersion(tx store.Reader, id string, version int64) error {
+	var now int64
+	if err := tx.QueryRow(`SELECT coalesce((SELECT version FROM copies WHERE resource_id = ?), 0)`, id).Scan(&now); err != nil {
+		return err
+	}
+	if now != version {
+		return errReplaced
+	}
+	return nil
+}
+
+// selectLaterParts returns where the parts after the first one begin.
+func selectLaterParts(tx store.Reader, id string) ([]string, error) {
+	return store.Column[string](tx, `SELECT first_path FROM copy_files WHERE resource_id = ? AND first_path > '' ORDER BY first_path`, id)
+}
+
+func selectPart(tx store.Reader, id, from string) (files []file, err error) {
+	var text string
+	row := tx.QueryRow(`SELECT files FROM copy_files WHERE resource_id = ? AND first_path = ?`, id, from)
+	if ok, err := store.Found(row.Scan(&text)); !ok {
+		return nil, err
+	}
+	err = store.FromJSON(text, &files)
+	return files, err
+}
+
+func hasFiles(tx store.Reader, id string) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM copy_files WHERE resource_id = ?)`, id).Scan(&has)
+	return has, err
+}
+
+// selectAcceptedParts returns where the parts begin that have an accepted file.
+func selectAcceptedParts(tx store.Reader, id string) ([]string, error) {
+	return store.Column[string](tx, `SELECT first_path FROM copy_files INDEXED BY copy_files_accepted
+		WHERE resource_id = ? AND instr(files, '"a":true') > 0`, id)
+}
+
+// putFiles stores the changes to the parts of a record.
+func putFiles(tx *store.Tx, c *record) error {
+	p := &c.pending
+	if p.replaceAll {
+		if _, err := tx.Exec(`DELETE FROM copy_files WHERE resource_id = ?`, c.id); err != nil {
+			return err
+		}
+	}
+	for _, from := range p.emptied {
+		if _, err := tx.Exec(`DELETE FROM copy_files WHERE resource_id = ? AND first_path = ?`, c.id, from); err != nil {
+			return err
+		}
+	}
+	for _, part := range p.parts {
+		if _, err := tx.Exec(`INSERT OR REPLACE INTO copy_files (resource_id, first_path, files) VALUES (?, ?, ?)`, c.id, part.from, part.files); err != nil {
+			return err
+		}
+	}
+	if p.waiting == 0 {
+		return nil
+	}
+	res, err := tx.Exec(`INSERT OR REPLACE INTO copy_files (resource_id, first_path, files)
+		SELECT ?, first_path, files FROM pending_copy_files WHERE process = ? AND batch = ?`, c.id, p.batch.process, p.batch.no)
+	if err == nil && res.RowsAffected() != p.waiting {
+		return fault.New(fault.Internal, "%d of %d new parts of the record of %s were found", res.RowsAffected(), p.waiting, c.id)
+	}
+	return err
+}
+
+func insertPending(tx *store.Tx, b batch, parts []encodedPart) error {
+	for _, part := range parts {
+		if _, err := tx.Exec(`INSERT INTO pending_copy_files (process, batch, first_path, files) VALUES (?, ?, ?, ?)`,
+			b.process, b.no, part.from, part.files); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deletePending(tx *store.Tx, b batch) error {
+	_, err := tx.Exec(`DELETE FROM pending_copy_files WHERE process = ? AND batch = ?`, b.process, b.no)
+	return err
+}
+
+// deleteAbandoned deletes the parts that earlier processes have left waiting.
+func deleteAbandoned(tx *store.Tx, process int64) error {
+	_, err := tx.Exec(`DELETE FROM pending_copy_files WHERE process <> ?`, process)
+	return err
+}

@@ -1,0 +1,144 @@
+package scrub
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/store"
+)
+
+func photo(i int) string { return fmt.Sprintf("photos/%02d/%05d", i/100, i) }
+
+// photos commits a folder of several parts.
+func (r *rig) photos() (id string) {
+	for i := range 3500 {
+		r.put(photo(i), fmt.Append(nil, "photo ", i))
+	}
+	r.start()
+	return r.commit()
+}
+
+func (r *rig) column(query string, args ...any) (list []string) {
+	r.must(r.db.View(r.t.Context(), func(tx store.Reader) (err error) {
+		list, err = store.Column[string](tx, query, args...)
+		return err
+	}))
+	return list
+}
+
+// coversTree compares the paths of the record and of the reading with the folder's.
+func (r *rig) coversTree(tree *backend.Tree) {
+	r.t.Helper()
+	id := tree.Header.GetResource().GetResourceId()
+	var want []string
+	for _, e := range regularFiles(tree) {
+		want = append(want, e.GetPath())
+	}
+	recorded := r.column(`SELECT f.value ->> 'p' FROM copy_files, json_each(files) f WHERE resource_id = ? ORDER BY first_path, f.key`, id)
+	read := r.column(`SELECT path FROM read_files WHERE resource_id = ? ORDER BY path`, id)
+	if !slices.Equal(recorded, want) || !slices.Equal(read, want) {
+		r.t.Errorf("of %d files, %d are recorded and %d are read, or others", len(want), len(recorded), len(read))
+	}
+}
+
+func TestAnEditRewritesOnePartOfALargeFolder(t *testing.T) {
+	bubble(t, func(r *rig) {
+		id := r.photos()
+		const parts = `SELECT files FROM copy_files ORDER BY first_path`
+		before := r.column(parts)
+		r.flip(photo(1500), 0, time.Hour)
+		r.must(r.send(r.hashed(id)))
+		after := r.column(parts)
+		if len(before) != 3 || len(after) != 3 || before[0] != after[0] || before[1] == after[1] || before[2] != after[2] {
+			r.t.Errorf("%d parts became %d, or others than the second have changed", len(before), len(after))
+		}
+	})
+}
+
+func TestRotIsFoundInEveryPartAfterTheFolderHasChanged(t *testing.T) {
+	bubble(t, func(r *rig) {
+		id := r.photos()
+		r.scrubbed(id)
+		for dir := range 20 { // the first two parts
+			r.must(os.RemoveAll(filepath.Join(r.dir, filepath.Dir(photo(100*dir)))))
+		}
+		for i := range 2500 {
+			r.put(fmt.Sprintf("photos/0/%05d", i), fmt.Append(nil, "early ", i))
+		}
+		r.commit()
+		r.scrubbed(id)
+		r.coversTree(r.hashed(id))
+
+		r.must(os.Rename(filepath.Join(r.dir, "photos"), filepath.Join(r.dir, "album")))
+		list, err := r.backend.ListResources(r.t.Context())
+		r.must(err)
+		r.flip("album/0/00000", 0, 0)
+		r.flip("album/34/03499", 0, 0)
+		renamed := list.Resources[0].GetResource().GetResourceId()
+		for range 2 {
+			r.must(r.Renamed(r.t.Context(), id, r.hashed(renamed)))
+		}
+		r.coversTree(r.hashed(renamed))
+		r.scrubbed(renamed, "album/0/00000 ROTTEN", "album/34/03499 ROTTEN")
+	})
+}
+
+func TestAScrubGoesOnInALaterPartAfterARestart(t *testing.T) {
+	bubble(t, func(r *rig) {
+		id := r.photos()
+		r.ack.ScrubRate = 10 * leastBytes
+		r.stop()
+		r.start()
+		r.order(id)
+		if got := r.after(250*time.Second, id); !got.Scrubbing || got.RottenCount > 0 {
+			r.t.Fatalf("it is not under way: %v", got)
+		}
+		r.kill()
+		r.flip(photo(3400), 0, 0)
+		r.setHook(func(op beneath.Op, name string) error {
+			if op == beneath.OpRead && name < photo(2000) {
+				r.t.Errorf("%s is read again", name)
+			}
+			return nil
+		})
+		r.start()
+		if got := r.after(time.Hour, id); got.Scrubbing || got.RottenCount != 1 {
+			r.t.Errorf("want one corrupt file: %v", got)
+		}
+	})
+}
+
+func TestPartsThatWaitInTheDatabaseCountOnlyWithTheirRecord(t *testing.T) {
+	bubble(t, func(r *rig) {
+		id := r.photos()
+		const accepted, waiting = `SELECT first_path FROM copy_files WHERE instr(files, '"a":true')`, `SELECT first_path FROM pending_copy_files`
+		acceptAll := func(c *record) {
+			r.must(r.access(r.t.Context()).edit(c, func(f *file) { f.Accepted = true }))
+			r.must(r.spill(r.t.Context(), &c.pending))
+		}
+		acceptAll(&record{id: id})
+		if len(r.column(waiting)) != 3 {
+			r.t.Fatal("no parts wait")
+		}
+		r.kill()
+		r.start()
+		if len(r.column(accepted))+len(r.column(waiting)) > 0 {
+			r.t.Error("the parts of a killed process are left")
+		}
+		r.must(r.reviseRecord(r.t.Context(), id, func(c *record) (bool, error) {
+			acceptAll(c)
+			return true, nil
+		}))
+		digests, err := r.Accepted(r.t.Context(), id)
+		r.must(err)
+		if len(digests) != 3500 || len(r.column(waiting)) > 0 {
+			r.t.Errorf("%d files are accepted, and %d parts wait", len(digests), len(r.column(waiting)))
+		}
+	})
+}
