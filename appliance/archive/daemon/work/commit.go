@@ -91,10 +91,10 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	if extends(t.Job) && tree.Header.GetContentRevision() != reread {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the content has changed since it was read"+touched(tree))
 	}
-	if err := w.committed(ctx, t.Job, tree); err != nil {
+	if err := w.logChanges(ctx, t.Job, tree); err != nil { // while the record still says which old files were corrupt
 		return nil, err
 	}
-	if err := w.logChanges(ctx, t.Job, tree); err != nil {
+	if err := w.committed(ctx, t.Job, tree); err != nil {
 		return nil, err
 	}
 	ref := tree.Header.GetResource()

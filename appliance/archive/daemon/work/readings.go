@@ -26,6 +26,8 @@ type Readings interface {
 	Staged(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
 	// StagedFolder is Staged for a plain tree. It fails if one of those files is corrupt.
 	StagedFolder(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
+	// Corrupt returns, by path, the digests that the corrupt files of a copy should have.
+	Corrupt(ctx context.Context, resourceID string) (map[string]string, error)
 	// Renamed is given a folder under its new name, with its ID from before.
 	Renamed(ctx context.Context, oldID string, tree *backend.Tree) error
 	// Relinked is given files before and after this daemon added or removed a name.

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/pathrule"
 )
 
 // retiredStep is the step under which a refresh journals what it retires. The entries stay intents: the disk tells where each
@@ -28,7 +29,7 @@ type refresh struct {
 	files  []daemon.JournalEntry // retired, links too
 	dirs   []daemon.JournalEntry // retired
 	kept   []string              // the other directories of the copy
-	names  map[string]bool       // of files
+	names  map[string]bool       // of files, folded
 	inodes map[uint64]uint32     // how many names of each are retired
 	bytes  uint64
 }
@@ -73,23 +74,10 @@ func (m *build) notShared(ctx context.Context, tree *backend.Tree) error {
 		"resource_id", shared[0])
 }
 
-// noteStaying records the inodes of the copy's unchanged files, which a job of changes alone does not have in its manifest.
-func (m *build) noteStaying(tree *backend.Tree, retired archive.IndexSet) {
-	if tree.State == nil {
-		return
-	}
-	for i := range tree.Files.Len() {
-		if !retired.Contains(tree.Files.Entry(i).GetIndex()) {
-			key := tree.State(i)
-			m.inodes[[2]uint64{key.Device, key.Inode}] = true
-		}
-	}
-}
-
 // openRefresh finds and journals what is to be retired. Nothing changes yet.
 func (m *build) openRefresh(ctx context.Context) error {
 	if refreshOf(m.job) == nil {
-		return nil
+		return m.noteStanding(ctx)
 	}
 	retired, err := archive.ReadIndexSet("tree.refresh.retired", refreshOf(m.job).GetRetired())
 	if err != nil {
@@ -174,7 +162,7 @@ func (m *build) toRetire(ctx context.Context, f *pb.FileEntry, name, digest stri
 		return nil
 	}
 	e.Index, e.Detail, e.SHA256 = int64(f.GetIndex()), nil, digest
-	r.files, r.names[name] = append(r.files, e), true
+	r.files, r.names[m.folded(name)] = append(r.files, e), true
 	if r.inodes[st.Ino] == 1 {
 		r.bytes += f.GetLogicalBytes()
 	}
@@ -197,10 +185,19 @@ func (m *build) noOtherRoot(retired []daemon.JournalEntry) error {
 	return nil
 }
 
+// folded is equal for the names that the copy's file system takes for one.
+func (m *build) folded(name string) string {
+	profile := m.job.Definition.GetBaseline().GetFilesystemProfile()
+	if profile == nil {
+		return name
+	}
+	return pathrule.Fold(name, profile)
+}
+
 // standing describes what will be at a file's final name once the retired names are gone.
 func (m *build) standing(f *target) (beneath.Stat, bool, error) {
 	for name := f.final; len(m.refresh.names) > 0 && name != "."; name = path.Dir(name) {
-		if m.refresh.names[name] {
+		if m.refresh.names[m.folded(name)] {
 			return beneath.Stat{}, false, nil
 		}
 	}

@@ -57,11 +57,11 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 	if !known || e.State == daemon.RolledBack {
 		e = daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_VERIFY, Index: thing, RootID: a.Location.RootID, Name: resourceEntry,
 			State: daemon.Intent, Method: newHere}
-		had, err := w.has(ctx, a, meta)
+		id, err := w.holding(ctx, a, meta)
 		if err != nil {
 			return "", err
 		}
-		if had {
+		if id != "" {
 			e.Method = hadBefore
 		}
 		if err := job.Journal.Put(ctx, e); err != nil {
@@ -78,33 +78,33 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 	return id, job.Journal.Put(context.WithoutCancel(ctx), e) // a rollback must know that the entry is the job's
 }
 
-// has reports whether the backend holds the content already: the torrent, or the same place.
-func (w *Worker) has(ctx context.Context, a backend.Addition, meta *torrent.Metainfo) (bool, error) {
+// holding returns the ID under which the backend holds the torrent, or a folder at the same place; "" if it does not.
+func (w *Worker) holding(ctx context.Context, a backend.Addition, meta *torrent.Metainfo) (string, error) {
 	wanted := backend.Wanted{Text: torrent.DisplayName(a.Name)}
 	if meta != nil {
 		wanted = backend.Wanted{Identity: meta.Identity()}
 	}
 	list, err := backend.Find(ctx, w.o.Backend, wanted)
 	if err != nil {
-		return false, err
+		return "", err
 	}
 	for _, r := range list.Resources {
 		id := r.GetResource().GetIdentity()
 		if meta == nil {
 			if id.GetInfohashV1()+id.GetInfohashV2() == "" && r.GetContentRootId() == a.Location.RootID &&
 				r.GetRelativeDir() == a.Location.Dir && id.GetDisplayName() == torrent.DisplayName(a.Name) {
-				return true, nil
+				return r.GetResource().GetResourceId(), nil
 			}
 			continue
 		}
 		if v1 := meta.V1Hex(); v1 != "" && v1 == id.GetInfohashV1() {
-			return true, nil
+			return r.GetResource().GetResourceId(), nil
 		}
 		if v2 := meta.V2Hex(); v2 != "" && v2 == id.GetInfohashV2() {
-			return true, nil
+			return r.GetResource().GetResourceId(), nil
 		}
 	}
-	return false, nil
+	return "", nil
 }
 
 // unregister has the backend forget what an uncommitted job has registered. The backend's own files of the entry are the

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/versions"
 )
 
@@ -66,7 +67,7 @@ func (w *Worker) commitRename(ctx context.Context, t *daemon.Task) (*pb.StepEvid
 		return nil, err
 	}
 	w.o.Reached("commit: after the record")
-	if err := renameOnce(root, from, to); err != nil {
+	if err := renameOnce(root, from, to, path.Join(beneath.ControlDir, "renamed-"+t.Job.ID.String())); err != nil {
 		return nil, err
 	}
 	w.o.Reached("commit: renamed")
@@ -98,17 +99,47 @@ func mayRename(root *beneath.Root, from, to string) error {
 		return err
 	}
 	_, taken, err := found(root, to)
+	if taken && respells(from, to) { // the name may lead to the folder itself
+		taken = false
+		err = root.ReadDir(path.Dir(to), func(e beneath.Entry) error {
+			taken = taken || e.Name == path.Base(to)
+			return nil
+		})
+	}
 	if taken {
 		return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, to+" exists already, so "+from+" was not renamed", "path", to)
 	}
 	return err
 }
 
-// renameOnce does nothing if an earlier call has renamed the folder.
-func renameOnce(root *beneath.Root, from, to string) error {
+// respells reports two names that differ only in letter case or normal form, which some file systems take for one.
+func respells(from, to string) bool { return pathrule.Fold(from, nil) == pathrule.Fold(to, nil) }
+
+// renameOnce finishes what an earlier call has begun. A new spelling takes a detour where the old one takes its place.
+func renameOnce(root *beneath.Root, from, to, detour string) error {
+	_ = root.Rmdir(detour) // an empty one is the claim of an interrupted RenameDir
+	_, detoured, err := found(root, detour)
+	if err != nil {
+		return err
+	}
+	_, taken, err := found(root, to)
+	if err == nil && taken && !detoured && respells(from, to) {
+		detoured, err = true, renameIfThere(root, from, detour)
+	}
+	if err != nil {
+		return err
+	}
+	if detoured {
+		from = detour
+	}
+	return renameIfThere(root, from, to)
+}
+
+func renameIfThere(root *beneath.Root, from, to string) error {
 	_, there, err := found(root, from)
 	if there {
-		err = root.RenameNoReplace(from, root, to)
+		_ = root.Rmdir(to) // an empty one is the claim of an interrupted call
+		err = root.RenameDir(from, to)
 	}
 	if err == nil {
 		_, err = root.SyncDir(path.Dir(to))

@@ -152,12 +152,9 @@ func (w *Worker) awaitAge(ctx context.Context, final func(string) string, root *
 
 // listed compares the backend's list of content without a torrent with the manifest: every file is there, of its kind.
 func listed(tree *backend.Tree, m *pb.TransferManifest) error {
-	at := make(map[string]int, tree.Files.Len())
-	for i := range tree.Files.Len() {
-		at[tree.Files.Entry(i).GetPath()] = i
-	}
+	find := tree.Places()
 	for _, f := range carried(m) {
-		i, there := at[f.GetPath()]
+		i, there := find(f.GetPath())
 		if there {
 			e := tree.Files.Entry(i)
 			there = e.GetKind() == f.GetKind() && e.GetLogicalBytes() == f.GetLogicalBytes() &&

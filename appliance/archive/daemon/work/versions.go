@@ -34,8 +34,38 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 		if l.Changes, err = changesOf(ctx, job, l.Folder); err != nil || len(l.Changes) == 0 {
 			return err
 		}
+		if err := w.discountCorrupt(ctx, tree, l); err != nil {
+			return err
+		}
 	}
 	return versions.Write(root, l.Folder, l)
+}
+
+// discountCorrupt keeps corrupt bytes from passing for a version. A file that got its right bytes back has not changed. Another is
+// logged with the digest that it should have had, so that a restore finds it damaged.
+func (w *Worker) discountCorrupt(ctx context.Context, tree *backend.Tree, l *versions.Log) error {
+	if w.o.Readings == nil {
+		return nil
+	}
+	corrupt, err := w.o.Readings.Corrupt(ctx, tree.Header.GetResource().GetResourceId())
+	if err != nil || len(corrupt) == 0 {
+		return err
+	}
+	find := tree.Places()
+	var changes []versions.Change
+	for _, c := range l.Changes {
+		name := path.Join(path.Base(l.Folder), c.Path)
+		want := corrupt[name]
+		if want != "" && c.Kind != versions.Added {
+			if i, there := find(name); there && tree.Files.Entry(i).GetSha256() == want {
+				continue
+			}
+			c.SHA256 = want
+		}
+		changes = append(changes, c)
+	}
+	l.Changes = changes
+	return nil
 }
 
 // changesOf reads from the journal which files a job has retired and brought.

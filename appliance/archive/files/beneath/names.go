@@ -100,7 +100,7 @@ func (r *Root) RenameNoReplace(old string, dst *Root, name string) error {
 	return err
 }
 
-// RenameDir is RenameNoReplace for a directory of our own, on any file system. Where it must, it claims the name with an empty
+// RenameDir is RenameNoReplace for a directory, on any file system. Where it must, it claims the name with an empty
 // directory first, which a crash may leave behind.
 func (r *Root) RenameDir(old, name string) error {
 	if err := r.RenameNoReplace(old, r, name); !IsUnsupported(err) {
