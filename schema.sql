@@ -1448,7 +1448,7 @@ CREATE TABLE archive_mirrors (
   path             TEXT    NOT NULL, -- root, directory and name
   source_daemon_no INTEGER NOT NULL,
   revision         INTEGER NOT NULL,
-  disks            TEXT    NOT NULL, -- the source's root mark and mounts at the last job, one to a line
+  disks            TEXT    NOT NULL, -- the source's root mark and mounts when both last had the same files, one to a line
   paths            BLOB    NOT NULL, -- folder.PathSet
   PRIMARY KEY (daemon_no, path, source_daemon_no)
 ) STRICT;

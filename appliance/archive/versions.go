@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -25,4 +26,15 @@ func ParseAsOf(id string) (resourceID string, at time.Time) {
 func IsAsOf(id string) bool {
 	_, at := ParseAsOf(id)
 	return !at.IsZero()
+}
+
+const restoredDir = "restored-2006-01-02-150405"
+
+// RestoredDir names the directory that a folder is restored into beside the present one.
+func RestoredDir(at time.Time) string { return at.UTC().Format(restoredDir) }
+
+// IsRestoredDir reports a path that ends in such a name.
+func IsRestoredDir(dir string) bool {
+	_, err := time.Parse(restoredDir, path.Base(dir))
+	return err == nil
 }

@@ -394,13 +394,16 @@ func TestASourceIsRestoredAfterItsDiskDied(t *testing.T) {
 	r.from.Stop()
 	must(t, os.RemoveAll(r.from.at("")))
 	must(t, os.Mkdir(r.from.at(""), 0o755))
+	r.from.Start()
+	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 409, nil)
+	r.from.Stop()
 	_, err := daemonhost.Accept(r.from.Config, "from-content", true)
 	must(t, err)
 	r.from.Start()
-	r.plans("music unmet", "papers unmet", "photos unmet", "old met")
 
 	var plan shape.SourceRestore
 	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, &plan)
+	r.plans("music unmet", "papers unmet", "photos unmet", "old met")
 	if len(plan.Batches) != 1 || len(plan.Batches[0].Resources) != 3 || len(plan.Unavailable) > 0 {
 		t.Fatalf("%+v", plan)
 	}
@@ -414,6 +417,10 @@ func TestASourceIsRestoredAfterItsDiskDied(t *testing.T) {
 	r.plans("old met", "music met", "papers met", "photos met")
 	want["photos/.DS_Store"] = "view"
 	sameListing(t, listing(t, r.from.at("")), want)
+
+	r.from.put("music/00.jpg", "edited on the new disk")
+	r.plans("old met", "music met", "papers met", "photos met")
+	r.has(r.to, "music/00.jpg", "edited on the new disk")
 }
 
 func TestADiskMayBeAwayAsLongAsItsPolicyAllows(t *testing.T) {
@@ -494,4 +501,31 @@ func TestAChainOfPoliciesKeepsItsDirection(t *testing.T) {
 	usb.Stop()
 	r.from.put("photos/00.jpg", "while the last copy is away")
 	r.shows("photos safe: 2 copies; every byte at to was verified within the last day; the copy at usb has another version of 1 file")
+}
+
+func TestAJobThatOnlyAddsTiesNoFilesTogether(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("notes", 3)
+	r.from.put("notes/a", "text")
+	transfer := func() {
+		request := r.transfer("notes", map[string]any{"destination": map[string]any{"root": "to-content"}, "policies": map[string]any{"keep_free_bytes": 1}})
+		r.await(r.startJob(r.preview(request)).ID, "completed")
+		r.rest()
+	}
+	transfer()
+	sameFile := func(a, b string) bool {
+		x, errA := os.Stat(a)
+		y, errB := os.Stat(b)
+		return errA == nil && errB == nil && os.SameFile(x, y)
+	}
+	if !sameFile(r.from.at("notes/a"), r.to.at("notes/a")) {
+		t.Fatal("the route does not link")
+	}
+	r.rename(r.from, "notes/a", "notes/a~")
+	r.from.put("notes/a", "text")
+	transfer()
+	r.has(r.to, "notes/a~", "text")
+	if sameFile(r.to.at("notes/a"), r.to.at("notes/a~")) {
+		t.Error("two files of the source are one in the copy")
+	}
 }

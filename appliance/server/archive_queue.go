@@ -33,8 +33,8 @@ func (p *archiveControl) buildQueue() {
 		Routes:    p.routes,
 		Copies:    p.copies,
 		Tell:      p.reportUnmet,
-		NotifyHeld: func(tx *store.Tx, held *policy.Policy) error {
-			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name))
+		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
+			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
 		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})

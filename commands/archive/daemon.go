@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/heap"
 	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/store"
@@ -97,6 +98,7 @@ the daemon reports when it is ready (Type=notify).`,
 
 func runDaemon(ctx context.Context, o *cli.Options, c *daemonconfig.Config) error {
 	log, _ := server.NewLogger(o.Stdio.Err, config.Log{Level: c.Log.Level, Format: c.Log.Format}, o.Stdio.IsTerminal)
+	defer heap.Tighten()()
 	version := cli.ReadVersion(o.Assets.Version).Version
 	notifier := transport.NewServiceManager(o.Stdio.Getenv, os.Getpid())
 	h, err := daemonhost.New(ctx, daemonhost.Options{Config: c, Version: version, Log: log, Migrating: server.ExtendStart(notifier, log)})

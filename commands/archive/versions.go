@@ -215,8 +215,8 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 		return nil
 	}
 	return o.Print(cli.Doc("restore", r), func() error {
-		o.Out.Text("nothing to restore: the last inventory of %s has all that the policy keeps", cli.OneLine(r.V.To.Name))
-		o.Out.Say("if its disk was replaced, run `signalbox daemon accept ROOT` there first; for another machine, pass --to")
+		o.Out.Text("nothing to restore: %s has all that the policy keeps", cli.OneLine(r.V.To.Name))
+		o.Out.Say("for an earlier state of a folder, use `signalbox versions restore`; for another machine, pass --to")
 		return nil
 	})
 }

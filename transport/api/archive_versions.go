@@ -91,7 +91,7 @@ func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.Restor
 		d.ContentRootId, d.RelativeDir = there[i].Summary.GetContentRootId(), there[i].Summary.GetRelativeDir()
 	}
 	if in.Beside {
-		d.RelativeDir = path.Join(d.RelativeDir, "restored-"+at.UTC().Format("2006-01-02-150405"))
+		d.RelativeDir = path.Join(d.RelativeDir, archive.RestoredDir(at))
 	}
 	// It copies, since a link would let a later edit change the kept version.
 	req := job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: source.ID, Target: to.ID, Route: over, Destination: d,

@@ -75,10 +75,10 @@ func PathOf(r *pb.ResourceSummary) string {
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
 	return r.GetContentRootId() != "" && s.FitsTorrent(r) &&
-		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...)) && !s.Excludes(r) && (!copies.IsLitter(r) || s.names(r))
+		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...)) && !s.Excludes(r) && (!copies.IsLitter(r) && !copies.IsSideRestore(r) || s.names(r))
 }
 
-// names reports a resource that the selection chooses by its own name, as system litter must be.
+// names reports a resource that the selection chooses by its own name, as system litter and a restore beside a folder must be.
 func (s Selection) names(r *pb.ResourceSummary) bool {
 	return len(s.Names) > 0 || slices.ContainsFunc(s.Paths, func(p string) bool { return path.Base(p) == inventory.NameOf(r) })
 }

@@ -67,7 +67,7 @@ func anyAbsence(tx store.Reader) (some bool, err error) {
 }
 
 // insertAbsence counts a copy as archived also when it has lost its verification, as it does when its client restarts or its disk
-// was unmounted. A folder must still be the content of its job.
+// was unmounted. A folder must still be the content of its job, and a source stays a source after a job has restored or repaired it.
 func insertAbsence(tx *store.Tx, a *absence) error {
 	was, err := archive.Stored(a.was)
 	if err != nil {
@@ -76,7 +76,9 @@ func insertAbsence(tx *store.Tx, a *absence) error {
 	return exec(tx, `INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
 		VALUES (?1, ?2, ?3, ?4, EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ?1 AND resource_id = ?2
 			AND (verified_key = ?3 OR whole_at IS NOT NULL AND verified_job_no IS NOT NULL OR NOT ?5 AND origin_daemon_no <> 0
-				OR ?5 AND EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = verified_job_no AND instr(definition, ?7) > 0))),
+				OR ?5 AND EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = verified_job_no AND instr(definition, ?7) > 0))
+			AND NOT EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_comparisons m ON m.copy_daemon_no = j.source_daemon_no
+				WHERE j.job_no = verified_job_no AND m.daemon_no = ?1 AND m.resource_id = ?2 AND m.policy_no <> 0)),
 			'unconfirmed', 0, '', ?6) ON CONFLICT DO NOTHING`,
 		a.daemonNo, a.resource, a.key, was, a.isTree(), tx.Now(), digestIn(a.key))
 }
@@ -176,6 +178,13 @@ func selectFreshTransfer(tx store.Reader, p place, by time.Time) (jobNo int64, f
 		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.outdated > 0 AND c.verified_key <> '' AND j.operation = ? AND e.stored_at <= ?`,
 		int32(pb.JobStep_JOB_STEP_COMMIT), p.daemonNo, p.resource, int32(pb.JobOperation_JOB_OPERATION_TRANSFER), by).Scan(&jobNo))
 	return jobNo, found, err
+}
+
+// listedSinceVerified reports a copy that is listed, or was at some time after a job verified it.
+func listedSinceVerified(tx store.Reader, p place) (was bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c CROSS JOIN daemon_resources r USING (daemon_no, resource_id)
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND (r.absent = 0 OR r.seen_at >= c.verified_at))`, p.daemonNo, p.resource).Scan(&was)
+	return was, err
 }
 
 // trashed is content that an open eviction or a refresh has moved to the trash.

@@ -42,7 +42,7 @@ func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []
 
 // noteAbsence starts to follow a copy, unless it was not intact or a job of ours is exchanging or evicting it.
 func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
-	if !intact(was) || IsLitter(was) {
+	if !intact(was) || IsLitter(was) || IsSideRestore(was) {
 		return nil
 	}
 	a := &absence{place: place{daemonNo, was.GetResource().GetResourceId()}, key: keyOfSummary(was), was: was}
@@ -53,26 +53,6 @@ func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
 		return err
 	}
 	return insertAbsence(tx, a)
-}
-
-// noteNeverIntact follows a torrent that is incomplete in its first listing after a transfer. No earlier listing says what it
-// should be, so the job's evidence does.
-func noteNeverIntact(tx *store.Tx, daemonNo int64, asked time.Time, m *pb.ResourceSummary) error {
-	if !m.GetUnfinished() || intact(m) || inFlux(m) {
-		return nil
-	}
-	jobNo, found, err := selectFreshTransfer(tx, place{daemonNo, m.GetResource().GetResourceId()}, asked)
-	if err != nil || !found {
-		return err
-	}
-	j, err := selectProven(tx, jobNo)
-	if err != nil || j.steps[pb.JobStep_JOB_STEP_MATERIALIZE].GetMaterialize().GetPartfileResult() == pb.PartfileMode_PARTFILE_MODE_DROP {
-		return err // a client never reports a copy with dropped pieces as complete
-	}
-	to, bytes := j.def.GetDestination(), uint64(j.reading(m.GetResource()).bytes)
-	return noteAbsence(tx, daemonNo, &pb.ResourceSummary{Resource: m.GetResource(), FileCount: m.GetFileCount(), LogicalBytes: m.GetLogicalBytes(),
-		ContentRootId: to.GetContentRootId(), RelativeDir: to.GetRelativeDir(), Category: to.GetCategory(),
-		SelectedBytes: bytes, CompletedSelectedBytes: bytes})
 }
 
 // reviewListed judges the absences that a list bears on: those at its places, and those of its content.

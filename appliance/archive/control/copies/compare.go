@@ -123,6 +123,10 @@ func (f *listedFolder) place() place {
 	return place{f.daemon.No, f.summary.GetResource().GetResourceId()}
 }
 
+func (f *listedFolder) large() bool {
+	return f != nil && f.summary.GetFileCount() >= inventory.LargeTree
+}
+
 // folderState differs whenever a comparison may.
 func folderState(id *pb.ResourceIdentity, skipped int) string {
 	return fmt.Sprintf("%s %d", id.GetTreeFingerprint(), skipped)
@@ -149,12 +153,21 @@ type loadedFolder struct {
 
 var (
 	errOffline = errors.New("the daemon is offline")
+	errCrowded = fault.New(fault.Stale, "another large folder is in memory")
 	errChanged = fault.New(fault.Stale, "the folder has changed since it was listed")
 )
 
 func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	if d.obsolete {
 		return c.store.Update(ctx, "drop comparison", func(tx *store.Tx) error { return deleteComparison(tx, d.Wish) })
+	}
+	if d.folder.large() || d.copy.large() {
+		release, free := c.o.Inventory.TryLarge()
+		if !free { // a preview may wait long for its daemon, and the small folders are not to wait with it
+			return errCrowded
+		}
+		defer release()
+		defer clear(c.last[:])
 	}
 	if d.folder == nil {
 		return c.compareEvicted(ctx, d)
@@ -187,10 +200,10 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	}
 	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
 	difference.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
-	difference.SameDisks = mirror.sameDisks(source.disks)
+	difference.SameDisks = mirror.SameDisks(source.disks)
 	if d.PolicyNo == 0 || difference.Renamed || difference.Blind || !mirror.Adopted {
 		mirror = nil
-	} else if mirror.Disks == nil && difference.Holds() {
+	} else if difference.Holds() && difference.Deleted.Count == 0 {
 		mirror.Disks = source.disks
 	}
 	d.Key = keyOfSummary(d.folder.summary)

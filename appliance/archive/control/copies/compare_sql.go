@@ -49,6 +49,16 @@ func renewComparisonsWith(tx *store.Tx, copied place) error {
 	return exec(tx, `UPDATE archive_comparisons SET copy_state = '' WHERE copy_daemon_no = ? AND copy_resource_id = ?`, copied.daemonNo, copied.resource)
 }
 
+// renewComparisonsOf is for a source that a job has restored. It may have its old fingerprint on other disks.
+func renewComparisonsOf(tx *store.Tx, source place) error {
+	res, err := tx.Exec(`UPDATE archive_comparisons SET copy_state = '' WHERE daemon_no = ? AND resource_id = ? AND policy_no <> 0`,
+		source.daemonNo, source.resource)
+	if err != nil || res.RowsAffected() == 0 {
+		return err
+	}
+	return inventory.ForgetTree(tx, source.daemonNo, source.resource)
+}
+
 // putComparison does not bring back a row that a change of its policy has deleted meanwhile.
 func putComparison(tx *store.Tx, d dueComparison, sourceState string, difference *folder.Difference) error {
 	text, err := store.JSONText(difference)

@@ -56,7 +56,7 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			whole := j.def.GetTree().GetRefresh() == nil && j.present() == 0 && !fromMembers
 			if plain(made.GetIdentity()) {
 				whole = whole && !j.def.GetBaseline().GetBackendHasResource()
-				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at)); err != nil {
+				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at), renewComparisonsOf(tx, at)); err != nil {
 					return err
 				}
 			}

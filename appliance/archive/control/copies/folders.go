@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
@@ -179,6 +180,12 @@ func (r *Relation) absorbs() bool {
 // IsLitter reports a resource that is system litter by its name, such as @eaDir or lost+found.
 func IsLitter(s *pb.ResourceSummary) bool {
 	return plain(s.GetResource().GetIdentity()) && folder.IsLitter(inventory.NameOf(s))
+}
+
+// IsSideRestore reports an earlier state of a folder that was restored beside it. It is there to be looked at and then removed,
+// and the copy still has its versions.
+func IsSideRestore(s *pb.ResourceSummary) bool {
+	return plain(s.GetResource().GetIdentity()) && (archive.IsRestoredDir(s.GetRelativeDir()) || archive.IsRestoredDir(inventory.NameOf(s)))
 }
 
 // NoContent reports an empty folder, or a link or special file at the top of a root.

@@ -14,7 +14,7 @@ import (
 // Mirror is the stored history of a folder's copy.
 type Mirror struct {
 	folder.History
-	// Disks are the source's at the last job; nil: not known.
+	// Disks are the source's when the copy was made, or last had the same files; nil: not known.
 	Disks []string
 
 	daemonNo, sourceNo int64
@@ -53,8 +53,8 @@ func DisksOf(tree *pb.ContentTree) []string {
 	return append([]string{"root " + d.GetRootMark() + d.GetRootFingerprint()}, d.GetMounts()...)
 }
 
-// sameDisks reports that every disk of the last job is known to be there still.
-func (m *Mirror) sameDisks(now []string) bool {
+// SameDisks reports that each of those is known to be there still.
+func (m *Mirror) SameDisks(now []string) bool {
 	return m.Disks != nil && !slices.ContainsFunc(m.Disks, func(disk string) bool { return !slices.Contains(now, disk) })
 }
 

@@ -156,6 +156,7 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 	for _, c := range list {
 		q.ResourceIds = append(q.ResourceIds, c.resource)
 	}
+	asked := s.o.Clock.Now()
 	// For this purpose a daemon does not pass over content that it has still to read, which would then count as gone.
 	_, wait, err := s.o.Inventory.Query(ctx, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
 	if err == nil {
@@ -168,6 +169,9 @@ func (s *Service) ask(ctx context.Context, d archive.DaemonRef) error {
 	err = s.store.Update(ctx, "copies are current", func(tx *store.Tx) error {
 		current = 0
 		for _, c := range list {
+			if err := s.noteNeverListed(tx, place{d.No, c.resource}, asked); err != nil {
+				return err
+			}
 			if ok, err := markCurrent(tx, d.No, c); err != nil {
 				return err
 			} else if ok {

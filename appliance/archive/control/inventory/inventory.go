@@ -60,6 +60,7 @@ func (nobody) Trouble(string, error)                 {}
 type Inventory struct {
 	store store.Lane
 	o     Options
+	large chan struct{} // full while large trees are in memory
 
 	mu      sync.Mutex
 	due     map[int64]time.Time   // open queries that were answered in part, or accepted: when they time out
@@ -78,7 +79,7 @@ func New(store store.Lane, o Options) *Inventory {
 	if o.Observer == nil {
 		o.Observer = nobody{}
 	}
-	return &Inventory{store: store, o: o, due: map[int64]time.Time{}, move: make(chan struct{}, 1), waiters: map[int64]chan Result{}}
+	return &Inventory{store: store, o: o, large: make(chan struct{}, 1), due: map[int64]time.Time{}, move: make(chan struct{}, 1), waiters: map[int64]chan Result{}}
 }
 
 // Query asks a daemon, for the purpose, and returns at once. wait blocks until the request has ended or ctx has; its error

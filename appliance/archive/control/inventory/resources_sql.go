@@ -179,6 +179,12 @@ func selectTree(tx store.Reader, daemonNo int64, resourceID string) (Tree, bool,
 	return t, err == nil, err
 }
 
+// ForgetTree has the tree of a resource fetched again when it is next needed. Its chunks go with their request.
+func ForgetTree(tx *store.Tx, daemonNo int64, resourceID string) error {
+	_, err := tx.Exec(`DELETE FROM content_trees WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID)
+	return err
+}
+
 // putTree replaces the tree of a resource; former is the request whose chunks nobody needs any more, 0 for
 // none.
 func putTree(tx *store.Tx, t *Tree) (former int64, err error) {

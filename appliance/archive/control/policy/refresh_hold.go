@@ -167,12 +167,12 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 		if p == nil || p.Revision != judged.Revision || stored != nil && stored.approved != h.approved {
 			return nil // a user has decided something meanwhile; the next plan has it judged again
 		}
-		return s.holdRefresh(tx, w, p, h)
+		return s.holdRefresh(tx, w, p, h, it.Name)
 	})
 }
 
 // holdRefresh stores a hold, and notifies once for all copies of a resource.
-func (s *Service) holdRefresh(tx *store.Tx, w *world, p *Policy, h *HeldRefresh) error {
+func (s *Service) holdRefresh(tx *store.Tx, w *world, p *Policy, h *HeldRefresh, folder string) error {
 	if err := putRefreshHold(tx, h); err != nil || len(w.awaitingApproval(h.sourceResource)) > 0 {
 		return err
 	}
@@ -180,7 +180,7 @@ func (s *Service) holdRefresh(tx *store.Tx, w *world, p *Policy, h *HeldRefresh)
 	if err := putPolicy(tx, p); err != nil {
 		return err
 	}
-	return s.o.NotifyHeld(tx, p)
+	return s.o.NotifyHeld(tx, p, folder)
 }
 
 // endHold is for a transfer that starts: an approval covers one job.

@@ -177,7 +177,10 @@ func changeSinceMirrored(tx store.Reader, history []pastTransfer, p *preflight.P
 		if err != nil {
 			return "", err
 		}
-		why := diskChange(earlier.Baseline.Disks, p.Baseline.Disks)
+		var why string
+		if !p.Baseline.KnownDisks {
+			why = diskChange(earlier.Baseline.Disks, p.Baseline.Disks)
+		}
 		if why != "" || past.mirrored || !earlier.Draft.GetBaseline().GetBackendHasResource() {
 			return why, nil
 		}
@@ -206,7 +209,7 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 	}
 	var t turnover
 	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
-		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical == f.Logical
+		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical <= f.Logical // a log goes on growing
 	}))
 	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), diskChange(approved.Baseline.Disks, p.Baseline.Disks), truncation(approved.Baseline.Truncated, p.Baseline.Truncated),
 		t.unusual(r.RefreshLimit))

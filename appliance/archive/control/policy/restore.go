@@ -31,20 +31,29 @@ type Shipment struct {
 // Restoration finds a copy of everything that the policy keeps and a daemon lacks; uuid.Nil stands for the policy's source.
 // What was evicted or deleted there on purpose is left out.
 func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r Restoration, err error) {
+	var p *Policy
+	find := func(_ store.Reader, w *world) (err error) {
+		p, err = w.find(ref)
+		return err
+	}
 	if _, err := s.lookFor(ctx, ref); err != nil {
 		return r, err
 	}
-	var p *Policy
-	w, err := s.load(ctx, func(_ store.Reader, w *world) (err error) {
-		p, err = w.find(ref)
-		return err
-	})
+	w, err := s.load(ctx, find)
 	if err != nil {
 		return r, err
 	}
 	r.Target = w.machine(cmp.Or(to, p.Rule.Source))
 	if r.Target.No == 0 {
 		return r, fault.Field("to", "must name the daemon to restore to, since the policy's source is forgotten")
+	}
+	// By an older inventory, a new disk would seem to have everything.
+	if err := s.ask(ctx, r.Target.ID, resources()); err != nil {
+		return r, fault.New(fault.Conflict, "daemon %s could not list its content: %s; if its disk was replaced, run "+
+			"`signalbox daemon accept ROOT --empty` there and start it again", r.Target.Name, fault.Message(err))
+	}
+	if w, err = s.load(ctx, find); err != nil {
+		return r, err
 	}
 	pl, chosen := w.planner(p), map[string]bool{}
 	for _, own := range w.contents {

@@ -35,7 +35,7 @@ type Options struct {
 	// Tell has people told of a policy that cannot be met, once the transaction has committed.
 	Tell func(tx *store.Tx, p *Policy, failures []batch.Failure) error
 	// NotifyHeld is Tell for a refresh that waits for approval.
-	NotifyHeld func(tx *store.Tx, p *Policy) error
+	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)
 }
 

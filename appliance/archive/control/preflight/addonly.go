@@ -17,7 +17,7 @@ func (f *Facts) omitDiffering() {
 	}
 	at, differs := there.byPath(), map[string]bool{}
 	for s := range f.SourceTree.entries {
-		if t := at[s.Path]; t != nil && !sameContent(s, t) && !f.ignores(s) {
+		if t := at.get(s.Path); t != nil && !sameContent(s, t) && !f.ignores(s) {
 			differs[s.Path] = true
 		}
 	}

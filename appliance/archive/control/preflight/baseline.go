@@ -1,12 +1,17 @@
 package preflight
 
-import "signalbox/appliance/archive/files/folder"
+import (
+	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/files/folder"
+)
 
 // Baseline is what a transfer of a plain tree started from. Policies judge later refreshes against it.
 type Baseline struct {
 	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
 	CopyFiles int64  `json:"copy_files,omitempty"`
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
+	// KnownDisks: the source has had the same files as the copy on these disks, as after it was restored onto them.
+	KnownDisks bool `json:"known_disks,omitempty"`
 	// Truncated lists the first files that are shorter at the source than in the copy, but have the same mtime.
 	Truncated []string `json:"truncated,omitempty"`
 	// Conflicts are the files of unknown origin that a policy's refresh replaces.
@@ -35,6 +40,7 @@ func baselineOf(f *Facts) (b Baseline) {
 	if f.compared == nil {
 		return b
 	}
+	b.KnownDisks = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
 	for i := range f.compared.tree.Files {
 		// Other people's files would make the same loss look smaller.
@@ -45,7 +51,7 @@ func baselineOf(f *Facts) (b Baseline) {
 	}
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		if f.Refresh && len(b.Truncated) < maxTruncated && f.takes(s) && truncated(s, f.compared.at[s.Path]) {
+		if f.Refresh && len(b.Truncated) < maxTruncated && f.takes(s) && truncated(s, f.compared.at.get(s.Path)) {
 			b.Truncated = append(b.Truncated, s.Path)
 		}
 	}

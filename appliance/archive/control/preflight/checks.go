@@ -341,17 +341,14 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 	if f.OccupantTree == nil {
 		return nil
 	}
-	there := make(map[string]*File, len(f.OccupantTree.Files))
-	for i := range f.OccupantTree.Files {
-		there[f.OccupantTree.Files[i].Path] = &f.OccupantTree.Files[i]
-	}
+	there := f.OccupantTree.byPath()
 	for index := range f.delta().Union(f.toLink).All() {
 		s, ok := f.SourceTree.find(index)
 		if !ok {
 			continue
 		}
-		t, ok := there[s.Path]
-		if !ok || t.Present == pb.DiskPresence_DISK_PRESENCE_ABSENT && t.Disk == 0 && t.Logical > 0 {
+		t := there.get(s.Path)
+		if t == nil || t.other() || t.Present == pb.DiskPresence_DISK_PRESENCE_ABSENT && t.Disk == 0 && t.Logical > 0 {
 			continue
 		}
 		size := max(t.Disk, t.Logical)

@@ -36,6 +36,9 @@ type collector struct {
 	*Preflight
 	// patient has a daemon that must read content first (BUSY) be asked again after a while.
 	patient bool
+	// first is the first large tree. Later ones share its paths.
+	first        *paths
+	releaseLarge func() // nil: it has no large tree
 }
 
 // collect gathers the facts and applies the checks as soon as they can be applied. detail is why the job cannot be done
@@ -303,40 +306,6 @@ func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.Re
 		return nil, nil, nil, nil
 	}
 	return row.Summary, tree, nil, err
-}
-
-// tree fetches a content tree afresh.
-func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
-	if t, d, err := p.unchangedTree(ctx, peer, resourceID); t != nil || d != nil || err != nil {
-		return t, d, err
-	}
-	_, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}})
-	if d != nil || err != nil {
-		return nil, d, err
-	}
-	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
-	for tries := 0; tries < askTimes && fault.Is(err, fault.Stale); tries++ { // what has replaced it is newer still
-		t, err = p.storedTree(ctx, peer.Ref.ID, resourceID)
-	}
-	if fault.Is(err, fault.Stale) {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again", fmt.Sprintf("the content tree of daemon %s was fetched again meanwhile",
-			peer.Name)), nil
-	}
-	return t, nil, err
-}
-
-// storedTree reads the tree that a daemon told last.
-func (p *Preflight) storedTree(ctx context.Context, daemon uuid.UUID, resourceID string) (*Tree, error) {
-	stored, err := p.o.Inventory.Tree(ctx, daemon, resourceID)
-	if err != nil {
-		return nil, err
-	}
-	t := &Tree{Header: stored.Header, Revision: stored.ContentRevision, Files: make([]File, 0, stored.Files)}
-	err = p.o.Inventory.EachFile(ctx, stored, func(e *pb.FileEntry) error {
-		t.add(e)
-		return nil
-	})
-	return t, err
 }
 
 // storage fetches the roots and decides where the content goes.

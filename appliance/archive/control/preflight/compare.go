@@ -14,7 +14,7 @@ import (
 // comparison holds a plain tree against the one that stands at its destination.
 type comparison struct {
 	tree    *Tree
-	at      map[string]*File // its entries
+	at      *paths           // its entries
 	present archive.IndexSet // of the source
 	// again says why files of the source are made anew although the copy has their bytes.
 	again   map[uint32]string
@@ -53,7 +53,7 @@ func sameContent(s, t *File) bool {
 	case kindRegular:
 		return s.Logical == t.Logical && t.complete() && (s.Logical == 0 || s.SHA256 == t.SHA256 && s.SHA256 != [32]byte{})
 	case kindSymlink:
-		return s.LinkText == t.LinkText
+		return s.extra().LinkText == t.extra().LinkText
 	}
 	return s.Kind == kindDirectory
 }
@@ -62,7 +62,7 @@ func compare(f *Facts, there *Tree) *comparison {
 	c := &comparison{tree: there, at: there.byPath(), again: map[uint32]string{}}
 	var same []*File
 	for s := range f.requestedFiles {
-		if sameContent(s, c.at[s.Path]) {
+		if sameContent(s, c.at.get(s.Path)) {
 			same = append(same, s)
 		}
 	}
@@ -85,12 +85,12 @@ func compare(f *Facts, there *Tree) *comparison {
 func (c *comparison) reusable(f *Facts, same []*File) []*File {
 	names := map[uint32]uint32{} // of an inode of the copy, among the equal files
 	for _, s := range same {
-		names[c.at[s.Path].LinkGroup]++
+		names[c.at.get(s.Path).LinkGroup]++
 	}
 	// An inode of the copy serves one of the source, and the other way round: the first pair wins.
 	serves, servedBy := map[uint64]uint64{}, map[uint64]uint64{}
 	return slices.DeleteFunc(same, func(s *File) bool {
-		t := c.at[s.Path]
+		t := c.at.get(s.Path)
 		from, to := s.inode(), t.inode()
 		differs := f.attributesDiffer(s, t)
 		switch {
@@ -102,6 +102,8 @@ func (c *comparison) reusable(f *Facts, same []*File) []*File {
 			c.again[s.Index] = "its mode, owner or time has changed, and the copy has other names that keep theirs"
 		case differs && !f.mayChange(t):
 			c.again[s.Index] = "its mode, owner or time has changed, and the copy belongs to another user"
+		case s.LinkGroup == 0 && t.LinkGroup == 0: // no other name can ask for either inode
+			return false
 		default:
 			serves[to], servedBy[from] = from, to
 			return false
@@ -125,7 +127,7 @@ func (c *comparison) fit(f *Facts, same []*File) []*File {
 	}
 	var runs []stretch
 	for i, s := range same {
-		if i == 0 || s.Index != same[i-1].Index+1 || f.Refresh && c.at[s.Path].Index != c.at[same[i-1].Path].Index+1 {
+		if i == 0 || s.Index != same[i-1].Index+1 || f.Refresh && c.at.get(s.Path).Index != c.at.get(same[i-1].Path).Index+1 {
 			runs = append(runs, stretch{from: i})
 		}
 		last := &runs[len(runs)-1]
@@ -183,7 +185,7 @@ func (c *comparison) retire(f *Facts) {
 			continue
 		}
 		retired = append(retired, t.Index)
-		if source[t.Path] == nil {
+		if source.get(t.Path) == nil {
 			c.gone = append(c.gone, t)
 		}
 	}
@@ -191,9 +193,9 @@ func (c *comparison) retire(f *Facts) {
 }
 
 // displaced reports an entry of the copy whose name, or that of a directory above it, the source uses for something else.
-func displaced(t *File, source map[string]*File) bool {
+func displaced(t *File, source *paths) bool {
 	for name := t.Path; name != ""; name = parentOf(name) {
-		if s := source[name]; s != nil {
+		if s := source.get(name); s != nil {
 			return name == t.Path || s.Kind != kindDirectory
 		}
 	}
@@ -201,8 +203,8 @@ func displaced(t *File, source map[string]*File) bool {
 }
 
 // withFilesGone reports a directory that was removed at the source together with files. The origin of another one is not known.
-func withFilesGone(dir *File, source map[string]*File, emptied map[string]bool) bool {
-	for name := dir.Path; name != "" && source[name] == nil; name = parentOf(name) {
+func withFilesGone(dir *File, source *paths, emptied map[string]bool) bool {
+	for name := dir.Path; name != "" && source.get(name) == nil; name = parentOf(name) {
 		if emptied[name] {
 			return true
 		}
@@ -211,15 +213,15 @@ func withFilesGone(dir *File, source map[string]*File, emptied map[string]bool) 
 }
 
 // outlived reports whether an entry of the copy is changed or gone at the source.
-func (c *comparison) outlived(f *Facts, t *File, source map[string]*File) bool {
+func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
 	if t.Kind == kindUncarried {
 		return false
 	}
-	if s := source[t.Path]; s != nil {
+	if s := source.get(t.Path); s != nil {
 		return f.takes(s) && !c.has(s)
 	}
 	for dir := parentOf(t.Path); dir != ""; dir = parentOf(dir) {
-		if s := source[dir]; s != nil && s.Kind != kindDirectory {
+		if s := source.get(dir); s != nil && s.Kind != kindDirectory {
 			return f.takes(s)
 		}
 	}
@@ -228,12 +230,12 @@ func (c *comparison) outlived(f *Facts, t *File, source map[string]*File) bool {
 
 // has reports whether the job uses what the copy has under the name of an entry of the source.
 func (c *comparison) has(s *File) bool {
-	return c.present.Contains(s.Index) || s.Kind == kindDirectory && sameContent(s, c.at[s.Path])
+	return c.present.Contains(s.Index) || s.Kind == kindDirectory && sameContent(s, c.at.get(s.Path))
 }
 
 // change tells what a refresh does for an entry that it takes.
 func (c *comparison) change(f *Facts, s *File) Change {
-	switch t := c.at[s.Path]; {
+	switch t := c.at.get(s.Path); {
 	case t == nil:
 		return Added
 	case !c.has(s):
@@ -254,18 +256,32 @@ func (f *Facts) lacksDirectory() bool {
 	return false
 }
 
+// staying returns a function that finds what the copy keeps under a name, as its file system reads names.
+func (c *comparison) staying(profile *pb.FilesystemProfile) func(path string) *File {
+	if !pathrule.Folds(profile) {
+		return func(path string) *File {
+			if t := c.at.get(path); t != nil && !c.retired.Contains(t.Index) {
+				return t
+			}
+			return nil
+		}
+	}
+	folded := map[string]*File{}
+	for t := range c.tree.entries {
+		if !c.retired.Contains(t.Index) {
+			folded[pathrule.Fold(t.Path, profile)] = t
+		}
+	}
+	return func(path string) *File { return folded[pathrule.Fold(path, profile)] }
+}
+
 // checkCompared refuses what stands under a name of the job and is neither used nor retired.
 func checkCompared(f *Facts) *pb.ErrorDetail {
 	c := f.compared
-	staying := map[string]*File{}
-	for t := range c.tree.entries {
-		if !c.retired.Contains(t.Index) {
-			staying[pathrule.Fold(t.Path, f.profile())] = t
-		}
-	}
+	staying := c.staying(f.profile())
 	adopts := f.Refresh || c.tree == f.TargetTree || f.Policies.GetConflictPolicy() == pb.ConflictPolicy_CONFLICT_POLICY_ADOPT_IDENTICAL
 	for s := range f.taken {
-		t := staying[pathrule.Fold(s.Path, f.profile())]
+		t := staying(s.Path)
 		if t == nil || t.Path == s.Path && sameContent(s, t) && (adopts || s.Kind == kindDirectory) {
 			continue
 		}

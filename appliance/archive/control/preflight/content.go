@@ -92,7 +92,8 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 		return pathFailure(err, "choose another directory")
 	}
 	const next = "leave the file out, or choose a target that can hold it"
-	var paths []string
+	mayConflict := !f.byDigest() || pathrule.Folds(f.profile()) // the names of a folder stand side by side already
+	var names []string
 	var broken *pb.ErrorDetail
 	padding := map[string]bool{} // it may share a name
 	f.built(func(s *File) bool {
@@ -106,13 +107,15 @@ func checkPaths(f *Facts) *pb.ErrorDetail {
 			}
 			padding[s.Path] = true
 		}
-		paths = append(paths, f.destinationPath(s.Path))
+		if mayConflict {
+			names = append(names, f.destinationPath(s.Path))
+		}
 		return true
 	})
 	if broken != nil {
 		return broken
 	}
-	if found := pathrule.Conflicts(paths, f.profile()); len(found) > 0 {
+	if found := pathrule.Conflicts(names, f.profile()); len(found) > 0 {
 		return pathFailure(found[0], "leave one of them out, or choose a target that distinguishes them")
 	}
 	return nil

@@ -31,7 +31,7 @@ func (f *Facts) omitUnkept() {
 	}
 	there := f.TargetTree.byPath()
 	for s := range f.requestedFiles {
-		switch t := there[s.Path]; {
+		switch t := there.get(s.Path); {
 		case t == nil:
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "it is not in the copy"}
 		case !sameContent(s, t):
@@ -42,7 +42,7 @@ func (f *Facts) omitUnkept() {
 		f.allDirectories = false
 	}
 	for d := range f.SourceTree.directories {
-		if !sameContent(d, there[d.Path]) && !f.ignores(d) {
+		if !sameContent(d, there.get(d.Path)) && !f.ignores(d) {
 			f.allDirectories = false
 		}
 	}
@@ -240,7 +240,7 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 
 func (f *Facts) occupantHasMore() bool {
 	source := f.SourceTree.byPath()
-	return f.OccupantTree != nil && countFiles(f.OccupantTree, func(t *File) bool { return source[t.Path] == nil }) > 0
+	return f.OccupantTree != nil && countFiles(f.OccupantTree, func(t *File) bool { return source.get(t.Path) == nil }) > 0
 }
 
 // worthKeeping reports whether a file has bytes beyond fragments of pieces that it shares with selected files. A small one

@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -67,7 +66,7 @@ func (f *Facts) skipIgnored() {
 func (f *File) inFolder() folder.File {
 	switch out := (folder.File{Path: folder.Below(f.Path)}); f.Kind {
 	case kindSymlink:
-		out.Kind, out.Digest = folder.Symlink, folder.LinkDigest(f.LinkText)
+		out.Kind, out.Digest = folder.Symlink, folder.LinkDigest(f.extra().LinkText)
 		return out
 	case kindDirectory:
 		out.Kind = folder.Directory
@@ -169,23 +168,24 @@ func (p *Preflight) remember(ctx context.Context, f *Facts) error {
 	if m == nil {
 		return nil
 	}
-	var at map[string]*File
+	var at *paths
 	if f.compared != nil {
 		at = f.compared.at
 	}
-	paths := slices.Clone(m.Mirrored)
-	for _, t := range at {
-		if m.MirrorsAll && !t.other() {
-			paths.Add(folder.Below(t.Path))
-		}
+	mirrored := slices.Clone(m.Mirrored)
+	for i := 0; m.MirrorsAll && at != nil && i < len(f.compared.tree.Files); i++ {
+		mirrored.Add(folder.Below(f.compared.tree.Files[i].Path))
 	}
 	for s := range f.requestedFiles {
-		if t := at[s.Path]; t == nil || sameContent(s, t) || !f.OfPolicy {
-			paths.Add(folder.Below(s.Path))
+		if t := at.get(s.Path); (t == nil || sameContent(s, t) || !f.OfPolicy) && !m.Mirrored.Has(folder.Below(s.Path)) {
+			mirrored.Add(folder.Below(s.Path))
 		}
 	}
-	paths.Seal()
-	m.Mirrored, m.Disks = paths, known.DisksOf(f.SourceTree.Header)
+	mirrored.Seal()
+	m.Mirrored = mirrored
+	if f.compared == nil {
+		m.Disks = known.DisksOf(f.SourceTree.Header)
+	}
 	return p.store.Update(ctx, "history of a copy", func(tx *store.Tx) error {
 		_, err := m.Store(tx) // if a comparison was faster, the one after the job adds the paths
 		return err
@@ -211,32 +211,4 @@ func (p *Preflight) rememberEvicted(ctx context.Context, f *Facts, jobNo int64) 
 		}
 	}
 	return nil
-}
-
-// smallTree is the most entries that are cheaper to fetch than to ask about.
-const smallTree = 500
-
-// unchangedTree is the stored tree of a large folder if its daemon says that the entries are the same; nil otherwise.
-func (p *collector) unchangedTree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
-	stored, err := p.o.Inventory.Tree(ctx, peer.Ref.ID, resourceID)
-	if err != nil || stored.Files <= smallTree || stored.Header.GetEntriesSha256() == "" {
-		return nil, nil, nil
-	}
-	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}, PageSize: 1})
-	if d != nil || err != nil {
-		return nil, d, err
-	}
-	var header *pb.ContentTree
-	if err := p.o.Inventory.Staged(ctx, res.RequestNo, func(c *pb.InventoryChunk) error {
-		header = cmp.Or(header, c.GetContentTree().GetHeader())
-		return nil
-	}); err != nil || header.GetEntriesSha256() != stored.Header.GetEntriesSha256() {
-		return nil, nil, err
-	}
-	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
-	if err != nil || t.Header.GetEntriesSha256() != header.GetEntriesSha256() { // it was fetched again meanwhile
-		return nil, nil, nil
-	}
-	t.Header, t.Revision = header, header.GetContentRevision()
-	return t, nil, nil
 }

@@ -35,12 +35,14 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	}); err != nil {
 		return nil, err
 	}
+	collector := &collector{Preflight: p}
+	defer collector.close()
 	var was *Tree
 	var dates bool
 	if len(evicted) == 0 {
-		was, dates = p.earlier(ctx, target.ID, def, revision)
+		was, dates = collector.earlier(ctx, target.ID, def, revision)
 	}
-	tree, d, err := (&collector{Preflight: p}).tree(ctx, &peer, kept.GetResourceId())
+	tree, d, err := collector.tree(ctx, &peer, kept.GetResourceId())
 	switch {
 	case d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND:
 		return noLongerKept(&peer), nil
@@ -111,7 +113,7 @@ func noLongerKept(peer *Peer) *pb.ErrorDetail {
 
 // earlier finds a stored tree of the content as it was verified: the target's, or else the source's, whose dates may differ.
 // It only serves a message, so one that cannot be read is done without.
-func (p *Preflight) earlier(ctx context.Context, target uuid.UUID, def *pb.JobDefinition, revision string) (was *Tree, dates bool) {
+func (p *collector) earlier(ctx context.Context, target uuid.UUID, def *pb.JobDefinition, revision string) (was *Tree, dates bool) {
 	if t, err := p.storedTree(ctx, target, def.GetEviction().GetTargetCommit().GetResource().GetResourceId()); err == nil && t.Revision == revision {
 		return t, true
 	}
@@ -158,7 +160,7 @@ func stillHolds(daemon string, tree *Tree, evicted []folder.File) *pb.ErrorDetai
 	at := tree.byPath()
 	for _, want := range evicted {
 		name, how := path.Join(tree.top(), want.Path), ""
-		switch t := at[name]; {
+		switch t := at.get(name); {
 		case t == nil:
 			how = "is missing"
 		case t.Kind == kindUncarried:

@@ -34,11 +34,11 @@ func (f *Facts) planLinks(c *comparison) {
 	var reasons []string
 	byReason, source := map[string]links{}, f.SourceTree.byPath()
 	for _, r := range f.mends() {
-		t := c.at[r.GetPath()]
+		t := c.at.get(r.GetPath())
 		if t == nil || !c.retired.Contains(t.Index) {
 			continue
 		}
-		why := f.whyNotInPlace(r, source[r.GetPath()], t)
+		why := f.whyNotInPlace(r, source.get(r.GetPath()), t)
 		if why == "" {
 			inPlace = append(inPlace, t.Index)
 		}

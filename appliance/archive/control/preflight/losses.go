@@ -105,7 +105,7 @@ func (p pairing) pair(s, t *File) bool {
 
 // addPresent notes in what an entry differs that a transfer finds at the target and leaves as it is.
 func (t *tally) addPresent(f *Facts, s *File, inodes pairing) {
-	there, code, text := *f.compared.at[s.Path], "file_attributes_kept", "files that are there already keep their own mode, owner and time until a refresh"
+	there, code, text := *f.compared.at.get(s.Path), "file_attributes_kept", "files that are there already keep their own mode, owner and time until a refresh"
 	if s.Kind == kindDirectory {
 		there.Mtime, code, text = 0, "directory_attributes_kept", "directories that are there already keep their own mode and owner until a refresh"
 	}
@@ -125,7 +125,7 @@ func (t *tally) addUnkept(f *Facts) {
 	const rounding = int64(2 * time.Second / time.Microsecond) // of FAT
 	at, inodes := f.TargetTree.byPath(), pairing{}
 	for s := range f.taken {
-		there := at[s.Path]
+		there := at.get(s.Path)
 		if there == nil {
 			continue
 		}
@@ -145,10 +145,10 @@ func (t *tally) addClosed(f *Facts) {
 		if (f.Operation == evict || f.EvictAfter) && f.takes(d) && d.closedTo(f.sourceRoot().GetPublishing()) {
 			t.add(d, "source_directory_closed", text, f.Source.Name)
 		}
-		if c := f.compared; c != nil && f.takes(d) && c.has(d) && c.at[d.Path].closedTo(f.contentRoot().GetPublishing()) {
+		if c := f.compared; c != nil && f.takes(d) && c.has(d) && c.at.get(d.Path).closedTo(f.contentRoot().GetPublishing()) {
 			t.add(d, "target_directory_closed", text, f.Target.Name)
 		}
-		if c := f.compared; c != nil && f.Refresh && f.takes(d) && c.change(f, d) == Attributes && !f.mayChange(c.at[d.Path]) {
+		if c := f.compared; c != nil && f.Refresh && f.takes(d) && c.change(f, d) == Attributes && !f.mayChange(c.at.get(d.Path)) {
 			t.add(d, "directory_not_owned", "daemon %s may not set mode and time of another user's directories, so they keep theirs", f.Target.Name)
 		}
 	}
@@ -157,10 +157,10 @@ func (t *tally) addClosed(f *Facts) {
 // addLosses notes what an entry loses on its way to the target.
 func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	target, p := f.Target.Name, f.contentRoot().GetPublishing()
-	if s.LeadsOut {
+	if s.extra().LeadsOut {
 		t.add(s, "symlinks_lead_out", "symbolic links that lead out of the content are copied as links, without what they lead to")
 	}
-	if s.HardLinked {
+	if s.extra().HardLinked {
 		t.add(s, "symlinks_separated", "symbolic links with several names become separate links of the same text")
 	}
 	if linked && !f.profile().GetSupportsHardlink() {

@@ -68,7 +68,7 @@ func checkRot(f *Facts) *pb.ErrorDetail {
 	}
 	at := f.SourceTree.byPath()
 	for _, r := range named {
-		switch s := at[r.GetPath()]; {
+		switch s := at.get(r.GetPath()); {
 		case s == nil || !f.Requested.Contains(s.Index):
 		case f.Mend == "" && f.SourceTree.plain():
 			return rottenFile(&f.Source, r, next+", accept it as an edit "+term.Accept+", or leave the file out")
@@ -137,13 +137,13 @@ func (p *collector) toMend(ctx context.Context, f *Facts, o order) (d *pb.ErrorD
 	var indices []uint32
 	source, there := f.SourceTree.byPath(), f.TargetTree.byPath()
 	for _, r := range f.mends() {
-		s := source[r.GetPath()]
+		s := source.get(r.GetPath())
 		if s == nil || s.Kind != kindRegular || f.SourceTree.plain() != f.TargetTree.plain() ||
 			f.SourceTree.plain() && hex.EncodeToString(s.SHA256[:]) != r.GetSha256() {
 			return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "repair from another copy",
 				fmt.Sprintf("daemon %s does not have %s as it was at daemon %s", f.Source.Name, quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
 		}
-		if f.TargetTree.plain() && editedSince(f.TargetReport, s, there[r.GetPath()]) {
+		if f.TargetTree.plain() && editedSince(f.TargetReport, s, there.get(r.GetPath())) {
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "scrub the copy again first "+term.Scrub,
 				fmt.Sprintf("%s was changed at daemon %s after it was found corrupt",
 					quote(r.GetPath()), f.Target.Name), "path", r.GetPath()), nil
@@ -179,7 +179,7 @@ func (f *Facts) mendComparison() *comparison {
 		bad[r.GetPath()] = true
 	}
 	for s := range f.requestedFiles {
-		switch t := c.at[s.Path]; {
+		switch t := c.at.get(s.Path); {
 		case t == nil:
 		case bad[s.Path] && (t.Kind == kindUncarried || t.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME):
 			retired, c.again[s.Index] = append(retired, t.Index), "it is corrupt"

@@ -35,7 +35,7 @@ func (c *comparison) findMoved(f *Facts) {
 	var local []uint32
 	for i := 0; len(c.gone) > 0 && i < len(f.SourceTree.Files); i++ {
 		s := &f.SourceTree.Files[i]
-		if !sameContent(s, c.at[s.Path]) && !f.ignores(s) && c.explain(s.SHA256) && f.Requested.Contains(s.Index) {
+		if !sameContent(s, c.at.get(s.Path)) && !f.ignores(s) && c.explain(s.SHA256) && f.Requested.Contains(s.Index) {
 			local = append(local, s.Index)
 		}
 	}

@@ -93,7 +93,7 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 	case adopt:
 		made = pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 	}
-	var occupied map[string]*File
+	var occupied *paths
 	if f.OccupantTree != nil && f.compared == nil {
 		occupied = f.OccupantTree.byPath()
 	}
@@ -103,7 +103,7 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 		p := PlannedFile{Index: s.Index, Path: s.Path, Kind: s.Kind, Logical: s.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT}
 		if f.Refresh && f.takes(s) {
 			p.Change = f.compared.change(f, s)
-			p.OldBytes = displacedBytes(s, f.compared.at[s.Path])
+			p.OldBytes = displacedBytes(s, f.compared.at.get(s.Path))
 		}
 		switch o, omitted := f.leftOut[s.Index]; {
 		case omitted:
@@ -113,7 +113,7 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 		case s.Kind == kindDirectory && p.Change != Attributes, s.Kind == kindPadding && f.Operation != evict && f.synthesizes():
 			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, pb.MaterializeMethod_MATERIALIZE_METHOD_SYNTHESIZED
 		case s.Kind == kindUncarried:
-			p.Warning = s.Note
+			p.Warning = s.extra().Note
 		case !f.takes(s):
 			if s.Kind == kindSymlink && !f.WithTree {
 				p.Warning = "symbolic links are not copied"
@@ -131,7 +131,7 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 			}
 		default:
 			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_TRANSFER, f.fileMethod(s, made, linked.Contains(s.Index))
-			p.Warning = f.fileWarning(s, occupied[s.Path] != nil)
+			p.Warning = f.fileWarning(s, occupied.get(s.Path) != nil)
 		}
 		if !yield(p) {
 			return
@@ -164,7 +164,7 @@ func (f *Facts) fileMethod(s *File, usual pb.MaterializeMethod, linked bool) pb.
 }
 
 func (f *Facts) fileWarning(s *File, occupied bool) string {
-	list := []string{s.Note, f.modeWarning(s)}
+	list := []string{s.extra().Note, f.modeWarning(s)}
 	if f.compared != nil {
 		list = append(list, f.compared.again[s.Index])
 	}
@@ -190,7 +190,7 @@ func summarizeRefresh(f *Facts) *RefreshSummary {
 		case Changed:
 			r.Changed++
 			r.ChangedBytes += p.Logical
-			r.TrashBytes += f.compared.at[p.Path].Logical
+			r.TrashBytes += f.compared.at.get(p.Path).Logical
 		case Gone:
 			r.Gone++
 			r.GoneBytes += p.Logical

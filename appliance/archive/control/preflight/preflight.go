@@ -242,7 +242,9 @@ func (p *Preflight) Run(ctx context.Context) error {
 
 // make makes one preview and stores how it ended.
 func (p *Preflight) make(ctx context.Context, t task) error {
-	f, detail, err := (&collector{Preflight: p, patient: true}).collect(ctx, t.o)
+	collector := &collector{Preflight: p, patient: true}
+	defer collector.close()
+	f, detail, err := collector.collect(ctx, t.o)
 	if err != nil && ctx.Err() != nil {
 		return err
 	}
@@ -347,7 +349,9 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 		}
 		o.previewed = &v
 	}
-	f, detail, err := (&collector{Preflight: p}).collect(ctx, o)
+	collector := &collector{Preflight: p}
+	defer collector.close()
+	f, detail, err := collector.collect(ctx, o)
 	if err != nil {
 		return job.Outcome{}, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -64,19 +65,38 @@ func (f *Facts) silentChanges(ofCopy *pb.CopyReport) (list []*pb.FileFinding) {
 	for _, r := range archive.RottenFiles(ofCopy) {
 		wanted[r.GetPath()] = r.GetSha256()
 	}
+	var suspects []*File
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		t := f.compared.at[s.Path]
-		if t == nil || s.Accepted || f.Refresh && !f.takes(s) || f.ignores(s) || !onlyBytesDiffer(s, t) {
-			continue
+		if t := f.compared.at.get(s.Path); t != nil && onlyBytesDiffer(s, t) && !s.Accepted && (!f.Refresh || f.takes(s)) && !f.ignores(s) {
+			suspects = append(suspects, s)
 		}
-		found := hex.EncodeToString(s.SHA256[:])
+	}
+	for _, s := range withoutRenamed(suspects, f.compared.tree) {
+		t, found := f.compared.at.get(s.Path), hex.EncodeToString(s.SHA256[:])
 		if wanted[s.Path] != found {
 			list = append(list, &pb.FileFinding{Path: s.Path, Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: hex.EncodeToString(t.SHA256[:]),
 				FoundSha256: found})
 		}
 	}
 	return list
+}
+
+// withoutRenamed leaves out the files whose bytes and mtime the copy has under another name, as after names were swapped.
+func withoutRenamed(files []*File, copied *Tree) []*File {
+	byDigest := map[[32]byte][]*File{}
+	for _, s := range files {
+		byDigest[s.SHA256] = nil
+	}
+	for i := 0; len(files) > 0 && i < len(copied.Files); i++ {
+		t := &copied.Files[i]
+		if same, wanted := byDigest[t.SHA256]; wanted {
+			byDigest[t.SHA256] = append(same, t)
+		}
+	}
+	return slices.DeleteFunc(files, func(s *File) bool {
+		return slices.ContainsFunc(byDigest[s.SHA256], func(t *File) bool { return keptMtime(s, t) })
+	})
 }
 
 func onlyBytesDiffer(s, t *File) bool {

@@ -136,7 +136,7 @@ func (f *Facts) omitUnfit() {
 	for s := range f.SourceTree.entries {
 		switch {
 		case s.Kind == kindUncarried && f.Choice.covers(s.Path) && !f.ignores(s):
-			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, s.Note}
+			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, s.extra().Note}
 		case s.Kind == kindSymlink && f.Requested.Contains(s.Index) && !f.holdsSymlinks():
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, "the target's file system has no symbolic links"}
 		}
@@ -254,9 +254,9 @@ func checkOutdated(f *Facts) *pb.ErrorDetail {
 			continue
 		}
 		for s := range t.entries {
-			if s.Kind == kindUncarried || s.Kind != kindDirectory && pathrule.Odd(s.Path) || s.LeadsOut {
+			if s.Kind == kindUncarried || s.Kind != kindDirectory && pathrule.Odd(s.Path) || s.extra().LeadsOut {
 				return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon",
-					fmt.Sprintf("daemon %s is too old for content with %s (%s)", old.Name, quote(s.Path), s.Note),
+					fmt.Sprintf("daemon %s is too old for content with %s (%s)", old.Name, quote(s.Path), s.extra().Note),
 					"path", s.Path, "daemon", old.Name, "capability", archive.CapTree)
 			}
 		}

@@ -17,31 +17,42 @@ const (
 	kindUncarried = pb.FileKind_FILE_KIND_UNCARRIED
 )
 
-// File is one entry of a content tree, without what no check looks at: a tree of 200,000 files stays in tens of megabytes.
+// File is one entry of a content tree, without what no check looks at. Its fields are ordered by size, so that two trees of a million
+// files take 300 MB.
 type File struct {
 	Path        string
 	Logical     uint64
 	Allocated   uint64
 	Completed   uint64
 	Disk        uint64
-	Mtime       int64 // microseconds since 1970; 0: not known
+	Mtime       int64    // microseconds since 1970; 0: not known
+	rare        *extras  // nil: it has none
+	SHA256      [32]byte // zero: not known
+	Ownership   ownership
 	Index       uint32
 	First, Last uint32 // pieces
 	Links       uint32
+	LinkGroup   uint32
 	Kind        pb.FileKind
 	Present     pb.DiskPresence
 	Selected    bool
 	Sparse      bool
+	Accepted    bool // its bytes replaced others of the same size and mtime on purpose
+}
 
-	// Told by daemons with archive.CapTree.
-	LeadsOut   bool // a symbolic link that leaves its tree
-	HardLinked bool // a symbolic link with several names
-	Accepted   bool // its bytes replaced others of the same size and mtime on purpose
-	LinkGroup  uint32
-	Ownership  ownership
-	SHA256     [32]byte // zero: not known
+// extras are what few entries have. Daemons with archive.CapTree tell them.
+type extras struct {
 	LinkText   string
 	Note       string
+	LeadsOut   bool // a symbolic link that leaves its tree
+	HardLinked bool // a symbolic link with several names
+}
+
+func (f *File) extra() extras {
+	if f.rare == nil {
+		return extras{}
+	}
+	return *f.rare
 }
 
 // fileOf keeps what checks look at.
@@ -49,9 +60,13 @@ func fileOf(e *pb.FileEntry) File {
 	f := File{Path: e.GetPath(), Logical: e.GetLogicalBytes(), Allocated: e.GetAllocatedBytes(), Completed: e.GetCompletedBytes(),
 		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
 		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
-		LinkGroup: e.GetLinkGroup(), LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
+		LinkGroup: e.GetLinkGroup()}
+	x := extras{LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
-		f.HardLinked, f.Links = f.Links > 1, 0
+		x.HardLinked, f.Links = f.Links > 1, 0
+	}
+	if x != (extras{}) {
+		f.rare = new(x)
 	}
 	if sum, err := hex.DecodeString(e.GetSha256()); err == nil {
 		copy(f.SHA256[:], sum)
@@ -99,11 +114,11 @@ func (f *File) outsideNames(counted map[uint32]uint32) uint32 {
 func (f *File) describe() string {
 	switch f.Kind {
 	case kindSymlink:
-		return "a symbolic link to " + quote(f.LinkText)
+		return "a symbolic link to " + quote(f.extra().LinkText)
 	case kindDirectory:
 		return "a directory"
 	case kindUncarried:
-		return "something that cannot be compared (" + f.Note + ")"
+		return "something that cannot be compared (" + f.extra().Note + ")"
 	}
 	return fmt.Sprintf("%d bytes of %s", max(f.Disk, f.Logical), dateText(f.Mtime))
 }
@@ -173,12 +188,4 @@ func (t *Tree) directories(yield func(*File) bool) {
 			return
 		}
 	}
-}
-
-func (t *Tree) byPath() map[string]*File {
-	at := make(map[string]*File, len(t.Files)+len(t.Others))
-	for f := range t.entries {
-		at[f.Path] = f
-	}
-	return at
 }

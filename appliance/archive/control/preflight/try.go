@@ -32,7 +32,9 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	case <-ctx.Done():
 		return Preview{}, fault.Wrap(fault.Canceled, context.Cause(ctx), "the preview was ended")
 	}
-	f, detail, err := (&collector{Preflight: p, patient: true}).collect(ctx, o)
+	collector := &collector{Preflight: p, patient: true}
+	defer collector.close()
+	f, detail, err := collector.collect(ctx, o)
 	if err != nil {
 		return Preview{}, err
 	}

@@ -1,0 +1,105 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/fault"
+)
+
+// tree fetches a content tree afresh.
+func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
+	if t, d, err := p.unchangedTree(ctx, peer, resourceID); t != nil || d != nil || err != nil {
+		return t, d, err
+	}
+	_, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}})
+	if d != nil || err != nil {
+		return nil, d, err
+	}
+	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
+	for tries := 0; tries < askTimes && fault.Is(err, fault.Stale); tries++ { // what has replaced it is newer still
+		t, err = p.storedTree(ctx, peer.Ref.ID, resourceID)
+	}
+	if fault.Is(err, fault.Stale) {
+		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "try again", fmt.Sprintf("the content tree of daemon %s was fetched again meanwhile",
+			peer.Name)), nil
+	}
+	return t, nil, err
+}
+
+// smallTree is the most entries that are cheaper to fetch than to ask about.
+const smallTree = 500
+
+// unchangedTree is the stored tree of a large folder if its daemon says that the entries are the same; nil otherwise.
+func (p *collector) unchangedTree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
+	stored, err := p.o.Inventory.Tree(ctx, peer.Ref.ID, resourceID)
+	if err != nil || stored.Files <= smallTree || stored.Header.GetEntriesSha256() == "" {
+		return nil, nil, nil
+	}
+	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{resourceID}, PageSize: 1})
+	if d != nil || err != nil {
+		return nil, d, err
+	}
+	var header *pb.ContentTree
+	if err := p.o.Inventory.Staged(ctx, res.RequestNo, func(c *pb.InventoryChunk) error {
+		header = cmp.Or(header, c.GetContentTree().GetHeader())
+		return nil
+	}); err != nil || header.GetEntriesSha256() != stored.Header.GetEntriesSha256() {
+		return nil, nil, err
+	}
+	t, err := p.storedTree(ctx, peer.Ref.ID, resourceID)
+	if err != nil || t.Header.GetEntriesSha256() != header.GetEntriesSha256() { // it was fetched again meanwhile
+		return nil, nil, nil
+	}
+	t.Header, t.Revision = header, header.GetContentRevision()
+	return t, nil, nil
+}
+
+// storedTree reads the tree that a daemon told last.
+func (p *collector) storedTree(ctx context.Context, daemon uuid.UUID, resourceID string) (*Tree, error) {
+	stored, err := p.o.Inventory.Tree(ctx, daemon, resourceID)
+	if err == nil && stored.Files >= inventory.LargeTree {
+		err = p.makeRoom(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t := &Tree{Header: stored.Header, Revision: stored.ContentRevision, Files: make([]File, 0, stored.Files)}
+	err = p.o.Inventory.EachFile(ctx, stored, func(e *pb.FileEntry) error {
+		if same := p.first.get(e.GetPath()); same != nil {
+			e.Path = same.Path
+		}
+		t.add(e)
+		return nil
+	})
+	if err == nil && p.first == nil && stored.Files >= inventory.LargeTree {
+		p.first = t.byPath()
+	}
+	return t, err
+}
+
+// makeRoom waits for the turn to load large trees. A preview gives up its slot meanwhile, which the one that has the turn may need.
+func (p *collector) makeRoom(ctx context.Context) (err error) {
+	if p.releaseLarge != nil {
+		return nil
+	}
+	if p.patient {
+		<-p.slots
+		defer func() { p.slots <- struct{}{} }()
+	}
+	p.releaseLarge, err = p.o.Inventory.AwaitLarge(ctx)
+	return err
+}
+
+// close must be called once the trees are no longer needed.
+func (p *collector) close() {
+	p.first = nil
+	if p.releaseLarge != nil {
+		p.releaseLarge()
+	}
+}
