@@ -119,7 +119,8 @@ func newBatchesShowCommand(opts *cli.Options) *cobra.Command {
 
 func newBatchesItemsCommand(opts *cli.Options) *cobra.Command {
 	var f cli.Filters
-	cmd := batchCommand(opts, "items BATCH", "List the items of a batch in order, with the status of each", " --state queued",
+	var cmd *cobra.Command
+	cmd = batchCommand(opts, "items BATCH", "List the items of a batch in order, with the status of each", " --state queued",
 		func(ctx context.Context, c *cli.Client, b cli.Record[shape.Batch], _ []string) error {
 			return cli.RunList(opts, cli.Listing[shape.BatchItem]{
 				Filters: &f,
@@ -132,7 +133,7 @@ func newBatchesItemsCommand(opts *cli.Options) *cobra.Command {
 					return []string{cli.Itoa(it.Number), truncate.FitRunes(it.Name, 60), it.Operation, sizeText(it.Bytes), it.State,
 						cli.Dash(cli.Text(it.JobID)), cli.Dash(cli.Text(it.Why))}
 				},
-			})(nil, nil)
+			})(cmd, nil)
 		})
 	var states []string
 	for _, s := range batch.ItemStates {
