@@ -135,7 +135,8 @@ func editAtRandom(r *rand.Rand, dir string) error {
 		at := unix.NsecToTimespec(t.UnixNano())
 		return unix.UtimesNanoAt(unix.AT_FDCWD, name, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
 	}
-	data, when := []byte(pick("", "one", "two")), time.Unix(r.Int64N(3)*5e8, 0)
+	// The contents differ in size, because other bytes under the same size and mtime are refused as bit rot.
+	data, when := []byte(pick("", "one", "three")), time.Unix(r.Int64N(3)*5e8, 0)
 	write := func(name string, data []byte, t time.Time) error {
 		return cmp.Or(os.WriteFile(name, data, 0o644), date(name, t))
 	}
