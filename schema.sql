@@ -1329,6 +1329,8 @@ CREATE TABLE inventory_staging (
   PRIMARY KEY (request_no, query_no, chunk_index)
 ) STRICT;
 
+CREATE INDEX inventory_staging_by_index ON inventory_staging (request_no, last_index) WHERE last_index >= 0 AND entries > 0;
+
 -- The last complete view of each daemon.
 CREATE TABLE daemon_views (
   daemon_no    INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// IsFolderID reports the resource ID of content without a torrent.
+func IsFolderID(id string) bool { return strings.HasPrefix(id, "tree:") }
+
 // AsOf is the ID under which a daemon with CapVersions serves a folder as it was at a time. No inventory lists it.
 func AsOf(resourceID string, at time.Time) string {
 	return resourceID + "@" + strconv.FormatInt(at.UnixMicro(), 10)
@@ -16,7 +19,7 @@ func AsOf(resourceID string, at time.Time) string {
 func ParseAsOf(id string) (resourceID string, at time.Time) {
 	resourceID, micros, _ := strings.Cut(id, "@")
 	n, err := strconv.ParseInt(micros, 10, 64)
-	if err != nil || !strings.HasPrefix(id, "tree:") {
+	if err != nil || !IsFolderID(id) {
 		return id, time.Time{}
 	}
 	return resourceID, time.UnixMicro(n).UTC()

@@ -38,9 +38,25 @@ type stream struct {
 	traces       []*pb.Trace  // likewise
 }
 
+// entryBound is at least the jsonSize of a file. JSON can make six bytes of one.
+func entryBound(e *pb.FileEntry) int {
+	const names, numbers = 450, 350
+	texts := len(e.GetPath()) + len(e.GetSymlinkTarget()) + len(e.GetLinkText()) + len(e.GetNote())
+	digests := len(e.GetSha256()) + len(e.GetPiecesRoot()) + len(e.GetContentRevision())
+	return names + numbers + 6*texts + digests
+}
+
+// sizeOf spares encoding a file twice if a whole chunk of such files would fit.
+func (t *stream) sizeOf(entry proto.Message) (int, error) {
+	if e, ok := entry.(*pb.FileEntry); ok && entryBound(e)*int(t.s.limits.GetMaxChunkEntries()) <= room(t.s.limits) {
+		return entryBound(e), nil
+	}
+	return jsonSize(entry)
+}
+
 // add puts an entry into the stream, and sends the chunk before it when that is full.
 func (t *stream) add(ctx context.Context, entry proto.Message) error {
-	n, err := jsonSize(entry)
+	n, err := t.sizeOf(entry)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 )
@@ -15,6 +16,11 @@ func (t *stream) find(ctx context.Context, at place) (*backend.Listing, error) {
 	wanted, narrow := wantedBy(q)
 	if !ok || !narrow || at.revision != 0 || q.GetExpectedRevision() != 0 {
 		return nil, nil
+	}
+	if q.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE && archive.IsFolderID(wanted.IDs[0]) {
+		var err error // its tree is a look at all of its files
+		t.revision, err = d.inventoryRevision(ctx)
+		return &backend.Listing{}, err
 	}
 	find := func(ctx context.Context) (*backend.Listing, error) { return finder.FindResources(ctx, wanted) }
 	var list *backend.Listing

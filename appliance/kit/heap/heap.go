@@ -11,7 +11,7 @@ import (
 )
 
 // budget leaves room within 512 MiB for the program's code and for SQLite, which Go does not count.
-const budget = 384 << 20
+const budget = 336 << 20
 
 var state struct {
 	sync.Mutex

@@ -230,8 +230,8 @@ func selectStaged(tx store.Reader, requestNo int64, n, limit int) ([][]byte, err
 // of at least from, in order.
 // Chunks without files are not among those of a tree that is read.
 func treeChunks(tx store.Reader, requestNo, from int64, limit int) ([][]byte, error) {
-	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? AND last_index >= ? AND entries > 0
-		ORDER BY query_no, chunk_index LIMIT `+command.NumberParam, requestNo, from, limit)
+	return store.Column[[]byte](tx, `SELECT chunk FROM inventory_staging WHERE request_no = ? AND last_index >= ? AND last_index >= 0 AND entries > 0
+		ORDER BY last_index LIMIT `+command.NumberParam, requestNo, from, limit)
 }
 
 func selectDaemon(tx store.Reader, id uuid.UUID) (Daemon, bool, error) {

@@ -14,6 +14,12 @@ import (
 
 // tree fetches a content tree afresh.
 func (p *collector) tree(ctx context.Context, peer *Peer, resourceID string) (*Tree, *pb.ErrorDetail, error) {
+	// A comparison that has the turn may be fetching this very tree.
+	if listed, err := p.o.Inventory.Resource(ctx, peer.Ref.ID, resourceID); err == nil && listed.Summary.GetFileCount() >= inventory.LargeTree {
+		if err := p.makeRoom(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
 	if t, d, err := p.unchangedTree(ctx, peer, resourceID); t != nil || d != nil || err != nil {
 		return t, d, err
 	}

@@ -148,6 +148,9 @@ func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read m
 
 // follow makes the reading one of a tree, and gives do each of its files. whole: it covers all of them.
 func (m *merge) follow(tree *backend.Tree, read map[string]beneath.Stat, proven bool, do func(readFile) error) (whole bool, err error) {
+	if m.version == 0 { // growing would hold a large list twice
+		m.edits.put = make([]readFile, 0, tree.Files.Len())
+	}
 	whole = true
 	for i, e := range regularFilesByPath(tree) {
 		if tree.IsFolder() && isLitter(e.GetPath()) {
