@@ -216,7 +216,7 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 	}
 	return o.Print(cli.Doc("restore", r), func() error {
 		o.Out.Text("nothing to restore: %s has all that the policy keeps", cli.OneLine(r.V.To.Name))
-		o.Out.Say("for an earlier state of a folder, use `signalbox versions restore`; for another machine, pass --to")
+		o.Out.Say("for an earlier state of a folder, use `signalbox versions restore PATH`; for another machine, pass --to")
 		return nil
 	})
 }

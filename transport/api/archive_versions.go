@@ -30,7 +30,8 @@ func versionRoutes() []route {
 				"preview is started as a job."},
 		route{at: "POST /archive/policies/{id}/restore", id: "planSourceRestore",
 			op: withBody[shape.SourceRestoreRequest, shape.SourceRestore]((*API).planSourceRestore), bodyOptional: true,
-			about: "Find a copy of everything that a policy's source has lost, and create the routes back. Nothing is queued."},
+			about: "Find a copy of everything that a policy's source has lost, and create the routes back. Nothing is queued. " +
+				"409 if the daemon to restore to cannot list its content."},
 	)
 }
 

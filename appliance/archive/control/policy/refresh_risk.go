@@ -95,6 +95,13 @@ func diskChange(was, now *preflight.Disks) string {
 	if now.RootMark != was.RootMark || was.RootFingerprint != "" && now.RootFingerprint != was.RootFingerprint {
 		return "the source's root was accepted anew, so it may be another disk"
 	}
+	return lostMount(was, now)
+}
+
+func lostMount(was, now *preflight.Disks) string {
+	if was == nil || now == nil {
+		return ""
+	}
 	for _, mount := range was.Mounts {
 		if !slices.Contains(now.Mounts, mount) {
 			return fmt.Sprintf("%q is no longer mounted at the source", mount)
@@ -177,9 +184,9 @@ func changeSinceMirrored(tx store.Reader, history []pastTransfer, p *preflight.P
 		if err != nil {
 			return "", err
 		}
-		var why string
-		if !p.Baseline.KnownDisks {
-			why = diskChange(earlier.Baseline.Disks, p.Baseline.Disks)
+		why := diskChange(earlier.Baseline.Disks, p.Baseline.Disks)
+		if p.Baseline.KnownRoot {
+			why = lostMount(earlier.Baseline.Disks, p.Baseline.Disks)
 		}
 		if why != "" || past.mirrored || !earlier.Draft.GetBaseline().GetBackendHasResource() {
 			return why, nil

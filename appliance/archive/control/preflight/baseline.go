@@ -10,8 +10,8 @@ type Baseline struct {
 	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
 	CopyFiles int64  `json:"copy_files,omitempty"`
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
-	// KnownDisks: the source has had the same files as the copy on these disks, as after it was restored onto them.
-	KnownDisks bool `json:"known_disks,omitempty"`
+	// KnownRoot: the source has had the same files as the copy on this root, as after it was restored onto a new disk.
+	KnownRoot bool `json:"known_root,omitempty"`
 	// Truncated lists the first files that are shorter at the source than in the copy, but have the same mtime.
 	Truncated []string `json:"truncated,omitempty"`
 	// Conflicts are the files of unknown origin that a policy's refresh replaces.
@@ -40,7 +40,7 @@ func baselineOf(f *Facts) (b Baseline) {
 	if f.compared == nil {
 		return b
 	}
-	b.KnownDisks = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
+	b.KnownRoot = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
 	for i := range f.compared.tree.Files {
 		// Other people's files would make the same loss look smaller.
