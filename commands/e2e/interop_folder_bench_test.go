@@ -27,7 +27,8 @@ func BenchmarkFolderBesideRsync(b *testing.B) {
 	}{{"2000-small", 2000, 4 << 10}, {"20000-small", 20_000, 4 << 10}, {"2GiB", 8, 256 << 20}, {"200000-small", 200_000, 100}} {
 		b.Run(c.name, func(b *testing.B) {
 			f := newFolderBench(b, binary)
-			f.fill(c.files, c.size)
+			f.fill(0, c.files, c.size)
+			f.change("first")
 			baseline := f.rsync() + f.sums(f.from.path("content", "photos")) + f.sums(f.mirror)
 			first, _ := f.measure(func() { f.run("policies", "enable", "keep", "--yes") })
 			b.ReportMetric(first, "first-s")
@@ -39,6 +40,26 @@ func BenchmarkFolderBesideRsync(b *testing.B) {
 			b.ReportMetric(changed, "change-s")
 			b.ReportMetric(changed/f.rsync(), "change/rsync")
 			b.ReportMetric(read/(1<<20), "change-MiB-read")
+			b.ReportMetric(f.peak(), "peak-MiB")
+		})
+	}
+}
+
+// BenchmarkMemoryOfALargeFolder is the resident memory of the largest process while a policy adopts a copy that rsync has made, and
+// then brings the last 50,000 files. It runs once.
+func BenchmarkMemoryOfALargeFolder(b *testing.B) {
+	binary := buildBinary(b)
+	for _, files := range []int{250_000, 1_000_000} {
+		b.Run(fmt.Sprint(files), func(b *testing.B) {
+			f := newFolderBench(b, binary)
+			seeded := files - 50_000
+			f.fill(0, seeded, 100)
+			f.must(exec.Command("rsync", "-a", f.from.path("content", "photos"), f.to.path("content", "")).Run())
+			f.run("policies", "enable", "keep", "--yes")
+			f.await(f.policyMet)
+			b.ReportMetric(f.peak(), "adoption-MiB")
+			growth, _ := f.measure(func() { f.fill(seeded, files, 100) })
+			b.ReportMetric(growth, "growth-s")
 			b.ReportMetric(f.peak(), "peak-MiB")
 		})
 	}
@@ -72,8 +93,8 @@ func freeLoopbackPort(b *testing.B) string {
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
-func (f *folderBench) fill(files, size int) {
-	for i := range files {
+func (f *folderBench) fill(from, to, size int) {
+	for i := from; i < to; i++ {
 		name := f.from.path("content", fmt.Sprintf("photos/%03d/%06d.jpg", i/200, i))
 		f.must(os.MkdirAll(filepath.Dir(name), 0o755))
 		out, err := os.Create(name)
@@ -82,7 +103,6 @@ func (f *folderBench) fill(files, size int) {
 		f.must(err)
 		f.must(out.Close())
 	}
-	f.change("first")
 }
 
 func (f *folderBench) change(text string) {
@@ -94,11 +114,10 @@ func (f *folderBench) measure(cause func()) (seconds, read float64) {
 	before, readBefore, jobs := f.cpu(), f.procSum("io", "rchar:"), len(f.jobs())
 	cause()
 	f.run("inventory", "resources", "nas", "--refresh")
-	for deadline := time.Now().Add(30 * time.Minute); !f.met(jobs); <-time.After(time.Second) {
-		if time.Now().After(deadline) {
-			f.b.Fatalf("%s", f.run("policies", "show", "keep"))
-		}
-	}
+	f.await(func() bool {
+		now := f.jobs()
+		return len(now) > jobs && now[0].State == "completed" && f.policyMet()
+	})
 	<-time.After(3 * time.Second) // the daemons remove the job's own files
 	for who, ms := range f.cpu() {
 		f.b.Logf("%s: %.2f s", who, (ms-before[who])/1000)
@@ -107,11 +126,15 @@ func (f *folderBench) measure(cause func()) (seconds, read float64) {
 	return seconds, f.procSum("io", "rchar:") - readBefore
 }
 
-func (f *folderBench) met(jobsBefore int) bool {
-	jobs := f.jobs()
-	if len(jobs) == jobsBefore || jobs[0].State != "completed" {
-		return false
+func (f *folderBench) await(done func() bool) {
+	for deadline := time.Now().Add(2 * time.Hour); !done(); <-time.After(time.Second) {
+		if time.Now().After(deadline) {
+			f.b.Fatalf("%s", f.run("policies", "show", "keep"))
+		}
 	}
+}
+
+func (f *folderBench) policyMet() bool {
 	var shown struct {
 		Plan struct{ Counts map[string]int }
 	}
