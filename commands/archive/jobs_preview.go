@@ -221,6 +221,9 @@ func showPreview(o *cli.Options, r *jobRequest, v *shape.Preview) error {
 	facts := [][2]string{{"preview", v.ID}, {"operation", archiveLabel(o, r.operation(v))}, {"resource", r.resource.Name}, {"daemons", way}}
 	if r.restore != nil {
 		facts = append(facts, [2]string{"into", restoredInto(r.restore)})
+		if v.State == "passed" && v.Summary.Transfer == 0 {
+			facts = append(facts, [2]string{"note", "these files have the same bytes already; `signalbox versions list PATH` shows earlier ones for --as-of"})
+		}
 	}
 	return previewFacts(o, facts, v)
 }

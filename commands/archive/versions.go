@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -95,7 +96,7 @@ func newVersionsRestoreCommand(opts *cli.Options) *cobra.Command {
 		Use:   "restore PATH",
 		Short: "Restore a folder, or a file or directory in it, as its copy had it at a time",
 		Long: `Restore a folder, or a file or directory in it, as its copy had it at a time. PATH begins with the name of the folder. Without
---as-of you get the latest version, also of a deleted file. The route back is created if there is none.
+--as-of you get what the copy has now, or the last version of a deleted file. The route back is created if there is none.
 
 In place, the files that are replaced move to the trash of that daemon, and jobs restore brings them back. Newer files stay, unless
 you pass --delete. With --beside, the files go into a new directory named restored-TIME.` + confirmLong,
@@ -128,7 +129,7 @@ you pass --delete. With --beside, the files go into a new directory named restor
 	f.StringVar(&asOf, "as-of", "", "a date, which means its end; a local or ISO 8601 time; or a duration back from now, such as 3d")
 	f.BoolVar(&body.Beside, "beside", false, "restore into a new directory beside the folder")
 	f.BoolVar(&body.Delete, "delete", false, "also move the files that did not exist at that time to the trash")
-	f.StringVar(&from, "from", "", "the daemon with the copy (default: one that is online)")
+	f.StringVar(&from, "from", "", "the daemon with the copy (default: the one that was updated last by that time)")
 	f.StringVar(&to, "to", "", "the daemon to restore to (default: the source of the copy)")
 	f.StringVar(&body.Root, "root", "", "content root there (default: that of the folder, or the only one)")
 	f.BoolVar(&dryRun, "dry-run", false, "stop after the preview")
@@ -197,19 +198,28 @@ evicted, or deleted at the source on purpose, is left out; versions restore brin
 }
 
 func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, r cli.Record[shape.SourceRestore], root string) error {
+	var failures []string
 	for _, s := range r.V.Batches {
-		body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(r.V.To.DaemonID), LeaveOut: true,
-			Policies: &shape.JobPolicies{StageMethods: []shape.MaterializeMethod{"copy_sparse"}}}
+		body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(r.V.To.DaemonID), LeaveOut: true}
+		if s.MayLink {
+			body.Policies = &shape.JobPolicies{StageMethods: []shape.MaterializeMethod{"copy_sparse"}}
+		}
 		body.Select.Names = bind.Set(&s.Resources)
 		if root != "" {
 			body.Destination = &shape.BatchDestination{Root: root}
 		}
-		if err := runBatch(ctx, o, c, run, nil, "/batches", body); err != nil {
+		err := runBatch(ctx, o, c, run, nil, "/batches", body)
+		if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Code == cli.ExitFailed && ctx.Err() == nil { // the other copies can still come
+			failures = append(failures, "from "+s.From.Name+": "+exit.Msg)
+		} else if err != nil {
 			return err
 		}
 	}
 	if len(r.V.Unavailable) > 0 {
-		return cli.Exitf(cli.ExitFailed, "not restored, because no daemon that is online has an intact copy: %s", cli.OneLine(strings.Join(r.V.Unavailable, ", ")))
+		failures = append(failures, "no daemon that is online has an intact copy of "+strings.Join(r.V.Unavailable, ", "))
+	}
+	if len(failures) > 0 {
+		return cli.Exitf(cli.ExitFailed, "not everything is restored: %s", cli.OneLine(strings.Join(failures, "; ")))
 	}
 	if len(r.V.Batches) > 0 {
 		return nil

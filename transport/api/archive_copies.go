@@ -123,7 +123,7 @@ func (a *API) previewMend(c *call, in shape.RepairRequest) (out shape.MendPrevie
 		machine := func(x *copies.Copy) *batch.Machine {
 			return &batch.Machine{No: x.DaemonNo, ID: x.DaemonID, Name: x.Daemon}
 		}
-		if over, err = a.awaitRoute(c, machine(m.Good), machine(m.Rotten)); err != nil {
+		if over, _, err = a.awaitRoute(c, machine(m.Good), machine(m.Rotten)); err != nil {
 			return out, err
 		}
 	}

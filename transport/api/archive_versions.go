@@ -15,7 +15,6 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
-	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/shape"
 )
@@ -70,20 +69,24 @@ func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.Restor
 	if in.Beside && in.Delete {
 		return out, fault.Field("delete", "is for a restore in place")
 	}
-	from, there, err := a.restoreEnds(c, in)
+	fit, there, err := a.restoreEnds(c, in)
 	if err != nil {
 		return out, err
 	}
-	to, err := a.restoreTarget(c, in, from)
+	to, err := a.restoreTarget(c, in, fit[0])
 	if err != nil {
 		return out, err
 	}
-	at, err := a.restoreTime(c, in, from)
+	at, err := a.restoreTime(in)
+	if err != nil {
+		return out, err
+	}
+	from, at, err := a.Archive.Copies.Nearest(c.Context(), fit, at)
 	if err != nil {
 		return out, err
 	}
 	source := &batch.Machine{No: from.Daemon.No, ID: from.Daemon.ID, Name: from.Daemon.Name, Online: from.Daemon.Online}
-	over, err := a.awaitRoute(c, source, to)
+	over, links, err := a.awaitRoute(c, source, to)
 	if err != nil {
 		return out, err
 	}
@@ -94,11 +97,12 @@ func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.Restor
 	if in.Beside {
 		d.RelativeDir = path.Join(d.RelativeDir, archive.RestoredDir(at))
 	}
-	// It copies, since a link would let a later edit change the kept version.
 	req := job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: source.ID, Target: to.ID, Route: over, Destination: d,
 		ResourceID: archive.AsOf(from.ResourceID(), at), Refresh: !in.Beside, KeepOthers: !in.Delete, LeaveOut: true,
-		Policies: &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}},
-		Origin:   job.Origin{Reason: archive.Clip("it restores "+from.Path, 400) + " as of " + at.UTC().Format(time.RFC3339)}}
+		Origin: job.Origin{Reason: archive.Clip("it restores "+from.Path, 400) + " as of " + at.UTC().Format(time.RFC3339)}}
+	if links { // a later edit would change the kept version
+		req.Policies = &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}}
+	}
 	id, err := a.Archive.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), req, patternsFor(from.Path), by(c).Principal)
 	if err != nil {
 		return out, err
@@ -108,12 +112,12 @@ func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.Restor
 		Into: d.RelativeDir}, err
 }
 
-// restoreEnds finds the copy to restore from, and all folders of that path.
-func (a *API) restoreEnds(c *call, in shape.RestoreRequest) (from *copies.Keeper, all []*copies.Keeper, err error) {
+// restoreEnds finds the copies to restore from, the best first, and all folders of that path.
+func (a *API) restoreEnds(c *call, in shape.RestoreRequest) (fit, all []*copies.Keeper, err error) {
 	if all, err = a.Archive.Copies.Keepers(c.Context(), in.Path, uuid.Nil); err != nil {
 		return nil, nil, err
 	}
-	fit := slices.DeleteFunc(slices.Clone(all), func(k *copies.Keeper) bool {
+	fit = slices.DeleteFunc(slices.Clone(all), func(k *copies.Keeper) bool {
 		return k.Daemon.ID == in.To.ID() || in.From != "" && k.Daemon.ID != in.From.ID()
 	})
 	switch {
@@ -126,7 +130,7 @@ func (a *API) restoreEnds(c *call, in shape.RestoreRequest) (from *copies.Keeper
 	case !fit[0].KeepsVersions:
 		return nil, nil, fault.New(fault.Conflict, "daemon %s is too old to restore versions; upgrade it", fit[0].Daemon.Name)
 	}
-	return fit[0], all, nil
+	return fit, all, nil
 }
 
 func (a *API) restoreTarget(c *call, in shape.RestoreRequest, from *copies.Keeper) (*batch.Machine, error) {
@@ -141,9 +145,10 @@ func (a *API) restoreTarget(c *call, in shape.RestoreRequest, from *copies.Keepe
 	return &batch.Machine{No: d.No, ID: d.ID, Name: d.Name, Online: d.Online}, err
 }
 
-func (a *API) restoreTime(c *call, in shape.RestoreRequest, from *copies.Keeper) (time.Time, error) {
+// restoreTime is zero for the latest version.
+func (a *API) restoreTime(in shape.RestoreRequest) (time.Time, error) {
 	if in.AsOf == "" {
-		return a.Archive.Copies.LastSeen(c.Context(), from)
+		return time.Time{}, nil
 	}
 	if now := a.opts.Clock.Now(); in.AsOf.Time().After(now) { // such as the end of today
 		return now, nil
@@ -165,13 +170,14 @@ func patternsFor(treePath string) []string {
 	return []string{wildcards.Replace(treePath) + "/**"}
 }
 
-// awaitRoute is ensureRoute with a wait for the probe. If the route does not work, the preview says why.
-func (a *API) awaitRoute(c *call, source, target *batch.Machine) (uuid.UUID, error) {
-	id, _, err := a.ensureRoute(c, source, target)
-	if err == nil {
-		_, err = a.routeDetail(c, id.String(), probePatience)
+// awaitRoute is ensureRoute with a wait for the probe. If the route does not work, the preview says why. links: the
+// files could arrive as hard links. Otherwise they are linked into the outbox, which a full disk allows too.
+func (a *API) awaitRoute(c *call, source, target *batch.Machine) (id uuid.UUID, links bool, err error) {
+	if id, _, err = a.ensureRoute(c, source, target); err != nil {
+		return id, false, err
 	}
-	return id, err
+	detail, err := a.routeDetail(c, id.String(), probePatience)
+	return id, detail.Way == nil || *detail.Way == enumText(pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY), err
 }
 
 func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out shape.SourceRestore, err error) {
@@ -179,12 +185,13 @@ func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out sha
 	if err != nil {
 		return out, err
 	}
+	out = shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Batches: []shape.Shipment{}}
 	for _, s := range r.From {
-		if _, err := a.awaitRoute(c, s.Daemon, r.Target); err != nil {
+		_, links, err := a.awaitRoute(c, s.Daemon, r.Target)
+		if err != nil {
 			return out, err
 		}
+		out.Batches = append(out.Batches, shape.Shipment{From: *showMachine(s.Daemon), Resources: s.Resources, MayLink: links})
 	}
-	return shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Batches: each(r.From, func(s *policy.Shipment) shape.Shipment {
-		return shape.Shipment{From: *showMachine(s.Daemon), Resources: s.Resources}
-	})}, nil
+	return out, nil
 }

@@ -65,4 +65,5 @@ type SourceRestore struct {
 type Shipment struct {
 	From      JobPeer  `json:"from"`
 	Resources []string `json:"resources"`
+	MayLink   bool     `json:"may_link" doc:"The route could deliver hard links, so the batch should stage by copy_sparse"`
 }

@@ -33,6 +33,7 @@ type Keeper struct {
 
 	parent   *Machine // that it is a copy of
 	ofPolicy bool     // a policy keeps it up to date; after a restore, its source is a copy of it too
+	rank     int      // lower is better
 	byName   bool     // the path fits only without the folder's directory
 }
 
@@ -82,12 +83,12 @@ func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (
 	if err == nil && len(list) == 0 {
 		err = fault.New(fault.NotFound, "%q is in no listed folder; begin with the folder's name, as in photos/2026/a.jpg", archive.Clip(typed, 200)).At("path")
 	}
-	rank := func(k *Keeper) int {
+	for _, k := range list {
 		ready := k.ofPolicy && k.Daemon.Online && !k.Daemon.Away.Disk
-		return slices.Index([]bool{ready && direct[k], ready, k.ofPolicy, k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
+		k.rank = slices.Index([]bool{ready && direct[k], ready, k.ofPolicy, k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
 	}
 	slices.SortFunc(list, func(a, b *Keeper) int {
-		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Daemon.Name, b.Daemon.Name), cmp.Compare(FolderPath(a.Summary), FolderPath(b.Summary)))
+		return cmp.Or(a.rank-b.rank, cmp.Compare(a.Daemon.Name, b.Daemon.Name), cmp.Compare(FolderPath(a.Summary), FolderPath(b.Summary)))
 	})
 	return list, err
 }
@@ -150,34 +151,6 @@ func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery
 		err = fault.New(fault.Unavailable, "daemon %s: %s", k.Daemon.Name, refused.Detail.GetMessage())
 	}
 	return result, err
-}
-
-// LastSeen is the latest time at which a keeper had files at its path: now, or just before the last of them was deleted.
-func (s *Service) LastSeen(ctx context.Context, k *Keeper) (time.Time, error) {
-	now := s.o.Clock.Now()
-	if !strings.Contains(k.Path, "/") {
-		return now, nil
-	}
-	versions, err := s.Versions(ctx, k)
-	if err != nil || !slices.ContainsFunc(versions, (*pb.FileVersion).GetDeleted) {
-		return now, err
-	}
-	if _, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE}); err != nil {
-		return now, err
-	}
-	tree, err := s.o.Inventory.Tree(ctx, k.Daemon.ID, k.ResourceID())
-	if err != nil {
-		return now, err
-	}
-	there := false
-	if err := s.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
-		there = there || inventory.IsFile(e) && strings.HasPrefix(e.GetPath()+"/", k.Path+"/")
-		return nil
-	}); err != nil || there {
-		return now, err
-	}
-	last := slices.MaxFunc(versions, func(a, b *pb.FileVersion) int { return a.GetRetiredAt().AsTime().Compare(b.GetRetiredAt().AsTime()) })
-	return Before(last.GetRetiredAt().AsTime()), nil
 }
 
 // Before is the last time as of which a folder has the version that was retired at a time.

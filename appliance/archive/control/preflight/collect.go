@@ -273,6 +273,10 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 		named = f.Parent.GetRequested()
 	}
 	f.Requested, d = choose(f.SourceTree, named, patterns, f.WithTree)
+	if f.AsOf && d.GetDetails()["pattern"] != "" {
+		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "use the name that it had then, or another time",
+			fmt.Sprintf("the copy at daemon %s had no such path at that time", f.Source.Name))
+	}
 	if d == nil && f.Requested.Count() > uint64(len(f.SourceTree.Files)) {
 		// Some index names no file. Said now: what follows looks at every index, and there may be billions.
 		d = run(requestedCheck, f)

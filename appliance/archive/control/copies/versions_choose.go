@@ -1,0 +1,85 @@
+package copies
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/jobsql"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// Nearest picks, of the keepers that are as good as the first, the one that a job had updated last by a time. Another may have been
+// full or in a drawer. The time that it returns is the one to restore; for the zero time, the latest at which the path had files.
+func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
+	first := keepers[0]
+	keepers = slices.DeleteFunc(slices.Clone(keepers), func(k *Keeper) bool {
+		return k.rank != first.rank || !k.KeepsVersions || !k.Daemon.Online || k.Source != first.Source
+	})
+	by := at
+	if at.IsZero() {
+		by = s.o.Clock.Now()
+	}
+	updated := map[*Keeper]time.Time{}
+	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		for i := 0; err == nil && i < len(keepers); i++ {
+			updated[keepers[i]], err = selectUpdatedAt(tx, keepers[i], by)
+		}
+		return err
+	}); err != nil {
+		return nil, at, err
+	}
+	slices.SortStableFunc(keepers, func(a, b *Keeper) int { return updated[b].Compare(updated[a]) })
+	if !at.IsZero() || !strings.Contains(first.Path, "/") {
+		return keepers[0], by, nil
+	}
+	for _, k := range keepers {
+		if last, err := s.lastSeen(ctx, k); err != nil || !last.IsZero() {
+			return k, last, err
+		}
+	}
+	return nil, at, fault.New(fault.NotFound, "the copy at %s has no %q, and no version of it", first.Daemon.Name, archive.Clip(first.Path, 200)).At("path")
+}
+
+// selectUpdatedAt is when the last transfer into a keeper before a time was committed; zero if no such job is kept.
+func selectUpdatedAt(tx store.Reader, k *Keeper, by time.Time) (at time.Time, err error) {
+	_, err = store.Found(tx.QueryRow(`SELECT e.stored_at FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
+		WHERE j.`+jobsql.Transfer+` AND j.target_daemon_no = ? AND j.request -> 'mend' IS NULL AND e.stored_at <= ? AND instr(e.evidence, ?) > 0
+		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(k.ResourceID())).Scan(&at))
+	return at, err
+}
+
+// lastSeen is the latest time at which a keeper had files at its path: now, or just before the last of them was deleted. It is zero
+// if it never had any.
+func (s *Service) lastSeen(ctx context.Context, k *Keeper) (time.Time, error) {
+	now := s.o.Clock.Now()
+	if there, err := s.hasFiles(ctx, k); err != nil || there {
+		return now, err
+	}
+	versions, err := s.Versions(ctx, k)
+	if err != nil || len(versions) == 0 {
+		return time.Time{}, err
+	}
+	last := slices.MaxFunc(versions, func(a, b *pb.FileVersion) int { return a.GetRetiredAt().AsTime().Compare(b.GetRetiredAt().AsTime()) })
+	return Before(last.GetRetiredAt().AsTime()), nil
+}
+
+func (s *Service) hasFiles(ctx context.Context, k *Keeper) (there bool, err error) {
+	if _, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE}); err != nil {
+		return false, err
+	}
+	tree, err := s.o.Inventory.Tree(ctx, k.Daemon.ID, k.ResourceID())
+	if err != nil {
+		return false, err
+	}
+	err = s.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
+		there = there || inventory.IsFile(e) && strings.HasPrefix(e.GetPath()+"/", k.Path+"/")
+		return nil
+	})
+	return there, err
+}
