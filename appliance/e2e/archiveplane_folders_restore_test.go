@@ -3,9 +3,11 @@ package e2e
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/transport/api/shape"
 )
 
@@ -112,4 +114,123 @@ func TestACopyThatVanishesBeforeItsFirstListingIsMissed(t *testing.T) {
 	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
 	r.Do("POST", "/copies/"+key+"/dismiss", nil, 204, nil)
 	r.settles("photos single", r.nas, r.vault)
+}
+
+// noApproval fails if a refresh was held.
+func (r folderRig) noApproval() {
+	r.t.Helper()
+	if n := r.Count(`SELECT count(*) FROM archive_held_refreshes`); n > 0 {
+		r.t.Errorf("%d refreshes are held", n)
+	}
+}
+
+func TestSortingAnInboxAndRotatingALogLoseNothing(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 20)
+	for _, name := range []string{"a", "b", "c"} {
+		r.from.put("inbox/"+name, strings.Repeat(name, 1000))
+	}
+	r.from.put("logs/app.log", strings.Repeat("line\n", 1000))
+	r.keeps(refreshing)
+	r.plans("inbox met", "logs met", "photos met")
+	r.atOnce(func() {
+		for _, name := range []string{"a", "b", "c"} {
+			r.rename(r.from, "inbox/"+name, "photos/"+name)
+		}
+		r.from.put("inbox/next", "card")
+		r.rename(r.from, "logs/app.log", "logs/app.log.1")
+		r.from.put("logs/app.log", "fresh")
+	})
+	r.plans("inbox met", "logs met", "photos met")
+	r.shows("inbox safe", "logs safe", "photos safe")
+	r.noApproval()
+	r.quiet()
+}
+
+func TestRotInARenamedDirectoryIsHeld(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 20)
+	good := strings.Repeat("raw", 10_000)
+	r.from.put("photos/nye/a.raw", good)
+	r.keeps(refreshing)
+	r.plans("photos met")
+	r.atOnce(func() {
+		r.rename(r.from, "photos/nye", "photos/new year")
+		r.from.retag(t, "photos/new year/a.raw")
+	})
+	r.plans(`photos unmet: the refresh of the copy at to is held: "photos/new year/a.raw" has the size and modification time that "photos/nye/a.raw" had`)
+	r.has(r.to, "photos/nye/a.raw", good)
+}
+
+func TestARestoreTakesTheCopyThatWasUpdatedLast(t *testing.T) {
+	r := newFolderRig(t)
+	usb := r.holder("usb", nil)
+	usb.Options.Dialer, usb.Config.Roots[0].Disk = mounting{mounting{usb.Options.Dialer}}, "usb"
+	usb.Start()
+	r.online(usb.machine)
+	r.from.fill("photos", 20)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Refresh, rule.Copies = true, 3
+		rule.To = append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(usb.ID.String())})
+	})
+	r.plans("photos met")
+	r.to.beforeFiles(func(_ string, op beneath.Op, name string) error {
+		if op == beneath.OpMkdir && strings.Contains(name, "work") {
+			return syscall.EACCES
+		}
+		return nil
+	})
+	r.atOnce(func() {
+		r.from.put("photos/00.jpg", "edited")
+		r.from.put("photos/new.jpg", "new")
+	})
+	r.Eventually("the other copy", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_jobs WHERE request -> 'refresh' IS NOT NULL AND committed = 1 AND ended_at IS NOT NULL`) == 1
+	})
+	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
+	r.from.put("photos/00.jpg", "oops")
+	must(t, os.Remove(r.from.at("photos/new.jpg")))
+	r.restore(shape.RestoreRequest{Path: "photos/00.jpg"})
+	r.restore(shape.RestoreRequest{Path: "photos/new.jpg"})
+	r.has(r.from, "photos/00.jpg", "edited")
+	r.has(r.from, "photos/new.jpg", "new")
+	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "photos/never.jpg"}, 404, nil)
+}
+
+func TestARestoreNeedsNoSpaceAtItsCopy(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 5)
+	r.keeps(refreshing)
+	r.plans("photos met")
+	r.restore(shape.RestoreRequest{Path: "photos", Beside: true})
+	if n := r.Count(`SELECT count(*) FROM archive_previews WHERE summary ->> 'stage_method' = 'COPY_SPARSE'`); n > 0 {
+		t.Error("the files were copied into the outbox")
+	}
+	r.shows("photos safe")
+}
+
+func TestAHeldRefreshSilencesNoOtherTrouble(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 5)
+	r.from.fill("papers", 5)
+	r.keeps(refreshing)
+	r.plans("papers met", "photos met")
+	r.atOnce(func() {
+		for _, name := range []string{"00.jpg", "01.jpg", "02.jpg", "03.jpg"} {
+			r.from.put("photos/"+name, "encrypted")
+		}
+	})
+	r.plans("photos unmet: the refresh of the copy at to is held", "papers met")
+	const told = `SELECT count(*) FROM archive_policies WHERE told_at IS NOT NULL`
+	r.Eventually("the policy to be unmet", func() bool { return r.Count(`SELECT count(*) FROM archive_policies WHERE unmet > 0`) == 1 })
+	if r.Count(told) > 0 {
+		t.Fatal("the hold was reported twice")
+	}
+	must(t, syscall.Mkfifo(r.to.at("papers/new"), 0o600))
+	r.from.put("papers/new", "its name is taken")
+	r.Eventually("the message about the other folder", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(told) == 1
+	})
 }

@@ -27,7 +27,7 @@ func noteReplaced(tx *store.Tx, jobNo int64) error {
 }
 
 // noteEmptied counts a copy as gone if a refresh has kept none of its files, and left fewer files and less than half of the bytes.
-// Any other refresh makes a new version of the same folder, which is no loss.
+// Any other refresh makes a new version of the same folder, which is no loss. So does one that was meant.
 func (s *Service) noteEmptied(tx *store.Tx, j *proven, at place) error {
 	was, err := selectReplacedBy(tx, j.no)
 	if err != nil || !intact(was) {
@@ -36,6 +36,9 @@ func (s *Service) noteEmptied(tx *store.Tx, j *proven, at place) error {
 	now := j.reading(nil)
 	if !j.retiresAll(was.GetFileCount()) || now.files >= int64(was.GetFileCount()) || uint64(now.bytes) >= was.GetLogicalBytes()/2 {
 		return nil
+	}
+	if meant, err := emptiedOnPurpose(tx, j.no); err != nil || meant {
+		return err
 	}
 	if err := putEmptied(tx, at, was); err != nil {
 		return err

@@ -263,6 +263,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	case pl.p.Enabled && slices.ContainsFunc(pl.givenUp[c.Key], func(g givenUp) bool { return g.daemonNo == target.No && g.at.After(pl.p.UpdatedAt) }):
 		// It covers the content only since then. Given up before it was enabled, the copy back was in its dry run.
 		return problemf("another policy has evicted it at %s; "+term.RetryPolicy+" copies it back", target.Name)
+	case from == nil && pl.p.source(c) != nil && pl.p.source(c).Damaged > 0:
+		return rotten(pl.p.source(c).Daemon)
 	case from == nil && pl.p.source(c) == nil: // a policy creates routes only from its source
 		return problemf("no route leads from %[1]s to %[2]s (create one: `signalbox routes create %[3]s-to-%[2]s --from %[3]s --to %[2]s`)",
 			strings.Join(soundDaemons(c), " or "), target.Name, soundDaemons(c)[0])

@@ -7,8 +7,8 @@ import (
 	"signalbox/appliance/archive/control/copies"
 )
 
-// news reports whether some content is unmet for another reason than a lost or corrupt copy. Those have alerts of their own, which
-// reach the same rules. If failed items explain all the rest, it returns them.
+// news reports whether some content is unmet for another reason than a lost or corrupt copy, or a held refresh. Those have alerts
+// of their own, which reach the same rules. If failed items explain all the rest, it returns them.
 func (pl *planner) news(plan Plan) (isNews bool, failures []batch.Failure) {
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
@@ -20,7 +20,7 @@ func (pl *planner) news(plan Plan) (isNews bool, failures []batch.Failure) {
 		case a != nil:
 			failures = append(failures, batch.Failure{Operation: a.operation, SourceNo: a.sourceNo, TargetNo: a.targetNo,
 				HasJob: a.state == batch.Failed && a.jobNo != 0, At: a.endedAt})
-		case d.corrupt:
+		case d.corrupt, len(d.Held) > 0:
 		case slices.ContainsFunc(pl.absent[d.Key], func(x copies.Absence) bool { return x.Alerted || x.Checking }):
 		default:
 			return true, nil

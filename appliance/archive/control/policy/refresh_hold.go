@@ -176,10 +176,6 @@ func (s *Service) holdRefresh(tx *store.Tx, w *world, p *Policy, h *HeldRefresh,
 	if err := putRefreshHold(tx, h); err != nil || len(w.awaitingApproval(h.sourceResource)) > 0 {
 		return err
 	}
-	p.ToldAt = tx.Now() // instead of a second message that the policy is unmet
-	if err := putPolicy(tx, p); err != nil {
-		return err
-	}
 	return s.o.NotifyHeld(tx, p, folder)
 }
 

@@ -120,6 +120,16 @@ func truncation(approved, now []string) string {
 	return ""
 }
 
+// alteration is truncation for a file that was renamed and has other bytes.
+func alteration(approved, now []preflight.Alteration) string {
+	for _, a := range now {
+		if !slices.Contains(approved, a) {
+			return fmt.Sprintf("%q has the size and modification time that %q had, but other bytes, so it may be damaged", a.To, a.From)
+		}
+	}
+	return ""
+}
+
 // foreignFiles says what the copy has that is not known to have come from the source, beyond an approved preview, which may be nil.
 func foreignFiles(approved, now *preflight.Baseline) string {
 	approved = cmp.Or(approved, &preflight.Baseline{})
@@ -170,7 +180,7 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 		}
 		t.rewind(earlier.Baseline, changes)
 	}
-	return cmp.Or(truncation(nil, p.Baseline.Truncated), t.unusual(r.RefreshLimit)), nil
+	return cmp.Or(truncation(nil, p.Baseline.Truncated), alteration(nil, p.Baseline.Altered), t.unusual(r.RefreshLimit)), nil
 }
 
 // changeSinceMirrored looks for an undo or a change of disks since the copy last equalled its source. A transfer that only added
@@ -218,8 +228,8 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
 		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical <= f.Logical // a log goes on growing
 	}))
-	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), diskChange(approved.Baseline.Disks, p.Baseline.Disks), truncation(approved.Baseline.Truncated, p.Baseline.Truncated),
-		t.unusual(r.RefreshLimit))
+	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), diskChange(approved.Baseline.Disks, p.Baseline.Disks),
+		truncation(approved.Baseline.Truncated, p.Baseline.Truncated), alteration(approved.Baseline.Altered, p.Baseline.Altered), t.unusual(r.RefreshLimit))
 	if why == "" {
 		return "", nil
 	}

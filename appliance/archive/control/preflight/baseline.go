@@ -14,6 +14,8 @@ type Baseline struct {
 	KnownRoot bool `json:"known_root,omitempty"`
 	// Truncated lists the first files that are shorter at the source than in the copy, but have the same mtime.
 	Truncated []string `json:"truncated,omitempty"`
+	// Altered lists the first new files that look like a gone one under another name, but for their bytes.
+	Altered []Alteration `json:"altered,omitempty"`
 	// Conflicts are the files of unknown origin that a policy's refresh replaces.
 	Conflicts folder.Group `json:"conflicts,omitzero"`
 	// Unrelated: a policy finds other files under the folder's name, and none that the source has.
@@ -41,6 +43,7 @@ func baselineOf(f *Facts) (b Baseline) {
 		return b
 	}
 	b.KnownRoot = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
+	b.Altered = f.alterations()
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
 	for i := range f.compared.tree.Files {
 		// Other people's files would make the same loss look smaller.

@@ -21,7 +21,7 @@ type comparison struct {
 	gone    []*File          // of the copy, in a refresh
 	retired archive.IndexSet // of the copy: what is gone or changed
 
-	// By digest: the gone files that the source has under another name, and the others.
+	// By digest: the gone or replaced files that the source has under another name, and the other gone ones.
 	moved, unexplained map[[32]byte]bool
 	local              archive.IndexSet // of the source: what the target takes from its own files
 	deferred           uint64           // gone files that are left for the next job

@@ -32,6 +32,7 @@ func (c *comparison) findMoved(f *Facts) {
 		}
 	}
 	c.moved = map[[32]byte]bool{}
+	c.findMovedOver(f)
 	var local []uint32
 	for i := 0; len(c.gone) > 0 && i < len(f.SourceTree.Files); i++ {
 		s := &f.SourceTree.Files[i]
@@ -41,6 +42,21 @@ func (c *comparison) findMoved(f *Facts) {
 	}
 	if f.Target.Has(archive.CapFolders) && f.Route.fetched() {
 		c.local = archive.Indices(local...)
+	}
+}
+
+// findMovedOver notes the replaced files whose bytes the source has under another name, as after a log was rotated.
+func (c *comparison) findMovedOver(f *Facts) {
+	replaced := map[[32]byte]bool{}
+	for s := range f.requestedFiles {
+		if t := c.at.get(s.Path); t != nil && t.Kind == kindRegular && t.SHA256 != [32]byte{} && !sameContent(s, t) {
+			replaced[t.SHA256] = true
+		}
+	}
+	for s := range f.requestedFiles {
+		if replaced[s.SHA256] && s.Logical > 0 && !sameContent(s, c.at.get(s.Path)) {
+			c.moved[s.SHA256] = true
+		}
 	}
 }
 

@@ -103,7 +103,9 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 		p := PlannedFile{Index: s.Index, Path: s.Path, Kind: s.Kind, Logical: s.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT}
 		if f.Refresh && f.takes(s) {
 			p.Change = f.compared.change(f, s)
-			p.OldBytes = displacedBytes(s, f.compared.at.get(s.Path))
+			if t := f.compared.at.get(s.Path); t != nil && !f.compared.moved[t.SHA256] {
+				p.OldBytes = displacedBytes(s, t)
+			}
 		}
 		switch o, omitted := f.leftOut[s.Index]; {
 		case omitted:
