@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -44,14 +43,6 @@ func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) 
 		}
 	}
 	return nil, at, fault.New(fault.NotFound, "the copy at %s has no %q, and no version of it", first.Daemon.Name, archive.Clip(first.Path, 200)).At("path")
-}
-
-// selectUpdatedAt is when the last transfer into a keeper before a time was committed; zero if no such job is kept.
-func selectUpdatedAt(tx store.Reader, k *Keeper, by time.Time) (at time.Time, err error) {
-	_, err = store.Found(tx.QueryRow(`SELECT e.stored_at FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
-		WHERE j.`+jobsql.Transfer+` AND j.target_daemon_no = ? AND j.request -> 'mend' IS NULL AND e.stored_at <= ? AND instr(e.evidence, ?) > 0
-		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(k.ResourceID())).Scan(&at))
-	return at, err
 }
 
 // lastSeen is the latest time at which a keeper had files at its path: now, or just before the last of them was deleted. It is zero
