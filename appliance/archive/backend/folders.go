@@ -14,6 +14,8 @@ type Folders interface {
 	Pinned(resourceID string, version Version, use PinUse) *Tree
 	// SetAside leaves a file out of its folder until it has rested.
 	SetAside(resourceID, path string)
+	// TakeBack makes all files that were set aside part of their folder again.
+	TakeBack(resourceID string)
 	// Locate reports the files of folders that had one of the digests when they were last hashed. It reads no content.
 	Locate(ctx context.Context, wanted map[[sha256.Size]byte]bool, found func(Located)) error
 }

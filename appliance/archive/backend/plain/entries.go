@@ -156,6 +156,7 @@ func (b *Backend) addTree(ctx context.Context, root Root, a backend.Addition) (s
 		}
 		return "", err
 	}
+	b.takeBackProven(id, root.Dir, a.Location.Dir, a.Proven)
 	return id, b.learnProven(ctx, id, a.Proven)
 }
 

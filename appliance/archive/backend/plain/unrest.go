@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/verify"
 )
 
 const (
@@ -119,6 +121,52 @@ func (b *Backend) SetAside(id, path string) {
 	b.unrest.mu.Lock()
 	defer b.unrest.mu.Unlock()
 	b.unrest.folder(id).aside[path] = lastWrite{size: -1, at: b.o.Clock.Now()}
+}
+
+// TakeBack implements backend.Folders.
+func (b *Backend) TakeBack(id string) {
+	b.unrest.release(id, b.unrest.paths(id))
+}
+
+// takeBackProven ends the wait of the files that a job has just written and verified. On a slow disk they arrive between
+// listings, like those of any other writer.
+func (b *Backend) takeBackProven(id string, root *beneath.Root, dir string, r *verify.Result) {
+	if r == nil {
+		return
+	}
+	b.unrest.release(id, nil) // first, so that no listing sets further files aside meanwhile
+	aside := map[hashcache.Key][]string{}
+	for _, path := range b.unrest.paths(id) {
+		st, err := root.Lstat(join(dir, path))
+		if err == nil {
+			key := hashcache.KeyOf(st)
+			aside[key] = append(aside[key], path)
+		}
+	}
+	var proven []string
+	for i := range r.Files {
+		proven = append(proven, aside[hashcache.KeyOf(r.Files[i].Stat)]...)
+	}
+	b.unrest.release(id, proven)
+}
+
+// paths lists the files of a folder that are set aside.
+func (u *unrest) paths(id string) []string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return slices.Collect(maps.Keys(u.folder(id).aside))
+}
+
+// release makes files part of their folder again, and forgets its strikes.
+func (u *unrest) release(id string, paths []string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	f := u.folder(id)
+	f.strikes = 0
+	f.written = nil
+	for _, path := range paths {
+		delete(f.aside, path)
+	}
 }
 
 // asideIn returns what a walk asks about each file: whether it is still set aside. nil: none is.

@@ -31,6 +31,13 @@ func (w *Worker) pinnedCopy(job *daemon.Job, use backend.PinUse) *backend.Tree {
 	return w.pinned(job, r.GetResourceId(), backend.Version{Content: r.GetContentRevision(), Shape: r.GetShapeRevision()}, use)
 }
 
+// takeBack follows a step that has moved files into a folder, which the backend may have taken for another program's writes.
+func (w *Worker) takeBack(resource string) {
+	if folders, ok := w.o.Backend.(backend.Folders); ok {
+		folders.TakeBack(resource)
+	}
+}
+
 func omitted(f *pb.ManifestFile) bool { return f.GetAction() == pb.DeltaAction_DELTA_ACTION_OMIT }
 
 // carried are the files of a manifest that the job has not omitted.

@@ -347,6 +347,7 @@ func (w *Worker) readBack(ctx context.Context, t *daemon.Task) (*pb.RestoreEvide
 	if err != nil {
 		return nil, err
 	}
+	w.takeBack(source.GetResourceId())
 	tree, err := w.treeOf(ctx, t, source.GetResourceId())
 	if err != nil {
 		return nil, err

@@ -46,6 +46,7 @@ func (w *Worker) undoRefreshes(ctx context.Context, t *daemon.Task) (*pb.StepEvi
 		}
 		return nil, err
 	}
+	w.takeBack(t.Job.Definition.GetSource().GetResourceId())
 	p := newProvenance()
 	for _, e := range s.files.sorted() {
 		p.add(e)

@@ -1,0 +1,59 @@
+//go:build linux
+
+package plain
+
+import (
+	"fmt"
+	"testing"
+
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/verify"
+)
+
+// arriveSlowly adds files to the folder t between listings, as a job does on a slow disk, until one is set aside.
+func (d *dirs) arriveSlowly(t *testing.T) (names []string) {
+	t.Helper()
+	for n := range 2*maxStrikes + 1 {
+		names = append(names, fmt.Sprint("t/", n))
+		write(t, d.root+"/"+names[n], []byte("photo"))
+		d.read(t, "t")
+	}
+	if r := d.only(t); r.UncarriedCount != 1 {
+		t.Fatalf("no file is set aside: %v", r)
+	}
+	return names
+}
+
+func TestVerifiedFilesAreNotSetAside(t *testing.T) {
+	t.Parallel()
+	d := setup(t, nil)
+	names := d.arriveSlowly(t)
+	for n := range maxStrikes + 1 { // another program's log
+		write(t, d.root+"/t/log", make([]byte, n))
+		d.read(t, "t")
+	}
+
+	delivered := &snapshot{res: &resource{}, root: d.o.Roots[0].Dir}
+	var content verify.Content
+	for _, name := range names {
+		delivered.files = append(delivered.files, &diskFile{path: name})
+		content.Files = append(content.Files, verify.Entry{Path: name, Bytes: 5})
+	}
+	proven, err := verify.Run(t.Context(), content, opener{delivered, func(i int) int { return i }}, verify.Options{Clock: d.clock})
+	must(t, err)
+	_, err = d.AddStopped(t.Context(), backend.Addition{Name: "t", Location: backend.Location{RootID: "main"}, Proven: proven})
+	must(t, err)
+	if r := d.only(t); int(r.FileCount) != len(names) || r.UncarriedCount != 1 {
+		t.Errorf("%d files and %d set aside, want %d and the log", r.FileCount, r.UncarriedCount, len(names))
+	}
+}
+
+func TestRestoredFilesAreTakenBack(t *testing.T) {
+	t.Parallel()
+	d := setup(t, nil)
+	names := d.arriveSlowly(t)
+	d.TakeBack(treeID("main", "t"))
+	if files := d.read(t, "t").Files.Len(); files != len(names) {
+		t.Errorf("%d files, want %d", files, len(names))
+	}
+}
