@@ -1080,6 +1080,7 @@ CREATE TABLE archive_preview_files (
   kind          INTEGER NOT NULL DEFAULT 0, -- FileKind
   change        TEXT    NOT NULL DEFAULT '', -- new, changed, gone, attributes, left_out or empty
   old_bytes     INTEGER,                    -- size of the file that a refresh removes, or replaces with other content
+  sha256        BLOB,                       -- of that other content
   PRIMARY KEY (preview_no, file_index)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX archive_previews_by_job ON archive_previews (job_no) WHERE job_no IS NOT NULL;
@@ -1574,6 +1575,13 @@ CREATE TABLE archive_policies (
   updated_at  INTEGER NOT NULL,
   restored_at INTEGER                       -- of a restore of the database, until the source has listed its content since
 ) STRICT;
+
+-- The content, by name, that a policy has reported as unmet and has not met since.
+CREATE TABLE archive_policy_reported (
+  batch_no INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
+  name     TEXT    NOT NULL,
+  PRIMARY KEY (batch_no, name)
+) STRICT, WITHOUT ROWID;
 
 -- Evictions that a policy found due after a restore of the database.
 CREATE TABLE archive_held_evictions (

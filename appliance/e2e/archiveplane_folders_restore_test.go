@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -233,4 +234,38 @@ func TestAHeldRefreshSilencesNoOtherTrouble(t *testing.T) {
 		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 		return r.Count(told) == 1
 	})
+}
+
+func TestAnUnmetPolicyReportsFurtherContent(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 5)
+	r.from.fill("papers", 5)
+	r.keeps(func(*shape.PolicyRule) {})
+	r.plans("papers met", "photos met")
+	hook := newHook(t)
+	var channel struct{ ID string }
+	r.Do("POST", "/projects/default/notifications/channels",
+		map[string]any{"name": "ops", "kind": "webhook", "settings": map[string]any{"url": hook.URL}}, 201, &channel)
+	r.Do("POST", "/projects/default/notifications/rules",
+		map[string]any{"name": "trouble", "trigger": "system_trouble", "channels": []string{channel.ID}}, 201, nil)
+	reports := func() (n int) {
+		for _, message := range hook.accepted() {
+			if strings.Contains(fmt.Sprint(message), "cannot be met") {
+				n++
+			}
+		}
+		return n
+	}
+
+	r.from.put("photos/00.jpg", "an edit, which this policy may not copy")
+	r.plans("photos unmet", "papers met")
+	r.Eventually("the first report", func() bool { return reports() == 1 })
+	r.later(25 * time.Hour)
+	r.plans("photos unmet", "papers met")
+	if reports() != 1 {
+		t.Fatal("the same folder was reported again")
+	}
+	r.from.put("papers/00.jpg", "another")
+	r.plans("papers unmet", "photos unmet")
+	r.Eventually("the second report", func() bool { return reports() == 2 })
 }

@@ -32,6 +32,7 @@ func newMirrorRig(t *testing.T, copies int) mirrorRig {
 	r.between(r.from, r.to)
 	r.enable(r.keepTwo(func(rule *shape.PolicyRule) {
 		rule.Copies, rule.Refresh = copies, true
+		rule.RefreshLimitPercent = 30 // the default is lenient with so small a folder
 		rule.To = append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(third.ID.String())})
 	}))
 	r.mirrored()
@@ -220,6 +221,45 @@ func TestRefreshesAddUp(t *testing.T) {
 	r.nextWeek()
 	r.edit(14, 19, "a week later")
 	r.mirrored()
+}
+
+// weeksWithoutThird edits half of the papers in two ordinary weeks, which the third copy misses.
+func (r mirrorRig) weeksWithoutThird() (third *holder) {
+	third = r.holders[2]
+	third.Stop()
+	r.holders = r.holders[:2]
+	r.nextWeek()
+	for week := range 2 {
+		r.edit(5*week, 5*week+5, "an edit")
+		r.Eventually("the refresh", func() bool {
+			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+			return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'done'`) == 3+week
+		})
+		r.nextWeek()
+	}
+	return third
+}
+
+func TestACopyThatWasAwayCatchesUpWithoutApproval(t *testing.T) {
+	needs.Time(t)
+	r := newMirrorRig(t, 3)
+	third := r.weeksWithoutThird()
+	third.Start()
+	r.mirrored()
+	r.edit(10, 11, "the catch-up does not count against this edit")
+	r.mirrored()
+	sameListing(t, r.papers(third), r.papers(r.from))
+}
+
+func TestACopyThatWasAwayIsNotOverwritten(t *testing.T) {
+	needs.Time(t)
+	r := newMirrorRig(t, 3)
+	third := r.weeksWithoutThird()
+	had := r.papers(third)
+	r.edit(0, 10, "garbage") // the same files and sizes as the edits that have passed
+	third.Start()
+	r.heldFor(2, "10 of 20 files")
+	sameListing(t, r.papers(third), had)
 }
 
 func TestRestoreUndoesRefreshes(t *testing.T) {

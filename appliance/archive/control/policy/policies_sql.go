@@ -46,7 +46,10 @@ func putPolicy(tx *store.Tx, p *Policy) error {
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
 		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10`,
 		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt)
-	return err
+	if err != nil || p.Unmet > 0 {
+		return err
+	}
+	return clearReported(tx, p.No)
 }
 
 func deletePolicy(tx *store.Tx, no int64) error {

@@ -16,8 +16,10 @@ const (
 	// defaultRefreshLimit is the percentage of a copy that refreshes may remove or replace within the window.
 	defaultRefreshLimit = 30
 	// By default, so few files and lost bytes count as ordinary edits even in a small folder.
-	fewFiles = 3
+	fewFiles = 20
 	fewBytes = 1 << 20
+	// A refresh that changes more than so many files, and over two thirds of the folder, is unusual even then.
+	sweepFiles = 3
 )
 
 // refreshWindow is how long the changes of refreshes add up. It is shorter than batch.Kept, since items record approvals.
@@ -29,6 +31,14 @@ type turnover struct {
 	paths     map[string]sizeChange
 	refreshes int
 	before    preflight.Baseline
+	settled   map[fileChange]bool // these do not count
+}
+
+// fileChange is an edit that leads to a digest, or a removal.
+type fileChange struct {
+	path   string
+	change preflight.Change
+	sha256 [32]byte
 }
 
 type sizeChange struct {
@@ -43,6 +53,9 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 	}
 	for _, f := range changes {
 		if strings.Contains(f.Path, "/.git/") { // git replaces most of these files whenever it packs them
+			continue
+		}
+		if t.settled[fileChange{f.Path, f.Change, f.SHA256}] {
 			continue
 		}
 		size, seen := t.paths[f.Path]
@@ -67,15 +80,16 @@ func (t *turnover) unusual(limit int) string {
 		}
 	}
 	percent := int64(cmp.Or(limit, defaultRefreshLimit))
-	allAtOnce := t.refreshes == 1 && files == t.before.CopyFiles
+	most := files == t.before.CopyFiles || files > sweepFiles && 3*files > 2*t.before.CopyFiles
+	sweeping := t.refreshes == 1 && most
 	few := limit == 0 && files <= fewFiles
 	var what string
 	switch {
 	case percent == 100 || t.before.CopyFiles == 0: // previews of earlier versions have no baseline
 		return ""
-	case files*100 > percent*t.before.CopyFiles && (!few || allAtOnce && files > 1):
+	case files*100 > percent*t.before.CopyFiles && (!few || sweeping && files > 1):
 		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(t.before.CopyFiles, "file"))
-	case lost*100 > percent*t.before.CopyBytes && (!few || allAtOnce || lost > fewBytes):
+	case lost*100 > percent*t.before.CopyBytes && (!few || sweeping || lost > fewBytes):
 		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(t.before.CopyBytes)))
 	default:
 		return ""
@@ -161,26 +175,57 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	if why, err := changeSinceMirrored(tx, history, p); err != nil || why != "" {
 		return why, err
 	}
-	var t turnover
-	t.rewind(p.Baseline, changes)
+	damage := cmp.Or(truncation(nil, p.Baseline.Truncated), alteration(nil, p.Baseline.Altered))
+	if damage != "" {
+		return damage, nil
+	}
 	since := h.Since.Add(-r.refreshWindow()) // from the start of the hold, so that waiting does not end it
+	recent, baseJobNo := recentRefreshes(history, since)
+	why, err := unusualTurnover(tx, r, p, changes, recent, nil)
+	if err != nil || why == "" {
+		return "", err
+	}
+	// A disk that was away gets the changes of many weeks at once, which were each judged when another copy took them.
+	settled, err := selectSettledChanges(tx, sourceNo, h, baseJobNo, since)
+	if err != nil || len(settled) == 0 {
+		return why, err
+	}
+	return unusualTurnover(tx, r, p, changes, recent, settled)
+}
+
+// recentRefreshes returns the refreshes whose changes add up, and the job that left the copy as it was before them; 0: none did.
+func recentRefreshes(history []pastTransfer, since time.Time) (recent []pastTransfer, baseJobNo int64) {
 	for _, past := range history {
-		if t.unusual(r.RefreshLimit) != "" || past.endedAt.Before(since) || past.mirrored && !past.unattended {
-			break
+		if past.endedAt.Before(since) || past.mirrored && !past.unattended {
+			return recent, past.jobNo
 		}
-		if !past.mirrored {
-			continue
+		if past.mirrored {
+			recent = append(recent, past)
+		}
+	}
+	return recent, 0
+}
+
+// unusualTurnover compares the result of a refresh with the copy as it is, and as it was before each recent refresh.
+func unusualTurnover(tx store.Reader, r *Rule, p *preflight.Preview, changes []preflight.PlannedFile, recent []pastTransfer,
+	settled map[fileChange]bool) (string, error) {
+	t := turnover{settled: settled}
+	t.rewind(p.Baseline, changes)
+	for _, past := range recent {
+		if t.unusual(r.RefreshLimit) != "" {
+			break
 		}
 		earlier, _, err := preflight.PreviewByNo(tx, past.previewNo)
 		if err != nil {
 			return "", err
 		}
-		if changes, err = preflight.ChangedFiles(tx, past.previewNo); err != nil {
+		changes, err = preflight.ChangedFiles(tx, past.previewNo)
+		if err != nil {
 			return "", err
 		}
 		t.rewind(earlier.Baseline, changes)
 	}
-	return cmp.Or(truncation(nil, p.Baseline.Truncated), alteration(nil, p.Baseline.Altered), t.unusual(r.RefreshLimit)), nil
+	return t.unusual(r.RefreshLimit), nil
 }
 
 // changeSinceMirrored looks for an undo or a change of disks since the copy last equalled its source. A transfer that only added

@@ -54,6 +54,7 @@ func deleteRefreshHolds(tx *store.Tx, policyNo int64) error {
 
 // pastTransfer is a completed transfer to a copy.
 type pastTransfer struct {
+	jobNo      int64
 	previewNo  int64
 	endedAt    time.Time
 	mirrored   bool // a refresh of the whole tree
@@ -61,14 +62,17 @@ type pastTransfer struct {
 	undone     bool
 }
 
+// sqlUnattended holds for a job j that a policy ran without approval.
+const sqlUnattended = `EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.job_no = j.job_no AND i.content <> '' AND i.agreed -> 'approved' IS NULL)`
+
 // selectTransfers reads the transfers from the source of a refresh to its destination, newest first and without repairs.
 func selectTransfers(tx store.Reader, sourceNo int64, h *HeldRefresh, to *pb.Destination) ([]pastTransfer, error) {
 	return store.All(tx, func(row *store.Row) (t pastTransfer, err error) {
-		err = row.Scan(&t.previewNo, &t.endedAt, &t.mirrored, &t.unattended, &t.undone)
+		err = row.Scan(&t.jobNo, &t.previewNo, &t.endedAt, &t.mirrored, &t.unattended, &t.undone)
 		return t, err
-	}, `SELECT v.preview_no, j.ended_at,
+	}, `SELECT j.job_no, v.preview_no, j.ended_at,
 			j.request -> 'refresh' IS NOT NULL AND v.summary -> 'patterns' IS NULL AND v.summary -> 'by_index' IS NULL,
-			EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.job_no = j.job_no AND i.content <> '' AND i.agreed -> 'approved' IS NULL),
+			`+sqlUnattended+`,
 			`+job.SQLUndone+`
 		FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
 		WHERE j.`+jobsql.Transfer+` AND j.`+jobsql.Completed+` AND j.source_daemon_no = ? AND j.target_daemon_no = ?
@@ -76,4 +80,24 @@ func selectTransfers(tx store.Reader, sourceNo int64, h *HeldRefresh, to *pb.Des
 			AND j.request -> 'mend' IS NULL AND j.request ->> '$.destination.contentRootId' = ?
 			AND coalesce(j.request ->> '$.destination.relativeDir', '') = ?
 		ORDER BY j.job_no DESC`, sourceNo, h.targetNo, h.resourceID, to.GetContentRootId(), to.GetRelativeDir())
+}
+
+// selectSettledChanges reads the changes that jobs after baseJobNo have made to other copies of a folder, or at its source if that is
+// a copy itself. A change is settled once a user has agreed to it, or it was made before a time, and has not been undone.
+func selectSettledChanges(tx store.Reader, sourceNo int64, h *HeldRefresh, baseJobNo int64, before time.Time) (map[fileChange]bool, error) {
+	all := map[fileChange]bool{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var c fileChange
+		var digest []byte
+		err := row.Scan(&c.path, &c.change, &digest)
+		copy(c.sha256[:], digest)
+		all[c] = true
+		return err
+	}, `SELECT f.path, f.change, f.sha256
+		FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
+			CROSS JOIN archive_preview_files f INDEXED BY archive_preview_files_changed ON f.preview_no = v.preview_no
+		WHERE j.job_no > ?4 AND j.`+jobsql.Transfer+` AND j.`+jobsql.Completed+`
+			AND (j.target_daemon_no = ?1 OR j.source_daemon_no = ?1 AND j.target_daemon_no <> ?2 AND j.request ->> 'resource_id' = ?3)
+			AND (j.ended_at < ?5 OR NOT `+sqlUnattended+`) AND NOT `+job.SQLUndone+`
+			AND f.change <> '' AND (f.change = 'gone' OR f.sha256 IS NOT NULL)`, sourceNo, h.targetNo, h.resourceID, baseJobNo, before)
 }

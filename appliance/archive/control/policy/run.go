@@ -22,8 +22,6 @@ const (
 	restEach = 10 * time.Millisecond
 	// slice is how many items one transaction adds or drops.
 	slice = 250
-	// tellEvery is the least time between two messages about one policy. Trouble that returns sooner is reported then.
-	tellEvery = time.Hour
 )
 
 // Run carries out the enabled policies until ctx ends.
@@ -185,35 +183,7 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 		}
 		drop, add = drop[d:], add[a:]
 	}
-	unmet, why := 0, ""
-	for _, d := range plan.Decisions {
-		if d.Verdict == Unmet {
-			unmet, why = unmet+1, cmp.Or(why, archive.Clip(d.Name+": "+d.Why, 2048))
-		}
-	}
-	isNews, failures := w.planner(p).news(plan)
-	if w.machine(p.Rule.Source).No == 0 && unmet == 0 {
-		isNews = true
-		unmet, why = 1, "its source is forgotten"
-	}
-	tell := isNews && (p.UnmetSince.IsZero() || p.ToldAt.Before(p.UnmetSince)) && !w.now.Before(p.ToldAt.Add(tellEvery))
-	if unmet == p.Unmet && why == p.UnmetWhy && !tell {
-		return nil
-	}
-	return write(func(tx *store.Tx, p *Policy) error {
-		if p.Unmet, p.UnmetWhy = unmet, why; unmet == 0 {
-			p.UnmetSince = time.Time{}
-		} else if p.UnmetSince.IsZero() {
-			p.UnmetSince = tx.Now()
-		}
-		if tell {
-			p.ToldAt = tx.Now()
-			if err := s.o.Tell(tx, p, failures); err != nil {
-				return err
-			}
-		}
-		return putPolicy(tx, p)
-	})
+	return s.recordUnmet(w, p, plan, write)
 }
 
 // Admit implements batch.Warden. With an eviction it notes which policies go on keeping the content without that copy.

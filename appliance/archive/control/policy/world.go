@@ -37,6 +37,7 @@ type world struct {
 	members  map[heldKey]member
 	unstored map[int64][]memberChange // by policy: how members differs from the database
 
+	reported     map[int64]map[string]bool // by policy: names of the content that it has reported as unmet
 	refreshHolds map[sourceResource][]*HeldRefresh
 	endedHolds   map[int64][]*HeldRefresh // by policy: obsolete, and still in the database
 

@@ -35,6 +35,7 @@ type PlannedFile struct {
 	Change  Change      // "": none
 	// OldBytes is the size of the file that a refresh removes, or replaces with other content; nil: there is none.
 	OldBytes *int64
+	SHA256   [32]byte // of that other content; zero: not known
 }
 
 // RefreshSummary counts the entries of a refresh by their change, directories too.
@@ -105,6 +106,9 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 			p.Change = f.compared.change(f, s)
 			if t := f.compared.at.get(s.Path); t != nil && !f.compared.moved[t.SHA256] {
 				p.OldBytes = displacedBytes(s, t)
+			}
+			if p.OldBytes != nil {
+				p.SHA256 = s.SHA256
 			}
 		}
 		switch o, omitted := f.leftOut[s.Index]; {
