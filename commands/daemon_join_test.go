@@ -72,7 +72,8 @@ func TestJoinIsRepeatedUntilItWorks(t *testing.T) {
 	s.Do("POST", "/daemon-invitations", shape.NewDaemonInvitation{Name: "box"}, http.StatusCreated, nil) // from here on the link is void
 	join("/nowhere\n"+h.program.URL+"\nme\nwrong\n", cli.ExitAuth, "neither an existing directory.*repeat this command.*refuses these credentials")
 	join(login, cli.ExitFailed, "WRONG +shared", "--shared", "nas="+h.dir)
-	join(login, cli.ExitOK, "found Transmission.*content root my-torrents.*ok +control.*daemon run --config")
+	join(login, cli.ExitOK, "found Transmission.*content root my-torrents.*ok +control.*daemon run --config.*has been created", "--if-missing")
+	join("", cli.ExitOK, "nothing was changed", "--if-missing")
 	first := h.load()
 	join("", cli.ExitOK, `kept as it is.*"client_id":"`+first.ClientID, "--json")
 	join("", cli.ExitConflict, "belongs to daemon box", "--name", "other")

@@ -33,21 +33,21 @@ func NewAPIKeysCommand(opts *cli.Options) *cobra.Command {
 
 func newAPIKeysCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
-		role, rooms string
-		scopes      []string
-		expiresDays int
-		bound       bool
+		role, rooms, out string
+		scopes           []string
+		expiresDays      int
+		bound            bool
 	)
 	roles := []string{"viewer", "operator", "admin", "auditor"}
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create an API key and print it once",
-		Long: `Create an API key. Only the key goes to stdout, and it is never shown again; everything else goes to stderr.
+		Long: `Create an API key. Only the key goes to stdout or the file of --out, and it is never shown again; everything else goes to stderr.
 
 With --bind the key works in one project only: the one of --project, or the default project.
 
 Without --bind, --scope or --rooms, a key of any role can read private rooms and direct chats.`,
-		Example: `  signalbox apikeys create ci --role operator --rooms none --expires-in-days 90 > ci.key
+		Example: `  signalbox apikeys create ci --role operator --rooms none --expires-in-days 90 --out ci.key
   signalbox apikeys create dashboards --role viewer --project payments --bind --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,12 +73,20 @@ Without --bind, --scope or --rooms, a key of any role can read private rooms and
 				body.ProjectID = shape.UUID(p.V.ID)
 			}
 			var k cli.Record[shape.MintedAPIKey]
-			if err := c.Post(cmd.Context(), "/api-keys", body, &k); err != nil {
+			err := cli.SaveSecret(out, func() (string, error) {
+				err := c.Post(cmd.Context(), "/api-keys", body, &k)
+				return k.V.Token, err
+			})
+			if err != nil {
 				return err
 			}
 			warnOfWideKey(opts, cmd, k.V, scopes, bound)
-			return opts.Print(cli.Doc("api_key", k), func() error {
-				opts.Out.Text("%s", k.V.Token)
+			doc, shown := cli.Doc("api_key", k), k.V.Token
+			if out != "" {
+				doc, shown = cli.Doc("api_key", k.V.APIKey).With("path", out), out
+			}
+			return opts.Print(doc, func() error {
+				opts.Out.Text("%s", shown)
 				opts.Out.Say("API key %s (%s, role %s) created; it is not shown again", k.V.Name, cli.ShortID(k.V.ID), k.V.Role)
 				return nil
 			})
@@ -90,6 +98,8 @@ Without --bind, --scope or --rooms, a key of any role can read private rooms and
 	cmd.Flags().IntVar(&expiresDays, "expires-in-days", 0, "days until it expires, 1 to 3650 (default: never)")
 	cmd.Flags().BoolVar(&bound, "bind", false, "bind the key to one project")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().StringVar(&out, "out", "", "new file for the key, readable by its owner only; never overwrites")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return apiKeyTarget(opts, args[0], bound, out) })
 	return cmd
 }
 

@@ -170,17 +170,14 @@ func sayWarnings(o *cli.Options, warnings []config.Warning) {
 }
 
 func newConfigInitCommand(opts *cli.Options) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "init [FILE]",
 		Short: "Write a commented configuration file with every default; never overwrites",
 		Example: `  signalbox config init
   signalbox config init /etc/signalbox/signalbox.toml`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			path := "signalbox.toml"
-			if len(args) == 1 {
-				path = args[0]
-			}
+			path := newConfigPath(args)
 			if opts.Assets.ExampleConfig == "" {
 				return cli.Exitf(cli.ExitFailed, "this build carries no example configuration")
 			}
@@ -198,4 +195,13 @@ func newConfigInitCommand(opts *cli.Options) *cobra.Command {
 			})
 		},
 	}
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return configTarget(newConfigPath(args)) })
+	return cmd
+}
+
+func newConfigPath(args []string) string {
+	if len(args) == 1 {
+		return args[0]
+	}
+	return "signalbox.toml"
 }

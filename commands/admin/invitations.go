@@ -48,35 +48,11 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
   signalbox invitations create mia@example.com --room plaza`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if everywhere && cmd.Flags().Changed("project") {
-				return cli.Usagef("--all-projects excludes --project")
-			}
-			if into != "" && !cmd.Flags().Changed("role") && !everywhere && !cmd.Flags().Changed("project") {
-				role = "none"
-			}
-			if role == "none" && (everywhere || cmd.Flags().Changed("project")) {
-				return cli.Usagef("--role none gives access to no project, so it excludes --project and --all-projects")
+			body, err := newInvitation(opts, cmd, args[0], role, into, everywhere)
+			if err != nil {
+				return err
 			}
 			c := opts.Client()
-			body := shape.NewInvitation{Email: args[0]}
-			if into != "" {
-				id, err := c.Find(cmd.Context(), cli.KindRoom, into)
-				if err != nil {
-					return err
-				}
-				body.RoomID = shape.UUID(id)
-			}
-			if role != "none" {
-				body.Role = role
-			}
-			if role != "none" && !everywhere {
-				s := opts.Scope(cmd.Context())
-				var p shape.Project
-				if err := s.Get(cmd.Context(), s.Path(), nil, &p); err != nil {
-					return err
-				}
-				body.ProjectID = shape.UUID(p.ID)
-			}
 			var made cli.Record[shape.Invitation]
 			if err := c.Post(cmd.Context(), "/invitations", body, &made); err != nil {
 				return err
@@ -98,7 +74,43 @@ With --room a new user becomes a guest, who reads and posts in that room only. P
 	cmd.Flags().BoolVar(&everywhere, "all-projects", false, "give the role in all projects, future ones too")
 	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
+	opts.AddIfMissing(cmd, func(args []string) cli.Target {
+		request := func() (shape.NewInvitation, error) { return newInvitation(opts, cmd, args[0], role, into, everywhere) }
+		return invitationTarget(opts, args[0], request)
+	})
 	return cmd
+}
+
+func newInvitation(opts *cli.Options, cmd *cobra.Command, email, role, into string, everywhere bool) (shape.NewInvitation, error) {
+	body := shape.NewInvitation{Email: email}
+	if everywhere && cmd.Flags().Changed("project") {
+		return body, cli.Usagef("--all-projects excludes --project")
+	}
+	if into != "" && !cmd.Flags().Changed("role") && !everywhere && !cmd.Flags().Changed("project") {
+		role = "none"
+	}
+	if role == "none" && (everywhere || cmd.Flags().Changed("project")) {
+		return body, cli.Usagef("--role none gives access to no project, so it excludes --project and --all-projects")
+	}
+	if into != "" {
+		id, err := opts.Client().Find(cmd.Context(), cli.KindRoom, into)
+		if err != nil {
+			return body, err
+		}
+		body.RoomID = shape.UUID(id)
+	}
+	if role != "none" {
+		body.Role = role
+	}
+	if role != "none" && !everywhere {
+		s := opts.Scope(cmd.Context())
+		var p shape.Project
+		if err := s.Get(cmd.Context(), s.Path(), nil, &p); err != nil {
+			return body, err
+		}
+		body.ProjectID = shape.UUID(p.ID)
+	}
+	return body, nil
 }
 
 func newInvitationsListCommand(opts *cli.Options) *cobra.Command {

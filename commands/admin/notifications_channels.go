@@ -80,11 +80,12 @@ func onOff(on bool) string {
 
 func newChannelsCreateCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f    channelFlags
-		kind string
-		off  bool
+		f         channelFlags
+		kind, out string
+		off       bool
 	)
 	channelKinds := channelKindNames()
+	getsSecret := func() bool { return kind == "webhook" && f.set.Lookup("secret-file").Value.String() == "" }
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a channel",
@@ -95,7 +96,7 @@ slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover:/
 A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.
 
 With a project's first channel, the command offers one rule for everything that needs attention.`,
-		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox > ops.secret
+		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox --out ops.secret
   signalbox notifications channels create mail --kind email --host mail.example.com --username bot --password-file bot.password \
     --from signalbox@example.com --to ops@example.com
   signalbox notifications channels create phone --kind service --url-file ntfy.url
@@ -105,6 +106,9 @@ With a project's first channel, the command offers one rule for everything that 
 			if kind == "" {
 				return cli.Usagef("--kind: is required: %s", strings.Join(channelKinds, ", "))
 			}
+			if out != "" && !getsSecret() {
+				return cli.Usagef("--out: only a webhook without --secret-file gets a signing secret")
+			}
 			settings, err := f.settings(opts, kind)
 			if err != nil {
 				return err
@@ -112,10 +116,20 @@ With a project's first channel, the command offers one rule for everything that 
 			s := opts.Scope(cmd.Context())
 			var c cli.Record[shape.MadeChannel]
 			body := shape.NewChannel{Name: args[0], Kind: kind, Settings: settings, IsEnabled: new(!off)}
-			if err := s.Post(cmd.Context(), s.Path("notifications", "channels"), body, &c); err != nil {
+			err = cli.SaveSecret(out, func() (string, error) {
+				err := s.Post(cmd.Context(), s.Path("notifications", "channels"), body, &c)
+				return cli.Text(c.V.SigningSecret), err
+			})
+			if err != nil {
 				return err
 			}
-			if err := showChannel(opts, c, "created"); err != nil {
+			if out == "" {
+				err = showChannel(opts, c, "created")
+			} else {
+				opts.Warn(c.V.Warnings)
+				err = opts.Print(cli.Doc("channel", c.V.Channel).With("path", out), opts.Out.Line("%s", out))
+			}
+			if err != nil {
 				return err
 			}
 			offerCatchAll(opts, cmd, s, c.V.Channel)
@@ -126,6 +140,8 @@ With a project's first channel, the command offers one rule for everything that 
 	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(channelKinds, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
 	f.add(cmd)
+	cmd.Flags().StringVar(&out, "out", "", "new file for a webhook's signing secret, readable by its owner only; never overwrites")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return channelTarget(opts, args[0], getsSecret(), out) })
 	return cmd
 }
 

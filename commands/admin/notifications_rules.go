@@ -209,6 +209,7 @@ Start with the trigger needs_attention. It covers everything that needs a person
 	}
 	f.add(cmd)
 	cmd.Flags().BoolVar(&off, "disabled", false, "create it disabled")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return notificationRuleTarget(opts, args[0]) })
 	return cmd
 }
 

@@ -141,6 +141,7 @@ other users of the machine could see. The admin role can manage everybody's room
 	cmd.Flags().Var(&cli.OneOf{Into: &role, Words: personRoles}, "role", "guest, user or admin")
 	cmd.Flags().BoolVar(&withPassword, "password", false, "set a password: prompt for it, or read the first line of stdin")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(personRoles, cobra.ShellCompDirectiveNoFileComp))
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return userTarget(opts, args[0]) })
 	return cmd
 }
 

@@ -144,6 +144,7 @@ func newProjectsCreateCommand(opts *cli.Options) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return projectTarget(opts, args[0]) })
 	return cmd
 }
 

@@ -29,7 +29,7 @@ func NewRecoveryKitCommand(opts *cli.Options) *cobra.Command {
 effect, and the credentials and key of the off-site backups. "signalbox recover" rebuilds the server from it.`,
 		Example: "  signalbox recovery-kit save kit.age",
 	}
-	cmd.AddCommand(&cobra.Command{
+	save := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save the running server's kit, encrypted with a passphrase",
 		Long: `Write the kit to a new file, or to stdout for "-". The passphrase is asked for on a terminal, and otherwise is the first line
@@ -44,7 +44,9 @@ of stdin. Run it on the server's machine; from elsewhere, use the console's Syst
 			}
 			return saveKit(cmd.Context(), opts, u.client, args[0])
 		},
-	}, &cobra.Command{
+	}
+	opts.AddIfMissing(save, func(args []string) cli.Target { return kitTarget(opts, args[0]) })
+	cmd.AddCommand(save, &cobra.Command{
 		Use:     "show FILE",
 		Short:   "Check a kit's passphrase and list what it holds, without values",
 		Example: "  signalbox recovery-kit show kit.age",

@@ -79,6 +79,7 @@ Where it can, the daemon then keeps its files beside a content root, in .archive
 	f.StringVar(&in.pin, "certificate-sha256", "", "pin the server's certificate: 64 hex digits")
 	f.BoolVar(&in.allowPlain, "allow-plain", false, "permit ws:// to another machine: the token crosses the network unencrypted")
 	in.addMachineFlags(cmd)
+	opts.AddIfMissing(cmd, func([]string) cli.Target { return daemonConfigTarget(opts, *file) })
 	return cmd
 }
 

@@ -60,13 +60,13 @@ If a step fails, repeat the command with the same link. An existing configuratio
   signalbox daemon join LINK --qbittorrent http://127.0.0.1:8080 --client-user admin --client-password-file qbit.password`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		PreRunE: func(_ *cobra.Command, args []string) (err error) {
 			if j.link, err = archivejoin.Parse(args[0]); err != nil {
 				return cli.Usagef("LINK: %w", err)
 			}
-			if err := j.locate(*file); err != nil {
-				return err
-			}
+			return j.locate(*file)
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := j.run(cmd.Context())
 			if err != nil {
 				return err
@@ -78,6 +78,7 @@ If a step fails, repeat the command with the same link. An existing configuratio
 	cmd.Flag("name").Usage = "name of this machine; default: the link's, or else the host name"
 	cmd.Flags().Var(&cli.OneOf{Into: &start, Words: []string{startService, startForeground, startNo}}, "start",
 		"how to start the daemon: service, foreground or no (default: ask on a terminal, or else no)")
+	opts.AddIfMissing(cmd, func([]string) cli.Target { return j.target() })
 	return cmd
 }
 

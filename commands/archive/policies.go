@@ -161,6 +161,7 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 		_ = cmd.MarkFlagRequired("from")
 		cmd.Flag("from").Usage += " (required)"
+		opts.AddIfMissing(cmd, func(args []string) cli.Target { return policyTarget(opts, args[0], enable) })
 	}
 	return cmd
 }

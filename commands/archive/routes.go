@@ -137,6 +137,7 @@ daemon has only one, it need not be named. The route is created either way; the 
 		cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("from", completeDaemons(opts))
 	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return routeTarget(opts, args[0]) })
 	return cmd
 }
 

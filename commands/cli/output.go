@@ -23,13 +23,14 @@ type Printer struct {
 	Stdio Stdio
 	opts  *Options
 	Wrote bool
+	extra Document // added to every result; see AddIfMissing
 }
 
 // Print writes the result of a command: doc with --json, and otherwise whatever text writes. A nil text writes nothing.
 func (o *Options) Print(doc Document, text func() error) error {
 	switch {
 	case o.JSON:
-		return o.Out.document(doc)
+		return o.Out.document(doc.And(o.Out.extra))
 	case text == nil:
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"strings"
 
@@ -18,7 +17,6 @@ import (
 
 func newAgentsMintCommand(opts *cli.Options) *cobra.Command {
 	var to mintTo
-	var ifMissing bool
 	cmd := &cobra.Command{
 		Use:     "mint NAME",
 		Aliases: []string{"create"},
@@ -36,7 +34,7 @@ With --if-missing the command can run at every start: it succeeds and changes no
   signalbox agents mint web-1 --if-missing --out /agent/web-1.env --group-readable
   signalbox agents mint web-1 --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		PreRunE: func(*cobra.Command, []string) error {
 			if to.brainURL != "" {
 				if _, err := cli.ParseServer(to.brainURL); err != nil {
 					return cli.Usagef("--brain-url: %w", err)
@@ -48,12 +46,12 @@ With --if-missing the command can run at every start: it succeeds and changes no
 			if to.groupReadable && to.path == "" {
 				return cli.Usagef("--group-readable needs --out")
 			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
 			s := opts.Scope(cmd.Context())
 			if err := s.Err(); err != nil {
 				return err
-			}
-			if ifMissing {
-				return mintIfMissing(cmd.Context(), opts, s, args[0], to)
 			}
 			return mint(cmd.Context(), opts, s, args[0], to)
 		},
@@ -62,8 +60,8 @@ With --if-missing the command can run at every start: it succeeds and changes no
 	cmd.Flags().StringVar(&to.format, "format", cli.FormatShell, "shell: export lines; env: NAME=VALUE lines for an env file")
 	cmd.Flags().StringVar(&to.path, "out", "", "new file for the environment, readable by its owner only; never overwrites")
 	cmd.Flags().BoolVar(&to.groupReadable, "group-readable", false, "let the group of the --out file read it too, for a worker that runs as another user")
-	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed and change nothing if the agent already exists")
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{cli.FormatShell, cli.FormatEnv}, cobra.ShellCompDirectiveNoFileComp))
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return agentTarget(opts, args[0], to.path) })
 	return cmd
 }
 
@@ -77,7 +75,7 @@ func mint(ctx context.Context, o *cli.Options, s *cli.Scope, name string, to min
 	var file *os.File
 	if to.path != "" {
 		// Made before the agent: what is minted is shown once and must have a place to go to.
-		if file, err = createPrivate(to.path); err != nil {
+		if file, err = cli.CreatePrivate(to.path); err != nil {
 			return err
 		}
 		defer func() {
@@ -123,18 +121,6 @@ func mint(ctx context.Context, o *cli.Options, s *cli.Scope, name string, to min
 	adviseMinted(o, name, to.brainURL)
 	o.AdviseWorkerTrust(ctx, s.Client, to.brainURL)
 	return nil
-}
-
-// createPrivate makes a new file of mode 0600.
-func createPrivate(path string) (*os.File, error) {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return nil, cli.Exitf(cli.ExitConflict, "%s already exists; it was not changed, and no agent was created", path)
-	}
-	if err != nil {
-		return nil, cli.Usagef("--out: %w", err)
-	}
-	return file, nil
 }
 
 func writeEnvironment(w io.Writer, format string, env cli.EnvList) error {

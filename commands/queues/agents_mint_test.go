@@ -12,7 +12,7 @@ import (
 func TestMintedFileIsItsOwnersAlone(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "a.env")
-	f, err := createPrivate(path)
+	f, err := cli.CreatePrivate(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func TestMintedFileIsItsOwnersAlone(t *testing.T) {
 	if info, err := f.Stat(); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
-	if _, err := createPrivate(path); cli.ExitCode(err) != cli.ExitConflict {
+	if _, err := cli.CreatePrivate(path); cli.ExitCode(err) != cli.ExitConflict {
 		t.Errorf("made again: %v", err)
 	}
 }

@@ -110,6 +110,8 @@ The action notify is stored and exported as tell; both are accepted.`,
 		}
 		return saveAutomation(cmd.Context(), opts, s, http.MethodPost, s.Path("rules"), body, "created")
 	}
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return automationTarget(opts, args[0]) })
+	cmd.MarkFlagsMutuallyExclusive(cli.IfMissingFlag, "dry-run")
 	return cmd
 }
 

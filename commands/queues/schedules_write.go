@@ -107,6 +107,7 @@ func newSchedulesCreateCommand(opts *cli.Options) *cobra.Command {
 	flags.add(cmd)
 	cmd.Flags().StringVar(&scheduler, "scheduler", "", "scheduler that runs it (default signalbox, which is this server)")
 	cmd.Flags().BoolVar(&disabled, "disabled", false, "create it disabled")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return scheduleTarget(opts, args[0], scheduler) })
 	return cmd
 }
 

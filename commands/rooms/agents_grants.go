@@ -44,7 +44,7 @@ Members of those rooms can learn whatever the agent can read, including task arg
   signalbox roomagents grants add build-bot --archive --room ops --room media`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(completeRoomAgents(opts)),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			switch named := cmd.Flags().Changed("project"); {
 			case len(rooms) == 0:
 				return cli.Usagef("--room: name at least one room in which the grant works")
@@ -53,31 +53,43 @@ Members of those rooms can learn whatever the agent can read, including task arg
 			case named && opts.Project == "": // an unset variable must not grant the default project
 				return cli.Usagef("--project: must not be empty")
 			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
 			return addGrants(cmd.Context(), opts, args[0], rooms, archive)
 		},
 	}
 	cmd.Flags().StringArrayVar(&rooms, "room", nil, "a room in which the grant works (repeatable)")
 	cmd.Flags().BoolVar(&archive, "archive", false, "grant the archive instead of a project")
 	_ = cmd.RegisterFlagCompletionFunc("room", opts.CompleteRooms())
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return grantsTarget(opts, args[0], rooms, archive) })
 	return cmd
 }
 
-func addGrants(ctx context.Context, o *cli.Options, agent string, rooms []string, archive bool) error {
+func newGrants(ctx context.Context, o *cli.Options, agent string, rooms []string, archive bool) (c *cli.Client, body shape.NewRoomGrants, err error) {
 	c, id, err := o.Find(ctx, cli.KindRoomAgent, agent)
 	if err != nil {
-		return err
+		return nil, body, err
 	}
 	ids, err := c.FindAll(ctx, cli.KindRoom, rooms)
 	if err != nil {
-		return err
+		return nil, body, err
 	}
-	body := shape.NewRoomGrants{AgentID: shape.UUID(id), RoomIDs: shape.UUIDs(ids), Archive: archive}
+	body = shape.NewRoomGrants{AgentID: shape.UUID(id), RoomIDs: shape.UUIDs(ids), Archive: archive}
 	if !archive {
 		s := o.Scope(ctx)
 		if err := s.Err(); err != nil {
-			return err
+			return nil, body, err
 		}
 		body.Project = s.Slug
+	}
+	return c, body, nil
+}
+
+func addGrants(ctx context.Context, o *cli.Options, agent string, rooms []string, archive bool) error {
+	c, body, err := newGrants(ctx, o, agent, rooms, archive)
+	if err != nil {
+		return err
 	}
 	var grants []cli.Record[shape.RoomGrant]
 	if err := c.Post(ctx, "/room-grants", body, &grants); err != nil {

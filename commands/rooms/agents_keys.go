@@ -2,10 +2,8 @@ package rooms
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -66,34 +64,22 @@ read; everything else goes to stderr.`,
 	cmd.Flags().BoolVar(&bootstrap, "bootstrap", false, "create a server-wide key whose agents belong to a built-in user")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the key, readable by its owner only; never overwrites")
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return registrationKeyTarget(opts, args, person, bootstrap, out) })
 	return cmd
 }
 
 // mintRegistrationKey asks for a key and shows it once: on stdout, or in the new file. The file is made first.
-func mintRegistrationKey(ctx context.Context, o *cli.Options, c *cli.Client, body shape.NewRegistrationKey, out string) (err error) {
-	file, _, err := (&keyOut{path: out}).create("", false)
+func mintRegistrationKey(ctx context.Context, o *cli.Options, c *cli.Client, body shape.NewRegistrationKey, out string) error {
+	var k cli.Record[shape.MintedRegistrationKey]
+	err := cli.SaveSecret(out, func() (string, error) {
+		err := c.Post(ctx, "/registration-keys", body, &k)
+		return k.V.Key, err
+	})
 	if err != nil {
 		return err
 	}
-	if file != nil {
-		defer func() {
-			if err = errors.Join(err, file.Close()); err != nil {
-				err = errors.Join(err, os.Remove(file.Name()))
-			}
-		}()
-	}
-	var k cli.Record[shape.MintedRegistrationKey]
-	if err := c.Post(ctx, "/registration-keys", body, &k); err != nil {
-		return err
-	}
-	if file != nil {
-		_, err := file.WriteString(k.V.Key + "\n")
-		if err := errors.Join(err, file.Sync()); err != nil {
-			return fmt.Errorf("write registration key %s: %w", k.V.ID, err)
-		}
-	}
 	doc, shown := cli.Doc("registration_key", k), k.V.Key
-	if file != nil {
+	if out != "" {
 		doc, shown = cli.Doc("registration_key", k.V.RegistrationKey).With("path", out), out
 	}
 	return o.Print(doc, func() error {

@@ -108,6 +108,8 @@ new key and the given profile; its id, its rooms and its policy stay.`,
 	_ = cmd.RegisterFlagCompletionFunc("model", cobra.FixedCompletions(models, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("owner", opts.CompletePeople())
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return roomAgentTarget(opts, args[0], out) })
+	cmd.MarkFlagsMutuallyExclusive(cli.IfMissingFlag, "overwrite")
 	return cmd
 }
 
@@ -223,11 +225,11 @@ func (k *keyOut) create(name string, replace bool) (file *os.File, final string,
 		if strings.ContainsAny(name, `/\`) || name == "" || name[0] == '.' {
 			return nil, "", cli.Usagef("--write: %q cannot be a file's name", name)
 		}
-		dir := filepath.Join(k.dir, filepath.FromSlash(agentsDir))
+		final = k.runtimeFile(name)
+		dir := filepath.Dir(final)
 		if err = os.MkdirAll(dir, 0o700); err != nil {
 			return nil, "", cli.Usagef("--write: %w", err)
 		}
-		final = filepath.Join(dir, name+".json")
 		if replace {
 			file, err = os.CreateTemp(dir, "."+name+"-*")
 		} else {
@@ -243,6 +245,11 @@ func (k *keyOut) create(name string, replace bool) (file *os.File, final string,
 		return nil, "", cli.Usagef("create the key file: %w", err)
 	}
 	return file, final, nil
+}
+
+// runtimeFile is the file of --write.
+func (k *keyOut) runtimeFile(name string) string {
+	return filepath.Join(k.dir, agentsDir, name+".json")
 }
 
 func (k *keyOut) writeTo(w io.Writer, a shape.RoomAgentDetail, env cli.EnvList) error {

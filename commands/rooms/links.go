@@ -75,6 +75,7 @@ func newLinksAddCommand(opts *cli.Options) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&label, "label", "", "description of the link")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return linkTarget(opts, args[0], args[1]) })
 	return cmd
 }
 

@@ -89,6 +89,7 @@ func newRolesDefineCommand(opts *cli.Options) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&instructions, "instructions", "", "instructions for the agent that takes the role; @FILE reads a file")
 	cmd.Flags().BoolVar(&exclusive, "exclusive", false, "one agent at a time may hold it")
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return roleTarget(opts, args[0], args[1]) })
 	return cmd
 }
 

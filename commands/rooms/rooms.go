@@ -274,6 +274,7 @@ Agents receive every message from now on; each agent's own policy decides who ma
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(channels, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("agent", completeRoomAgents(opts))
 	_ = cmd.RegisterFlagCompletionFunc("person", opts.CompletePeople())
+	opts.AddIfMissing(cmd, func(args []string) cli.Target { return roomTarget(opts, args[0]) })
 	return cmd
 }
 
