@@ -52,6 +52,11 @@ func TestInteropPackage(t *testing.T) {
 		packageRecovery(newThrowaway(t, given))
 	})
 
+	t.Run("runners", func(t *testing.T) {
+		t.Parallel()
+		packageRunners(newThrowaway(t, given))
+	})
+
 	t.Run("whole life", func(t *testing.T) {
 		t.Parallel()
 		onHost(t, "cp", "-R", firstReleasePacked(t, given+"/new/manual"), given+"/old")
@@ -107,6 +112,27 @@ func packageLife(t *testing.T, r *throwaway) {
 	r.sh("dpkg --purge signalbox; test ! -e /etc/signalbox/signalbox.toml", "kept /var/lib/signalbox;", "kept /etc/signalbox/secret.key")
 	r.sh("mv /etc/signalbox/secret.key /tmp; dpkg -i "+newDeb+"; test ! -e /etc/signalbox/secret.key", "no new master secret was made")
 	r.sh("mv /tmp/secret.key /etc/signalbox; systemctl start signalbox; "+asService+"audit verify; "+asService+"tasks show --project before "+task, task)
+}
+
+// packageRunners has runners that are enabled and running, only running, only enabled, and not the package's.
+func packageRunners(r *throwaway) {
+	r.sh("dpkg -i " + newDeb + `; systemctl start signalbox; mkdir /etc/signalbox-runner; cd /etc/signalbox-runner
+for name in both running enabled foreign; do
+  signalbox roomagents register $name --format env --out $name.env; install /bin/cat $name
+done
+cd /etc/systemd/system; mkdir signalbox-runner@foreign.service.d
+printf '[Service]\nExecStart=\nExecStart=/bin/sleep infinity\n' >signalbox-runner@foreign.service.d/own.conf
+systemctl enable signalbox-runner@both signalbox-runner@enabled
+systemctl start signalbox-runner@both signalbox-runner@running signalbox-runner@foreign`)
+	const pid = "systemctl show --value -p MainPID signalbox-runner@"
+	foreign := r.sh(pid + "foreign")
+
+	r.sh("dpkg -i "+newDeb, "restarted signalbox-runner@both", "restarted signalbox-runner@running")
+	r.same("readlink /proc/$("+pid+"both)/exe /proc/$("+pid+"running)/exe; "+pid+"enabled", "/usr/bin/signalbox\n/usr/bin/signalbox\n0")
+
+	r.sh("dpkg --remove signalbox")
+	r.same("find /etc/systemd -type l -name 'signalbox*'; test -s /etc/signalbox-runner/both.env; ! pgrep signalbox", "")
+	r.same(pid+"foreign", foreign)
 }
 
 // TestInteropMakeInstall takes the last commit through a git URL, so it does not see what is not committed.

@@ -35,3 +35,7 @@ restart() {
 
 restart signalbox check_server
 restart signalbox-daemon check_daemon
+# After the server, so that they can report the runs that the restart interrupts.
+for unit in $(systemctl list-units --plain --no-legend --full 'signalbox-runner@*.service' | awk '{print $1}'); do
+  restart "$unit" true
+done
