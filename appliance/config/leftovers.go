@@ -29,6 +29,14 @@ func (l *loader) checkLeftovers() {
 			l.checkSecrets(b, *v.p)
 		case listValue[Secret]:
 			l.checkSecrets(b, *v.p...)
+		case listValue[string]:
+			if v.split == nil { // patterns have their own check
+				l.checkNames(b, *v.p...)
+			}
+		case listValue[GroupRole]:
+			for _, role := range *v.p {
+				l.checkNames(b, role.String())
+			}
 		}
 	}
 }
@@ -50,11 +58,7 @@ func (l *loader) checkText(b *binding, text string) {
 func (l *loader) checkSecrets(b *binding, secrets ...Secret) {
 	origin := l.origins.Of(b.Path)
 	for _, s := range secrets {
-		text := s.Reveal()
-		if !b.keyMaterial() {
-			text = input.Token(text)
-		}
-		err := input.Bare(text)
+		err := b.leftoverIn(s.Reveal())
 		usable := strings.TrimSpace(s.Reveal()) == s.Reveal() // peers trim their tokens
 		_, binary := errors.AsType[*input.EncodingError](err)
 		switch {
@@ -63,6 +67,25 @@ func (l *loader) checkSecrets(b *binding, secrets ...Secret) {
 			l.warn(b.Path, "%s; that counts as part of the secret (%s)", err, origin)
 		default:
 			l.problem(b.Path, origin.String(), "%s", err)
+		}
+	}
+}
+
+func (b *binding) leftoverIn(secret string) error {
+	switch {
+	case b.keyMaterial():
+		return input.Bare(secret)
+	case b.Section() == "archive", b.Section() == "metrics": // both sides ignore quotes
+		return input.Bare(input.Token(secret))
+	}
+	return input.Secret(secret)
+}
+
+// checkNames only warns: a group may have any name, and the settings in a recovery kit must go on loading.
+func (l *loader) checkNames(b *binding, names ...string) {
+	for _, name := range names {
+		if err := input.Bare(name); err != nil {
+			l.warn(b.Path, "%q %s; that counts as part of the name (%s)", name, err, l.origins.Of(b.Path))
 		}
 	}
 }

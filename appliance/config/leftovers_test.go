@@ -126,3 +126,23 @@ func TestASocketInADirectoryWithAnOddNameStaysInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestCredentialsAndGroupsWithLeftoversAreReported(t *testing.T) {
+	hush := strings.Repeat("hush", 8)
+	for _, key := range []string{"offsite.access_key_id", "offsite.secret_access_key", "oidc.client_secret", "proxy_auth.shared_secret",
+		"oidc.allowed_groups", "proxy_auth.allowed_groups"} {
+		values := []string{`"` + hush + `"`, "AWS_SECRET_ACCESS_KEY=" + hush, "${" + hush + "}"}
+		if strings.HasSuffix(key, "groups") {
+			values = []string{`"ops,dev"`, "ops # on call"}
+		}
+		for _, value := range values {
+			l := newLoader([]string{"SIGNALBOX_" + strings.ToUpper(strings.ReplaceAll(key, ".", "_")) + "=" + value})
+			l.applyEnv(nil)
+			l.checkLeftovers()
+			got := fmt.Sprint(l.warnings)
+			if len(l.problems) > 0 || !strings.Contains(got, key) || strings.Contains(got, "hush") {
+				t.Errorf("%s=%s: problems %v, warnings %s", key, value, l.problems, got)
+			}
+		}
+	}
+}

@@ -61,9 +61,7 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 			}
 			switch {
 			case urlFile != "":
-				if body.URL, err = opts.ReadText("--url-file", urlFile, cli.MaxSecretFile); err == nil && strings.TrimSpace(body.URL) == "" {
-					err = cli.Usagef("--url-file: is empty")
-				}
+				body.URL, err = readBrokerURL(opts, urlFile)
 			case body.URL == "":
 				body.URL, err = askBrokerURL(opts, cmd, s, body.Engine)
 			}
@@ -96,6 +94,22 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 	cmd.MarkFlagsMutuallyExclusive("url", "url-file")
 	_ = cmd.RegisterFlagCompletionFunc("engine", cobra.FixedCompletions(engine.Names(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
+}
+
+// readBrokerURL refuses what would become part of a password, a virtual host or an option. The server removes NAME= and quotes.
+func readBrokerURL(o *cli.Options, path string) (string, error) {
+	text, err := o.ReadText("--url-file", path, cli.MaxSecretFile)
+	switch {
+	case err != nil:
+		return "", err
+	case strings.TrimSpace(text) == "":
+		return "", cli.Usagef("--url-file: is empty")
+	case strings.Contains(text, " # "):
+		return "", cli.Usagef("--url-file: %w; in a password, write # as %%23", input.ErrComment)
+	case input.Visible(text) != text:
+		return "", cli.Usagef("--url-file: has an invisible character")
+	}
+	return text, nil
 }
 
 // brokerOutcome fails if what was saved does not work.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/loopback"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room/timeline"
@@ -26,6 +28,8 @@ import (
 
 // inheritedByRuns are the variables that every command gets from its runner.
 var inheritedByRuns = []string{"PATH", "HOME", "USER", "LOGNAME", "LANG", "LC_ALL", "TZ"}
+
+var agentVariables = []string{"SWITCH_API_ENDPOINT", "SWITCH_API_TOKEN", "SWITCH_AGENT_ID"}
 
 type runnerFlags struct {
 	roomrunner.Options
@@ -99,6 +103,7 @@ func (r *runnerFlags) complete(opts *cli.Options) (err error) {
 		if err != nil {
 			return err
 		}
+		r.warnOfUnused(opts, fromFile)
 		world.Env = slices.Concat(world.Env, fromFile)
 	}
 	if r.Client, err = newAgentClient(opts, world); err != nil {
@@ -111,6 +116,7 @@ func (r *runnerFlags) complete(opts *cli.Options) (err error) {
 		case name == "SWITCH_API_TOKEN":
 			return cli.Usagef("--env: the agent's key is never passed on; the command gets ROOM_TOKEN")
 		case value != "":
+			warnOfLeftovers(opts, name, value)
 			r.Env = append(r.Env, name+"="+value)
 		case slices.Contains(r.pass, name):
 			return cli.Usagef("--env: %s is not set", name)
@@ -133,10 +139,35 @@ func readEnvFile(path string) ([]string, error) {
 	return parseEnvFile(text)
 }
 
-// parseEnvFile reads lines of NAME=value, with or without export and quotes. Nothing is expanded.
+var (
+	trailingComment = regexp.MustCompile(`[ \t]+#.*`)
+	unexpanded      = regexp.MustCompile(`(?:^|[:/])\$[A-Za-z_]|\$[{(]|(?:^|:)~/`)
+)
+
+// warnOfLeftovers also covers values from systemd's EnvironmentFile, which keeps comments. Only the command knows what is valid.
+func warnOfLeftovers(o *cli.Options, name, value string) {
+	if unexpanded.MatchString(value) {
+		o.Out.Say("warning: %s has a $ or ~, but nothing is expanded; write the value in full", name)
+	} else if err := input.Secret(value); err != nil {
+		o.Out.Say("warning: %s %s; it is passed on as it is", name, err)
+	}
+}
+
+func (r *runnerFlags) warnOfUnused(o *cli.Options, fromFile []string) {
+	used := slices.Concat(agentVariables, inheritedByRuns, r.pass, []string{"SIGNALBOX_CA_FILE", "RUNNER_FLAGS"})
+	for _, variable := range fromFile {
+		name, value, _ := strings.Cut(variable, "=")
+		empty := strings.Trim(value, "=") == "" // then the name may be a stray secret in base64
+		if !empty && !slices.Contains(used, name) {
+			o.Out.Say("warning: --env-file sets %s, but the command gets it only with --env %[1]s", name)
+		}
+	}
+}
+
+// parseEnvFile reads lines of NAME=value, with or without export, quotes and a comment. Nothing is expanded.
 func parseEnvFile(text string) (env []string, err error) {
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		if line = strings.TrimSpace(input.WithoutMark(line)); line == "" || line[0] == '#' {
 			continue
 		}
 		name, value, found := strings.Cut(strings.TrimPrefix(line, "export "), "=")
@@ -145,10 +176,12 @@ func parseEnvFile(text string) (env []string, err error) {
 		}
 		if value != "" && (value[0] == '"' || value[0] == '\'') {
 			quoted, rest, closed := strings.Cut(value[1:], value[:1])
-			if !closed || rest != "" {
+			if !closed || trailingComment.ReplaceAllString(rest, "") != "" {
 				return nil, cli.Usagef("--env-file: line %d must end with its closing quote", i+1)
 			}
 			value = quoted
+		} else {
+			value = trailingComment.ReplaceAllString(value, "")
 		}
 		env = append(env, name+"="+value)
 	}
@@ -156,7 +189,7 @@ func parseEnvFile(text string) (env []string, err error) {
 }
 
 func newAgentClient(o *cli.Options, world cli.Stdio) (c roomclient.Config, err error) {
-	for _, name := range []string{"SWITCH_API_ENDPOINT", "SWITCH_API_TOKEN", "SWITCH_AGENT_ID"} {
+	for _, name := range agentVariables {
 		if world.Getenv(name) == "" {
 			return c, cli.Usagef("%s is not set; pass the file from `signalbox roomagents register NAME --out FILE` as --env-file", name)
 		}

@@ -99,13 +99,13 @@ func (k Kit) pack(w io.Writer) error {
 
 // Open decrypts a kit.
 func Open(file io.Reader, passphrase string) (*Kit, error) {
-	identity, err := age.NewScryptIdentity(norm.NFC.String(passphrase))
+	identities, err := identitiesOf(passphrase)
 	if err != nil {
 		return nil, err
 	}
 	// age's errors quote the input, which may be another secret file.
 	notAKit := fault.New(fault.Invalid, "it is not a recovery kit, or it is damaged")
-	plain, err := age.Decrypt(io.LimitReader(file, maxKit), identity)
+	plain, err := age.Decrypt(io.LimitReader(file, maxKit), identities...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return nil, fault.New(fault.Invalid, "the passphrase is not correct")
 	} else if err != nil {

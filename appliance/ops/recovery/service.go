@@ -4,24 +4,12 @@ import (
 	"context"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
-
-// MinPassphrase is in characters. Whoever has the file can guess without limit.
-const MinPassphrase = 12
-
-// CheckPassphrase is the rule for a new kit.
-func CheckPassphrase(passphrase string) error {
-	if n := utf8.RuneCountInString(passphrase); n < MinPassphrase || n > 1024 {
-		return fault.New(fault.Invalid, "must be %d to 1024 characters long", MinPassphrase).At("passphrase")
-	}
-	return nil
-}
 
 // Saved is what a database remembers of the last kit; zero without one.
 type Saved struct {
