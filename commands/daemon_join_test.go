@@ -73,7 +73,7 @@ func TestJoinIsRepeatedUntilItWorks(t *testing.T) {
 	join("/nowhere\n"+h.program.URL+"\nme\nwrong\n", cli.ExitAuth, "neither an existing directory.*repeat this command.*refuses these credentials")
 	join(login, cli.ExitFailed, "WRONG +shared", "--shared", "nas="+h.dir)
 	join(login, cli.ExitOK, "found Transmission.*content root my-torrents.*ok +control.*daemon run --config.*has been created", "--if-missing")
-	join("", cli.ExitOK, "nothing was changed", "--if-missing")
+	join("", cli.ExitOK, "nothing was changed.*--start ignored", "--if-missing", "--start", "foreground")
 	first := h.load()
 	join("", cli.ExitOK, `kept as it is.*"client_id":"`+first.ClientID, "--json")
 	join("", cli.ExitConflict, "belongs to daemon box", "--name", "other")

@@ -78,7 +78,7 @@ If a step fails, repeat the command with the same link. An existing configuratio
 	cmd.Flag("name").Usage = "name of this machine; default: the link's, or else the host name"
 	cmd.Flags().Var(&cli.OneOf{Into: &start, Words: []string{startService, startForeground, startNo}}, "start",
 		"how to start the daemon: service, foreground or no (default: ask on a terminal, or else no)")
-	opts.AddIfMissing(cmd, func([]string) cli.Target { return j.target() })
+	opts.AddIfMissing(cmd, func([]string) cli.Target { return j.target(start) })
 	return cmd
 }
 

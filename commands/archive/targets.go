@@ -37,12 +37,14 @@ func daemonConfigTarget(o *cli.Options, flag string) cli.Target {
 }
 
 // target exists once a join has finished, so a script need not have a link that is still valid.
-func (j *join) target() cli.Target {
+func (j *join) target(start string) cli.Target {
 	find := func(context.Context) ([]cli.Existing, error) {
 		if j.existing == nil || cli.FindFile(j.existing.TokenFile) == nil {
 			return nil, nil
 		}
-		return cli.FindFile(j.file), nil
+		config := cli.Existing{Record: j.file}
+		wantsStart := start != "" && start != startNo
+		return []cli.Existing{config.WarnIf(wantsStart, "is kept and --start ignored; to start its daemon, leave out --if-missing")}, nil
 	}
 	return cli.Target{Kind: "configuration", Name: j.file, Field: "config", Find: find}
 }
