@@ -66,7 +66,7 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 				body.URL, err = askBrokerURL(opts, cmd, s, body.Engine)
 			}
 			if err == nil && caFile != "" {
-				body.CA, err = opts.ReadText("--ca-file", caFile, cli.MaxSecretFile)
+				body.CA, err = readBrokerCA(opts, caFile)
 			}
 			if err != nil {
 				return err
@@ -110,6 +110,12 @@ func readBrokerURL(o *cli.Options, path string) (string, error) {
 		return "", cli.Usagef("--url-file: has an invisible character")
 	}
 	return text, nil
+}
+
+// readBrokerCA drops the byte order marks of joined files, each of which would hide the certificate behind it.
+func readBrokerCA(o *cli.Options, path string) (string, error) {
+	text, err := o.ReadText("--ca-file", path, cli.MaxSecretFile)
+	return input.Visible(text), err
 }
 
 // brokerOutcome fails if what was saved does not work.
