@@ -24,12 +24,28 @@ type Offsite struct {
 // Enabled reports whether backups go off-site.
 func (o Offsite) Enabled() bool { return o.Bucket != "" }
 
+// Origin is the scheme and host of the endpoint.
+func (o Offsite) Origin() string {
+	origin, _ := splitEndpoint(o.Endpoint)
+	return origin
+}
+
+// splitEndpoint accepts what providers print: some leave out the scheme, and some append the bucket.
+func splitEndpoint(s string) (origin, path string) {
+	scheme, rest, ok := strings.Cut(s, "://")
+	if !ok {
+		scheme, rest = "https", s
+	}
+	host, path, _ := strings.Cut(rest, "/")
+	return scheme + "://" + host, strings.TrimSuffix(path, "/")
+}
+
 func bindOffsite(o *Offsite) []binding {
 	const credential = "printable characters without spaces, or empty"
 	return []binding{
-		key("offsite.endpoint", textValue{p: &o.Endpoint, text: "an https or http URL without a path, or empty", ok: optional(checkEndpoint)},
+		key("offsite.endpoint", textValue{p: &o.Endpoint, text: "a host name or an https or http URL, or empty", ok: optional(checkEndpoint)},
 			"URL of the S3-compatible store.",
-			"Take it from your provider, without the bucket's name."),
+			"Take it as your provider prints it, with or without the bucket's name."),
 		key("offsite.bucket", matching(&o.Bucket, `^[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$`, "a bucket name of 3 to 63 letters, digits, dots and hyphens"),
 			"Existing bucket that backups are copied to; empty turns off-site backups off.",
 			"Set it to survive the loss of the machine."),
@@ -62,9 +78,11 @@ func matching(p *string, pattern, rule string) textValue {
 }
 
 func checkEndpoint(s string) error {
-	u, err := url.Parse(s)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || strings.TrimSuffix(s, "/") != u.Scheme+"://"+u.Host {
-		return errors.New("must be an https or http URL without user, password and path, such as https://s3.example.com")
+	origin, _ := splitEndpoint(s)
+	u, err := url.Parse(origin)
+	bareWord := !strings.ContainsAny(s, ".:") // more likely a region or a credential than a host
+	if err != nil || bareWord || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || origin != u.Scheme+"://"+u.Host {
+		return errors.New("must be a host name or an https or http URL without user and password, such as https://s3.example.com")
 	}
 	return nil
 }
@@ -88,6 +106,10 @@ func (v *validator) offsite() {
 	o := v.c.Offsite
 	if o.Endpoint == "" && o.Bucket == "" || !v.fine("offsite.endpoint", "offsite.bucket") {
 		return
+	}
+	_, path := splitEndpoint(o.Endpoint)
+	if path != "" && o.Bucket != "" && path != o.Bucket {
+		v.add("offsite.endpoint", "must have no path other than the name in offsite.bucket; a folder belongs in offsite.prefix")
 	}
 	for _, k := range [][2]string{{"offsite.endpoint", o.Endpoint}, {"offsite.bucket", o.Bucket},
 		{"offsite.access_key_id", o.AccessKeyID.Reveal()}, {"offsite.secret_access_key", o.SecretAccessKey.Reveal()}} {

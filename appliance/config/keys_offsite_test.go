@@ -13,7 +13,7 @@ func TestOffsiteSettings(t *testing.T) {
 		{"", func(*Offsite) {}},
 		{"", func(o *Offsite) { o.Endpoint, o.Bucket = "", "" }},
 		{"offsite.endpoint", func(o *Offsite) { o.Endpoint = "" }},
-		{"offsite.endpoint", func(o *Offsite) { o.Endpoint = "s3.example.com" }},
+		{"offsite.endpoint", func(o *Offsite) { o.Endpoint = "s3://backups" }},
 		{"offsite.endpoint", func(o *Offsite) { o.Endpoint = "https://id:hunter2@s3.example.com" }},
 		{"offsite.endpoint", func(o *Offsite) { o.Endpoint = "https://s3.example.com/bucket" }},
 		{"offsite.bucket", func(o *Offsite) { o.Bucket = "" }},
@@ -33,6 +33,26 @@ func TestOffsiteSettings(t *testing.T) {
 		}
 		if key, _, _ := strings.Cut(got, ":"); key != c.refused || strings.Contains(got, "hunter2") || strings.Contains(got, "\n") {
 			t.Errorf("%+v: got %q, want one refusal of %q", cfg.Offsite, got, c.refused)
+		}
+	}
+}
+
+func TestEndpointsAsProvidersPrintThem(t *testing.T) {
+	for printed, want := range map[string]string{
+		"s3.us-west-004.backblazeb2.com":                "https://s3.us-west-004.backblazeb2.com",
+		"fsn1.your-objectstorage.com":                   "https://fsn1.your-objectstorage.com",
+		"https://0123.r2.cloudflarestorage.com/backups": "https://0123.r2.cloudflarestorage.com",
+		"https://backups.fra1.digitaloceanspaces.com":   "https://backups.fra1.digitaloceanspaces.com",
+		"https://s3.gra.io.cloud.ovh.net/":              "https://s3.gra.io.cloud.ovh.net",
+		"nas:9000":                                      "https://nas:9000",
+		"http://[::1]:3900/backups/":                    "http://[::1]:3900",
+	} {
+		kit := map[string]string{"offsite.endpoint": printed, "offsite.bucket": "backups", "offsite.access_key_id": "id", "offsite.secret_access_key": "key"}
+		for _, overrides := range []map[string]string{nil, {"offsite.bucket": "moved"}} {
+			c, err := StorageOverrides{settings: overrides}.Import(kit)
+			if err != nil || c.Offsite.Origin() != want {
+				t.Errorf("%s with %v: want %s: %v", printed, overrides, want, err)
+			}
 		}
 	}
 }

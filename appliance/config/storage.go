@@ -69,6 +69,10 @@ func (o StorageOverrides) Import(settings map[string]string) (*Config, error) {
 		replica.Host = bucket
 		merged[replicaKey] = replica.String()
 	}
+	origin, formerBucket := splitEndpoint(settings["offsite.endpoint"])
+	if bucket != "" && formerBucket != "" {
+		merged["offsite.endpoint"] = origin
+	}
 	maps.Copy(merged, o.settings)
 	c, err := Import(merged)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package s3 reads and writes small objects in an S3-compatible bucket. It uses only the four calls that every store has, and
-// only the credentials that it is given.
+// Package s3 reads and writes small objects in an S3-compatible bucket. Backups need only the four calls that every store has.
+// It uses only the credentials that it is given.
 package s3
 
 import (
@@ -14,13 +14,14 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"signalbox/appliance/config"
-	"signalbox/transport/neterr"
 )
 
 const (
@@ -30,32 +31,41 @@ const (
 	callTimeout = 10 * time.Minute
 )
 
-// ErrNotFound says that the bucket is there and the object is not.
-var ErrNotFound = errors.New("the object is missing")
-
 // Bucket is safe for concurrent use.
 type Bucket struct {
-	client    *minio.Core
-	transport *http.Transport
-	name      string
+	byPath, byHost *minio.Core // byHost is nil unless the host begins with the bucket's name
+	chosen         atomic.Pointer[minio.Core]
+	transport      *http.Transport
+	name, prefix   string
 }
 
 // Open makes no request.
 func Open(c config.Offsite) (*Bucket, error) {
-	u, err := url.Parse(c.Endpoint)
+	u, err := url.Parse(c.Origin())
 	if err != nil {
 		return nil, errors.New("offsite.endpoint: must be a URL")
 	}
 	b, secure := &Bucket{name: c.Bucket}, u.Scheme != "http"
+	if c.Prefix != "" {
+		b.prefix = strings.TrimSuffix(c.Prefix, "/") + "/" // the key may be limited to it
+	}
 	if b.transport, err = minio.DefaultTransport(secure); err != nil {
 		return nil, err
 	}
-	b.client, err = minio.NewCore(u.Host, &minio.Options{
+	options := minio.Options{
 		Creds:  credentials.NewStaticV4(c.AccessKeyID.Reveal(), c.SecretAccessKey.Reveal(), ""),
 		Secure: secure, Transport: b.transport, Region: c.Region, MaxRetries: 3,
-	})
+	}
+	b.byPath, err = minio.NewCore(u.Host, &options)
 	if err != nil {
 		return nil, fmt.Errorf("offsite.endpoint: %w", err)
+	}
+	if store, ok := strings.CutPrefix(u.Host, c.Bucket+"."); ok {
+		options.BucketLookup = minio.BucketLookupDNS
+		b.byHost, _ = minio.NewCore(store, &options) // nil if the rest is no host name
+	}
+	if b.byHost == nil {
+		b.chosen.Store(b.byPath)
 	}
 	return b, nil
 }
@@ -69,8 +79,8 @@ func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 		return fmt.Errorf("%s is larger than %d MiB", name, MaxObject>>20)
 	}
 	weak, strong := md5.Sum(content), sha256.Sum256(content)
-	return call(ctx, "write", func(ctx context.Context) error {
-		_, err := b.client.PutObject(ctx, b.name, name, bytes.NewReader(content), int64(len(content)),
+	return b.call(ctx, "write", func(ctx context.Context, client *minio.Core) error {
+		_, err := client.PutObject(ctx, b.name, name, bytes.NewReader(content), int64(len(content)),
 			base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:]),
 			minio.PutObjectOptions{DisableContentSha256: true}) // no chunked signature, which some stores lack
 		return err
@@ -79,9 +89,14 @@ func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 
 // Get returns the object, or the beginning of one that is too large to be from Put.
 func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
+	return b.GetVersion(ctx, Version{Name: name})
+}
+
+// GetVersion is Get for one of Versions.
+func (b *Bucket) GetVersion(ctx context.Context, v Version) ([]byte, error) {
 	var content bytes.Buffer
-	err := call(ctx, "read", func(ctx context.Context) error {
-		body, info, _, err := b.client.GetObject(ctx, b.name, name, minio.GetObjectOptions{})
+	err := b.call(ctx, "read", func(ctx context.Context, client *minio.Core) error {
+		body, info, _, err := client.GetObject(ctx, b.name, v.Name, minio.GetObjectOptions{VersionID: v.ID})
 		if err != nil {
 			return err
 		}
@@ -93,10 +108,22 @@ func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
 	return content.Bytes(), err
 }
 
+// Has costs a HEAD request, which stores bill at a fraction of a listing.
+func (b *Bucket) Has(ctx context.Context, name string) (bool, error) {
+	err := b.call(ctx, "read", func(ctx context.Context, client *minio.Core) error {
+		_, err := client.StatObject(ctx, b.name, name, minio.StatObjectOptions{})
+		return err
+	})
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // List returns all names that begin with prefix.
 func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err error) {
-	err = call(ctx, "list", func(ctx context.Context) error {
-		for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+	err = b.call(ctx, "list", func(ctx context.Context, client *minio.Core) error {
+		for object := range client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 			if object.Err != nil {
 				return object.Err
 			}
@@ -109,8 +136,8 @@ func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err e
 
 // Remove succeeds also if there is no such object.
 func (b *Bucket) Remove(ctx context.Context, name string) error {
-	err := call(ctx, "delete", func(ctx context.Context) error {
-		return b.client.RemoveObject(ctx, b.name, name, minio.RemoveObjectOptions{})
+	err := b.call(ctx, "delete", func(ctx context.Context, client *minio.Core) error {
+		return client.RemoveObject(ctx, b.name, name, minio.RemoveObjectOptions{})
 	})
 	if errors.Is(err, ErrNotFound) {
 		return nil
@@ -118,36 +145,20 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// remedies are the error codes that may be repeated. Nothing else of a response is: stores quote the access key.
-var remedies = map[string]string{
-	"AccessDenied":                 "check the access key and its permissions",
-	"InvalidAccessKeyId":           "check offsite.access_key_id",
-	"SignatureDoesNotMatch":        "check offsite.secret_access_key",
-	"NoSuchBucket":                 "create the bucket, or correct offsite.bucket",
-	"AuthorizationHeaderMalformed": "check offsite.region",
-	"InvalidRegion":                "check offsite.region",
-	"PermanentRedirect":            "check offsite.endpoint and offsite.region",
-	"RequestTimeTooSkewed":         "set this machine's clock",
-	"QuotaExceeded":                "raise the bucket's quota",
-	"InvalidObjectState":           "move the objects out of cold storage",
-}
-
-func call(ctx context.Context, verb string, do func(context.Context) error) error {
+func (b *Bucket) call(ctx context.Context, verb string, do func(context.Context, *minio.Core) error) error {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	err := do(limited)
-	var response minio.ErrorResponse
+	client, err := b.client(limited)
+	if err == nil {
+		err = do(limited, client)
+	} else {
+		verb = "list"
+	}
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(ctx.Err(), context.Canceled):
 		return ctx.Err()
-	case !errors.As(err, &response):
-		return errors.New("the S3 store " + neterr.Describe(err))
-	case response.Code == minio.NoSuchKey:
-		return ErrNotFound
-	case remedies[response.Code] != "":
-		return fmt.Errorf("the S3 store refused to %s objects (%s): %s", verb, response.Code, remedies[response.Code])
 	}
-	return fmt.Errorf("the S3 store refused to %s objects (HTTP status %d)", verb, response.StatusCode)
+	return describe(verb, err)
 }

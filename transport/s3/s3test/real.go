@@ -26,14 +26,7 @@ const seaweedVersion = "4.18"
 func Real(t testing.TB) *Server {
 	t.Helper()
 	address := startWeed(t)
-	transport := &http.Transport{DisableCompression: true}
-	t.Cleanup(transport.CloseIdleConnections)
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
-	proxy.Transport = transport
-	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
-	s := serve(t, proxy)
-	admin := testkit.Must(minio.New(address, &minio.Options{
-		Creds: credentials.NewStaticV4(accessKeyID, secretAccessKey, ""), Transport: transport, MaxRetries: 1}))
+	s, admin := serveProxy(t, address), adminOf(address)
 	testkit.Eventually(t, "SeaweedFS stores an object", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
@@ -48,8 +41,22 @@ func Real(t testing.TB) *Server {
 	return s
 }
 
+func serveProxy(t testing.TB, address string) *Server {
+	transport := &http.Transport{DisableCompression: true}
+	t.Cleanup(transport.CloseIdleConnections)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy.Transport = transport
+	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+	return serve(t, proxy)
+}
+
+func adminOf(address string) *minio.Client {
+	return testkit.Must(minio.New(address, &minio.Options{
+		Creds: credentials.NewStaticV4(accessKeyID, secretAccessKey, ""), Transport: &http.Transport{DisableKeepAlives: true}, MaxRetries: 1}))
+}
+
 func startWeed(t testing.TB) (address string) {
-	program, dir, port := weed(t), t.TempDir(), strconv.Itoa(testkit.FreePort(t))
+	program, dir, port := installed(t, "weed", "seaweedfs", seaweedVersion), t.TempDir(), strconv.Itoa(testkit.FreePort(t))
 	identities := fmt.Sprintf(`{"identities": [{"name": "test", "credentials": [{"accessKey": %q, "secretKey": %q}],
 		"actions": ["Admin", "Read", "Write", "List"]}]}`, accessKeyID, secretAccessKey)
 	testkit.NoError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
@@ -64,6 +71,11 @@ func startWeed(t testing.TB) (address string) {
 		cmd.Args = append(cmd.Args, "-"+part+".port.grpc="+grpc)
 		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + part + "-grpc-" + grpc + ".sock") }) // no flag moves it
 	}
+	start(t, cmd, dir)
+	return "127.0.0.1:" + port
+}
+
+func start(t testing.TB, cmd *exec.Cmd, dir string) {
 	log := testkit.Must(os.Create(filepath.Join(dir, "log")))
 	defer log.Close()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
@@ -73,23 +85,23 @@ func startWeed(t testing.TB) (address string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		if text, _ := os.ReadFile(log.Name()); t.Failed() {
-			t.Logf("the end of SeaweedFS's log:\n%s", text[max(len(text)-3000, 0):])
+			t.Logf("the end of the S3 server's log:\n%s", text[max(len(text)-3000, 0):])
 		}
 	})
-	return "127.0.0.1:" + port
 }
 
-func weed(t testing.TB) string {
-	if path, err := exec.LookPath("weed"); err == nil {
+// installed finds a program in PATH, or else installs conda-forge's package.
+func installed(t testing.TB, program, pkg, version string) string {
+	if path, err := exec.LookPath(program); err == nil {
 		return path
 	}
-	dir, err := usercache.Dir("seaweedfs-"+seaweedVersion, func(dir string) error {
-		out, err := exec.Command("micromamba", "create", "-y", "-p", filepath.Join(dir, "env"), "-c", "conda-forge", "seaweedfs="+seaweedVersion).CombinedOutput()
+	dir, err := usercache.Dir(pkg+"-"+version, func(dir string) error {
+		out, err := exec.Command("micromamba", "create", "-y", "-p", filepath.Join(dir, "env"), "-c", "conda-forge", pkg+"="+version).CombinedOutput()
 		if err != nil {
-			return fmt.Errorf("this test needs SeaweedFS's weed in PATH, or micromamba to install it: %w\n%s", err, out)
+			return fmt.Errorf("this test needs %s in PATH, or micromamba to install it: %w\n%s", program, err, out)
 		}
 		return nil
 	})
 	testkit.NoError(t, err)
-	return filepath.Join(dir, "env", "bin", "weed")
+	return filepath.Join(dir, "env", "bin", program)
 }

@@ -1,4 +1,4 @@
-// Package s3test has S3 servers for tests: one in the process, and a real one.
+// Package s3test has S3 servers for tests: one in the process, and real ones.
 package s3test
 
 import (
@@ -22,13 +22,16 @@ import (
 
 const (
 	bucket          = "offsite"
-	accessKeyID     = "TESTACCESSKEYID"
-	secretAccessKey = "test-secret-access-key"
+	accessKeyID     = "GK7e577e577e577e577e577e57" // Garage prescribes the form of both
+	secretAccessKey = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2"
 )
 
 // Server listens on a loopback port and has one empty bucket.
 type Server struct {
 	Endpoint, Bucket, AccessKeyID, SecretAccessKey string
+
+	// LimitObjects sets the bucket's quota. Only Mock and Garage have it.
+	LimitObjects func(n int)
 
 	t         testing.TB
 	direct    *s3.Bucket // is not intercepted
@@ -42,20 +45,48 @@ func Mock(t testing.TB) *Server {
 	backend := s3mem.New()
 	testkit.NoError(t, backend.CreateBucket(bucket))
 	store := gofakes3.New(backend).Server()
-	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	var limit atomic.Int64
+	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if id := credential.FindStringSubmatch(r.Header.Get("Authorization")); id == nil || id[1] != accessKeyID {
 			Refuse(w, r, "InvalidAccessKeyId")
 			return
 		}
+		if r.Method == http.MethodPut && limit.Load() > 0 {
+			objects := testkit.Must(backend.ListBucket(bucket, nil, gofakes3.ListBucketPage{}))
+			if int64(len(objects.Contents)) >= limit.Load() {
+				refuse(w, r, "AccessDenied", "Forbidden: Object quota is reached")
+				return
+			}
+		}
 		store.ServeHTTP(w, r)
 	}))
+	s.LimitObjects = func(n int) { limit.Store(int64(n)) }
+	return s
+}
+
+// KeepVersions turns the bucket's versioning on.
+func (s *Server) KeepVersions() {
+	s.t.Helper()
+	testkit.NoError(s.t, adminOf(strings.TrimPrefix(s.Endpoint, "http://")).EnableVersioning(s.t.Context(), bucket))
+}
+
+// Empty deletes all objects whose name contains part.
+func (s *Server) Empty(part string) {
+	s.t.Helper()
+	for _, name := range s.Names(part) {
+		s.Remove(name)
+	}
 }
 
 // Refuse responds with an error that the client does not retry. Like real stores, it quotes the access key's ID.
 func Refuse(w http.ResponseWriter, r *http.Request, code string) {
+	refuse(w, r, code, r.Header.Get("Authorization"))
+}
+
+func refuse(w http.ResponseWriter, r *http.Request, code, message string) {
 	_, _ = io.Copy(io.Discard, r.Body) // else the client may see a reset instead
 	w.WriteHeader(http.StatusForbidden)
-	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, r.Header.Get("Authorization"))
+	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
 }
 
 func serve(t testing.TB, store http.Handler) *Server {
