@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -77,7 +78,7 @@ func backupKind(scheduled bool) string {
 // fetchBackups also works while this machine's server is down, which is when a backup is chosen for a restore.
 func fetchBackups(ctx context.Context, o *cli.Options) (all shape.Backups, err error) {
 	c := o.Client()
-	if err = c.Get(ctx, "/backups", nil, &all); o.NamesRemoteServer() || !nothingListens(err) {
+	if err = c.Get(ctx, "/backups", url.Values{"refresh": {"true"}}, &all); o.NamesRemoteServer() || !nothingListens(err) {
 		return all, err
 	}
 	cfg, _, _, err := o.LoadConfig(nil) // all of it: backup.dir may come from a variable
@@ -90,6 +91,8 @@ func fetchBackups(ctx context.Context, o *cli.Options) (all shape.Backups, err e
 	sent, err := offsite.SavedStatus(cfg.DataDir)
 	if err != nil {
 		o.Out.Say("off-site backups are not listed: %v", err)
+	} else if sent.Location != "" {
+		o.Out.Say("off-site backups are listed as the server last saw them")
 	}
 	return api.BackupsIn(backup.Directory{Dir: cli.Absolute(cfg.BackupDir())}, sent)
 }

@@ -22,7 +22,7 @@ func backupRoutes() []route {
 			local: true, about: "Check the integrity of the database."},
 		route{at: "POST /db/vacuum", id: "vacuumDatabase", op: noInput[shape.Vacuum]((*API).vacuumDatabase), local: true,
 			about: "Return the database's free pages to the file system."},
-		route{at: "GET /backups", id: "listBackups", op: noInput[shape.Backups]((*API).listBackups),
+		route{at: "GET /backups", id: "listBackups", op: withQuery[shape.BackupsQuery, shape.Backups]((*API).listBackups),
 			about: "List the backups in `backup.dir`, newest first."},
 		route{at: "POST /backups", id: "createBackup", op: noInput[shape.Backup]((*API).addBackup), status: 201,
 			about: "Create a checked backup, with attachments, in `backup.dir`. 409 if too little disk space would remain; " + unavailable},
@@ -38,7 +38,10 @@ func backupRoutes() []route {
 	)
 }
 
-func (a *API) listBackups(*call) (shape.Backups, error) {
+func (a *API) listBackups(c *call, q shape.BackupsQuery) (shape.Backups, error) {
+	if q.Refresh {
+		return BackupsIn(a.Backups, a.Offsite.Refresh(c.Context()))
+	}
 	return BackupsIn(a.Backups, a.Offsite.Status())
 }
 

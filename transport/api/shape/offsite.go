@@ -41,3 +41,8 @@ type ReplicaUse struct {
 type TakeOver struct {
 	FromHost string `json:"from_host"`
 }
+
+// BackupsQuery is the query of the list of backups.
+type BackupsQuery struct {
+	Refresh bool `json:"refresh" doc:"List the off-site bucket first, waiting up to 10 seconds; otherwise it is shown as of the last hourly check"`
+}

@@ -34,6 +34,12 @@ func (s *Store) Catalog(ctx context.Context, now time.Time) (c Catalog, err erro
 			return c, err
 		}
 	}
+	deleted, err := s.deletedBackups(ctx, found.histories)
+	if err != nil {
+		return c, err
+	}
+	c.Backups = union(c.Backups, deleted...)
+	sortBackups(c.Backups, now)
 	c.Histories = found.histories
 	for _, derived := range s.derive(c) {
 		if !isRecorded(derived, found.histories) {

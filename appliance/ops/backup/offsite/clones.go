@@ -6,12 +6,17 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"signalbox/transport/s3"
 )
 
 // keptIDs is how many former IDs a history names although they are not in the bucket: a write that timed out may still arrive.
 const keptIDs = 8
 
 var errCloned = errors.New("another server uses this one's claim")
+
+// errOwnerWithoutRoom is a check that has confirmed the owner, and only failed to store its history.
+var errOwnerWithoutRoom = fmt.Errorf("%w", s3.ErrQuota)
 
 // begin notes a start of the server.
 func (s *state) begin(dataDir string, now time.Time) {
@@ -82,6 +87,7 @@ func (s *state) resume(former History) {
 		return
 	}
 	h.revise()
+	s.Expected = nil // it has also forgotten what it pruned
 	h.Replaces = union(h.Replaces, former.ID)
 	h.Uploads = union(h.Uploads, former.Uploads...)
 	h.Inherited = union(h.Inherited, former.Inherited...)
@@ -112,7 +118,11 @@ func (o *Ownership) compareHistories(ctx context.Context, found owners) error {
 	if !known && o.Cloned() {
 		o.log.Error().Msg(o.state.get().cloneTrouble())
 	}
-	return o.publish(ctx, found.names)
+	err := o.publish(ctx, found.names)
+	if errors.Is(err, s3.ErrQuota) {
+		return errOwnerWithoutRoom
+	}
+	return err
 }
 
 func (s *state) compare(others []History) {

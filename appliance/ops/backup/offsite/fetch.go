@@ -25,6 +25,7 @@ func (s *Store) Fetch(ctx context.Context, b Backup, dir string) (path string, l
 	if err := s.download(ctx, m.Parts, path); err != nil {
 		return "", 0, err
 	}
+	s.old.announce(m)
 	return path, lost, fsync.Path(dir)
 }
 

@@ -141,7 +141,7 @@ type owners struct {
 func (s *Store) readOwners(ctx context.Context, known ...History) (found owners, err error) {
 	for {
 		before := found.names
-		if found.names, err = s.list(ctx, dirOwners); err != nil {
+		if found.names, err = s.listOwners(ctx); err != nil {
 			return owners{}, err
 		}
 		all, whole, err := s.readHistories(ctx, found.names, known)

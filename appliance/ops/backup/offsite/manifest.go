@@ -19,7 +19,7 @@ type Backup struct {
 	Attachments     int       `json:"attachments"`
 	AttachmentBytes int64     `json:"attachment_bytes"`
 	Epoch           string    `json:"epoch,omitempty"`   // of the database; "" for a manual backup
-	Problem         string    `json:"problem,omitempty"` // with the manifest; only ID is known then
+	Problem         string    `json:"problem,omitempty"` // with the manifest, and then only ID is known; in a Status, also a missing part
 	Foreign         bool      `json:"-"`                 // in a Status: it is not of this server's history
 }
 
@@ -42,6 +42,14 @@ func (s *Store) partsOf(a attachment) (names []string) {
 	return names
 }
 
+func (s *Store) allParts(m manifest) []string {
+	names := slices.Clone(m.Parts)
+	for _, a := range m.Files {
+		names = append(names, s.partsOf(a)...)
+	}
+	return names
+}
+
 func (s *Store) manifest(ctx context.Context, id string) (m manifest, err error) {
 	err = s.getJSON(ctx, dirManifests+id, &m)
 	return m, err
@@ -49,8 +57,19 @@ func (s *Store) manifest(ctx context.Context, id string) (m manifest, err error)
 
 func (s *Store) eachManifest(ctx context.Context, fn func(manifest)) error {
 	names, err := s.list(ctx, dirManifests)
+	if err != nil {
+		return err
+	}
+	return s.readManifests(ctx, names, fn)
+}
+
+// readManifests skips the names of other objects.
+func (s *Store) readManifests(ctx context.Context, names []string, fn func(manifest)) error {
 	for _, name := range names {
-		id := strings.TrimPrefix(name, dirManifests)
+		id, ok := strings.CutPrefix(name, dirManifests)
+		if !ok {
+			continue
+		}
 		m, err := s.manifest(ctx, id)
 		if errors.Is(err, ErrDamaged) {
 			m.ID, m.Problem = id, err.Error()
@@ -59,7 +78,7 @@ func (s *Store) eachManifest(ctx context.Context, fn func(manifest)) error {
 		}
 		fn(m)
 	}
-	return err
+	return nil
 }
 
 // List returns the backups, newest first. Those dated more than a day ahead follow, as made under a wrong clock, and then those
@@ -68,9 +87,14 @@ func (s *Store) List(ctx context.Context, now time.Time) (all []Backup, err erro
 	if err := s.eachManifest(ctx, func(m manifest) { all = append(all, m.Backup) }); err != nil {
 		return nil, err
 	}
+	sortBackups(all, now)
+	return all, nil
+}
+
+func sortBackups(all []Backup, now time.Time) {
 	rank := func(b Backup) int {
 		switch {
-		case b.Problem != "":
+		case b.At.IsZero():
 			return 2
 		case b.At.Sub(now) > 24*time.Hour:
 			return 1
@@ -78,5 +102,4 @@ func (s *Store) List(ctx context.Context, now time.Time) (all []Backup, err erro
 		return 0
 	}
 	slices.SortStableFunc(all, func(a, b Backup) int { return cmp.Or(rank(a)-rank(b), b.At.Compare(a.At)) })
-	return all, nil
 }

@@ -27,7 +27,7 @@ func (o Owner) object() string { return fmt.Sprintf("%s%010d-%s", dirOwners, o.G
 
 // Owner returns the highest claim that is authentic; zero if there is none.
 func (s *Store) Owner(ctx context.Context) (Owner, error) {
-	names, err := s.list(ctx, dirOwners)
+	names, err := s.listOwners(ctx)
 	if err != nil {
 		return Owner{}, err
 	}

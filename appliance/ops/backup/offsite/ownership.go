@@ -38,6 +38,7 @@ type Ownership struct {
 	state *stateFile
 	clock clock.Clock
 	log   zerolog.Logger
+	hint  chan struct{} // wakes the uploader
 
 	deciding sync.Mutex // held from reading the claims to acting on them
 	owned    bool       // under deciding: the bucket has shown the server to be the owner since it started
@@ -68,7 +69,7 @@ func NewOwnership(store *Store, dataDir string, c clock.Clock, log zerolog.Logge
 	if store != nil {
 		s.begin(dataDir, c.Now())
 	}
-	o := &Ownership{store: store, state: newStateFile(dataDir, s), clock: c, log: log, resumed: make(chan struct{})}
+	o := &Ownership{store: store, state: newStateFile(dataDir, s), clock: c, log: log, hint: make(chan struct{}, 1), resumed: make(chan struct{})}
 	if o.beginTerm(); o.Replaced() {
 		o.endTerm()
 		log.Error().Msg(o.Trouble())
@@ -211,13 +212,37 @@ func (o *Ownership) compareClaims(ctx context.Context, names listing) error {
 	case own.ID == "":
 		own = newOwner(1, o.clock.Now())
 	case last.object() == own.object():
+		o.update(func(s *state) { s.Claimed = own.object() })
 		return nil
+	case o.state.get().Claimed == own.object():
+		o.noteLostClaim()
 	}
 	// The file comes first, or a server would take its own claim for another's after a crash.
 	if err := o.state.update(func(s *state) { s.Claim = own }); err != nil {
 		return err
 	}
-	return o.store.putJSON(ctx, own.object(), own)
+	if err := o.store.putJSON(ctx, own.object(), own); err != nil {
+		return err
+	}
+	o.update(func(s *state) { s.Claimed = own.object() })
+	return nil
+}
+
+// noteLostClaim has the uploader find out what else is gone.
+func (o *Ownership) noteLostClaim() {
+	o.log.Error().Stringer("bucket", o.store).Msg("this server's claim was deleted or damaged in the bucket; writing it again")
+	o.update(func(s *state) {
+		s.Claimed = ""
+		s.Loss.Claim, s.Loss.Noticed = true, o.clock.Now()
+	})
+	o.wakeUploader()
+}
+
+func (o *Ownership) wakeUploader() {
+	select {
+	case o.hint <- struct{}{}:
+	default:
+	}
 }
 
 // outage is why the bucket has not been reached for a while, or not since the start.
@@ -275,6 +300,7 @@ func (o *Ownership) TakeOver(ctx context.Context, record func(from Owner) error)
 		s.Claim, s.ReplacedBy = own, Owner{}
 		s.History.Disowned = union(s.History.Disowned, s.Strays...)
 		s.Clone, s.Strays = Server{}, nil
+		s.Expected = nil // the other server may have pruned
 	})
 	if s.ReplacedBy.ID != "" {
 		o.beginTerm()

@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -15,18 +16,8 @@ func (u *Uploader) prune(ctx context.Context, p plan) error {
 	if u.o.Pruning.Paused() {
 		return nil
 	}
-	if expired := u.expired(p); len(expired) > 0 {
-		if err := u.remove(ctx, expired); err != nil {
-			return err
-		}
-		if err := u.refresh(ctx); err != nil {
-			return err
-		}
-		gone := func(id string) bool { return slices.Contains(expired, dirManifests+id) }
-		u.own.amend(func(h *History) {
-			h.Uploads = slices.DeleteFunc(slices.Clone(h.Uploads), gone)
-			h.Inherited = slices.DeleteFunc(slices.Clone(h.Inherited), gone)
-		})
+	if err := u.removeExpired(ctx, p); err != nil {
+		return err
 	}
 	unused, problem, err := u.own.store.unused(ctx)
 	if err == nil {
@@ -38,31 +29,52 @@ func (u *Uploader) prune(ctx context.Context, p plan) error {
 	return err
 }
 
-// expired returns manifests by the rule for local backups. None go while the restore test fails, nor does the last one that passed.
+func (u *Uploader) removeExpired(ctx context.Context, p plan) error {
+	expired := u.expired(p)
+	if len(expired) == 0 {
+		return nil
+	}
+	gone := func(id string) bool { return slices.Contains(expired, dirManifests+id) }
+	// This is saved first, or they would be taken for lost after a crash.
+	u.own.update(func(s *state) { s.Expected = slices.DeleteFunc(slices.Clone(s.Expected), gone) })
+	if err := u.remove(ctx, expired); err != nil {
+		return err
+	}
+	if err := u.refresh(ctx); err != nil {
+		return err
+	}
+	u.own.amend(func(h *History) {
+		h.Uploads = slices.DeleteFunc(slices.Clone(h.Uploads), gone)
+		h.Inherited = slices.DeleteFunc(slices.Clone(h.Inherited), gone)
+	})
+	return nil
+}
+
+// expired returns manifests by the rule for local backups, counting the newest of those even if it has yet to arrive. None go
+// while the restore test fails, nor do the last one that passed and the newest that is intact.
 func (u *Uploader) expired(p plan) (names []string) {
 	s := u.own.state.get()
-	var made backup.File
+	lastGood := s.newest()
+	if p.newest.Path == "" || lastGood.ID == "" || s.Test.FailedID != "" {
+		return nil
+	}
+	made := backup.File{At: p.newest.At, Mark: backup.Mark{Epoch: p.newest.Epoch, Owner: s.KeyID}}
 	var others []backup.File
 	for _, b := range s.Backups {
 		keptForGood := slices.ContainsFunc(p.local, func(f backup.File) bool { return nameOf(f) == b.Name && !f.Scheduled() })
-		switch f := (backup.File{Path: b.ID, At: b.At, Mark: backup.Mark{Epoch: b.Epoch, Owner: s.KeyID}}); {
-		case !f.Scheduled() || keptForGood:
-		case b.ID == s.History.UploadOf(p.newest.At):
-			made = f
-		default:
+		f := backup.File{Path: b.ID, At: b.At, Mark: backup.Mark{Epoch: b.Epoch, Owner: s.KeyID}}
+		if f.Scheduled() && !keptForGood && b.ID != s.History.UploadOf(made.At) {
 			others = append(others, f)
 		}
 	}
-	if made.Path == "" || s.Test.FailedID != "" {
-		return nil
+	// Neither another server's backup nor an incomplete one may take the place of a good one as the last of a day.
+	good := func(f backup.File) bool {
+		return s.History.HasBackup(f.Path) && backupByID(s.Backups, f.Path).Problem == ""
 	}
-	// Another server's backup must not take the place of this one's as the last of a day.
-	own := slices.DeleteFunc(slices.Clone(others), func(f backup.File) bool { return !s.History.HasBackup(f.Path) })
-	foreign := slices.DeleteFunc(u.o.Keep.Expired(made, others), func(f backup.File) bool {
-		return s.History.HasBackup(f.Path) || s.endsAHistory(f.Path)
-	})
-	for _, f := range append(u.o.Keep.Expired(made, own), foreign...) {
-		if f.Path != s.Test.PassedID {
+	own := slices.DeleteFunc(slices.Clone(others), func(f backup.File) bool { return !good(f) })
+	rest := slices.DeleteFunc(u.o.Keep.Expired(made, others), func(f backup.File) bool { return good(f) || s.endsAHistory(f.Path) })
+	for _, f := range append(u.o.Keep.Expired(made, own), rest...) {
+		if f.Path != s.Test.PassedID && f.Path != lastGood.ID {
 			names = append(names, dirManifests+f.Path)
 		}
 	}
@@ -80,7 +92,7 @@ func (s state) endsAHistory(id string) bool {
 // remove checks the owner after the names were listed, so none of them was written by a new one or by a clone.
 func (u *Uploader) remove(ctx context.Context, names []string) error {
 	for batch := range slices.Chunk(names, 100) {
-		if err := u.own.check(ctx); err != nil {
+		if err := u.own.check(ctx); err != nil && !errors.Is(err, errOwnerWithoutRoom) {
 			return err
 		}
 		if u.own.Cloned() {

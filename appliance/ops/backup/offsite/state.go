@@ -37,6 +37,10 @@ type progress struct {
 	Error    string    `json:"error,omitempty"`
 	Test     testState `json:"restore_test,omitzero"`
 
+	Claimed  string   `json:"claimed,omitempty"`  // the server's claim, once the bucket is known to have it
+	Expected []string `json:"expected,omitempty"` // IDs of its intact backups, except those that it has set out to prune
+	Loss     loss     `json:"loss,omitzero"`
+
 	Others []History `json:"-"`                // of other servers, as last read
 	Clone  Server    `json:"clone,omitzero"`   // one of them that uses this server's claim
 	Strays []string  `json:"strays,omitempty"` // IDs of backups that a clone with version 0.3.0 has sent

@@ -69,6 +69,9 @@ func (s state) status() Status {
 		out.Trouble = "The restore test of the off-site backup failed: " + s.Test.Error +
 			". Run `signalbox backups verify --offsite` to try again; `signalbox backups create` sends a new backup."
 	}
+	if !out.Stopped {
+		out.Trouble = strings.TrimSpace(s.Loss.trouble() + " " + out.Trouble)
+	}
 	out.Trouble = strings.TrimSpace(s.cloneTrouble() + " " + out.Trouble)
 	return out
 }

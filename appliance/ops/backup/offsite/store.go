@@ -69,6 +69,7 @@ type Store struct {
 	keyID    string
 	folder   string // ends in a slash
 	location string
+	old      *oldVersions // nil unless ReadOldVersions was called
 }
 
 func newStore(key secret.Text) (*Store, error) {
@@ -88,7 +89,7 @@ func Open(c config.Offsite, key secret.Text) (*Store, error) {
 		return nil, err
 	}
 	s.folder = path.Join(c.Prefix, folderPrefix+s.keyID) + "/"
-	s.location = strings.TrimSuffix(c.Endpoint, "/") + "/" + path.Join(c.Bucket, s.folder)
+	s.location = c.Origin() + "/" + path.Join(c.Bucket, s.folder)
 	if s.bucket, err = s3.Open(c); err != nil {
 		return nil, err
 	}
@@ -141,6 +142,14 @@ func (s *Store) get(ctx context.Context, name string) ([]byte, error) {
 	if err != nil && !errors.Is(err, s3.ErrNotFound) {
 		return nil, err
 	}
+	content, err := s.unseal(name, sealed)
+	if errors.Is(err, ErrDamaged) {
+		return s.getOld(ctx, name)
+	}
+	return content, err
+}
+
+func (s *Store) unseal(name string, sealed []byte) ([]byte, error) {
 	end := len(sealed) - sha256.Size
 	if end < 0 || !hmac.Equal(sealed[end:], s.mac("object "+name, sealed[:end])) {
 		return nil, s.damaged(name)
@@ -189,20 +198,38 @@ func (l listing) has(name string) bool {
 	return found
 }
 
-// list leaves out what cannot be ours, such as the folder markers of other tools. So a name is safe to print and to delete.
 func (s *Store) list(ctx context.Context, dirs ...string) (own listing, err error) {
-	const alphabet = "0123456789abcdefTZ-/"
 	for _, dir := range dirs {
-		names, err := s.bucket.List(ctx, s.folder+dir)
+		names, err := s.listBelow(ctx, dir, dir)
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range names {
-			if rest, ok := strings.CutPrefix(name, s.folder+dir); ok && strings.Trim(rest, alphabet) == "" && !strings.HasSuffix(name, "/") {
-				own = append(own, dir+rest)
+		own = append(own, names...)
+	}
+	slices.Sort(own)
+	return own, nil
+}
+
+// listBelow lists parent once, and returns what it has in dirs.
+func (s *Store) listBelow(ctx context.Context, parent string, dirs ...string) (own listing, err error) {
+	objects, err := s.bucket.List(ctx, s.folder+parent)
+	if err != nil {
+		return nil, err
+	}
+	for _, object := range objects {
+		for _, dir := range dirs {
+			if name, ok := s.ownName(object, dir); ok {
+				own = append(own, name)
 			}
 		}
 	}
 	slices.Sort(own)
 	return own, nil
+}
+
+// ownName rejects what cannot be ours, such as the folder markers of other tools. So a name is safe to print and to delete.
+func (s *Store) ownName(object, dir string) (string, bool) {
+	const alphabet = "0123456789abcdefTZ-/"
+	rest, ok := strings.CutPrefix(object, s.folder+dir)
+	return dir + rest, ok && strings.Trim(rest, alphabet) == "" && !strings.HasSuffix(object, "/")
 }

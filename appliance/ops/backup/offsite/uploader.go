@@ -3,6 +3,7 @@ package offsite
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/pruning"
+	"signalbox/transport/s3"
 )
 
 // idleEvery is the longest pause between two turns, also after failures.
@@ -32,27 +34,24 @@ type Options struct {
 type Uploader struct {
 	own  *Ownership
 	o    Options
-	hint chan struct{}
 	busy chan struct{} // a lock that can be given up on: pruning must not run beside an upload or a restore test
 
-	settled bool // under busy: the last turn left nothing to do
+	settled bool              // under busy: the last turn left nothing to do
+	listed  [sha256.Size]byte // under busy: digest of the last inventory
 }
 
-// NewUploader returns nil if off-site backups are off. Wake, Add, Verify and Status accept that.
+// NewUploader returns nil if off-site backups are off. Wake, Add, Refresh, Verify and Status accept that.
 func NewUploader(own *Ownership, o Options) *Uploader {
 	if own.store == nil {
 		return nil
 	}
-	return &Uploader{own: own, o: o, hint: make(chan struct{}, 1), busy: make(chan struct{}, 1)}
+	return &Uploader{own: own, o: o, busy: make(chan struct{}, 1)}
 }
 
 // Wake says that there may be a new scheduled backup.
 func (u *Uploader) Wake() {
 	if u != nil {
-		select {
-		case u.hint <- struct{}{}:
-		default:
-		}
+		u.own.wakeUploader()
 	}
 }
 
@@ -71,7 +70,7 @@ func nameOf(f backup.File) string { return filepath.Base(f.Path) }
 
 // Run works until ctx ends.
 func (u *Uploader) Run(ctx context.Context) error {
-	loop.Loop{Clock: u.own.clock, Hint: u.hint, Pause: time.Minute, MaxPause: idleEvery,
+	loop.Loop{Clock: u.own.clock, Hint: u.own.hint, Pause: time.Minute, MaxPause: idleEvery,
 		Turn: func(ctx context.Context, _ bool) (time.Time, error) {
 			err := u.turn(ctx)
 			return u.own.clock.Now().Add(idleEvery), err
@@ -104,23 +103,20 @@ func (u *Uploader) turn(ctx context.Context) error {
 
 func (u *Uploader) sync(ctx context.Context) error {
 	p, err := u.plan()
-	if _, due := u.dueTest(); err != nil || u.settled && len(p.pending) == 0 && !due {
+	if err != nil {
 		return err
 	}
-	if err := u.own.check(ctx); err != nil {
-		return err
-	}
-	if err := u.refresh(ctx); err != nil {
-		return err
-	}
-	if p, err = u.plan(); err != nil { // now by what the bucket has
-		return err
-	}
-	for _, f := range p.pending { // one that cannot be read must not hold up the others
-		if err = cmp.Or(u.send(ctx, f), err); errors.Is(err, errReplaced) {
-			break
+	_, due := u.dueTest()
+	if u.settled && len(p.pending) == 0 && !due {
+		changed, err := u.changed(ctx)
+		if err != nil && u.own.check(ctx) != nil {
+			return nil // an outage, which the regular checks report if it lasts
+		}
+		if err == nil && !changed {
+			return nil
 		}
 	}
+	p, err = u.uploadWithinQuota(ctx)
 	if err != nil {
 		return err
 	}
@@ -133,12 +129,22 @@ func (u *Uploader) sync(ctx context.Context) error {
 	return nil
 }
 
-func (u *Uploader) refresh(ctx context.Context) error {
-	all, err := u.own.store.List(ctx, u.own.clock.Now())
-	if err == nil {
-		u.own.update(func(s *state) { s.Backups, s.Strays = all, u.strays(*s, all) })
+// upload sends what the bucket lacks.
+func (u *Uploader) upload(ctx context.Context) (plan, error) {
+	err := u.own.check(ctx)
+	if err == nil || errors.Is(err, s3.ErrDenied) { // a bucket that refuses writes can still be listed
+		err = cmp.Or(err, u.refresh(ctx))
 	}
-	return err
+	if err != nil {
+		return plan{}, err
+	}
+	p, err := u.plan()
+	for _, f := range p.pending { // one that cannot be read must not hold up the others
+		if err = cmp.Or(u.send(ctx, f), err); errors.Is(err, errReplaced) {
+			break
+		}
+	}
+	return p, err
 }
 
 // strays finds the uploads of a clone that stores no history.

@@ -162,7 +162,9 @@ func outage(f *fixture) {
 	f.keeps(4, 2, 1)
 
 	f.allow(http.MethodGet, 0)
-	m.turn("") // an idle turn makes no request
+	m.turn("") // a short outage does not fail an idle turn
+	f.server.Intercept(nil)
+	m.checks("")
 	m.scheduled()
 	testkit.Must(m.up.plan())
 	m.clock.Advance(25 * time.Hour)

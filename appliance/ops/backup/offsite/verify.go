@@ -1,7 +1,6 @@
 package offsite
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,7 @@ import (
 // the same would fail again.
 func (u *Uploader) dueTest() (Backup, bool) {
 	s, now := u.own.state.get(), u.own.clock.Now()
-	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.ID == s.History.UploadOf(b.At) })
+	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.Problem == "" && b.ID == s.History.UploadOf(b.At) })
 	if i < 0 || u.o.Every == 0 || now.Sub(s.Test.Began).Abs() < idleEvery {
 		return Backup{}, false
 	}
@@ -24,20 +23,32 @@ func (u *Uploader) dueTest() (Backup, bool) {
 	return b, b.ID != s.Test.FailedID && (s.Test.Error != "" || now.Sub(s.Test.Passed).Abs() >= backup.DrillEvery)
 }
 
-// Verify runs the restore test on the server's newest backup in the bucket, after the upload that is under way.
+// Verify runs the restore test on the server's newest backup in the bucket, after the upload that is under way. If it passes, a
+// loss that was reported before counts as acknowledged.
 func (u *Uploader) Verify(ctx context.Context) (found backup.Drilled, err error) {
 	if u == nil {
 		return found, fault.New(fault.Conflict, "off-site backups are off: set offsite.bucket")
 	}
 	err = u.alone(ctx, func() error {
-		if err := u.refresh(ctx); err != nil {
+		reported, listed := u.own.state.get().Loss, u.listed
+		if err := u.checkAndRefresh(ctx); err != nil {
 			return unavailable(err)
+		}
+		if u.listed != listed {
+			u.settled = false
+			u.Wake()
 		}
 		s := u.own.state.get()
 		if len(s.Backups) == 0 {
 			return fault.New(fault.NotFound, "there is no backup in %s", u.own.store)
 		}
-		found, err = u.test(ctx, cmp.Or(s.newest(), s.Backups[0]))
+		newest := slices.IndexFunc(s.Backups, func(b Backup) bool { return !b.At.IsZero() && !s.isForeign(b) })
+		found, err = u.test(ctx, s.Backups[max(newest, 0)])
+		u.own.update(func(s *state) {
+			if err == nil && found.Problem == "" && s.Loss == reported {
+				s.Loss = loss{}
+			}
+		})
 		return err
 	})
 	return found, err

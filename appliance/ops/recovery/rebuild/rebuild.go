@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/appliance/server"
 	"signalbox/store"
+	"signalbox/transport/s3"
 )
 
 // Options say what is recovered, and where to.
@@ -200,6 +201,10 @@ func (r *run) claim(ctx context.Context) error {
 	}
 	err := r.claimHistory(ctx)
 	r.give(r.inData(offsite.StateFile))
+	if errors.Is(err, s3.ErrQuota) {
+		r.Say("warning: %v. The server records itself as the owner once there is room; until then, the old one does not stop by itself", err)
+		return nil
+	}
 	if r.Claimed = err == nil; err != nil && r.From != "" && ctx.Err() == nil { // the store may be what was lost
 		r.Say("warning: the new owner could not be recorded in %s (%v); once it is back, run `signalbox backups take-over`", r.bucket, err)
 		return nil
