@@ -22,6 +22,8 @@ var mayMatchText = map[string]string{
 	"appliance/appliancetest/":                  "test tools",
 	"transport/sim/":                            "test clients check the texts that protocols specify",
 	"transport/rsync/explain.go":                "errors of rsync and ssh",
+	"transport/s3/errors.go":                    "errors of S3 stores",
+	"appliance/ops/recovery/litestream/":        "errors of Litestream",
 	"appliance/config/toml.go":                  "errors of the TOML library",
 	"appliance/archive/wire/frame/violation.go": "errors of the protobuf library",
 	"appliance/archive/files/torrent/":          "keys of torrent files",

@@ -19,6 +19,8 @@ func (p *backups) replica() (state recovery.ReplicaState, trouble string) {
 	switch {
 	case r.Problem != "":
 		return recovery.ReplicaFailing, "The Litestream replica is failing: " + r.Problem + "." + next
+	case r.Ended && now.Sub(r.At).Abs() < litestream.ReportDue: // it may be restarting
+		return recovery.ReplicaUnreported, ""
 	case now.Sub(r.At).Abs() < litestream.ReportDue:
 		return recovery.ReplicaCurrent, ""
 	case now.Sub(p.start) < litestream.ReportDue: // the command starts after the server

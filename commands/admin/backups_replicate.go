@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
@@ -61,16 +62,21 @@ func replicate(ctx context.Context, o *cli.Options, u *localUpkeep, program stri
 	if err := mayReplicate(first, first.Epoch); err != nil {
 		return err
 	}
+	var ended bool
+	var last error
 	report := func(problem error) {
-		r := litestream.Report{At: o.Now(), Epoch: first.Epoch, Replica: u.cfg.Backup.LitestreamReplica}
+		last = problem
+		r := litestream.Report{At: o.Now(), Epoch: first.Epoch, Replica: u.cfg.Backup.LitestreamReplica, Ended: ended}
 		if err := r.Write(u.cfg.DataDir, problem); err != nil {
 			o.Out.Say("warning: the server gets no report on the replica: %v", err)
 		}
 	}
 	err := runLitestream(ctx, o, u, program, first.Epoch, report)
 	if err != nil && ctx.Err() == nil {
-		report(err)
+		last = err
 	}
+	ended = true
+	report(last) // stopping a failing replica is no all-clear
 	return err
 }
 
@@ -84,16 +90,27 @@ func runLitestream(ctx context.Context, o *cli.Options, u *localUpkeep, program,
 		return err
 	}
 	r := &replication{Options: o, server: u, replica: replica, database: database, epoch: epoch, report: report}
+	if !r.awaitStore(ctx) {
+		return nil
+	}
 	generation, err := replica.Choose(ctx, database, epoch)
 	for err == nil {
 		err = r.run(ctx, generation)
-		if !errors.Is(err, litestream.ErrShared) {
+		if !endsGeneration(err) {
 			break
 		}
 		o.Out.Say("warning: leaving %s: %v", replica.Name(generation), err)
-		generation, err = replica.Begin(ctx, database, epoch, generation+1)
+		// Without a bucket to record the number in, a recovery would stop searching at an emptied generation, so that is reused.
+		if errors.Is(err, litestream.ErrShared) || u.cfg.Offsite.Enabled() {
+			generation++
+		}
+		generation, err = replica.Begin(ctx, database, epoch, generation)
 	}
 	return err
+}
+
+func endsGeneration(err error) bool {
+	return errors.Is(err, litestream.ErrShared) || errors.Is(err, litestream.ErrIncomplete)
 }
 
 // replication runs Litestream for one generation after another.
@@ -104,6 +121,20 @@ type replication struct {
 	database, epoch string
 	report          func(problem error)
 	cloned          error // is reported until the command ends
+}
+
+// awaitStore outlasts an outage, as Litestream itself does. It returns false if ctx ends first.
+func (r *replication) awaitStore(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		err := r.replica.Locate(ctx)
+		if err == nil {
+			return true
+		}
+		r.Out.Say("warning: %v; retrying", err)
+		r.report(err)
+		loop.Sleep(ctx, clock.System(), 30*time.Second)
+	}
+	return false
 }
 
 func (r *replication) run(ctx context.Context, generation int) error {
@@ -119,6 +150,8 @@ func (r *replication) run(ctx context.Context, generation int) error {
 		r.replica.Watch(ctx, clock.System(), r.database, generation, func(problem error) {
 			if errors.Is(problem, litestream.ErrShared) {
 				r.noteClone(generation)
+			}
+			if endsGeneration(problem) {
 				cancel(problem)
 			}
 			r.report(cmp.Or(problem, r.cloned))
@@ -129,8 +162,8 @@ func (r *replication) run(ctx context.Context, generation int) error {
 	for {
 		select {
 		case err := <-ended:
-			if errors.Is(context.Cause(ctx), litestream.ErrShared) {
-				return litestream.ErrShared
+			if endsGeneration(context.Cause(ctx)) {
+				return context.Cause(ctx)
 			}
 			return err
 		case <-time.After(10 * time.Second):

@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -25,6 +26,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/ops/backup"
+	"signalbox/transport/s3"
 )
 
 // StateFile is in the data directory.
@@ -60,6 +62,10 @@ type Replica struct {
 	url     url.URL
 	env     []string
 	copyOf  string // see OpenCopy
+
+	store  config.Offsite // zero for a replica elsewhere
+	bucket *s3.Bucket     // in that store; nil before Locate
+	old    *oldVersions   // nil unless ReadOldVersions was called
 }
 
 // Open finds the program. An s3 replica without an endpoint of its own is in the off-site store, if there is one.
@@ -78,21 +84,23 @@ func Open(c *config.Config, program string, env []string) (*Replica, error) {
 			r.env = append(r.env, v)
 		}
 	}
-	if q, o := u.Query(), c.Offsite; u.Scheme == "s3" && o.Enabled() && !q.Has("endpoint") {
-		q.Set("endpoint", o.Endpoint)
-		q.Set("region", cmp.Or(q.Get("region"), o.Region, "us-east-1"))
-		r.url.RawQuery = q.Encode()
-		r.env = append(r.env, "AWS_ACCESS_KEY_ID="+o.AccessKeyID.Reveal(), "AWS_SECRET_ACCESS_KEY="+o.SecretAccessKey.Reveal(),
-			"AWS_SESSION_TOKEN=", "AWS_EC2_METADATA_DISABLED=true")
+	if u.Scheme == "s3" && c.Offsite.Enabled() && !u.Query().Has("endpoint") {
+		r.useStore(c.Offsite)
 	}
 	return r, nil
 }
 
+func (r *Replica) path(generation int) string {
+	path := strings.TrimRight(r.url.Path, "/")
+	if generation > 1 {
+		path += fmt.Sprint("-", generation)
+	}
+	return path
+}
+
 func (r *Replica) address(generation int) string {
 	u := r.url
-	if u.Path = strings.TrimRight(u.Path, "/"); generation > 1 {
-		u.Path += fmt.Sprint("-", generation)
-	}
+	u.Path = r.path(generation)
 	return u.String()
 }
 
@@ -105,12 +113,22 @@ func (r *Replica) Name(generation int) string {
 	return name
 }
 
+// oldestVersion is the first that has `ltx -json`. Builds from source may not know their number, so tooOld goes by the error.
+const oldestVersion = "0.5.12"
+
+var tooOld = regexp.MustCompile(`flag provided but not defined|invalid value "all"|ltx: unknown command`)
+
 func (r *Replica) run(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, r.program, args...)
 	cmd.Env = r.env
 	out, err := cmd.Output()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		return nil, fmt.Errorf("litestream %s: %w: %.600s", args[0], err, bytes.TrimSpace(append(failed.Stderr, out...)))
+		said := bytes.TrimSpace(append(failed.Stderr, out...))
+		if args[0] == "ltx" && tooOld.Match(said) {
+			version, _ := r.run(ctx, "version")
+			return nil, fmt.Errorf("the installed Litestream (%.40s) is too old: install %s or newer", bytes.Trim(version, "()\n"), oldestVersion)
+		}
+		return nil, fmt.Errorf("litestream %s: %w: %.600s", args[0], err, said)
 	}
 	return out, err
 }
@@ -121,38 +139,17 @@ type Generation struct {
 	At     time.Time // when its last transaction arrived
 	Since  time.Time // when its oldest file arrived; Litestream removes old ones
 
-	transaction string // the last
-}
-
-// file is one of a replica.
-type file struct {
-	Transaction string    `json:"max_txid"` // the last in it; hex of a fixed width
-	At          time.Time `json:"timestamp"`
-}
-
-// inspect returns zero for a generation that holds nothing.
-func (r *Replica) inspect(ctx context.Context, generation int) (Generation, error) {
-	out, err := r.run(ctx, "ltx", "-level", "all", "-json", r.address(generation))
-	if err != nil {
-		return Generation{}, err
-	}
-	var files []file
-	if err := json.Unmarshal(out, &files); err != nil {
-		return Generation{}, fmt.Errorf("litestream ltx: %w", err)
-	}
-	if len(files) == 0 {
-		return Generation{}, nil
-	}
-	// Compaction writes a transaction again later, so its oldest file counts.
-	last := slices.MaxFunc(files, func(a, b file) int { return cmp.Or(cmp.Compare(a.Transaction, b.Transaction), b.At.Compare(a.At)) })
-	first := slices.MinFunc(files, func(a, b file) int { return a.At.Compare(b.At) })
-	return Generation{Number: generation, At: last.At, Since: first.At, transaction: last.Transaction}, nil
+	transaction txid // the last
+	whole       bool // none before it is missing
 }
 
 // Generations lists the highest first. Those up to known may have been deleted.
 func (r *Replica) Generations(ctx context.Context, known int) (all []Generation, err error) {
+	if err := r.Locate(ctx); err != nil {
+		return nil, err
+	}
 	for n := 1; ; n++ {
-		switch g, err := r.inspect(ctx, n); {
+		switch g, err := r.inspectWithOld(ctx, n); {
 		case err != nil:
 			return nil, err
 		case !g.At.IsZero():
@@ -165,7 +162,11 @@ func (r *Replica) Generations(ctx context.Context, known int) (all []Generation,
 
 // Restore writes a generation's database to a new file.
 func (r *Replica) Restore(ctx context.Context, generation int, path string) error {
-	_, err := r.run(ctx, "restore", "-o", path, r.address(generation))
+	source, err := r.source(ctx, generation)
+	if err != nil {
+		return err
+	}
+	_, err = r.run(ctx, "restore", "-o", path, source)
 	return err
 }
 
@@ -174,7 +175,8 @@ func (r *Replica) Restore(ctx context.Context, generation int, path string) erro
 func (r *Replica) Choose(ctx context.Context, database, epoch string) (int, error) {
 	dir := filepath.Dir(database)
 	s, home := ReadState(dir), backup.HomeOf(dir)
-	if s.Epoch != epoch || cmp.Or(s.Home, home) != home || errors.Is(r.has(ctx, database, s.Generation, ""), ErrShared) {
+	present := watcher{replica: r, database: database, generation: s.Generation}
+	if s.Epoch != epoch || cmp.Or(s.Home, home) != home || errors.Is(present.compare(ctx, 0), ErrShared) {
 		return r.Begin(ctx, database, epoch, s.Generation)
 	}
 	if s.Home == home {

@@ -47,7 +47,11 @@ func (r *run) openSources() (err error) {
 // openReplica returns nil if a copy of the bucket lacks the replica.
 func (r *run) openReplica() (*litestream.Replica, error) {
 	if !r.fromBucketCopy {
-		return litestream.Open(r.cfg, r.Litestream, r.Env)
+		replica, err := litestream.Open(r.cfg, r.Litestream, r.Env)
+		if err == nil {
+			replica.ReadOldVersions(filepath.Join(r.work, "replicas"), r.Say)
+		}
+		return replica, err
 	}
 	// The copy is laid out by the lost server's settings, whatever the overrides say.
 	address, err := url.Parse(r.Kit.Settings["backup.litestream_replica"])
@@ -81,6 +85,9 @@ func (r *run) openBucket(c config.Offsite) (err error) {
 	key := r.encryptionKey(c)
 	if c.Enabled() && key.Reveal() != "" {
 		r.bucket, err = offsite.Open(c, key)
+	}
+	if r.bucket != nil {
+		r.bucket.ReadOldVersions(r.Say)
 	}
 	return err
 }

@@ -1,0 +1,143 @@
+package litestream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"signalbox/transport/s3"
+)
+
+const hourlyLevel, snapshotLevel = 3, 9
+
+// oldVersions makes up for Litestream's not reading them.
+type oldVersions struct {
+	work   string
+	say    func(format string, args ...any)
+	chains map[int][]storedFile // by generation
+}
+
+type storedFile struct {
+	file
+	level   int
+	version s3.Version
+}
+
+// ReadOldVersions makes Generations and Restore find the files that were deleted from a versioned off-site store. They are
+// downloaded to work.
+func (r *Replica) ReadOldVersions(work string, say func(format string, args ...any)) {
+	r.old = &oldVersions{work: work, say: say, chains: map[int][]storedFile{}}
+}
+
+// inspectWithOld turns to old versions for a generation that is empty or has a gap.
+func (r *Replica) inspectWithOld(ctx context.Context, generation int) (Generation, error) {
+	present, err := r.inspect(ctx, generation)
+	if err != nil || present.whole || r.old == nil || r.bucket == nil {
+		return present, err
+	}
+	defer r.bucket.Close()
+	chain, err := r.findChain(ctx, generation)
+	if err != nil {
+		r.old.say("warning: deleted files of %s cannot be looked for: %v", r.Name(generation), err)
+	}
+	if len(chain) == 0 {
+		return present, nil
+	}
+	r.old.chains[generation] = chain
+	var files []file
+	for _, f := range chain {
+		files = append(files, f.file)
+	}
+	// The file of the last transaction alone has the time of its arrival.
+	last, err := r.versionsAt(ctx, generation, chain[len(chain)-1].Last.fileName(), 0)
+	for _, f := range last {
+		files = append(files, f.file)
+	}
+	return summarize(generation, files), err
+}
+
+// findChain returns files that lead from the first transaction as far as possible. The lower levels may have millions of old
+// versions, so they are only asked for the file that comes next.
+func (r *Replica) findChain(ctx context.Context, generation int) (chain []storedFile, err error) {
+	coarse, err := r.versionsAt(ctx, generation, "", snapshotLevel, hourlyLevel)
+	if err != nil {
+		return nil, err
+	}
+	// An emptied generation may have been begun again, and the earlier database's files must not be mixed in.
+	beginnings, err := r.versionsAt(ctx, generation, txid(1).fileName(), 0)
+	if err != nil {
+		return nil, err
+	}
+	var begun time.Time
+	if len(beginnings) > 0 {
+		begun = beginnings[0].At
+	}
+	for next := txid(1); ; {
+		fine, err := r.versionsAt(ctx, generation, next.String(), 2, 1, 0)
+		if err != nil {
+			return nil, err
+		}
+		var best storedFile
+		for _, f := range slices.Concat(coarse, fine) {
+			if f.First <= next && f.Last > best.Last && !f.At.Before(begun) {
+				best = f
+			}
+		}
+		if best.Last < next {
+			return chain, nil
+		}
+		chain = append(chain, best)
+		next = best.Last + 1
+	}
+}
+
+func (r *Replica) versionsAt(ctx context.Context, generation int, prefix string, levels ...int) (all []storedFile, err error) {
+	for _, level := range levels {
+		versions, err := r.bucket.Versions(ctx, r.levelDir(generation, level)+prefix)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range versions {
+			if f, ok := parseName(path.Base(v.Name)); ok {
+				f.At = v.At
+				all = append(all, storedFile{f, level, v})
+			}
+		}
+	}
+	return all, nil
+}
+
+// source is the URL to restore a generation from, after downloading it if it needs old versions.
+func (r *Replica) source(ctx context.Context, generation int) (string, error) {
+	if r.old == nil || r.old.chains[generation] == nil {
+		return r.address(generation), nil
+	}
+	defer r.bucket.Close()
+	r.old.say("warning: files of %s were deleted in the bucket; reading old versions", r.Name(generation))
+	staged := url.URL{Scheme: "file", Path: filepath.Join(r.old.work, strconv.Itoa(generation))}
+	for _, f := range r.old.chains[generation] {
+		if err := r.download(ctx, f.version, filepath.Join(staged.Path, "ltx", strconv.Itoa(f.level))); err != nil {
+			return "", fmt.Errorf("download %s: %w", f.version.Name, err)
+		}
+	}
+	return staged.String(), nil
+}
+
+func (r *Replica) download(ctx context.Context, v s3.Version, dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	out, err := os.OpenFile(filepath.Join(dir, path.Base(v.Name)), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	err = r.bucket.Download(ctx, v, out)
+	return errors.Join(err, out.Close(), os.Chtimes(out.Name(), v.At, v.At))
+}
