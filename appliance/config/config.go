@@ -40,6 +40,8 @@ type Config struct {
 	Room Room `toml:"room"`
 	// Archive is the archive plane.
 	Archive Archive `toml:"archive"`
+
+	rehearsal bool // see ForRehearsal
 }
 
 // Room is the [room] section: the settings of the rooms plane (rooms K).

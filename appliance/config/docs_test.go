@@ -118,6 +118,9 @@ func TestEveryFieldHasItsKey(t *testing.T) {
 
 func collectFields(v reflect.Value, prefix string, out map[string]uintptr) {
 	for i := range v.NumField() {
+		if !v.Type().Field(i).IsExported() {
+			continue
+		}
 		path := prefix + v.Type().Field(i).Tag.Get("toml")
 		f := v.Field(i)
 		if f.Kind() == reflect.Struct && f.Type() != reflect.TypeFor[Secret]() {

@@ -25,6 +25,8 @@ type LoadOptions struct {
 	KnownEnv []string
 	// Flags are the flags that were given, by TOML path ("server.listen"). A secret also takes its path with "_file".
 	Flags map[string]string
+	// Rehearsal confines the settings as the RehearsalFile in the data directory does.
+	Rehearsal bool
 	// Inspect, when set, looks at what the settings name. It runs even when rules are broken, so that all is told at once.
 	Inspect func(*Config) ([]Problem, []Warning)
 }
@@ -47,6 +49,9 @@ func load(opts LoadOptions, retired []binding) (*Config, *Origins, []Warning, er
 	l.applyEnv(opts.KnownEnv)
 	l.applyFlags(opts.Flags)
 	l.warnOfRetired(retired)
+	if opts.Rehearsal || IsRehearsal(l.cfg.DataDir) {
+		l.confineToRehearsal(opts.Flags)
+	}
 	l.problems = append(l.problems, validate(l.cfg, &l.origins, l.unread)...)
 	l.warnings = append(l.warnings, review(l.cfg, &l.origins)...)
 	l.checkLeftovers()

@@ -69,7 +69,9 @@ func validate(c *Config, o *Origins, unread map[string]bool) []Problem {
 	v.listeners()
 	v.certificates()
 	v.offsite()
-	v.singleSignOn()
+	if !c.rehearsal { // which has no provider, and is entered by a link where passwords are off
+		v.singleSignOn()
+	}
 	v.timing()
 	v.liveness()
 	v.bounds()

@@ -29,6 +29,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		SSO:             ssoPolicies(b.cfg),
 		Mailer:          s.notifications.service,
 		Epoch:           b.db.Epoch(),
+		Rehearsal:       b.cfg.Rehearsal(),
 		Secret:          b.master.Current,
 		PreviousSecrets: b.master.Previous,
 		Trouble:         s.rooms.trouble,
@@ -76,9 +77,10 @@ func endLinksOf(tx *store.Tx, p room.Person) error {
 }
 
 // FirstLink makes a link that signs in to the console once. It is "" when the console has an admin, who can sign in.
+// In a rehearsal that is not certain, since single sign-on is off.
 func (a *Appliance) FirstLink(ctx context.Context) (string, error) {
 	stage, err := a.services.accounts.Stage(ctx)
-	if err != nil || stage.HasAdmin {
+	if err != nil || stage.HasAdmin && !a.cfg.Rehearsal() {
 		return "", err
 	}
 	link, err := a.services.accounts.LocalLink(ctx, uuid.Nil, false)

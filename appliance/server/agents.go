@@ -78,7 +78,7 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 	if err := p.buildRetries(ctx); err != nil {
 		return plane{}, err
 	}
-	p.buildFires()
+	p.buildFires(func() string { return s.whyNothingRuns(b) })
 	p.buildSchedules()
 	p.buildFailures()
 	if err := p.buildRules(ctx); err != nil {
@@ -194,12 +194,13 @@ func (p *agents) failureOverflow(project uuid.UUID, most int) {
 }
 
 // buildFires makes the service of fires and has it follow the commands.
-func (p *agents) buildFires() {
+func (p *agents) buildFires(stopped func() string) {
 	s := p.cfg.Schedules
 	o := fire.Options{
 		Retention:        time.Duration(s.PendingFiresRetentionDays) * 24 * time.Hour,
 		Pruning:          p.pruning,
 		ReplayInterval:   s.PendingFiresReplayInterval.Std(),
+		Stopped:          stopped,
 		Comeback:         max(s.Grace.Std(), agent.ReconnectWithin),
 		BreakerThreshold: s.CircuitBreakerThreshold,
 		Clock:            p.clock,

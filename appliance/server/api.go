@@ -32,11 +32,13 @@ func buildAPI(_ context.Context, b *base, s *services) (plane, error) {
 		DefaultPage:       g.DefaultPageSize,
 		MaxPage:           g.MaxPageSize,
 		Epoch:             b.db.Epoch(),
+		Rehearsal:         b.cfg.Rehearsal(),
 		KnownAgentVersion: wireVersion,
 		Clock:             b.clock,
 		Log:               b.logOf("api"),
 	})
 	return plane{
+		rehearsable: true,
 		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
 			needed := s.api.Client().BodyLimit(r)
 			return b.bodyOfAtLeast(needed, "set server.max_payload_size above that to allow more"), needed > 0

@@ -36,6 +36,8 @@ type Options struct {
 	Restored bool
 	// Demo makes a throw-away server, which says so on every page and gives no advice on keeping its data. Nil otherwise.
 	Demo *console.Demo
+	// Command stands for "signalbox" in the command lines that a rehearsal's console shows.
+	Command string
 	// CheapHashes is for tests that sign people in and are about something else.
 	CheapHashes bool
 	// WriteTimeout is for tests that wait for it; see transport.Front.
@@ -81,6 +83,12 @@ func newWith(ctx context.Context, o Options, builders []builder) (*Appliance, er
 	if o.Getenv == nil {
 		o.Getenv = func(string) string { return "" }
 	}
+	if !o.drilled && (o.Config.Rehearsal() || config.IsRehearsal(o.Config.DataDir)) {
+		o.Config = o.Config.ForRehearsal()
+		if err := beginRehearsal(o.Config.DataDir); err != nil {
+			return nil, err
+		}
+	}
 	a := &Appliance{
 		base:     newBase(o),
 		group:    newGroup(o.Clock),
@@ -105,6 +113,9 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 	}
 	for _, build := range builders {
 		p, err := build(ctx, a.base, &a.services)
+		if a.cfg.Rehearsal() {
+			p = p.inRehearsal()
+		}
 		a.planes = append(a.planes, p)
 		if err != nil {
 			return err

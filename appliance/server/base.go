@@ -55,6 +55,7 @@ type base struct {
 
 	restored     bool          // see Options
 	demo         *console.Demo // see Options
+	command      string        // see Options
 	cheapHashes  bool          // see Options
 	writeTimeout time.Duration // see Options
 
@@ -80,6 +81,7 @@ func newBase(o Options) *base {
 
 		restored:     o.Restored,
 		demo:         o.Demo,
+		command:      o.Command,
 		cheapHashes:  o.CheapHashes,
 		writeTimeout: o.WriteTimeout,
 	}

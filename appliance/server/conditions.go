@@ -32,7 +32,7 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 		Connections:   s.rooms.connections,
 		Held:          s.held,
 	}
-	if b.demo == nil {
+	if b.demo == nil && !b.cfg.Rehearsal() {
 		src.Probes = append(src.Probes, adviceProbes(s.backups)...)
 	}
 	if b.cfg.Archive.Enabled {

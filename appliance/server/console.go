@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -14,6 +15,10 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 	provider, err := oidcClient(b)
 	if err != nil {
 		return plane{}, err
+	}
+	var rehearsal *console.Rehearsal
+	if b.cfg.Rehearsal() {
+		rehearsal = &console.Rehearsal{Command: cmp.Or(b.command, "signalbox")}
 	}
 	c, err := console.New(console.Options{
 		API:        s.api,
@@ -29,6 +34,7 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 		Version:    b.version,
 		Archive:    b.cfg.Archive.Enabled,
 		Demo:       b.demo,
+		Rehearsal:  rehearsal,
 		Clock:      b.clock,
 		Log:        b.logOf("console"),
 	})
@@ -40,6 +46,7 @@ func buildConsole(_ context.Context, b *base, s *services) (plane, error) {
 		s.watcher.Changed()
 	})
 	return plane{
+		rehearsable: true,
 		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {
 			return transport.BodyLimit{Bytes: console.MaxForm, Origin: "use the command line for more"}, console.TakesLargeForm(r)
 		},

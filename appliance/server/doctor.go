@@ -50,6 +50,7 @@ func buildDoctor(_ context.Context, b *base, s *services) (plane, error) {
 		Version: b.version, Clock: b.clock})
 	isUpload := func(r *http.Request) bool { return r.URL.Path == doctorapi.SinkPath }
 	return plane{
+		rehearsable: true,
 		routes:      func(r router) { routes.Routes(r.unguarded) },
 		adminRoutes: func(r transport.Router) { r.HandleFunc("GET "+doctorapi.MachinePath, p.serveMachine) },
 		bodyLimit: func(r *http.Request) (transport.BodyLimit, bool) {

@@ -29,8 +29,8 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	}
 	m := newNotifyMetrics(b.logOf("notify"))
 	p := &notifications{base: b}
-	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock})
-	p.toUsers = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, PublicOnly: !b.cfg.Room.NotifyPrivateAddresses})
+	p.sender = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, Dial: b.dialer()})
+	p.toUsers = notifysend.New(notifysend.Options{Version: b.version, Clock: b.clock, Dial: b.dialer(), PublicOnly: !b.cfg.Room.NotifyPrivateAddresses})
 	// The listener's address would be a dead link on the phone that gets the message.
 	consoleURL := ""
 	if public := b.cfg.Server.PublicURL; public != "" {
@@ -59,6 +59,8 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 		workers: []worker{{"notification retention", retentionEvery, b.pruning.Guard(p.prune)}},
 		prepare: p.prepare,
 		close:   p.close,
+
+		rehearsable: true,
 	}, nil
 }
 

@@ -75,6 +75,9 @@ type plane struct {
 	// answered is told the status of every request of the main listener.
 	answered func(r *http.Request, status int)
 
+	// rehearsable keeps the routes and prepare in a rehearsal. They must then contact nobody, and write only to the data directory.
+	rehearsable bool
+
 	metrics []prometheus.Collector
 	runners []runner
 	workers []worker

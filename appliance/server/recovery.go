@@ -40,6 +40,9 @@ func (p *backups) recoveryKits() *recovery.Service {
 
 // collectKit takes the settings that are in effect, wherever they came from. If a file cannot be read, it returns the rest beside the error.
 func (b *base) collectKit() (_ *recovery.Kit, err error) {
+	if b.cfg.Rehearsal() {
+		return nil, fault.New(fault.Conflict, "a rehearsal lacks production's settings, so its kit could not recover production")
+	}
 	if b.notices.Has(doctor.Secret) {
 		return nil, fault.New(fault.Conflict, "the master secret does not match the database, so a kit with it could not recover this server: "+
 			"put the right secret back and restart (an earlier kit has it); if it is lost, run `signalbox secret accept-loss`")

@@ -23,6 +23,9 @@ func (a *Appliance) Reload(next *config.Config) (waiting []string, err error) {
 			a.log.Debug().Err(err).Msg("could not notify the service manager of readiness")
 		}
 	}()
+	if a.cfg.Rehearsal() {
+		next = next.ForRehearsal()
+	}
 	merged := config.Reload(a.effect.Load(), next)
 	if err := merged.Validate(); err != nil {
 		return nil, fmt.Errorf("reload: %w", err)

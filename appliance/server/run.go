@@ -152,8 +152,10 @@ func (a *Appliance) startWorkers() {
 			startWorker(w)
 		}
 	}
-	startWorker(worker{"audit retention", retentionEvery, a.pruning.Guard(a.pruneAudit)})
-	startWorker(worker{"snapshot retention", retentionEvery, a.pruning.Guard(a.pruneSnapshots)})
+	if !a.cfg.Rehearsal() {
+		startWorker(worker{"audit retention", retentionEvery, a.pruning.Guard(a.pruneAudit)})
+		startWorker(worker{"snapshot retention", retentionEvery, a.pruning.Guard(a.pruneSnapshots)})
+	}
 	a.group.start("watchdog", func(ctx context.Context) error {
 		a.manager.Watchdog(ctx, a.clock, func() bool { return a.readiness.Reason(ctx) == "" })
 		return nil

@@ -30,6 +30,9 @@ func (b *base) checkSecret(ctx context.Context) error {
 	return nil
 }
 
+// Fingerprints identify the master secrets that are set in c, as the audit log does.
+func Fingerprints(c *config.Config) []string { return configuredMaster(c).AuditKeys().Fingerprints() }
+
 // CompareSecret asks of a backup, or of a database that is not served, what a start would. It changes nothing.
 // The error is fs.ErrNotExist if there is no master secret to compare.
 func CompareSecret(ctx context.Context, c *config.Config, database string) (s mastersecret.Status, err error) {

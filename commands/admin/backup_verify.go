@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/transport/api"
@@ -20,11 +22,11 @@ import (
 func newBackupVerifyCommand(opts *cli.Options, parent string) *cobra.Command {
 	var fromBucket bool
 	cmd := &cobra.Command{
-		Use:   "verify [FILE]",
+		Use:   "verify [FILE|ID]",
 		Short: "Test that a backup restores and starts; exit code 1 if it does not",
 		Long: `Restore a backup into a temporary directory, start it, check database, audit chain and attachments, and remove it again.
 FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The server runs this restore test
-once a month.
+once a month. A backup named by its ID from "signalbox backups list" is fetched and tested by this command, in TMPDIR.
 
 The started copy opens no port, sends no notification and runs no schedule. It needs the master secret, and as much space in
 backup.dir as the backup takes. A running server does the work itself, as its own user.`,
@@ -32,12 +34,16 @@ backup.dir as the backup takes. A running server does the work itself, as its ow
   signalbox %[1]s verify /mnt/offsite/backups --json`, parent),
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if fromBucket && len(args) > 0 {
+			offsiteID := len(args) > 0 && namesBackupID(args[0]) && strings.Contains(args[0], "Z-") // other IDs match local backups first
+			if fromBucket && len(args) > 0 && !offsiteID {
 				return &cli.UsageError{Err: errors.New("--offsite tests the newest backup in the bucket, and takes no FILE")}
 			}
 			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
+			}
+			if len(args) > 0 && namesBackupID(args[0]) {
+				return verifyByID(cmd, opts, u, args[0])
 			}
 			var path string
 			if len(args) > 0 {
@@ -87,6 +93,33 @@ func drillStopped(ctx context.Context, o *cli.Options, path string) (shape.Drill
 	start := o.Now()
 	found, err := server.Drill(ctx, server.Options{Config: cfg, Schema: o.Assets.Schema}, path)
 	return api.DrillOf(found, o.Now().Sub(start).Seconds()), err
+}
+
+func verifyByID(cmd *cobra.Command, o *cli.Options, u *localUpkeep, id string) (err error) {
+	ctx, stop := untilInterrupted(cmd.Context())
+	defer stop()
+	plan, err := new(copyFlags).options(o, cmd, true)
+	if err != nil {
+		return err
+	}
+	plan.Backup = id
+	work, remove, err := scratchDir(o)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	cfg := restoredConfig(o, u)
+	fetched, err := rebuild.Fetch(ctx, *cfg, plan, work)
+	if err != nil {
+		return err
+	}
+	cfg.Backup.Dir = work
+	found, err := server.Drill(ctx, server.Options{Config: cfg, Schema: o.Assets.Schema}, fetched.File)
+	if err != nil {
+		return err
+	}
+	found.Path = fetched.Name
+	return showDrill(o, api.DrillOf(found, o.Now().Sub(plan.Now).Seconds()))
 }
 
 func showDrill(o *cli.Options, r shape.Drill) error {

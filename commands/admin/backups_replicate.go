@@ -42,6 +42,9 @@ cannot damage it. The command ends when another server has taken over.`,
 			if u.cfg, _, _, err = opts.LoadConfig(nil); err != nil {
 				return &cli.UsageError{Err: err}
 			}
+			if u.cfg.Rehearsal() {
+				return cli.Exitf(cli.ExitConflict, "this server is a rehearsal, so it is not replicated")
+			}
 			if u.cfg.Backup.LitestreamReplica == "" {
 				return cli.Usagef("backup.litestream_replica is not set; name the server's configuration with --config")
 			}

@@ -20,16 +20,20 @@ import (
 // NewRecoverCommand builds `signalbox recover`.
 func NewRecoverCommand(opts *cli.Options) *cobra.Command {
 	var (
-		plan         rebuild.Options
-		confirm      cli.Confirmation
-		noLitestream bool
+		which    copyFlags
+		confirm  cli.Confirmation
+		rehearse rehearsal
 	)
 	cmd := &cobra.Command{
 		Use:   "recover KIT",
 		Short: "Rebuild a lost server from its recovery kit and its backups",
 		Long: `Fetch the newest good backup, or the Litestream replica if that is newer, and put it in place with its secrets and
 settings. Agents, daemons and room clients then reconnect unchanged. The passphrase is asked for on a terminal, and
-otherwise is the first line of stdin.
+otherwise is the first line of stdin. --backup and --as-of choose earlier data.
+
+To practise, add --rehearse. It starts a read-only copy that you can sign in to, and leaves production and its bucket alone. The
+copy is deleted when it stops, unless --data-dir names a new directory for it. With --check, for cron, the copy is tested and
+deleted; the exit code is 0 if it is good and recent.
 
 It takes the data of the server that owns the off-site backups. If a clone or a recovery test has left a second history and
 nobody has decided between them, it lists both and asks. --yes does not answer that: the command exits 5, and --history chooses.
@@ -45,6 +49,9 @@ The copy is checked before you are asked to confirm. Whatever is replaced stays 
 interrupted, run it again; the server does not start until it has finished. It records the new owner in the off-site store,
 so an old server that still runs stops its uploads, schedules and policies.`,
 		Example: `  signalbox recover kit.age
+  signalbox recover kit.age --rehearse
+  signalbox recover kit.age --rehearse --check < passphrase.txt
+  signalbox recover kit.age --as-of '2026-03-02 14:30'
   signalbox recover kit.age --from /mnt/backups
   signalbox recover kit.age --data-dir /srv/signalbox --yes < passphrase.txt`,
 		Args: cobra.ExactArgs(1),
@@ -52,20 +59,25 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 			if opts.NamesRemoteServer() {
 				return cli.Usagef("recover works on this machine only: leave out --server and SIGNALBOX_SERVER")
 			}
+			if err := rehearse.validate(opts, cmd); err != nil {
+				return err
+			}
+			plan, err := which.options(opts, cmd, confirm.Yes || rehearse.check)
+			if err != nil {
+				return err
+			}
+			plan.Rehearse = rehearse.on
 			if err := planPlaces(opts, &plan); err != nil {
 				return err
 			}
 			if plan.Kit, err = openKit(opts, args[0]); err != nil {
 				return err
 			}
-			if noLitestream {
-				plan.Litestream = ""
+			plan.Now = opts.Now() // typing the passphrase has taken a while
+			if plan.Rehearse {
+				return rehearse.run(cmd.Context(), opts, plan)
 			}
-			plan.Env, plan.Now = opts.Stdio.Env, opts.Now()
-			plan.Say = func(format string, args ...any) { opts.Out.Say("%s", cli.OneLine(fmt.Sprintf(format, args...))) }
-			plan.Choose = func(all []rebuild.History) (string, error) {
-				return chooseHistory(opts, all, plan.History, confirm.Yes)
-			}
+			plan.Replacing = func(p rebuild.Predecessor) { warnOfPredecessor(cmd.Context(), opts, p) }
 			plan.Confirm = func(s rebuild.Source) error {
 				return confirm.Ask(opts, fmt.Sprintf("%s Replace the server on %s with one in %s, and lose %s?",
 					recoveryVerdict(s), plan.Kit.Host, plan.DataDir, lostSince(opts, s)))
@@ -78,11 +90,11 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 		},
 	}
 	confirm.Add(cmd)
-	cmd.Flags().StringVar(&plan.History, "history", "", "ID of the history to recover, where there are several")
-	cmd.Flags().StringVar(&plan.From, "from", "", "backup, directory of backups, or local copy of the bucket to take instead of those that the kit names")
-	cmd.Flags().BoolVar(&plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
-	cmd.Flags().BoolVar(&noLitestream, "no-litestream", false, "take a backup although the kit names a Litestream replica")
-	addLitestreamFlag(cmd, &plan.Litestream)
+	which.add(cmd)
+	rehearse.add(cmd)
+	cmd.Flags().StringVar(&which.plan.Backup, "backup", "", "ID or file name of the backup to take, as \"backups list\" shows it")
+	cmd.Flags().StringVar(&which.plan.From, "from", "", "backup, directory of backups, or local copy of the bucket to take instead of those that the kit names")
+	cmd.Flags().BoolVar(&which.plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
 	return cmd
 }
 

@@ -23,6 +23,12 @@ func planPlaces(o *cli.Options, plan *rebuild.Options) (err error) {
 	if err != nil {
 		return &cli.UsageError{Err: err}
 	}
+	if plan.Rehearse && write != read {
+		return cli.Usagef("--config: there is no file %s; a rehearsal only reads it", write)
+	}
+	if plan.Rehearse { // it has a directory of its own
+		return nil
+	}
 	if dir == "" && read != "" && !o.Given("data-dir") {
 		dir = cli.ReadLeniently(config.LoadOptions{File: read}).DataDir
 		service := o.Stdio.Installed

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/installed"
+	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/store"
@@ -25,13 +26,17 @@ import (
 func NewRestoreCommand(opts *cli.Options) *cobra.Command {
 	var (
 		confirm       cli.Confirmation
+		which         copyFlags
 		beforeUpgrade bool
 	)
 	cmd := &cobra.Command{
-		Use:   "restore [FILE]",
+		Use:   "restore [FILE|ID]",
 		Short: "Restore a backup to a stopped server",
 		Long: `Replace the database with a copy of a backup. The server must be stopped. FILE is checked first: it must be
 an intact Signalbox database that this version supports; otherwise nothing changes. FILE itself stays as it is.
+
+An ID from "signalbox backups list" is fetched from the bucket. --as-of takes the newest data up to a time, from backup.dir, the
+bucket or the Litestream replica. Copies newer than the restored one count as abandoned: --as-of and recover skip them.
 
 The current database is kept beside the new one as signalbox.db.before-restore-<time>; remove it when you no longer need
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
@@ -47,13 +52,20 @@ backup first; a mismatch is a warning, and does not prevent the restore.
 With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollback.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
   signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
+  signalbox restore 20260302T020000Z-5f3a9c1e
+  signalbox restore --as-of '2026-03-02 14:30'
   signalbox restore --before-upgrade`,
 		Args: func(cmd *cobra.Command, args []string) error {
+			byTime := cmd.Flags().Changed("as-of")
 			switch {
+			case byTime && (beforeUpgrade || len(args) > 0):
+				return cli.Usagef("--as-of chooses the copy, so leave out FILE, ID and --before-upgrade")
+			case !byTime && (which.plan.History != "" || which.plan.Abandoned):
+				return cli.Usagef("--history and --include-abandoned need --as-of")
 			case beforeUpgrade && len(args) > 0:
 				return cli.Usagef("restore takes FILE or --before-upgrade, not both")
-			case !beforeUpgrade && len(args) == 0:
-				return cli.Usagef("restore needs FILE, or --before-upgrade")
+			case !beforeUpgrade && !byTime && len(args) == 0:
+				return cli.Usagef("restore needs FILE, or --before-upgrade; it also takes an ID from `signalbox backups list`, or --as-of TIME")
 			}
 			return cobra.MaximumNArgs(1)(cmd, args)
 		},
@@ -66,43 +78,64 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 				return err
 			}
 			opts.SayNotService(u.cfg)
-			database, err := u.database()
+			plan, err := which.options(opts, cmd, confirm.Yes)
 			if err != nil {
 				return err
 			}
-			if err := refuseDirectory(args[0]); err != nil {
-				return err
-			}
-			fit := compareSecret(cmd.Context(), opts, u, args[0])
-			if !confirm.Yes {
-				if err := previewHeld(cmd.Context(), opts, args[0]); err != nil {
+			if len(args) > 0 && !namesBackupID(args[0]) {
+				if err := refuseDirectory(args[0]); err != nil {
 					return err
 				}
+				return restoreCopy(cmd.Context(), opts, u, confirm, rebuild.FileCopy(args[0]))
 			}
-			if err := confirm.Ask(opts, fmt.Sprintf("Restore %s over %s?", args[0], database)); err != nil {
-				return err
+			if len(args) > 0 {
+				plan.Backup = args[0]
 			}
-			r, err := store.Restore(cmd.Context(), args[0], database, opts.Now())
-			if err != nil {
-				return cli.InUse(err, "stop the server first; nothing was changed")
-			}
-			due := forecast(cmd.Context(), opts, r.Path, opts.Now())
-			if err := opts.ShowRestored(r, due.doc(), cli.Doc("master_secret", fit)); err != nil {
-				return err
-			}
-			if err := sayHeld(opts, due); err != nil {
-				return err
-			}
-			if len(due.Due) > 0 && !due.CanHold {
-				opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
-			}
-			sayAfterRestore(opts, u, fit != nil)
-			return restoreAttachments(cmd.Context(), opts, u, args[0])
+			return restoreSelected(cmd.Context(), opts, u, confirm, plan)
 		},
 	}
 	confirm.Add(cmd)
+	which.add(cmd)
 	cmd.Flags().BoolVar(&beforeUpgrade, "before-upgrade", false, "roll back to the snapshot from before the last upgrade")
 	return cmd
+}
+
+func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm cli.Confirmation, from rebuild.Copy) error {
+	database, err := u.database()
+	if err != nil {
+		return err
+	}
+	fit := compareSecret(ctx, opts, u, from.File)
+	if !confirm.Yes {
+		if err := previewHeld(ctx, opts, from.File); err != nil {
+			return err
+		}
+	}
+	if err := confirm.Ask(opts, fmt.Sprintf("Restore %s over %s?", from.Name, database)); err != nil {
+		return err
+	}
+	r, err := store.Restore(ctx, from.File, database, opts.Now())
+	if err != nil {
+		return cli.InUse(err, "stop the server first; nothing was changed")
+	}
+	noteRestore(ctx, opts, u, from.Source)
+	due := forecast(ctx, opts, r.Path, opts.Now())
+	if err := opts.ShowRestored(r, due.doc(), cli.Doc("master_secret", fit)); err != nil {
+		return err
+	}
+	if err := sayHeld(opts, due); err != nil {
+		return err
+	}
+	if len(due.Due) > 0 && !due.CanHold {
+		opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
+	}
+	sayAfterRestore(opts, u, fit != nil)
+	for _, path := range from.AttachmentsOf {
+		if err := restoreAttachments(ctx, opts, u, path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // compareSecret says whether the master secret is the backup's; nil if it cannot tell. It refuses nothing: the secret may be lost,

@@ -21,8 +21,8 @@ import (
 // NewServeCommand builds `signalbox serve`.
 func NewServeCommand(opts *cli.Options) *cobra.Command {
 	var (
-		settings cli.SettingFlags
-		restored bool
+		settings           cli.SettingFlags
+		restored, rehearse bool
 	)
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -37,20 +37,37 @@ The first start of a new version may migrate the database. It takes a snapshot f
 be killed at any moment.
 
 After a restore, work that may have run since the backup is held: see ` + "`signalbox held`" + `. The server notices a restored
-database by itself. It cannot notice a snapshot of the whole directory or machine: start it once with --restored.`,
+database by itself. It cannot notice a snapshot of the whole directory or machine: start it once with --restored.
+
+--rehearse is for a copy of a data directory, such as a staging clone. The server is then read-only, runs and sends nothing,
+accepts no agents or daemons, and writes only to that directory. It takes its address only from flags, and otherwise a free
+port on loopback. Later starts are rehearsals too, without the flag.`,
 		Example: `  signalbox serve
   signalbox serve --config /etc/signalbox/signalbox.toml
   signalbox serve --data-dir /var/lib/signalbox --listen 127.0.0.1:7800 --log-level debug`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runServe(cmd.Context(), opts, &settings, restored) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			sources := opts.ConfigSources(&settings)
+			sources.Rehearsal = rehearse
+			return runServe(cmd.Context(), opts, serving{sources: sources, restored: restored})
+		},
 	}
 	addSettingFlags(&settings, cmd)
 	cmd.Flags().BoolVar(&restored, "restored", false, "the whole data directory was restored from a snapshot: hold what may have run since")
+	cmd.Flags().BoolVar(&rehearse, "rehearse", false, "make this copy of a data directory a read-only rehearsal, also for later starts")
 	return cmd
 }
 
-func runServe(ctx context.Context, opts *cli.Options, settings *cli.SettingFlags, restored bool) error {
-	cfg, _, warnings, err := opts.LoadConfig(settings)
+// serving says how a server is started.
+type serving struct {
+	sources  config.LoadOptions
+	restored bool
+	// signalsHandled says that a signal ends the context already. Another handler would take it for the second, and kill the process.
+	signalsHandled bool
+}
+
+func runServe(ctx context.Context, opts *cli.Options, how serving) error {
+	cfg, _, warnings, err := config.Load(how.sources)
 	if err != nil {
 		return &cli.UsageError{Err: err}
 	}
@@ -63,7 +80,7 @@ func runServe(ctx context.Context, opts *cli.Options, settings *cli.SettingFlags
 	started := putOffCollection()
 	defer started()
 	a, err := server.New(ctx, server.Options{Config: cfg, Schema: opts.Assets.Schema, Version: version, Log: log,
-		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: restored})
+		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: how.restored, Command: commandFor(cfg)})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
 		return explainStart(err, cfg)
@@ -71,8 +88,11 @@ func runServe(ctx context.Context, opts *cli.Options, settings *cli.SettingFlags
 		return errors.Join(explainStart(err, cfg), greeting.keepForLater())
 	}
 	defer a.Close() // Run has closed it already, unless it panicked
-	ctx, stop := cli.HandleSignals(ctx, log, func() { reload(opts, settings, a, log) })
-	defer stop()
+	if !how.signalsHandled {
+		var stop context.CancelFunc
+		ctx, stop = cli.HandleSignals(ctx, log, func() { reload(how.sources, a, log) })
+		defer stop()
+	}
 	err = a.Run(ctx, func() {
 		log.Info().Str("version", version).Str("data_dir", cfg.DataDir).Interface("addresses", a.Addresses()).Msg("ready")
 		welcome(ctx, opts, cfg, a, greeting)
@@ -97,8 +117,8 @@ func explainStart(err error, cfg *config.Config) error {
 	return err
 }
 
-func reload(opts *cli.Options, settings *cli.SettingFlags, a *server.Appliance, log zerolog.Logger) {
-	next, _, warnings, err := opts.LoadConfig(settings)
+func reload(sources config.LoadOptions, a *server.Appliance, log zerolog.Logger) {
+	next, _, warnings, err := config.Load(sources)
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
 	}
@@ -116,6 +136,10 @@ func reload(opts *cli.Options, settings *cli.SettingFlags, a *server.Appliance, 
 // welcome tells, at a first start, what was made and what to do next. The admin key is shown this once, to a terminal
 // only; it stays in its file. Later starts tell a terminal the address.
 func welcome(ctx context.Context, o *cli.Options, cfg *config.Config, a *server.Appliance, g *greeting) {
+	if cfg.Rehearsal() {
+		welcomeToRehearsal(ctx, o, cfg, a)
+		return
+	}
 	first := a.FirstRun()
 	url := a.Addresses()[server.AddressURL]
 	say := func(format string, args ...any) { fmt.Fprintf(o.Stdio.Out, format+"\n", args...) }

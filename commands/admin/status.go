@@ -61,7 +61,11 @@ func showStatus(o *cli.Options, s shape.Status, archive string) error {
 	if s.Offsite != nil && s.Offsite.Stopped {
 		backups = "stopped"
 	}
-	err := o.Out.Facts(
+	mode := ""
+	if s.Rehearsal {
+		mode = "rehearsal: a read-only copy that runs and sends nothing"
+	}
+	err := o.Out.Facts([2]string{"mode", mode},
 		[2]string{"version", s.Version}, [2]string{"started", o.Out.When(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
 		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, cli.BytesText(s.Store.SizeBytes),
 			cli.BytesText(s.Store.WALBytes), s.Store.SchemaVersion)},

@@ -102,7 +102,9 @@ func (o *Options) LocalConfig() (*config.Config, error) {
 	if dir := o.Stdio.Getenv("SIGNALBOX_DATA_DIR"); dir != "" {
 		cfg.DataDir = dir
 	}
-	cfg.Server.AdminSocket = o.Stdio.Getenv("SIGNALBOX_SERVER_ADMIN_SOCKET")
+	if !config.IsRehearsal(cfg.DataDir) {
+		cfg.Server.AdminSocket = o.Stdio.Getenv("SIGNALBOX_SERVER_ADMIN_SOCKET")
+	}
 	return cfg, cmp.Or(CheckPath("SIGNALBOX_DATA_DIR", cfg.DataDir), CheckPath("SIGNALBOX_SERVER_ADMIN_SOCKET", cfg.Server.AdminSocket))
 }
 

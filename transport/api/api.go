@@ -48,6 +48,7 @@ type Options struct {
 
 	Epoch             string // of the database; the first 8 characters are in every stream cursor
 	KnownAgentVersion string // agent software that version_status compares with
+	Rehearsal         bool   // makes the surface read-only
 
 	Clock clock.Clock // nil is the system's
 	Log   zerolog.Logger
@@ -147,6 +148,9 @@ func (a *API) serve(rt route, w http.ResponseWriter, r *http.Request) (*call, er
 
 // handle answers an admitted request.
 func (a *API) handle(w http.ResponseWriter, c *call) error {
+	if err := a.refuseInRehearsal(c.route); err != nil {
+		return err
+	}
 	if c.route.bulk {
 		if err := a.countBulk(c); err != nil {
 			return err

@@ -60,7 +60,7 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 	if err != nil {
 		return out, err
 	}
-	return shape.Status{Version: s.Version, StartedAt: shape.Time(s.StartedAt), Epoch: a.opts.Epoch,
+	return shape.Status{Version: s.Version, StartedAt: shape.Time(s.StartedAt), Epoch: a.opts.Epoch, Rehearsal: a.opts.Rehearsal,
 		Store: shape.StoreStatus{Path: s.StorePath, SizeBytes: s.StoreBytes, WALBytes: s.WALBytes, SchemaVersion: s.SchemaVersion,
 			DiskBytes: s.DiskBytes, DiskFreeBytes: s.DiskFreeBytes},
 		Sessions: shape.SessionCounts{WS: s.WebSockets, LongPoll: s.LongPolls}, Agents: shape.AgentCounts{Online: agents.Online, Total: agents.Total},

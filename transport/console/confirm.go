@@ -37,7 +37,7 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 		f.Fields = append(f.Fields, usernameField("API key"))
 	case account.OfLocal:
 		proof.Label, proof.Autocomplete = "A new sign-in link", "off"
-		proof.Help = "This session has no password. Run " + v.c.Demo.retarget(cli("console", "link")) + " on the server and paste the link here."
+		proof.Help = "This session has no password. Run " + v.c.retarget(cli("console", "link")) + " on the server and paste the link here."
 	}
 	if onlyFor != "" {
 		proof.Help += " Needed only " + onlyFor + "."

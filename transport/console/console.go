@@ -39,8 +39,9 @@ type Options struct {
 	PathPrefix string // its path
 	Proxied    bool   // server.behind_proxy
 	Version    string
-	Archive    bool  // the archive plane is on
-	Demo       *Demo // nil on a real server
+	Archive    bool       // the archive plane is on
+	Demo       *Demo      // nil on a real server
+	Rehearsal  *Rehearsal // likewise
 
 	Clock clock.Clock
 	Log   zerolog.Logger

@@ -16,16 +16,29 @@ type TourStop struct {
 	Path  string // below the console, without a leading slash
 }
 
-// retarget makes command lines act on the demo: pasted unchanged, they would reach the machine's real server. d may be nil.
-func (d *Demo) retarget(text string) string {
-	if d == nil {
+// Rehearsal marks a read-only copy of a real server.
+type Rehearsal struct {
+	Command string // as in Demo
+}
+
+const rehearsalLinkHelp = "Single sign-on is off in a rehearsal. For a sign-in link, run this on its machine:"
+
+// retarget makes command lines act on a demo or a rehearsal: pasted unchanged, they would reach the machine's real server.
+func (c *Console) retarget(text string) string {
+	var command string
+	switch {
+	case c.Demo != nil:
+		command = c.Demo.Command
+	case c.Rehearsal != nil:
+		command = c.Rehearsal.Command
+	default:
 		return text
 	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		args, ok := strings.CutPrefix(line, "signalbox ")
 		if ok && !strings.HasPrefix(args, "daemon ") { // a daemon has its own data directory
-			lines[i] = d.Command + " " + args
+			lines[i] = command + " " + args
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -34,7 +47,7 @@ func (d *Demo) retarget(text string) string {
 // runnable prepares what a page offers for copying.
 func (c *Console) runnable(x any) any {
 	if text, ok := x.(string); ok {
-		return c.Demo.retarget(text)
+		return c.retarget(text)
 	}
 	return x
 }

@@ -152,6 +152,10 @@ func signInForm(v *visit) (*form, error) {
 		f.Text = append(f.Text, demoLinkHelp)
 		card.Command = cli("console", "link")
 	}
+	if v.c.Rehearsal != nil {
+		f.Text = append(f.Text, rehearsalLinkHelp)
+		card.Command = cli("console", "link")
+	}
 	f.card("").Data = card
 	return f, nil
 }

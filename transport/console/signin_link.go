@@ -39,7 +39,7 @@ func followLink(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !stage.HasAdmin && v.c.Accounts.Passwords() && v.c.Demo == nil {
+	if !stage.HasAdmin && v.c.Accounts.Passwords() && v.c.Demo == nil && v.c.Rehearsal == nil {
 		v.Form.Set("next", v.url("account", "new"))
 	}
 	return v.enter(v.c.Accounts.SignInLocally(v.origin(), v.secret("code")))

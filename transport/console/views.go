@@ -18,6 +18,7 @@ func (c *Console) parseViews() *template.Template {
 		"capitalized":  capitalized,
 		"clip":         clip,
 		"count":        count,
+		"rehearsal":    func() bool { return c.Rehearsal != nil },
 		"demo":         func() *Demo { return c.Demo },
 		"firstLine":    firstLine,
 		"hasSuffix":    strings.HasSuffix,

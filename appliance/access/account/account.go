@@ -39,6 +39,7 @@ type Parts struct {
 	Mailer        Mailer
 	SSO           map[Method]Policy // the methods that are on
 	Epoch         string            // of the database
+	Rehearsal     bool              // of a server that the same browser may be signed in to
 	// The master secrets.
 	Secret          secret.Bytes
 	PreviousSecrets []secret.Bytes
@@ -68,6 +69,9 @@ func New(ctx context.Context, p Parts) (*Service, error) {
 		return nil, err
 	}
 	s.cookie = fmt.Sprintf("signalbox_%08x", instance)
+	if p.Rehearsal {
+		s.cookie += "_rehearsal"
+	}
 	return s, s.reseal(ctx)
 }
 

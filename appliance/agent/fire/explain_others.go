@@ -65,7 +65,13 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	}
 	f.attach(agents)
 	s := &e.Schedule
+	stopped := ""
+	if f.opts.Stopped != nil && s.Ours() {
+		stopped = f.opts.Stopped()
+	}
 	switch {
+	case stopped != "" && s.IsEnabled:
+		e.Summary = "It does not run here. " + stopped
 	case !s.IsEnabled && s.DisabledReason != nil:
 		e.Summary = "It is disabled: " + *s.DisabledReason + ". `signalbox schedules enable " + s.Name + "` enables it again."
 	case !s.IsEnabled:
@@ -104,13 +110,17 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	if n := s.ConsecutiveFailures; n > 0 && s.IsEnabled && f.opts.BreakerThreshold > 0 {
 		e.say("%s in a row; at %d the circuit breaker disables it.", human.Count(n, "failure"), f.opts.BreakerThreshold)
 	}
-	told := !s.Ours() // no agent takes what is not fired here
+	told := !s.Ours() || stopped != "" // no agent takes what is not fired here
 	for i := range buffers {
 		b := &buffers[i]
 		told = told || b.Engine == s.Engine
 		e.Buffered += b.Fires
 		if e.ExpiresAt == nil || b.Expiry.Before(*e.ExpiresAt) {
 			e.ExpiresAt = &b.Expiry
+		}
+		if stopped != "" {
+			e.say("%s buffered, which this server does not send.", human.Count(b.Fires, "run"))
+			continue
 		}
 		w := waitFor(b.Engine, agents)
 		if w.ready != "" {

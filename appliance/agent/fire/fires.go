@@ -52,6 +52,8 @@ type Options struct {
 	Retention time.Duration
 	// Pruning, while it is paused, keeps Retention from shortening the wait of fires that are buffered already.
 	Pruning *pruning.Gate
+	// Stopped says why the server runs no schedules at all, and returns "" if it does. It may be nil.
+	Stopped func() string
 	// ReplayInterval is how often buffered fires are looked at besides the events that make replay possible.
 	ReplayInterval time.Duration
 	// Comeback is how long agents have to reconnect after a start before their fires count as missed; 0: no time at all.

@@ -63,6 +63,7 @@ type Status struct {
 	Degraded  []string      `json:"degraded"`
 	Backup    *BackupStatus `json:"backup" doc:"null without a schedule"`
 
+	Rehearsal    bool           `json:"rehearsal,omitempty" doc:"The server is a read-only copy, which refuses changes with 409"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Offsite      *OffsiteStatus `json:"offsite,omitempty" doc:"Absent without off-site backups"`
 

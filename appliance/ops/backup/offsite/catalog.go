@@ -99,7 +99,7 @@ func (h History) lineage(at time.Time) map[string]time.Time {
 
 // Successor begins the history of a server that is recovered from h, whose data were read up to that time.
 func (h History) Successor(read time.Time) History {
-	next := History{Inherited: union(h.Inherited, h.Uploads...), Ancestors: h.lineage(read), Replicas: h.Replicas}
+	next := History{Inherited: union(h.Inherited, h.Uploads...), Ancestors: h.lineage(read), Replicas: h.Replicas, Restores: h.Restores}
 	next.leaveReplicas(read)
 	return next
 }

@@ -34,6 +34,8 @@ type History struct {
 	Disowned  []string             `json:"disowned,omitempty"`  // foreign ones that a take-over has decided against
 	Ancestors map[string]time.Time `json:"ancestors,omitempty"` // IDs of the claims that it was recovered from, and when
 
+	Restores []backup.Restore `json:"restores,omitempty"`
+
 	Replicas []Replica `json:"replicas,omitempty"`
 	Writing  int       `json:"writing,omitempty"` // the generation that it has replicated to since it started
 	Mixed    []int     `json:"mixed,omitempty"`   // generations that two servers have written to

@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/server"
@@ -13,6 +14,12 @@ import (
 
 // spares is a backup without a database. It holds the attachments that came from other backups than the chosen one.
 func (r *run) spares() string { return filepath.Join(r.work, "spares.db") }
+
+// mayLink reports whether the attachments of a backup can be taken as hard links. A server may still share those files, and must
+// lose them neither to a rehearsal nor to a change of their owner to root.
+func (r *run) mayLink(backupPath string) bool {
+	return strings.HasPrefix(backupPath, r.DataDir+"/") || !r.Rehearse && r.UID != 0
+}
 
 // completeAttachments checks the attachments of the database in file, looks in the backups for those that are missing or
 // damaged, and returns how many it did not find.
@@ -35,10 +42,16 @@ func (r *run) completeAttachments(ctx context.Context, file string, backups []So
 		})
 		return before - len(missing)
 	}
-	lookIn(backup.AttachmentDir(cmp.Or(r.Source.attachments, file)))
+	spares := backup.AttachmentDir(r.spares())
+	own := backup.File{Path: cmp.Or(r.Source.attachments, file)}
+	if !r.mayLink(own.Path) {
+		if err := own.CopyAttachments(ctx, missing, spares); err != nil {
+			return 0, err
+		}
+	}
+	lookIn(backup.AttachmentDir(own.Path))
 	lookIn(r.inData(server.MediaDir))
 
-	spares := backup.AttachmentDir(r.spares())
 	bucketDown := false // each further backup would wait for the same timeout
 	for _, b := range backups {
 		if len(missing) == 0 || ctx.Err() != nil {

@@ -7,11 +7,16 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/ops/backup/offsite"
 )
 
 // choose returns the history to recover, which is empty if there are no copies.
 func (r *run) choose(ctx context.Context, replicas, backups []Source) (History, error) {
 	all := histories(r.catalog, replicas, r.withoutNeighbours(ctx, backups))
+	r.histories = all
+	if r.Backup != "" {
+		return r.historyOfBackup(all, backups)
+	}
 	named := func(id string) int { return slices.IndexFunc(all, func(h History) bool { return h.ID == id }) }
 	id, open := r.History, candidates(all)
 	switch {
@@ -99,9 +104,16 @@ func distinct(all []History) (kept []History) {
 func (r *run) claimHistory(ctx context.Context) error {
 	if len(r.catalog.Histories) == 0 {
 		_, err := r.bucket.Claim(ctx, r.DataDir, r.Now)
-		return err
+		if err != nil || r.choice == nil {
+			return err
+		}
+		return offsite.NoteRestore(r.DataDir, *r.choice)
 	}
 	read := slices.MaxFunc([]time.Time{r.Now, r.Source.At}, time.Time.Compare) // this machine's clock may be behind
-	_, err := r.bucket.ClaimWith(ctx, r.DataDir, r.Now, r.chosen.completed().Successor(read))
+	next := r.chosen.completed().Successor(read)
+	if r.choice != nil {
+		next.Restores = append(slices.Clip(next.Restores), *r.choice)
+	}
+	_, err := r.bucket.ClaimWith(ctx, r.DataDir, r.Now, next)
 	return err
 }

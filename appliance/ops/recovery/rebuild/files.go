@@ -34,9 +34,15 @@ func (r *run) checkLayout() error {
 }
 
 func (r *run) installFiles() error {
+	if r.Rehearse {
+		r.cfg = r.cfg.ForRehearsal()
+	}
 	files := r.planFiles()
 	// A first start on this machine made these, and they would pass for the recovered server's.
 	stale := []string{r.inData(server.SecretFile), r.inData(server.AdminKeyFile), r.inData(pruning.File)}
+	if !r.Rehearse && config.IsRehearsal(r.DataDir) {
+		stale = append(stale, r.inData(config.RehearsalFile))
+	}
 	if authority := files[r.inData(certs.Dir, certs.KeyFile)]; authority != "" {
 		for _, dir := range []string{r.inData(certs.Dir), r.cfg.Server.TLSTrustDir} {
 			if path := filepath.Join(dir, certs.CAFile); dir != "" && !strings.Contains(authority, contentOf(path)) {
@@ -65,7 +71,7 @@ func (r *run) planFiles() map[string]string {
 	for name, content := range r.Kit.Data {
 		files[r.inData(name)] = content
 	}
-	if r.Settings.Stale != "" {
+	if r.Settings.Stale != "" && !r.Rehearse {
 		files[r.inData(pruning.File)] = "The recovered settings may be stale: " + r.Settings.Stale + ".\n"
 	}
 	aside := func(key, content string) string {

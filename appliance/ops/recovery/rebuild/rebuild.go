@@ -32,18 +32,22 @@ type Options struct {
 	// Overrides win over the settings of the kit and of the copy.
 	Overrides config.StorageOverrides
 	Layout
+	Selection
 	History    string // the ID of the history to take instead of the owner's
 	From       string // a backup, a directory of them or a copy of the bucket, to take instead of those that the kit names
 	Litestream string // the program; "" leaves the replica out
 	Env        []string
 	Replace    bool // a database that holds data
+	Rehearse   bool // make a copy that replaces nobody, and write only to DataDir
 	Now        time.Time
 
 	Say func(format string, args ...any)
 	// Choose is called where histories fork, or if History names none of them. It returns an ID.
 	Choose func([]History) (string, error)
-	// Confirm is called with the checked copy, before anything is changed.
+	// Confirm is called with the checked copy, before anything is changed. A rehearsal does not ask.
 	Confirm func(Source) error
+	// Replacing is called just before Confirm; it may be nil.
+	Replacing func(Predecessor)
 	// Step is called between the steps that change something; it may be nil.
 	Step func()
 }
@@ -52,6 +56,7 @@ type Options struct {
 type Result struct {
 	Source             Source
 	Skipped            []string // newer copies, each with the reason
+	Unusable           []string // the names of those that are damaged, or that the kit does not open
 	Kept               []string // what was in the way, by its new name
 	Settings           Settings
 	Database           string
@@ -67,7 +72,11 @@ type run struct {
 	generation int            // the last known one of the replica
 	work       string
 	catalog    offsite.Catalog
+	histories  []History
 	chosen     History
+	restores   []backup.Restore // as recorded beside backups
+	choice     *backup.Restore  // this recovery, if the operator has chosen its copy
+	anySecret  bool             // take a copy whatever its master secret
 
 	fromBucketCopy bool // From is a copy of the bucket, which bucket reads during the search
 }
@@ -76,6 +85,11 @@ type run struct {
 func Run(ctx context.Context, o Options) (_ Result, err error) {
 	r := &run{Options: o, generation: o.Kit.ReplicaGeneration}
 	r.Database = r.inData(server.DatabaseFile)
+	if o.Rehearse {
+		if err := r.checkRehearsalDir(); err != nil {
+			return r.Result, err
+		}
+	}
 	defer r.closeBucket()
 	if err := r.openSources(); err != nil {
 		return r.Result, err
@@ -97,6 +111,11 @@ func (r *run) recover(ctx context.Context, target *store.Target) error {
 	resumed := exists(marker)
 	if !resumed && !r.Replace {
 		if err := r.refuseData(ctx); err != nil {
+			return err
+		}
+	}
+	if r.Rehearse {
+		if err := server.MarkRehearsal(r.DataDir); err != nil {
 			return err
 		}
 	}
@@ -147,6 +166,12 @@ func (r *run) prepare(ctx context.Context, marker string) (file string, err erro
 	if file, err = r.fetchWithSettings(ctx); err != nil {
 		return "", err
 	}
+	if r.Rehearse {
+		return file, nil
+	}
+	if r.Replacing != nil {
+		r.Replacing(r.predecessor())
+	}
 	return file, r.Confirm(r.Source)
 }
 
@@ -162,7 +187,7 @@ func (r *run) install(ctx context.Context, target *store.Target, file string) er
 	if err := r.installAttachments(ctx, cmp.Or(r.Source.attachments, file)); err != nil {
 		return err
 	}
-	if err := r.installFiles(); err != nil {
+	if err := r.installFiles(); err != nil || r.Rehearse {
 		return err
 	}
 	if r.cfg.Backup.LitestreamReplica != "" {
@@ -171,6 +196,9 @@ func (r *run) install(ctx context.Context, target *store.Target, file string) er
 		}
 		r.give(r.inData(litestream.StateFile))
 	}
+	if err := r.noteChoice(ctx); err != nil {
+		return err
+	}
 	r.step()
 	return r.claim(ctx)
 }
@@ -178,6 +206,9 @@ func (r *run) install(ctx context.Context, target *store.Target, file string) er
 func (r *run) installAttachments(ctx context.Context, from string) error {
 	media := r.inData(server.MediaDir)
 	for _, path := range []string{r.spares(), from} {
+		if !r.mayLink(path) {
+			continue // completeAttachments has copied them to the spares
+		}
 		if _, err := backup.RestoreAttachments(ctx, path, media); err != nil {
 			return err
 		}

@@ -28,8 +28,8 @@ type Settings struct {
 func (r *run) fetchWithSettings(ctx context.Context) (file string, err error) {
 	given := r.Kit
 	fetch := func() error {
-		r.Skipped = nil
-		file, err = r.fetchNewest(ctx)
+		r.Skipped, r.Unusable, r.restores = nil, nil, nil
+		file, err = r.fetchSelected(ctx)
 		if err != nil {
 			return err
 		}
@@ -92,10 +92,14 @@ func (r *run) staleBecause(copyHasSettings bool) string {
 		return fromKit + ", and the backup is older and has others"
 	case r.Kit.PruningPaused:
 		return "nobody had confirmed them on the lost server"
-	case len(r.Skipped) > 0 || r.namedAnOlderBackup():
+	case len(r.Skipped) > 0 || r.namedAnOlderBackup() || r.selectedAnOlderCopy():
 		return "a copy that may be newer was not used"
 	}
 	return ""
+}
+
+func (r *run) selectedAnOlderCopy() bool {
+	return r.Selection != (Selection{}) && r.chosen.Newest().At.After(r.Source.At)
 }
 
 func (r *run) namedAnOlderBackup() bool {

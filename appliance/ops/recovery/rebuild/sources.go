@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/appliance/ops/recovery"
+	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/appliance/server"
 	"signalbox/store"
 )
@@ -37,6 +38,10 @@ type Source struct {
 	since      time.Time // of a replica: its oldest file
 	mark       string    // of a scheduled backup in a directory: the server that made it
 
+	abandonedBy *backup.Restore
+	// asOf returns an earlier state of a replica, whose At is zero if there is none.
+	asOf func(time.Time) (Source, error)
+
 	// Both return the path of a database file, with its attachments beside it. The second leaves the file itself out.
 	fetch, fetchAttachments func(dir string) (string, error)
 	attachments             string // of a replica: what fetchAttachments of the last backup returned
@@ -52,20 +57,29 @@ func isUnusable(err error) bool {
 	return ok || errors.Is(err, offsite.ErrDamaged)
 }
 
-func (r *run) fetchNewest(ctx context.Context) (string, error) {
+func (r *run) fetchSelected(ctx context.Context) (string, error) {
 	backups, err := r.backups(ctx)
 	if err != nil {
 		return "", err
 	}
 	replicas, err := r.replicas(ctx)
-	if err != nil {
+	if err != nil && r.Backup == "" { // a named backup needs no replica
 		return "", withoutReplica(err)
 	}
 	if r.chosen, err = r.choose(ctx, replicas, backups); err != nil {
 		return "", err
 	}
+	copies, err := r.selected()
+	if err != nil {
+		return "", err
+	}
 	dir := filepath.Join(r.work, "copy")
-	for _, s := range r.chosen.copies() {
+	for _, s := range copies {
+		if s.abandonedBy != nil {
+			r.skip(s.Name, fmt.Sprintf("it was abandoned at %s, by a restore to the data of %s; --include-abandoned takes it",
+				utc(s.abandonedBy.At), utc(s.abandonedBy.To)))
+			continue
+		}
 		if err := cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
 			return "", err
 		}
@@ -76,6 +90,10 @@ func (r *run) fetchNewest(ctx context.Context) (string, error) {
 		}
 		if isUnusable(err) {
 			r.skip(s.Name, err.Error())
+			r.Unusable = append(r.Unusable, s.Name)
+			continue
+		}
+		if !r.AsOf.IsZero() && s.At.After(r.AsOf) { // a file whose time only its content has told
 			continue
 		}
 		if err == nil && s.Kind == Litestream {
@@ -83,16 +101,32 @@ func (r *run) fetchNewest(ctx context.Context) (string, error) {
 			s.attachments, err = r.lastAttachments(slices.Concat(r.chosen.backups, backups), dir)
 		}
 		r.Source = s
+		r.noteDamagedManifests()
 		if err == nil {
 			r.Source.MissingAttachments, err = r.completeAttachments(ctx, file, backups)
 		}
 		return file, err
+	}
+	if r.Backup != "" {
+		return "", fault.New(fault.NotFound, "the backup %s is not usable; nothing was changed. %s", r.Backup, available(backups))
+	}
+	if !r.AsOf.IsZero() {
+		return "", fault.New(fault.NotFound, "no usable copy is from %s or earlier; nothing was changed. %s", utc(r.AsOf), available(backups))
 	}
 	next := "name one, or a directory of them, with --from"
 	if r.bucket == nil && r.From == "" {
 		next += ". This kit names no off-site store: if one was set up later, use a newer kit"
 	}
 	return "", fault.New(fault.NotFound, "no usable backup was found; %s", next)
+}
+
+// noteDamagedManifests goes by the IDs, which begin with the time.
+func (r *run) noteDamagedManifests() {
+	for _, b := range r.catalog.Backups {
+		if b.Problem != "" && r.Selection == (Selection{}) && b.ID > r.Source.At.UTC().Format(stampLayout) {
+			r.Unusable = append(r.Unusable, "off-site backup "+b.ID)
+		}
+	}
 }
 
 func (r *run) skip(name, why string) {
@@ -124,7 +158,9 @@ func merge(first, second []Source) (all []Source) {
 }
 
 func (r *run) backups(ctx context.Context) ([]Source, error) {
-	if r.fromBucketCopy {
+	// A rehearsal on production's machine must not pass on the strength of backups that would be lost with it.
+	rehearsesLoss := r.Rehearse && r.bucket != nil && r.From == "" && r.Selection == Selection{}
+	if r.fromBucketCopy || rehearsesLoss {
 		return r.inBucket(ctx)
 	}
 	if r.From != "" {
@@ -148,6 +184,7 @@ func (r *run) inDirectory(ctx context.Context, path string) (all []Source, err e
 	files := []backup.File{named}
 	if err == nil && named.Path != path {
 		files, err = d.List()
+		r.readRestores(d)
 	}
 	if err != nil {
 		return nil, err
@@ -214,6 +251,7 @@ func (r *run) replicas(ctx context.Context) (all []Source, err error) {
 			continue
 		}
 		all = append(all, Source{Kind: Litestream, Name: replica.Name(g.Number), At: g.At, generation: g.Number, since: g.Since,
+			asOf: func(limit time.Time) (Source, error) { return replicaAsOf(ctx, replica, g.Number, limit) },
 			fetch: func(dir string) (string, error) {
 				path := filepath.Join(dir, "replica.db")
 				if err := replica.Restore(ctx, g.Number, path); err != nil { // its exit code does not tell damage from an outage
@@ -223,6 +261,18 @@ func (r *run) replicas(ctx context.Context) (all []Source, err error) {
 			}})
 	}
 	return all, err
+}
+
+func replicaAsOf(ctx context.Context, replica *litestream.Replica, generation int, limit time.Time) (Source, error) {
+	point, err := replica.PointAsOf(ctx, generation, limit)
+	fetch := func(dir string) (string, error) {
+		path := filepath.Join(dir, "replica.db")
+		if err := replica.RestorePoint(ctx, generation, point, path); err != nil {
+			return "", withoutReplica(err)
+		}
+		return path, nil
+	}
+	return Source{Kind: Litestream, Name: replica.Name(generation) + " as of " + utc(point.At), At: point.At, generation: generation, fetch: fetch}, err
 }
 
 func withoutReplica(err error) error {
@@ -254,6 +304,9 @@ func (r *run) check(ctx context.Context, file string, s *Source) error {
 }
 
 func (r *run) checkSecret(ctx context.Context, file string) error {
+	if r.anySecret {
+		return nil
+	}
 	fit, err := server.CompareSecret(ctx, r.cfg, file)
 	if err == nil && !fit.Matches {
 		return unusable{errors.New("it was written under another master secret: it is another server's, or the kit is out of date")}

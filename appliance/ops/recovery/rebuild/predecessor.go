@@ -1,0 +1,37 @@
+package rebuild
+
+import (
+	"time"
+
+	"signalbox/appliance/config"
+)
+
+// Predecessor is the server that a recovery replaces.
+type Predecessor struct {
+	Host       string
+	Config     config.Config
+	LastActive time.Time // of its last start, backup or replicated commit
+	Stops      bool      // it will find the new owner in the bucket
+}
+
+// predecessor goes by the bucket where that was read: the owner may have changed since the kit and the copy were made.
+func (r *run) predecessor() Predecessor {
+	p := Predecessor{Host: r.Kit.Host, Config: *r.cfg, LastActive: r.Source.At, Stops: r.bucket != nil}
+	note := func(at time.Time) {
+		if at.After(p.LastActive) {
+			p.LastActive = at
+		}
+	}
+	note(r.Kit.CreatedAt)
+	for _, h := range r.histories {
+		if h.Standing == Replaced {
+			continue
+		}
+		note(h.Newest().At)
+		note(h.record.Server.Started)
+		if h.record.Server.DataDir != "" {
+			p.Host, p.Config.DataDir = h.record.Server.Host, h.record.Server.DataDir
+		}
+	}
+	return p
+}

@@ -1,0 +1,87 @@
+package commands
+
+import (
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/config"
+	"signalbox/transport/s3/s3test"
+)
+
+func (s *serverShell) lastProjectIs(want string) {
+	s.t.Helper()
+	if got := s.Text("SELECT slug FROM projects ORDER BY rowid DESC LIMIT 1"); got != want {
+		s.t.Fatalf("the data is that of %s, want %s", got, want)
+	}
+}
+
+// recovers runs recover on a new machine, which is then lost too.
+func recovers(t *testing.T, args, project string, says ...string) {
+	t.Helper()
+	m := newSpareMachine(t)
+	m.says("recover --yes "+args, says...)
+	m.serve()
+	m.lastProjectIs(project)
+	m.Stop()
+}
+
+func TestAnyOffsiteBackupCanBeRestored(t *testing.T) {
+	needs.Time(t)
+	bucket := s3test.Mock(t)
+	s := newServerShell(t, func(c *config.Config) { c.Offsite = bucket.Config() })
+	s.stdio.Env = append(s.stdio.Env, bucket.Env()...)
+	kit, id := s.savedKit(), map[string]string{}
+	for i, day := range []string{"monday", "tuesday", "wednesday"} {
+		s.NewProject(day)
+		s.newBackup()
+		s.Eventually("the upload", func() bool { return len(bucket.Names("/backups/")) > i })
+		id[day] = path.Base(slices.Max(bucket.Names("/backups/")))
+	}
+	s.says("restore --yes "+id["monday"], "stop the server first")
+	s.Stop()
+	s.says("restore --yes 20200101T000000Z", "no usable backup has the ID", id["monday"])
+	s.says("restore --yes --as-of 2020-01-01", "no usable copy is from", id["monday"])
+	s.says("restore --yes --as-of=", "--as-of: must be")
+	s.says("recover --yes --backup= "+kit, "--backup: must be")
+
+	s.says("restore --yes "+id["tuesday"], "this restore abandons: 1")
+	testkit.NoError(t, os.RemoveAll(s.Config.BackupDir()))
+	s.Restart()
+	s.lastProjectIs("tuesday")
+	s.Stop()
+
+	recovers(t, kit, "tuesday", "it was abandoned")
+	monday, _, _ := strings.Cut(id["monday"], "-")
+	recovers(t, kit+" --as-of "+monday, "monday", "settings may be stale")
+	recovers(t, kit, "monday", "it was abandoned")
+	recovers(t, kit+" --backup "+id["wednesday"], "wednesday")
+	recovers(t, kit, "wednesday")
+}
+
+func TestAbandonedBackupsOnADisk(t *testing.T) {
+	needs.Time(t)
+	s := newServerShell(t, func(*config.Config) {})
+	kit := s.savedKit()
+	s.NewProject("good")
+	good := s.newBackup()
+	s.NewProject("mistake")
+	bad := s.newBackup()
+	s.Stop()
+
+	newSpareMachine(t, "SIGNALBOX_BACKUP_DIR="+s.Config.BackupDir()).says("restore --yes "+good, "restored") // a trial elsewhere abandons nothing
+	recovers(t, kit, "mistake")
+
+	s.says("restore --yes "+path.Base(good), "this restore abandons: 1")
+	recovers(t, kit, "good", "skipped "+bad+": it was abandoned")
+	recovers(t, kit+" --include-abandoned", "mistake")
+
+	s.Restart()
+	s.NewProject("afterwards")
+	s.newBackup()
+	recovers(t, kit, "afterwards")
+}
