@@ -502,6 +502,9 @@ CREATE TABLE people (
   agents_suspended INTEGER NOT NULL DEFAULT 0 CHECK (agents_suspended IN (0, 1)), -- its agents' keys prove nothing
   guest          INTEGER NOT NULL DEFAULT 0 CHECK (guest IN (0, 1)), -- the role is guest; the column role then holds 'user'
   by_room_invitation INTEGER NOT NULL DEFAULT 0 CHECK (by_room_invitation IN (0, 1)), -- a room's invitation created the account
+  suspension     TEXT    NOT NULL DEFAULT '' CHECK (suspension IN ('', 'not_allowed', 'unconfirmed')), -- why single sign-on set disabled_at
+  enabled_at     INTEGER,                   -- when disabled_at was last cleared
+  unverified_email TEXT,                    -- what the provider sent, possibly ''; unless NULL, the column email holds a placeholder
   CHECK (kind <> 'bootstrap' OR role = 'user')
 ) STRICT;
 
@@ -2149,6 +2152,10 @@ CREATE TABLE sso_identities (
   issuer       TEXT    NOT NULL,            -- the provider's URL, or 'proxy'
   subject      TEXT,                        -- NULL: reserved for whoever first signs in with the user's verified address
   by_allowlist INTEGER NOT NULL CHECK (by_allowlist IN (0, 1)), -- admitted for a domain or group, not linked by somebody
+  linked_at    INTEGER NOT NULL DEFAULT 0,
+  confirmed_at INTEGER,                     -- of the last sign-in that was admitted
+  by_domain    INTEGER NOT NULL DEFAULT 1 CHECK (by_domain IN (0, 1)), -- that sign-in matched an allowed domain, or may have
+  factor_setup_at INTEGER,                  -- for a short time from then, a second factor can be set up without confirmation
   UNIQUE (issuer, subject),
   UNIQUE (person_no, issuer)
 ) STRICT;

@@ -175,6 +175,8 @@ func otherValue(b binding) string {
 		return "22:00-06:00"
 	case "server.public_url", "server.acme_directory", "backup.litestream_replica":
 		return "https://example.com/signalbox"
+	case "oidc.groups_separator", "proxy_auth.groups_separator":
+		return "|"
 	case "oidc.roles", "proxy_auth.roles":
 		return "staff=viewer"
 	case "offsite.endpoint", "oidc.issuer":

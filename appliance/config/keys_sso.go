@@ -9,38 +9,42 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/loopback"
 )
 
 // SignIn is the [sign_in] section.
 type SignIn struct {
-	Passwords bool `toml:"passwords"`
+	Passwords    bool     `toml:"passwords"`
+	SuspendAfter Duration `toml:"suspend_after"`
 }
 
 // OIDC is the [oidc] section: single sign-on through an OpenID Connect provider.
 type OIDC struct {
-	Issuer         string      `toml:"issuer"`
-	ClientID       string      `toml:"client_id"`
-	ClientSecret   Secret      `toml:"client_secret"`
-	Name           string      `toml:"name"`
-	ExtraScopes    []string    `toml:"extra_scopes"`
-	GroupsClaim    string      `toml:"groups_claim"`
-	AllowedDomains []string    `toml:"allowed_domains"`
-	AllowedGroups  []string    `toml:"allowed_groups"`
-	Roles          []GroupRole `toml:"roles"`
+	Issuer          string      `toml:"issuer"`
+	ClientID        string      `toml:"client_id"`
+	ClientSecret    Secret      `toml:"client_secret"`
+	Name            string      `toml:"name"`
+	ExtraScopes     []string    `toml:"extra_scopes"`
+	GroupsClaim     string      `toml:"groups_claim"`
+	GroupsSeparator string      `toml:"groups_separator"`
+	AllowedDomains  []string    `toml:"allowed_domains"`
+	AllowedGroups   []string    `toml:"allowed_groups"`
+	Roles           []GroupRole `toml:"roles"`
 }
 
 // ProxyAuth is the [proxy_auth] section: single sign-on by the headers of an authenticating proxy.
 type ProxyAuth struct {
-	UserHeader     string      `toml:"user_header"`
-	EmailHeader    string      `toml:"email_header"`
-	GroupsHeader   string      `toml:"groups_header"`
-	Addresses      Prefixes    `toml:"addresses"`
-	SharedSecret   Secret      `toml:"shared_secret"`
-	AllowedDomains []string    `toml:"allowed_domains"`
-	AllowedGroups  []string    `toml:"allowed_groups"`
-	Roles          []GroupRole `toml:"roles"`
+	UserHeader      string      `toml:"user_header"`
+	EmailHeader     string      `toml:"email_header"`
+	GroupsHeader    string      `toml:"groups_header"`
+	GroupsSeparator string      `toml:"groups_separator"`
+	Addresses       Prefixes    `toml:"addresses"`
+	SharedSecret    Secret      `toml:"shared_secret"`
+	AllowedDomains  []string    `toml:"allowed_domains"`
+	AllowedGroups   []string    `toml:"allowed_groups"`
+	Roles           []GroupRole `toml:"roles"`
 }
 
 // GroupRole gives a group's members a role in a project, or without one in all.
@@ -49,9 +53,14 @@ type GroupRole struct{ Group, Role, Project string }
 func (g GroupRole) String() string { return strings.TrimSuffix(g.Group+"="+g.Role+"@"+g.Project, "@") }
 
 func bindSignIn(s *SignIn) []binding {
-	return []binding{key("sign_in.passwords", boolValue{p: &s.Passwords},
-		"Whether users can sign in with a password. API keys and signalbox console link work either way.",
-		"Turn it off once everybody uses single sign-on.")}
+	return []binding{
+		key("sign_in.passwords", boolValue{p: &s.Passwords},
+			"Whether users can sign in with a password. API keys and signalbox console link work either way.",
+			"Turn it off once everybody uses single sign-on."),
+		key("sign_in.suspend_after", durationValue{&s.SuspendAfter, 0, 3650 * 24 * time.Hour},
+			"Suspend linked users, with their keys and room agents, after this long without a single sign-on; 0 means never.",
+			"Choose more than the longest holiday, such as 45d, and at least 2d."),
+	}
 }
 
 func bindOIDC(o *OIDC) []binding {
@@ -72,8 +81,11 @@ func bindOIDC(o *OIDC) []binding {
 			"Scopes to request besides openid, email and profile.",
 			"Add groups if your provider needs that to send them."),
 		key("oidc.groups_claim", matching(&o.GroupsClaim, `^[!-~]+$`, "the name of a claim"),
-			"Claim that lists a user's groups; empty means groups.",
+			"Claim that lists a user's groups, or a path to it such as realm_access.roles; empty means groups.",
 			"Set it if your provider uses another name."),
+		key("oidc.groups_separator", separatorValue(&o.GroupsSeparator),
+			"Separator of groups in a claim that is one string; empty means that the string names one group.",
+			"Lists and objects need none."),
 	}, bindAdmission("oidc", &o.AllowedDomains, &o.AllowedGroups, rolesValue(&o.Roles, "viewer", "auditor", "operator", "admin"))...)
 }
 
@@ -87,8 +99,11 @@ func bindProxyAuth(p *ProxyAuth) []binding {
 			"Header with the user's verified email address; empty means user_header.",
 			"Set it if user_header holds no address."),
 		key("proxy_auth.groups_header", header(&p.GroupsHeader),
-			"Header with the user's groups, separated by commas.",
+			"Header with the user's groups.",
 			"Set it to use allowed_groups or roles."),
+		key("proxy_auth.groups_separator", separatorValue(&p.GroupsSeparator),
+			"Separator of the groups in that header; empty means a comma.",
+			"Authentik uses a vertical bar."),
 		key("proxy_auth.addresses", prefixesValue(&p.Addresses),
 			"Peers whose headers are believed. server.trusted_proxies does not count here.",
 			"List the proxy and nothing else."),
@@ -105,12 +120,16 @@ func bindAdmission(section string, domains, groups *[]string, roles value) []bin
 			"Users with a verified address in one of these domains get an account.",
 			"With this and allowed_groups empty, nobody new is admitted."),
 		key(section+".allowed_groups", matchingList(groups, `^\PC+$`, "group names"),
-			"Members of one of these groups get an account, whatever their domain.",
+			"Members of one of these groups get an account, even without a verified address.",
 			"Use it instead of allowed_domains to admit only some of a domain."),
 		key(section+".roles", roles,
 			"Roles that groups give, updated at each sign-in. Without a project, a role holds in all.",
 			"Set it to manage roles by groups. Roles given by hand stay."),
 	}
+}
+
+func separatorValue(p *string) value {
+	return matching(p, `^[ [:punct:]]$`, "one punctuation mark or a space")
 }
 
 func matchingList(p *[]string, pattern, rule string) value {
@@ -160,6 +179,10 @@ func (v *validator) singleSignOn() {
 		if missing && v.fine(key) {
 			v.add(key, "must be set for "+because)
 		}
+	}
+	limit := v.c.SignIn.SuspendAfter.Std()
+	if limit > 0 && limit < 48*time.Hour {
+		v.add("sign_in.suspend_after", "must be 0 or at least 2d, because even active users sign in only once a day")
 	}
 	if o := v.c.OIDC; o.Issuer != "" {
 		need(o.ClientID == "", "oidc.client_id", "oidc.issuer")

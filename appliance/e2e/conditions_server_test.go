@@ -143,6 +143,13 @@ var serverCases = map[*condition.Condition]conditionCase{
 		return func() { r.Clock.Step(-nearTheEndOfTheCA) }
 	},
 	condition.KeyUnreviewed: unreviewedKey,
+	condition.UserSuspended: func(r *conditionRig) func() {
+		r.start()
+		var user struct{ ID string }
+		r.Do("POST", "/people", `{"name":"Eve","email":"eve@example.org"}`, http.StatusCreated, &user)
+		r.editDatabase(`UPDATE people SET suspension = 'not_allowed', disabled_at = created_at, agents_suspended = 1 WHERE name = 'Eve'`)
+		return r.calling("POST", "/people/"+user.ID+"/disable", nil)
+	},
 	condition.OtherWriter: func(r *conditionRig) func() {
 		r.start()
 		return r.repeating(func() { r.writeBeside(`REPLACE INTO meta VALUES ('theirs', randomblob(8))`) })

@@ -77,7 +77,7 @@ var sources = []source{
 		g.created_by, g.created_at FROM room_grants g JOIN room_agents a USING (room_agent_no)`},
 	{RoomAgent, Rotate, `SELECT id, name, '', NULL, owner_no, id, NULL, created_at FROM room_agents`},
 	{Person, Disable, `SELECT id, name, email, NULL, NULL, id, iif(kind = 'person', NULL, ''), created_at FROM people
-		WHERE disabled_at IS NULL AND (kind = 'person' OR password_hash IS NOT NULL)`},
+		WHERE (disabled_at IS NULL OR suspension <> '') AND (kind = 'person' OR password_hash IS NOT NULL)`},
 }
 
 // active returns the source's things by name, each with the acts of all principals.

@@ -75,6 +75,37 @@ type Person struct {
 	UpdatedAt   time.Time
 
 	ByRoomInvitation bool // a room's invitation created the account
+
+	Suspension     Suspension // if set, so is DisabledAt
+	SSOConfirmedAt *time.Time // of the last single sign-on that was admitted
+	// UnverifiedEmail is the address that the provider sent, possibly "". While it is set, Email is a placeholder, so that nothing
+	// meant for the address's owner can reach this account.
+	UnverifiedEmail *string
+}
+
+// DisabledByAdmin reports whether the user is disabled, and not merely suspended.
+func (p Person) DisabledByAdmin() bool { return p.DisabledAt != nil && p.Suspension == "" }
+
+// UnconfirmedSince reports whether the user could have used single sign-on since a time, and has not.
+func (p Person) UnconfirmedSince(t time.Time) bool {
+	return p.HasSSO && !p.DisabledByAdmin() && (p.SSOConfirmedAt == nil || p.SSOConfirmedAt.Before(t))
+}
+
+// Suspension is why single sign-on has disabled a user. Unlike an admin's decision, it ends with their next admitted sign-in.
+type Suspension string
+
+// The reasons for a suspension.
+const (
+	SuspendedNotAllowed  Suspension = "not_allowed"
+	SuspendedUnconfirmed Suspension = "unconfirmed"
+)
+
+// Explain gives the reason as a clause.
+func (s Suspension) Explain() string {
+	return map[Suspension]string{
+		SuspendedNotAllowed:  "their last sign-in matched no allowed group or domain",
+		SuspendedUnconfirmed: "the provider has not confirmed them within sign_in.suspend_after",
+	}[s]
 }
 
 // Actor is the person as whoever does something.

@@ -27,6 +27,7 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 		Hub:             b.hub,
 		Clock:           b.clock,
 		SSO:             ssoPolicies(b.cfg),
+		SuspendAfter:    b.cfg.SignIn.SuspendAfter.Std(),
 		Mailer:          s.notifications.service,
 		Epoch:           b.db.Epoch(),
 		Rehearsal:       b.cfg.Rehearsal(),
@@ -64,7 +65,10 @@ func buildAccounts(ctx context.Context, b *base, s *services) (plane, error) {
 	return plane{
 		routes:  func(r router) { people.Routes(r.behind(b.doors.people, roomhttp.WriteErrorJSON)) },
 		runners: []runner{{"reset mails", b.offClock(s.accounts.SendResets)}},
-		workers: []worker{{"expired sessions", retentionEvery, b.pruning.Guard(s.accounts.Prune)}},
+		workers: []worker{
+			{"expired sessions", retentionEvery, b.pruning.Guard(s.accounts.Prune)},
+			{"unconfirmed users", retentionEvery, b.pruning.Guard(s.accounts.SuspendUnconfirmed)},
+		},
 	}, nil
 }
 

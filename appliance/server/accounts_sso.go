@@ -39,16 +39,17 @@ func oidcClient(b *base) (*sso.OIDC, error) {
 	}
 	sealer, err := secret.NewSealer(b.master.Current, b.master.Previous...)
 	return &sso.OIDC{
-		Name:         cmp.Or(o.Name, "SSO"),
-		Issuer:       o.Issuer,
-		ClientID:     o.ClientID,
-		ClientSecret: secret.NewText(o.ClientSecret.Reveal()),
-		RedirectURL:  b.cfg.Server.PublicURL + console.Prefix + console.CallbackPath,
-		ExtraScopes:  o.ExtraScopes,
-		GroupsClaim:  cmp.Or(o.GroupsClaim, "groups"),
-		NeedsGroups:  len(o.AllowedGroups)+len(o.Roles) > 0,
-		Sealer:       sealer,
-		Clock:        b.clock,
+		Name:            cmp.Or(o.Name, "SSO"),
+		Issuer:          o.Issuer,
+		ClientID:        o.ClientID,
+		ClientSecret:    secret.NewText(o.ClientSecret.Reveal()),
+		RedirectURL:     b.cfg.Server.PublicURL + console.Prefix + console.CallbackPath,
+		ExtraScopes:     o.ExtraScopes,
+		GroupsClaim:     cmp.Or(o.GroupsClaim, "groups"),
+		GroupsSeparator: o.GroupsSeparator,
+		NeedsGroups:     len(o.AllowedGroups)+len(o.Roles) > 0,
+		Sealer:          sealer,
+		Clock:           b.clock,
 	}, err
 }
 
@@ -57,6 +58,6 @@ func authProxy(p config.ProxyAuth) *sso.Proxy {
 	if p.UserHeader == "" {
 		return nil
 	}
-	return &sso.Proxy{UserHeader: p.UserHeader, EmailHeader: p.EmailHeader, GroupsHeader: p.GroupsHeader,
+	return &sso.Proxy{UserHeader: p.UserHeader, EmailHeader: p.EmailHeader, GroupsHeader: p.GroupsHeader, GroupsSeparator: p.GroupsSeparator,
 		Addresses: transport.NewNetworks(p.Addresses), Secret: secret.NewText(p.SharedSecret.Reveal())}
 }

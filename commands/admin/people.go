@@ -32,7 +32,7 @@ email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 	}
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
 		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
-		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts),
+		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts), newPeopleVerifyCommand(opts),
 		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com",
 			func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
 				c, id, err := opts.Find(cmd.Context(), cli.KindPerson, arg)
@@ -43,24 +43,31 @@ email and password. PERSON is an email, a name, an id or a unique id prefix.`,
 
 func newPeopleListCommand(opts *cli.Options) *cobra.Command {
 	var invited bool
+	var unconfirmed string
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List users",
 		Example: `  signalbox people list
+  signalbox people list --unconfirmed-since 30d
   signalbox people list --json`,
 		RunE: cli.RunList(opts, cli.Listing[shape.Person]{
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Person], error) {
 				c := opts.Client()
-				query := bind.Values(shape.UsersQuery{ByRoomInvitation: invited})
+				since, err := cli.TimeBound("--unconfirmed-since", unconfirmed, opts.Now())
+				if err != nil {
+					return nil, err
+				}
+				query := bind.Values(shape.UsersQuery{ByRoomInvitation: invited, UnconfirmedSince: shape.Timestamp(since)})
 				return cli.FetchAll[shape.Person](cmd.Context(), c, "/people", query)
 			},
 			Header: []string{"NAME", "EMAIL", "ROLE", "KIND", "STATE", "CREATED", "ID"},
 			Row: func(p shape.Person) []string {
-				return []string{p.Name, p.Email, p.Role, p.Kind, personState(p), opts.Out.When(&p.CreatedAt), p.ID}
+				return []string{p.Name, p.ShownEmail(), p.Role, p.Kind, personState(p), opts.Out.When(&p.CreatedAt), p.ID}
 			},
 		}),
 	}
 	cmd.Flags().BoolVar(&invited, "by-room-invitation", false, "only accounts created by an invitation to a room")
+	cmd.Flags().StringVar(&unconfirmed, "unconfirmed-since", "", "only linked users without a single sign-on since: an age such as 30d, or a time")
 	return cmd
 }
 
@@ -88,10 +95,10 @@ func newPeopleShowCommand(opts *cli.Options) *cobra.Command {
 
 func showPerson(o *cli.Options, p cli.Record[shape.Person]) error {
 	return o.Print(cli.Doc("person", p), func() error {
-		return o.Out.Facts(
-			[2]string{"name", p.V.Name}, [2]string{"email", p.V.Email}, [2]string{"id", p.V.ID}, [2]string{"role", p.V.Role},
-			[2]string{"kind", p.V.Kind}, [2]string{"state", personState(p.V)}, [2]string{"disabled", o.Out.When(p.V.DisabledAt)},
-			[2]string{"created", o.Out.When(&p.V.CreatedAt)}, [2]string{"updated", o.Out.When(&p.V.UpdatedAt)})
+		facts := [][2]string{{"name", p.V.Name}, {"email", p.V.Email}, {"id", p.V.ID}, {"role", p.V.Role},
+			{"kind", p.V.Kind}, {"state", personState(p.V)}, {"disabled", o.Out.When(p.V.DisabledAt)},
+			{"created", o.Out.When(&p.V.CreatedAt)}, {"updated", o.Out.When(&p.V.UpdatedAt)}}
+		return o.Out.Facts(append(facts, ssoFacts(o, p.V)...)...)
 	})
 }
 
@@ -321,6 +328,8 @@ func newPeopleEnableCommand(opts *cli.Options) *cobra.Command {
 
 func personState(p shape.Person) string {
 	switch {
+	case p.Suspension != "":
+		return "suspended"
 	case p.DisabledAt != nil:
 		return "disabled"
 	case !p.HasSignIn():

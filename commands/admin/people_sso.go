@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/room"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -27,7 +28,7 @@ whoever first signs in with its email address, if the provider has verified that
 	methods := []string{"oidc", "proxy"}
 	cmd.Flags().Var(&cli.OneOf{Into: &body.Method, Words: methods}, "method", "oidc or proxy (default: oidc, unless only the proxy is configured)")
 	cmd.Flags().StringVar(&body.Subject, "subject", "", "the user's id at the provider, or the value of the proxy's header")
-	cmd.Flags().BoolVar(&body.ResetTwoFactor, "reset-two-factor", false, "also turn off the user's two-factor authentication")
+	cmd.Flags().BoolVar(&body.ResetTwoFactor, "reset-two-factor", false, "turn off two-factor authentication, and give the user 15 minutes to set it up")
 	_ = cmd.RegisterFlagCompletionFunc("method", cobra.FixedCompletions(methods, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
@@ -45,4 +46,37 @@ func newPeopleUnlinkCommand(opts *cli.Options) *cobra.Command {
 			return changePerson(opts, cmd, args[0], http.MethodDelete, "sso", nil)
 		},
 	}
+}
+
+func newPeopleVerifyCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify PERSON EMAIL",
+		Short: "Vouch for the email address of a single sign-on user",
+		Long: `Vouch for the email address of a user whose provider has verified none. It replaces their placeholder, so
+invitations and roles for that address reach them. Until then, PERSON is their name or id.`,
+		Example: `  signalbox people verify Ben ben@example.com
+  signalbox people verify Ben ben@example.com --json`,
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[1] == "" { // the request would link the account instead
+				return cli.Usagef("EMAIL must not be empty")
+			}
+			return changePerson(opts, cmd, args[0], http.MethodPut, "sso", shape.LinkSSO{Email: args[1]})
+		},
+	}
+}
+
+func ssoFacts(o *cli.Options, p shape.Person) (facts [][2]string) {
+	if p.HasSSO {
+		facts = append(facts, [2]string{"last SSO", o.Out.When(p.SSOConfirmedAt)})
+	}
+	if p.UnverifiedEmail != nil {
+		facts = append(facts, [2]string{"unverified email", *p.UnverifiedEmail})
+	}
+	if p.Suspension != "" {
+		facts = append(facts, [2]string{"suspended", room.Suspension(p.Suspension).Explain()},
+			[2]string{"if they left", "signalbox users disable " + p.ID})
+	}
+	return facts
 }

@@ -28,7 +28,7 @@ func TestInteropSingleSignOn(t *testing.T) {
 	issuer, proxyURL := fmt.Sprintf("http://127.0.0.1:%d", testkit.FreePort(t)), fmt.Sprintf("http://localhost:%d", proxy.port)
 	for _, setting := range []string{
 		"OIDC_ISSUER=" + issuer, "OIDC_CLIENT_ID=signalbox", "OIDC_CLIENT_SECRET=" + secret, "OIDC_NAME=Acme",
-		"OIDC_EXTRA_SCOPES=groups", "OIDC_ALLOWED_DOMAINS=example.org", "OIDC_ROLES=admins=admin",
+		"OIDC_EXTRA_SCOPES=groups", "OIDC_ALLOWED_DOMAINS=example.org", "OIDC_ALLOWED_GROUPS=contractors", "OIDC_ROLES=admins=admin",
 		"PROXY_AUTH_USER_HEADER=X-Forwarded-User", "PROXY_AUTH_EMAIL_HEADER=X-Forwarded-Email", "PROXY_AUTH_GROUPS_HEADER=X-Forwarded-Groups",
 		"PROXY_AUTH_ADDRESSES=127.0.0.1", "PROXY_AUTH_SHARED_SECRET=" + secret, "PROXY_AUTH_ALLOWED_GROUPS=staff",
 		"PROXY_AUTH_ROLES=staff=viewer,admins=operator",

@@ -15,7 +15,8 @@ import (
 func showPerson(p *room.Person) shape.Person {
 	return shape.Person{ID: p.ID.String(), Name: p.Name, Email: p.Email, Kind: string(p.Kind), Role: string(p.Role),
 		HasPassword: p.HasPassword, HasSSO: p.HasSSO, DisabledAt: maybe(p.DisabledAt), CreatedAt: shape.Time(p.CreatedAt),
-		UpdatedAt: shape.Time(p.UpdatedAt), ByRoomInvitation: p.ByRoomInvitation}
+		UpdatedAt: shape.Time(p.UpdatedAt), ByRoomInvitation: p.ByRoomInvitation,
+		SSOConfirmedAt: maybe(p.SSOConfirmedAt), Suspension: string(p.Suspension), UnverifiedEmail: p.UnverifiedEmail}
 }
 
 // peopleAdmin is the caller as an admin: who manages people is decided by grants, never by a role in rooms.
@@ -44,6 +45,9 @@ func (a *API) listPeople(c *call, q shape.UsersQuery) ([]shape.Person, error) {
 		return nil, err
 	}
 	people = slices.DeleteFunc(people, func(p room.Person) bool { return q.ByRoomInvitation && !p.ByRoomInvitation })
+	if q.UnconfirmedSince != "" {
+		people = slices.DeleteFunc(people, func(p room.Person) bool { return !p.UnconfirmedSince(q.UnconfirmedSince.Time()) })
+	}
 	return each(people, showPerson), nil
 }
 

@@ -67,7 +67,7 @@ func (a *API) createPasswordLink(c *call, in shape.NewPasswordLink) (shape.OneTi
 
 func (a *API) linkSSO(c *call, in shape.LinkSSO) (shape.Person, error) {
 	p, err := a.Accounts.LinkSSO(c.Context(), c.who, c.id("id"),
-		account.NewSSOLink{Method: account.Method(in.Method), Subject: in.Subject, DropFactor: in.ResetTwoFactor})
+		account.NewSSOLink{Method: account.Method(in.Method), Subject: in.Subject, Email: in.Email, DropFactor: in.ResetTwoFactor})
 	return showPerson(&p), err
 }
 

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"image/color"
 	"net/http"
@@ -13,11 +14,13 @@ import (
 	"signalbox/appliance/kit/fault"
 )
 
+const twoFactorPath = "/account/two-factor"
+
 func accountRoutes() []route {
 	return []route{
 		show("/account", accountPage),
 		accountDialog("/account/password", changePasswordForm),
-		accountDialog("/account/two-factor", enableTwoFactorForm),
+		accountDialog(twoFactorPath, enableTwoFactorForm),
 		accountDialog("/account/two-factor/off", disableTwoFactorForm),
 		accountDialog("/account/recovery-codes", recoveryCodesForm),
 		reviewKeysRoute(),
@@ -54,6 +57,9 @@ func accountPage(v *visit) (*page, error) {
 	switch me.Session.Kind {
 	case account.OfPerson:
 		p.Lead, p.CLI = "You are signed in as "+me.Person.Name+" ("+me.Person.Email+").", cli("people", "show", me.Person.Email)
+		if me.Person.UnverifiedEmail != nil {
+			p.Lead += " That is a placeholder until an admin verifies " + cmp.Or(*me.Person.UnverifiedEmail, "your address") + "."
+		}
 		if data.SSO, err = v.ownSSO(me); err != nil {
 			return nil, err
 		}
@@ -101,6 +107,12 @@ func accountDialog(path string, build func(*visit, account.Visitor) (*form, erro
 			return nil, err
 		}
 		f.Cancel = v.url("account")
+		if path == twoFactorPath {
+			exempt, err := v.c.Accounts.MaySetUpFactor(v.Context(), me)
+			if err != nil || exempt {
+				return f, err
+			}
+		}
 		if me.Person.HasSSO {
 			return v.askAgain(f, "")
 		}

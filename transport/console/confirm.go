@@ -27,11 +27,22 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 		Help: "This confirms that it is you."}
 	switch me.Session.Kind {
 	case account.OfPerson:
-		if err := v.offerSignInAgain(f, me, onlyFor); err != nil || !v.c.Accounts.UsesPassword(me.Person) {
-			return f, err
+		hasProvider, err := v.offerSignInAgain(f, me)
+		if err != nil {
+			return nil, err
 		}
-		proof.Label = "Your password"
-		f.Fields = append(f.Fields, usernameField(me.Person.Email))
+		hasFactor, _, err := v.c.Accounts.TwoFactor(v.Context(), me.Person)
+		switch {
+		case err != nil:
+			return nil, err
+		case v.c.Accounts.UsesPassword(me.Person):
+			proof.Label = "Your password"
+			f.Fields = append(f.Fields, usernameField(me.Person.Email))
+		case hasFactor:
+			proof.Label, proof.Autocomplete = "Code from your app, or a recovery code", "one-time-code"
+		default:
+			return f, v.explainConfirming(f, me, hasProvider, onlyFor)
+		}
 	case account.OfKey:
 		proof.Label = "The API key that you signed in with"
 		f.Fields = append(f.Fields, usernameField("API key"))
@@ -46,22 +57,34 @@ func (v *visit) askAgain(f *form, onlyFor string) (*form, error) {
 	return f, nil
 }
 
-// offerSignInAgain tells a user of single sign-on how to confirm. A proxy's header cannot: it comes from an unattended browser too.
-func (v *visit) offerSignInAgain(f *form, me account.Visitor, onlyFor string) error {
+// offerSignInAgain links to the user's provider, if they have one. A proxy's header cannot confirm: it comes from an unattended
+// browser too.
+func (v *visit) offerSignInAgain(f *form, me account.Visitor) (offered bool, err error) {
 	subject, err := v.c.Accounts.LinkedSubject(v.Context(), me.Person, account.ByOIDC)
-	text := "Before you fill this in, sign in again to confirm that it is you."
 	if subject != "" {
 		f.Links = append(f.Links, link{Label: "Sign in again with " + v.c.OIDC.Name,
 			URL: query(v.url("in", "sso", "again"), "next", withQuery(v.here(), v.URL.Query()))})
+	}
+	return subject != "", err
+}
+
+// explainConfirming is for a user who has neither a password nor a second factor.
+func (v *visit) explainConfirming(f *form, me account.Visitor, hasProvider bool, onlyFor string) error {
+	text := "This needs a two-factor code, because the proxy cannot confirm that it is still you."
+	if hasProvider {
+		text = "Before you fill this in, sign in again to confirm that it is you. If your provider cannot do that, you need a two-factor code."
+	}
+	maySetUp, err := v.c.Accounts.MaySetUpFactor(v.Context(), me)
+	if maySetUp {
+		f.Links = append(f.Links, link{Label: "Set up two-factor authentication", URL: v.url("account", "two-factor")})
 	} else {
-		text = "This needs a password, because the proxy cannot confirm that it is still you. Ask an admin for one, or to do this for you."
+		text += " To set that up, ask an admin to choose Reset two-factor on your user page, or to run " +
+			cli("users", "link", me.Person.Email, "--reset-two-factor") + "."
 	}
 	if onlyFor != "" {
 		text += " Needed only " + onlyFor + "."
 	}
-	if !v.c.Accounts.UsesPassword(me.Person) {
-		f.Text = append(f.Text, text)
-	}
+	f.Text = append(f.Text, text)
 	return err
 }
 

@@ -223,6 +223,10 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		l.Actions = append(l.Actions, v.resumePruningAction())
 	case of == "":
 		l.leadTo("View system", v.url("system"))
+	case of == "person":
+		if v.may(http.MethodGet, path("people", l.ID)) {
+			l.leadTo("View user", v.url("people", l.ID))
+		}
 	case of == "api_key":
 		l.URL = query(v.url("keys"), "private_rooms", true)
 		if v.may(http.MethodPost, path("api-keys", l.ID, "narrow")) {

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
 )
 
@@ -29,6 +30,8 @@ func isBuiltIn(p shape.Person) bool { return p.Kind != "person" }
 
 func personState(p shape.Person) string {
 	switch {
+	case p.Suspension != "":
+		return "suspended"
 	case p.DisabledAt != nil:
 		return "disabled"
 	case isBuiltIn(p):
@@ -68,8 +71,12 @@ type personRow struct {
 
 func peoplePage(v *visit) (*page, error) {
 	var people []shape.Person
+	q, err := v.usersQuery()
+	if err != nil {
+		return nil, err
+	}
 	memberships, err := v.membershipsByPerson()
-	if err := cmp.Or(err, v.get("/people", &people)); err != nil {
+	if err := cmp.Or(err, v.get(apiQuery("/people", q), &people)); err != nil {
 		return nil, err
 	}
 	var rows []personRow
@@ -78,7 +85,7 @@ func peoplePage(v *visit) (*page, error) {
 		if p.HasSignIn() && p.DisabledAt == nil {
 			active++
 		}
-		if (!isBuiltIn(p) || p.HasPassword) && strings.Contains(strings.ToLower(p.Name+" "+p.Email), strings.ToLower(v.value("search"))) {
+		if (!isBuiltIn(p) || p.HasPassword) && strings.Contains(strings.ToLower(p.Name+" "+p.ShownEmail()), strings.ToLower(v.value("search"))) {
 			rows = append(rows, personRow{p, personState(p), v.accessText(memberships[p.ID])})
 		}
 	}
@@ -87,7 +94,11 @@ func peoplePage(v *visit) (*page, error) {
 		Data: struct {
 			Filters filters
 			List    list[personRow]
-		}{v.filters(field{Name: "search", Label: "Name or email", Kind: "search"}), pageOfAll(v, rows)}}
+		}{v.usersFilters(), pageOfAll(v, rows)}}
+	if q.UnconfirmedSince != "" {
+		p.Lead = "The provider has not confirmed " + count(len(people), "user") + " in that time."
+		p.CLI = cli("users", "list", "--unconfirmed-since", v.value("unconfirmed"))
+	}
 	if v.may(http.MethodPost, "/invitations") {
 		p.Actions = []action{{Label: "Invitations", URL: v.url("invitations"), Link: true},
 			{Label: "Invite…", URL: v.url("invitations", "new"), Icon: "plus", Tone: "primary"}}
@@ -143,6 +154,10 @@ func personPage(v *visit) (*page, error) {
 	if data.DisabledAt != nil {
 		lead = "Cannot sign in. Their API keys and room agents are refused."
 	}
+	if data.Suspension != "" {
+		lead = sentence(room.Suspension(data.Suspension).Explain()) +
+			" Their API keys and room agents are refused until single sign-on admits them again. Disable them if they have left."
+	}
 	return &page{View: "person", Data: data, Title: data.Name, State: personState(data.Person), Lead: lead, Live: true,
 		Crumbs: []link{{Label: "Users", URL: v.url("people")}}, Actions: v.personActions(data.Person), CLI: cli("users", "show", data.Email)}, nil
 }
@@ -153,7 +168,7 @@ func (v *visit) managesRoomAdmins(id string) error {
 
 func (v *visit) personActions(p shape.Person) (actions []action) {
 	if v.isPerson(p.ID) {
-		return []action{{Label: "Your account", URL: v.url("account"), Link: true}}
+		return append(v.verifyAction(p), action{Label: "Your account", URL: v.url("account"), Link: true})
 	}
 	offer := func(when bool, label, verb string, post bool) {
 		if when {
@@ -165,10 +180,12 @@ func (v *visit) personActions(p shape.Person) (actions []action) {
 		(p.Role == "guest" || !v.who.RoomGuest)
 	linkable := manages && !isBuiltIn(p) && len(v.c.ssoMethods()) > 0
 	offer(linkable && roomAdmin, "Link SSO…", "link", false)
+	actions = append(actions, v.verifyAction(p)...)
+	offer(linkable && roomAdmin && p.HasSSO && !disabled, "Reset two-factor…", "two-factor", false)
 	offer(linkable && p.HasSSO, "Unlink SSO…", "unlink", false)
 	offer(manages && !disabled && v.c.Accounts.Passwords() && v.may(http.MethodPost, path("people", p.ID, "password-link")),
 		"Reset password…", "reset", false)
-	offer(manages && !disabled && p.Kind != "operator", "Disable", "disable", true)
+	offer(manages && (!disabled || p.Suspension != "") && p.Kind != "operator", "Disable", "disable", true)
 	offer(roomAdmin && disabled, "Hand over agents…", "hand-over", false)
 	offer(manages && disabled, "Enable", "enable", true)
 	return actions
@@ -176,11 +193,18 @@ func (v *visit) personActions(p shape.Person) (actions []action) {
 
 func switchPerson(verb, undo, result string) handler {
 	return func(v *visit) (*page, error) {
+		before, _, err := v.personOfPath()
+		if err != nil {
+			return nil, err
+		}
 		var p shape.Person
 		if err := v.call(http.MethodPost, path("people", v.PathValue("id"), verb), nil, &p); err != nil {
 			return nil, err
 		}
-		next := done(v.url("people", p.ID), p.Name+result).withUndo(v.url("people", p.ID, undo))
+		next := done(v.url("people", p.ID), p.Name+result)
+		if before.Suspension == "" { // neither verb brings a suspension back
+			next = next.withUndo(v.url("people", p.ID, undo))
+		}
 		if p.DisabledAt == nil {
 			return next, nil
 		}

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"
 )
 
@@ -106,7 +107,12 @@ func formOfLink(v *visit, l account.Link) *form {
 		}
 		f.Text = append(f.Text, note)
 	}
+	me, _ := v.me() // most who are invited are not signed in
 	switch {
+	case l.Person.No == 0 && optional.Value(me.Person.UnverifiedEmail) == l.Email: // a password would give them a second account
+		f.Verb = ""
+		f.Text = append(f.Text, "Your provider has not verified this address. Ask an admin to verify it, then open this link again.")
+		return f.card(cli("users", "verify", me.Person.ID.String(), l.Email))
 	case !v.c.Accounts.Passwords() || l.Person.HasSSO && !l.Person.HasPassword:
 		return v.acceptSignedIn(f, l)
 	case l.Person.HasPassword:

@@ -29,7 +29,8 @@ func (c *Console) ssoRoutes() (all []route) {
 		all = append(all, ssoStep("/in/proxy", signInByProxy).forAnybody(), accountDialog("/account/link/proxy", linkProxyForm))
 	}
 	if len(all) > 0 {
-		all = append(all, dialog("/people/{id}/link", askingAgain(linkUserForm)), dialog("/people/{id}/unlink", unlinkUserForm))
+		all = append(all, dialog("/people/{id}/link", askingAgain(linkUserForm)), dialog("/people/{id}/unlink", unlinkUserForm),
+			dialog("/people/{id}/verify", askingAgain(verifyEmailForm)), dialog("/people/{id}/two-factor", askingAgain(resetTwoFactorForm)))
 	}
 	return all
 }

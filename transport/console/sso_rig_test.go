@@ -35,12 +35,12 @@ type ssoRig struct {
 	*appliancetest.Server
 	t        *testing.T
 	provider *ssotest.Provider
+	logs     string // directory
 }
 
 func newSSORig(t *testing.T, change func(*config.Config)) *ssoRig {
-	r := &ssoRig{t: t, provider: ssotest.Start(t)}
-	logs := t.TempDir()
-	log := testkit.Must(os.Create(filepath.Join(logs, "log")))
+	r := &ssoRig{t: t, provider: ssotest.Start(t), logs: t.TempDir()}
+	log := testkit.Must(os.Create(filepath.Join(r.logs, "log")))
 	t.Cleanup(func() { log.Close() })
 	r.Server = stoppedClock(t, appliancetest.WithLog(log), appliancetest.WithConfig(func(c *config.Config) {
 		c.Server.PublicURL = "http://localhost"
@@ -52,7 +52,7 @@ func newSSORig(t *testing.T, change func(*config.Config)) *ssoRig {
 	t.Cleanup(func() {
 		r.Stop()
 		for _, text := range []string{confidential, "eyJhbGciOi"} { // how every ID token begins
-			if found := append(testkit.FilesWith(t, logs, text), testkit.FilesWith(t, r.Config.DataDir, text)...); len(found) > 0 {
+			if found := append(testkit.FilesWith(t, r.logs, text), testkit.FilesWith(t, r.Config.DataDir, text)...); len(found) > 0 {
 				t.Errorf("%s is in %s", text, found)
 			}
 		}

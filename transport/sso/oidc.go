@@ -29,6 +29,7 @@ type OIDC struct {
 	RedirectURL      string
 	ExtraScopes      []string
 	GroupsClaim      string
+	GroupsSeparator  string // of a claim that is one string; "": it names one group
 	NeedsGroups      bool
 	Sealer           *secret.Sealer
 	Clock            clock.Clock
@@ -98,7 +99,7 @@ func (o *OIDC) Finish(ctx context.Context, f Flow, callback url.Values) (c accou
 	return account.Claims{Method: account.ByOIDC, Subject: stated.text("sub"), Email: stated.text("email"),
 		Name:          cmp.Or(stated.text("name"), stated.text("preferred_username")),
 		EmailVerified: stated["email_verified"] == true || stated.text("email_verified") == "true",
-		Groups:        stated.list(o.GroupsClaim)}, time.Unix(int64(seconds), 0), nil
+		Groups:        stated.groups(o.GroupsClaim, o.GroupsSeparator), Received: stated.names()}, time.Unix(int64(seconds), 0), nil
 }
 
 func (o *OIDC) verify(ctx context.Context, provider *oidc.Provider, tokens *oauth2.Token, nonce string) (stated claims, err error) {
@@ -125,7 +126,7 @@ func (o *OIDC) verify(ctx context.Context, provider *oidc.Provider, tokens *oaut
 // addUserInfo fetches what the ID token leaves out. A failure fails the sign-in: it must not pass for a user without groups.
 func (o *OIDC) addUserInfo(ctx context.Context, provider *oidc.Provider, tokens *oauth2.Token, stated claims) error {
 	hasEmail := stated["email"] != nil && stated["email_verified"] != nil
-	if provider.UserInfoEndpoint() == "" || hasEmail && (!o.NeedsGroups || stated[o.GroupsClaim] != nil) {
+	if provider.UserInfoEndpoint() == "" || hasEmail && (!o.NeedsGroups || stated.find(o.GroupsClaim) != nil) {
 		return nil
 	}
 	var more claims
@@ -133,31 +134,16 @@ func (o *OIDC) addUserInfo(ctx context.Context, provider *oidc.Provider, tokens 
 	if err != nil || info.Subject != stated.text("sub") || info.Claims(&more) != nil {
 		return failed("userinfo", err, "the provider")
 	}
-	if !hasEmail { // as a pair, or one address would vouch for another
+	if !hasEmail && more["email"] != nil { // as a pair, or one address would vouch for another
 		stated["email"], stated["email_verified"] = more["email"], more["email_verified"]
 	}
-	for _, name := range []string{"name", "preferred_username", o.GroupsClaim} {
-		if stated[name] == nil {
-			stated[name] = more[name]
+	for name, value := range more {
+		if stated[name] == nil && name != "email_verified" && name != "auth_time" {
+			stated[name] = value
 		}
+	}
+	if stated.find(o.GroupsClaim) == nil { // the ID token may have the outer claim without the inner one
+		stated[o.GroupsClaim] = more.find(o.GroupsClaim)
 	}
 	return nil
-}
-
-type claims map[string]any
-
-func (c claims) text(name string) string {
-	s, _ := c[name].(string)
-	return s
-}
-
-// list reads an array of strings, or a single one.
-func (c claims) list(name string) (out []string) {
-	items, _ := c[name].([]any)
-	for _, item := range append(items, c[name]) {
-		if s, ok := item.(string); ok {
-			out = append(out, s)
-		}
-	}
-	return out
 }

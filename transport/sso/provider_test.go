@@ -3,6 +3,7 @@ package sso_test
 import (
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,10 @@ func checkProvider(t *testing.T, issuer string, authorize func(address string) s
 	for _, purpose := range []sso.Purpose{sso.SignIn, sso.Confirm} {
 		a := begin(purpose)
 		got, authTime, err := a.Finish(t.Context(), a.flow, a.callback)
+		if !slices.Contains(got.Received, "groups") {
+			t.Errorf("received %q", got.Received)
+		}
+		got.Received = nil
 		if fresh := authTime.Unix() >= a.flow.Begun.Unix(); err != nil || !reflect.DeepEqual(got, want) || fresh != (purpose == sso.Confirm) {
 			t.Errorf("purpose %d: %+v, authenticated at %v: %v", purpose, got, authTime, err)
 		}

@@ -19,6 +19,7 @@ const SecretHeader = "Signalbox-Proxy-Secret"
 // Proxy reads the headers of an authenticating proxy. A nil Proxy believes none.
 type Proxy struct {
 	UserHeader, EmailHeader, GroupsHeader string
+	GroupsSeparator                       string // "": a comma
 	Addresses                             *transport.Networks
 	Secret                                secret.Text // may be empty
 }
@@ -41,8 +42,14 @@ func (p *Proxy) User(r *http.Request) (c account.Claims, err error) {
 	}
 	c = account.Claims{Method: account.ByProxy, Subject: r.Header.Get(p.UserHeader),
 		Email: strings.ToValidUTF8(r.Header.Get(emailHeader), " "), EmailVerified: true}
-	for group := range strings.SplitSeq(strings.Join(r.Header.Values(p.GroupsHeader), ","), ",") {
-		c.Groups = append(c.Groups, strings.TrimSpace(group))
+	lists, separator := r.Header.Values(p.GroupsHeader), cmp.Or(p.GroupsSeparator, ",")
+	if len(lists) > 0 {
+		c.Groups = splitGroups(strings.Join(lists, separator), separator)
+	}
+	for _, name := range []string{p.UserHeader, p.EmailHeader, p.GroupsHeader} {
+		if len(r.Header.Values(name)) > 0 {
+			c.Received = append(c.Received, name)
+		}
 	}
 	return c, nil
 }

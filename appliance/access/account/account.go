@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -38,6 +39,7 @@ type Parts struct {
 	Clock         clock.Clock
 	Mailer        Mailer
 	SSO           map[Method]Policy // the methods that are on
+	SuspendAfter  time.Duration     // without a single sign-on; 0: never
 	Epoch         string            // of the database
 	Rehearsal     bool              // of a server that the same browser may be signed in to
 	// The master secrets.

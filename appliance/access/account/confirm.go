@@ -26,7 +26,7 @@ func (s *Service) MustConfirm(ctx context.Context, v Visitor) (bool, error) {
 
 // Confirmed runs do once the visitor has presented again what their session began with: the password, the API key, or a new
 // sign-in link. It guards whatever yields a credential that outlives the session, so that an unattended browser is not enough.
-// Invalid for a missing or wrong proof; RateLimited as for signing in.
+// A user without a password presents a two-factor code. Invalid for a missing or wrong proof; RateLimited as for signing in.
 func (s *Service) Confirmed(ctx context.Context, v Visitor, proof secret.Text, do func() error) error {
 	must, err := s.MustConfirm(ctx, v)
 	switch {
@@ -34,7 +34,7 @@ func (s *Service) Confirmed(ctx context.Context, v Visitor, proof secret.Text, d
 		return err
 	case !must:
 	case v.Session.Kind == OfPerson && !s.UsesPassword(v.Person):
-		err = errUnconfirmed
+		err = s.confirmWithFactor(ctx, v, proof)
 	case proof.IsZero():
 		err = fault.Field(ConfirmField, "is required to confirm that it is you")
 	case v.Session.Kind == OfLocal:
@@ -63,7 +63,7 @@ func (s *Service) confirm(ctx context.Context, v Visitor, password secret.Text) 
 	case s.recentlyConfirmed(v.Session):
 		return nil
 	case !s.UsesPassword(v.Person):
-		return errUnconfirmed
+		return s.confirmWithFactor(ctx, v, password)
 	}
 	_, err := s.p.People.CheckPassword(ctx, v.Person.Email, password, room.OriginOf(ctx).SourceIP)
 	if fault.Is(err, fault.Unauthenticated) {

@@ -77,7 +77,11 @@ func (s *Service) EnableTwoFactor(ctx context.Context, v Visitor, password, seed
 	if err != nil || len(raw) != seedBytes {
 		return out, nil, fault.Field("seed", "must be %d bytes in base32", seedBytes)
 	}
-	if err := s.confirm(ctx, v, password); err != nil {
+	exempt, err := s.MaySetUpFactor(ctx, v)
+	if err == nil && !exempt {
+		err = s.confirm(ctx, v, password)
+	}
+	if err != nil {
 		return out, nil, err
 	}
 	err = s.change(ctx, "enable two-factor", v, func(tx *store.Tx) (err error) {
@@ -90,6 +94,9 @@ func (s *Service) EnableTwoFactor(ctx context.Context, v Visitor, password, seed
 		}
 		f.sealed = s.sealer.Seal(raw, f.label())
 		if err := putFactor(tx, f); err != nil {
+			return err
+		}
+		if err := closeFactorSetup(tx, v.Person.No); err != nil {
 			return err
 		}
 		if codes, err = s.renewCodes(ctx, tx, v.Person, "person.two_factor.enabled"); err != nil {

@@ -66,6 +66,11 @@ func deleteLink(tx *store.Tx, id uuid.UUID) error {
 	return err
 }
 
+func readdressLinks(tx *store.Tx, from, to string) error {
+	_, err := tx.Exec(`UPDATE sign_in_links SET email = ? WHERE email = ?`, to, from)
+	return err
+}
+
 func deleteAllLinks(tx *store.Tx) error {
 	_, err := tx.Exec(`DELETE FROM sign_in_links`)
 	return err

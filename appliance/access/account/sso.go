@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/access/right"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
 	"signalbox/store"
@@ -17,27 +16,6 @@ import (
 
 // ssoAge bounds how long a session outlasts a change at the provider, which is heard of only at a sign-in.
 const ssoAge = 24 * time.Hour
-
-// ssoRefusal is why a user whom the provider knows may not sign in.
-type ssoRefusal string
-
-const (
-	unverifiedEmail ssoRefusal = "unverified_email"
-	notAllowed      ssoRefusal = "not_allowed"
-	notLinked       ssoRefusal = "not_linked"
-	accountDisabled ssoRefusal = "disabled"
-)
-
-func (r ssoRefusal) explain(c Claims) error {
-	text := map[ssoRefusal]string{
-		unverifiedEmail: "your provider sent no verified email address. Verify yours there, or ask an admin to link your subject to an account",
-		notAllowed:      "you are in none of the allowed domains or groups. Ask an admin to add you to one, or to link an account for you",
-		notLinked: "an account with your address exists, but is not linked to this sign-in. Sign in to it another way and link it " +
-			"under Account, or ask an admin to link it",
-		accountDisabled: "this account is disabled. Ask an admin to enable it",
-	}[r]
-	return fault.New(fault.Forbidden, "%s. Your address is %q and your subject is %q", text, c.Email, c.Subject)
-}
 
 // SignInWithSSO signs in the user whom the claims name, creates their account if the policy admits them, and updates their roles.
 // Forbidden says why not, and what to ask an admin for.
@@ -48,19 +26,10 @@ func (s *Service) SignInWithSSO(ctx context.Context, c Claims) (out Entry, err e
 	var m ssoMatch
 	err = s.p.Store.Update(ctx, "sign in", func(tx *store.Tx) (err error) {
 		m, err = s.match(ctx, tx, c)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case m.refusal == notAllowed && m.identityNo != 0: // they have left the group that admitted them
-			right.Changing(tx, s.p.Hub, access.AccessKey{})
-			if err := deleteSessionsOfIdentity(tx, m.identityNo); err != nil {
-				return err
-			}
-			return s.syncRoles(ctx, tx, m.person, c.Method, nil)
-		case m.refusal != "":
-			return nil
 		}
-		if err := s.syncRoles(ctx, tx, m.person, c.Method, c.Groups); err != nil {
+		if err := s.applyClaims(ctx, tx, &m, c); err != nil || m.refusal != "" {
 			return err
 		}
 		out, err = s.admit(ctx, tx, m.person, m.identityNo)
@@ -69,14 +38,7 @@ func (s *Service) SignInWithSSO(ctx context.Context, c Claims) (out Entry, err e
 	if err != nil || m.refusal == "" {
 		return out, err
 	}
-	s.SSOFailed(ctx, m.person, c, string(m.refusal))
-	return Entry{}, m.refusal.explain(c)
-}
-
-// SSOFailed audits a failed single sign-on, with as much as is known of the user.
-func (s *Service) SSOFailed(ctx context.Context, p room.Person, c Claims, reason string) {
-	s.p.People.LoginFailed(ctx, p, reason, map[string]any{"method": c.Method,
-		"subject": truncate.Bytes(c.Subject, maxSubject), "email": truncate.Bytes(c.Email, maxSubject)})
+	return Entry{}, s.refuse(ctx, m, c)
 }
 
 type ssoMatch struct {
@@ -97,10 +59,10 @@ func (s *Service) match(ctx context.Context, tx *store.Tx, c Claims) (m ssoMatch
 	m.identityNo = id.no
 	m.person, err = identity.PersonByID(tx, id.person)
 	switch {
-	case m.person.DisabledAt != nil:
+	case m.person.DisabledByAdmin():
 		m.refusal = accountDisabled
-	case id.byAllowlist && policy.hasAllowlist() && !policy.allows(c):
-		m.refusal = notAllowed
+	case id.byAllowlist && policy.hasAllowlist():
+		m.refusal = policy.refusal(c, id.byDomain)
 	}
 	return m, err
 }
@@ -108,9 +70,11 @@ func (s *Service) match(ctx context.Context, tx *store.Tx, c Claims) (m ssoMatch
 // matchNewSubject opens an existing account only if an admin has reserved it. An equal address alone proves nothing: whoever
 // created the account chose it.
 func (s *Service) matchNewSubject(ctx context.Context, tx *store.Tx, c Claims) (m ssoMatch, err error) {
-	policy, email := s.p.SSO[c.Method], c.verifiedEmail()
-	if email == "" {
-		return ssoMatch{refusal: unverifiedEmail}, nil
+	policy, email := s.p.SSO[c.Method], c.statedEmail()
+	verified := c.verifiedEmail() != ""
+	refusal := policy.refusal(c, policy.allowsDomain(email))
+	if !verified && refusal != "" { // before the lookup, or strangers could find out which addresses have accounts
+		return ssoMatch{refusal: refusal}, nil
 	}
 	if m.person, err = identity.PersonByEmail(tx, email); store.NoRowIsZero(err) != nil {
 		return m, err
@@ -121,24 +85,66 @@ func (s *Service) matchNewSubject(ctx context.Context, tx *store.Tx, c Claims) (
 	}
 	exists, reserved := m.person.No != 0, id.no != 0 && id.subject == ""
 	switch {
-	case m.person.DisabledAt != nil:
+	case exists && !verified:
+		m.refusal = addressTaken
+	case m.person.DisabledByAdmin():
 		m.refusal = accountDisabled
 	case reserved:
 	case exists:
 		m.refusal = notLinked
-	case !policy.allows(c):
-		m.refusal = notAllowed
+	case refusal != "":
+		m.refusal = refusal
 	default:
-		m.person, err = s.p.People.StorePerson(ctx, tx, identity.NewPerson{Name: c.Name, Email: email}, "")
-		if field, _ := fault.FieldOf(err); field == "name" { // missing or taken
-			m.person, err = s.p.People.StorePerson(ctx, tx, identity.NewPerson{Name: email, Email: email}, "")
-		}
+		m.person, err = s.p.People.Enrol(ctx, tx, c.Name, email, verified)
 	}
-	if err == nil && m.refusal == "" {
-		m.identityNo, err = s.link(ctx, tx, m.person.ID.String(), m.person,
-			ssoIdentity{issuer: policy.Issuer, subject: c.Subject, byAllowlist: !exists})
+	if err != nil || m.refusal != "" {
+		return m, err
+	}
+	m.identityNo, err = s.link(ctx, tx, m.person.ID.String(), m.person,
+		ssoIdentity{issuer: policy.Issuer, subject: c.Subject, byAllowlist: !exists})
+	if err == nil && !exists && c.Method == ByOIDC { // a proxy's header alone must never lead to a key
+		err = openFactorSetup(tx, m.person.No)
 	}
 	return m, err
+}
+
+// applyClaims brings a linked account in line with what its provider has just said.
+func (s *Service) applyClaims(ctx context.Context, tx *store.Tx, m *ssoMatch, c Claims) error {
+	switch {
+	case m.identityNo == 0 || m.refusal == accountDisabled:
+		return nil
+	case m.refusal == notAllowed:
+		if err := s.syncRoles(ctx, tx, m.person, c.Method, nil); err != nil {
+			return err
+		}
+		return s.p.People.Suspend(ctx, tx, &m.person, room.SuspendedNotAllowed)
+	case m.refusal != "": // a missing claim is no evidence that they have left, so their keys and agents go on
+		right.Changing(tx, s.p.Hub, access.AccessKey{})
+		return deleteSessionsOfIdentity(tx, m.identityNo)
+	}
+	if err := s.p.People.LiftSuspension(ctx, tx, &m.person); err != nil {
+		return err
+	}
+	email := c.verifiedEmail()
+	if err := confirmIdentity(tx, m.identityNo, s.p.SSO[c.Method].allowsDomain(email)); err != nil {
+		return err
+	}
+	if email != "" && m.person.UnverifiedEmail != nil {
+		err := s.verifyEmail(ctx, tx, &m.person, email)
+		if err != nil && !fault.Is(err, fault.Conflict) && !fault.Is(err, fault.Invalid) { // with these, the placeholder stays
+			return err
+		}
+	}
+	return s.syncRoles(ctx, tx, m.person, c.Method, c.Groups)
+}
+
+// verifyEmail also moves the links that were made for the placeholder.
+func (s *Service) verifyEmail(ctx context.Context, tx *store.Tx, p *room.Person, email string) error {
+	placeholder := p.Email
+	if err := s.p.People.VerifyEmail(ctx, tx, p, email); err != nil {
+		return err
+	}
+	return readdressLinks(tx, placeholder, p.Email)
 }
 
 func (s *Service) syncRoles(ctx context.Context, tx *store.Tx, p room.Person, method Method, groups []string) error {

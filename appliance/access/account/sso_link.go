@@ -26,6 +26,7 @@ type ssoIdentity struct {
 	issuer      string
 	subject     string // "": reserved for the user's verified address
 	byAllowlist bool
+	byDomain    bool // the last admitted sign-in matched an allowed domain
 }
 
 func checkSubject(subject string) error {
@@ -75,10 +76,15 @@ func (s *Service) LinkOwnSSO(ctx context.Context, v Visitor, c Claims) error {
 	return s.change(ctx, "link single sign-on", v, func(tx *store.Tx) error {
 		// Nobody frees themselves from the allowlists by linking once more.
 		listed, err := admittedByAllowlist(tx, v.Person.No)
-		if err == nil {
-			_, err = s.link(ctx, tx, v.Principal.ID, v.Person, ssoIdentity{issuer: s.p.SSO[c.Method].Issuer, subject: c.Subject, byAllowlist: listed})
+		if err != nil {
+			return err
 		}
-		return err
+		policy := s.p.SSO[c.Method]
+		no, err := s.link(ctx, tx, v.Principal.ID, v.Person, ssoIdentity{issuer: policy.Issuer, subject: c.Subject, byAllowlist: listed})
+		if err != nil || listed && !policy.allows(c) {
+			return err
+		}
+		return confirmIdentity(tx, no, policy.allowsDomain(c.verifiedEmail()))
 	})
 }
 
@@ -86,7 +92,8 @@ func (s *Service) LinkOwnSSO(ctx context.Context, v Visitor, c Claims) error {
 type NewSSOLink struct {
 	Method     Method // "": OpenID Connect, unless only the proxy is configured
 	Subject    string // "": whoever first signs in with the account's address, verified
-	DropFactor bool
+	DropFactor bool   // and let the user set up a new one
+	Email      string // replaces a placeholder
 }
 
 // LinkSSO opens a way into an account, so it is Forbidden to whoever has less than that user.
@@ -107,14 +114,22 @@ func (s *Service) LinkSSO(ctx context.Context, who access.Principal, person uuid
 		if !hasEverything(who) {
 			return fault.New(fault.Forbidden, "only an admin of all projects and of rooms may link accounts")
 		}
-		if n.DropFactor {
-			// A reset alone must not exempt a user from the allowlists.
-			if err := s.dropFactor(ctx, tx, who.ID, p); err != nil || p.HasSSO && n.Method == "" && n.Subject == "" {
+		if n.Email != "" {
+			if err := s.verifyEmail(ctx, tx, &p, n.Email); err != nil {
 				return err
 			}
 		}
-		_, err := s.link(ctx, tx, who.ID, p, ssoIdentity{issuer: issuer, subject: n.Subject})
-		return err
+		// A reset or an address alone must not exempt a user from the allowlists.
+		keepsLink := n.Method == "" && n.Subject == "" && (n.DropFactor && p.HasSSO || n.Email != "")
+		if !keepsLink {
+			if _, err := s.link(ctx, tx, who.ID, p, ssoIdentity{issuer: issuer, subject: n.Subject}); err != nil {
+				return err
+			}
+		}
+		if !n.DropFactor {
+			return nil
+		}
+		return s.resetFactor(ctx, tx, who.ID, p)
 	})
 }
 

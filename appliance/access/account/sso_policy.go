@@ -26,14 +26,22 @@ type Claims struct {
 	Subject       string
 	Name, Email   string
 	EmailVerified bool
-	Groups        []string
+	Groups        []string // nil if the claim is missing or unreadable, which is not the same as being in no group
+	Received      []string // the names of the claims or headers, to explain a refusal
 }
 
-// verifiedEmail is the address as accounts store it, or "".
 func (c Claims) verifiedEmail() string {
+	if !c.EmailVerified {
+		return ""
+	}
+	return c.statedEmail()
+}
+
+// statedEmail is the address as accounts store it, or "".
+func (c Claims) statedEmail() string {
 	email, err := identity.CleanEmail(c.Email)
 	// Some letters, such as the Kelvin sign, turn into ASCII in lower case, and so into somebody else's address.
-	if err != nil || !c.EmailVerified || len(email) != len(c.Email) {
+	if err != nil || len(email) != len(c.Email) {
 		return ""
 	}
 	return email
@@ -54,10 +62,26 @@ type GroupRole struct {
 
 func (p Policy) hasAllowlist() bool { return len(p.Domains)+len(p.Groups) > 0 }
 
+func (p Policy) allowsDomain(email string) bool {
+	return slices.ContainsFunc(p.Domains, func(d string) bool { return strings.HasSuffix(email, "@"+strings.ToLower(d)) })
+}
+
 func (p Policy) allows(c Claims) bool {
-	email := c.verifiedEmail()
-	return slices.ContainsFunc(p.Domains, func(d string) bool { return strings.HasSuffix(email, "@"+strings.ToLower(d)) }) ||
-		slices.ContainsFunc(p.Groups, func(g string) bool { return slices.Contains(c.Groups, g) })
+	return p.allowsDomain(c.verifiedEmail()) || slices.ContainsFunc(p.Groups, func(g string) bool { return slices.Contains(c.Groups, g) })
+}
+
+// refusal is "" if the policy allows the claims. It is notAllowed only if no claim is missing that could have admitted the user.
+// byDomain says that their address could have.
+func (p Policy) refusal(c Claims, byDomain bool) ssoRefusal {
+	switch {
+	case p.allows(c):
+		return ""
+	case len(p.Groups) > 0 && c.Groups == nil:
+		return missingGroups
+	case len(p.Domains) > 0 && c.verifiedEmail() == "" && (byDomain || len(p.Groups) == 0):
+		return unverifiedEmail
+	}
+	return notAllowed
 }
 
 // rolesOf has the highest role in each project. An auditor can do all that a viewer can.

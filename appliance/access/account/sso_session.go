@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -54,35 +53,40 @@ func (s *Service) recentlyConfirmed(n Session) bool {
 
 // ConfirmWithSSO lets the visitor pass Confirmed for a few minutes from authTime, when the provider last checked their credentials.
 func (s *Service) ConfirmWithSSO(ctx context.Context, v Visitor, c Claims, authTime time.Time) error {
-	var reason string
+	m := ssoMatch{person: v.Person}
 	err := s.change(ctx, "confirm session", v, func(tx *store.Tx) error {
 		id, err := identityBySubject(tx, s.p.SSO[c.Method].Issuer, c.Subject)
-		switch policy := s.p.SSO[c.Method]; {
-		case store.NoRowIsZero(err) != nil:
+		if store.NoRowIsZero(err) != nil {
 			return err
-		case id.person != v.Person.ID:
-			reason = "other_subject"
-			return fault.New(fault.Forbidden, "you signed in as somebody else. Use the sign-in that is linked to %s", v.Person.Email)
-		case id.byAllowlist && policy.hasAllowlist() && !policy.allows(c):
-			reason = string(notAllowed)
-			return notAllowed.explain(c)
-		case tx.Now().Sub(authTime).Abs() >= confirmedAge:
-			reason = "not_fresh"
-			return fault.New(fault.Forbidden, "your provider did not confirm a new sign-in. Sign out there and try again. "+
-				"If that fails too, ask an admin to check that it sends auth_time and that the clocks agree")
-		case authTime.After(tx.Now()):
+		}
+		if id.person != v.Person.ID {
+			m.refusal = otherSubject
+			return nil
+		}
+		if m, err = s.match(ctx, tx, c); err != nil {
+			return err
+		}
+		if err := s.applyClaims(ctx, tx, &m, c); err != nil || m.refusal != "" {
+			return err
+		}
+		if tx.Now().Sub(authTime).Abs() >= confirmedAge {
+			m.refusal = notFresh
+			return nil
+		}
+		if authTime.After(tx.Now()) {
 			authTime = tx.Now()
 		}
-		if err := s.syncRoles(ctx, tx, v.Person, c.Method, c.Groups); err != nil {
-			return err
-		}
-		if err := confirmSession(tx, v.Session.ID, authTime); err != nil {
-			return err
-		}
-		return s.record(ctx, tx, v.Principal.ID, entry("session.confirmed", "session", v.Session.ID), map[string]any{"name": v.Person.Name})
+		return s.markConfirmed(ctx, tx, v, authTime)
 	})
-	if reason != "" {
-		s.SSOFailed(ctx, v.Person, c, reason)
+	if err != nil || m.refusal == "" {
+		return err
 	}
-	return err
+	return s.refuse(ctx, m, c)
+}
+
+func (s *Service) markConfirmed(ctx context.Context, tx *store.Tx, v Visitor, at time.Time) error {
+	if err := confirmSession(tx, v.Session.ID, at); err != nil {
+		return err
+	}
+	return s.record(ctx, tx, v.Principal.ID, entry("session.confirmed", "session", v.Session.ID), map[string]any{"name": v.Person.Name})
 }

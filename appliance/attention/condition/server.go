@@ -163,6 +163,14 @@ var (
 		Cause:  "a key from before 0.4.0 has not been [reviewed](../security.md#narrow-an-api-key)",
 		Kind:   "key_reads_private_rooms", Of: "api_key",
 	})
+	// Not AdminOnly, which would silence the rules of the very admin who is suspended.
+	UserSuspended = declare(Condition{
+		Name: "user_suspended", Level: Waiting, Scope: Server,
+		Title:  "user {id} is suspended, with their keys and room agents",
+		Remedy: "signalbox users show {id}",
+		Cause:  "single sign-on has [suspended a user](../sso.md#when-someone-leaves); disable or enable them",
+		Kind:   "user_suspended", Of: "person",
+	})
 )
 
 // The server's surroundings.

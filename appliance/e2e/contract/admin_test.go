@@ -62,7 +62,7 @@ var adminRoutes = []route{
 	{request: "POST /console-links", body: `{}`, fields: "person_id reset_two_factor",
 		also: []string{`{"person_id":"{person}","reset_two_factor":true}`}},
 	{request: "POST /people/{person}/password-link", body: `{}`, fields: "reset_two_factor"},
-	{request: "PUT /people/{person}/sso", body: `{"method":"proxy"}`, fields: "subject reset_two_factor",
+	{request: "PUT /people/{person}/sso", body: `{"method":"proxy"}`, fields: "subject reset_two_factor email",
 		reset: func(w *world, path string, _ []byte) { w.must("DELETE", path, "") }},
 	{request: "GET /sessions", query: "person_id"},
 	{request: "POST /invitations", body: `{"email":"{n}@example.com","role":"viewer"}`, fields: "project_id room_id",

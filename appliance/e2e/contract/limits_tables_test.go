@@ -100,6 +100,7 @@ var unreachableLimits = fieldTable{
 	{"/mention-channel", "settings", "the sum of limits that depend on the kind"},
 	{"/channels", "settings", "the sum of limits that depend on the kind"},
 	{"/cancel", "items=500", "the batch has one item"},
+	{"/sso", "email", "needs a user who enrolled with an unverified address"},
 	{"/policies", "on=32 to=32", "needs that many daemons"},
 	{"/policies", "select.names", "always refused"},
 	{"/routes", "ssh.host_key", "must be a real key"},

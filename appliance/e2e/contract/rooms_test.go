@@ -52,7 +52,7 @@ var roomRoutes = []route{
 	{request: "POST /registration-keys", body: `{}`, fields: "kind label person_id"},
 	{request: "POST /registration-keys/{key}/setups/disable", body: `{"ids":["{unknown}"]}`},
 	{request: "GET /connections", query: "agent"},
-	{request: "GET /people", query: "by_room_invitation"},
+	{request: "GET /people", query: "by_room_invitation unconfirmed_since"},
 	{request: "POST /people", body: personBody, fields: "role password"},
 	{request: "PUT /people/{person}/password", body: `{"password":"seven green lanterns"}`},
 	{request: "PUT /people/{person}/role", body: `{"role":"user"}`},

@@ -24,7 +24,7 @@ func (d *Identity) SetDisabled(ctx context.Context, by room.Actor, id uuid.UUID,
 				return err
 			}
 		}
-		return d.setDisabled(ctx, tx, by, &p, disabled)
+		return d.setDisabled(ctx, tx, by, &p, disabled, "")
 	})
 	return p, err
 }
@@ -50,21 +50,41 @@ func (d *Identity) DisableAndHandOver(ctx context.Context, by room.Actor, id, he
 		if err := d.handOver(ctx, tx, by, p, heir); err != nil {
 			return err
 		}
-		return d.setDisabled(ctx, tx, by, &p, true)
+		return d.setDisabled(ctx, tx, by, &p, true, "")
 	})
 	return p, err
 }
 
-func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor, p *room.Person, disabled bool) error {
+// Suspend disables a user until LiftSuspension. It leaves alone one whom an admin has disabled.
+func (d *Identity) Suspend(ctx context.Context, tx *store.Tx, p *room.Person, why room.Suspension) error {
+	if p.DisabledByAdmin() {
+		return nil
+	}
+	return d.setDisabled(ctx, tx, room.Platform(), p, true, why)
+}
+
+// LiftSuspension enables a user if they are suspended.
+func (d *Identity) LiftSuspension(ctx context.Context, tx *store.Tx, p *room.Person) error {
+	if p.Suspension == "" {
+		return nil
+	}
+	return d.setDisabled(ctx, tx, p.Actor(), p, false, "")
+}
+
+func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor, p *room.Person, disabled bool, why room.Suspension) error {
 	if disabled && p.Kind == room.PersonOperator {
 		return fault.Field("disabled", "the operator cannot be disabled")
 	}
 	// The two differ for a person whom an earlier release disabled: its agents go on until it is disabled once more.
 	changed, err := suspendAgents(tx, p.No, disabled)
-	if err != nil || !changed && (p.DisabledAt != nil) == disabled {
+	if err != nil || !changed && (p.DisabledAt != nil) == disabled && p.Suspension == why {
 		return err
 	}
-	action := "person.disabled"
+	action, facts := "person.disabled", map[string]any{"name": p.Name}
+	if why != "" {
+		action, facts["reason"] = "person.suspended", why
+	}
+	p.Suspension = why
 	if now := tx.Now(); !disabled {
 		action, p.DisabledAt = "person.enabled", nil
 	} else if p.DisabledAt == nil {
@@ -93,7 +113,8 @@ func (d *Identity) setDisabled(ctx context.Context, tx *store.Tx, by room.Actor,
 	if err != nil {
 		return err
 	}
-	return d.record(ctx, tx, by, action, "person", p.ID, map[string]any{"name": p.Name, "agent_count": agents})
+	facts["agent_count"] = agents
+	return d.record(ctx, tx, by, action, "person", p.ID, facts)
 }
 
 func (d *Identity) handOver(ctx context.Context, tx *store.Tx, by room.Actor, from, to room.Person) error {

@@ -15,24 +15,26 @@ import (
 
 const PersonColumns = `p.person_no, p.id, p.kind, p.name, p.email, iif(p.guest, 'guest', p.role), p.password_hash IS NOT NULL,
 	p.disabled_at, p.created_at, p.updated_at, p.by_room_invitation,
-	EXISTS (SELECT 1 FROM sso_identities sso WHERE sso.person_no = p.person_no)`
+	EXISTS (SELECT 1 FROM sso_identities sso WHERE sso.person_no = p.person_no), p.suspension, p.unverified_email,
+	(SELECT max(sso.confirmed_at) FROM sso_identities sso WHERE sso.person_no = p.person_no)`
 
 // PersonRow is where a person's columns are scanned to.
 type PersonRow struct {
-	p        room.Person
-	disabled time.Time
+	p                   room.Person
+	disabled, confirmed time.Time
 }
 
 // Dest is what Scan takes.
 func (r *PersonRow) Dest() []any {
 	p := &r.p
 	return []any{&p.No, &p.ID, &p.Kind, &p.Name, &p.Email, &p.Role, &p.HasPassword, &r.disabled, &p.CreatedAt, &p.UpdatedAt,
-		&p.ByRoomInvitation, &p.HasSSO}
+		&p.ByRoomInvitation, &p.HasSSO, &p.Suspension, &p.UnverifiedEmail, &r.confirmed}
 }
 
 // Person is what was scanned.
 func (r *PersonRow) Person() room.Person {
 	r.p.DisabledAt = store.TimeOrNil(r.disabled)
+	r.p.SSOConfirmedAt = store.TimeOrNil(r.confirmed)
 	return r.p
 }
 
@@ -133,8 +135,24 @@ func insertPerson(tx *store.Tx, p room.Person, s Secrets) (int64, error) {
 // updatePerson stores name, role and whether the person is disabled.
 func updatePerson(tx *store.Tx, p room.Person) error {
 	role, guest := storedRole(p.Role)
-	_, err := tx.Exec(`UPDATE people SET name = ?, role = ?, guest = ?, disabled_at = ?, updated_at = ? WHERE person_no = ?`,
-		p.Name, role, guest, store.TimeOrNull(p.DisabledAt), p.UpdatedAt, p.No)
+	_, err := tx.Exec(`UPDATE people SET name = ?1, role = ?2, guest = ?3, disabled_at = ?4, updated_at = ?5, suspension = ?6,
+		enabled_at = iif(disabled_at IS NOT NULL AND ?4 IS NULL, ?5, enabled_at) WHERE person_no = ?7`,
+		p.Name, role, guest, store.TimeOrNull(p.DisabledAt), p.UpdatedAt, string(p.Suspension), p.No)
+	return err
+}
+
+// SuspendedPeople lists the users whom single sign-on has disabled.
+func SuspendedPeople(tx store.Reader) ([]room.Person, error) {
+	return QueryPeople(tx, `SELECT `+PersonColumns+` FROM people p WHERE p.suspension <> '' ORDER BY p.person_no`)
+}
+
+func setUnverifiedEmail(tx *store.Tx, personNo int64, email string) error {
+	_, err := tx.Exec(`UPDATE people SET unverified_email = ? WHERE person_no = ?`, email, personNo)
+	return err
+}
+
+func setVerifiedEmail(tx *store.Tx, personNo int64, email string) error {
+	_, err := tx.Exec(`UPDATE people SET email = ?, unverified_email = NULL WHERE person_no = ?`, email, personNo)
 	return err
 }
 

@@ -133,7 +133,7 @@ func (d *Identity) CheckPassword(ctx context.Context, email string, password sec
 	}
 	if p.DisabledAt != nil { // stays counted, or one person could use up the rows of failures
 		d.LoginFailed(ctx, p, "disabled", nil)
-		return Proof{}, disabled()
+		return Proof{}, disabled(p)
 	}
 	pass.succeeded()
 	if stale {
@@ -201,7 +201,7 @@ func StillProved(tx store.Reader, id uuid.UUID, since time.Time) (room.Person, e
 	case err != nil:
 		return room.Person{}, err
 	case p.DisabledAt != nil:
-		return room.Person{}, disabled()
+		return room.Person{}, disabled(p)
 	case !now.Equal(since):
 		return room.Person{}, noSession()
 	}
@@ -257,4 +257,9 @@ func (d *Identity) endSessions(tx *store.Tx, p *room.Person) error {
 
 func noSession() error { return fault.New(fault.Unauthenticated, "not signed in") }
 
-func disabled() error { return fault.New(fault.Forbidden, "this account is disabled") }
+func disabled(p room.Person) error {
+	if p.Suspension != "" {
+		return fault.New(fault.Forbidden, "this account is suspended: sign in with single sign-on, or ask an admin to enable it")
+	}
+	return fault.New(fault.Forbidden, "this account is disabled")
+}

@@ -18,6 +18,18 @@ type Person struct {
 
 	ByRoomInvitation bool `json:"by_room_invitation" doc:"The account was created by an invitation to a room"`
 	HasSSO           bool `json:"has_sso,omitempty" doc:"The account is linked to single sign-on, or reserved for it"`
+
+	SSOConfirmedAt  *Time   `json:"sso_confirmed_at,omitempty" doc:"The last single sign-on that was admitted"`
+	Suspension      string  `json:"suspension,omitempty" doc:"not_allowed or unconfirmed: disabled until the next admitted single sign-on"`
+	UnverifiedEmail *string `json:"unverified_email,omitempty" doc:"The address that the provider sent, possibly empty. If present, email is a placeholder"`
+}
+
+// ShownEmail is the address by which admins recognise the user in a list.
+func (p Person) ShownEmail() string {
+	if p.UnverifiedEmail == nil || *p.UnverifiedEmail == "" {
+		return p.Email
+	}
+	return "(unverified) " + *p.UnverifiedEmail
 }
 
 // HasSignIn reports whether the user has a password or single sign-on.

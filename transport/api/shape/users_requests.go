@@ -2,7 +2,8 @@ package shape
 
 // UsersQuery filters the list of users.
 type UsersQuery struct {
-	ByRoomInvitation bool `json:"by_room_invitation" doc:"Only accounts created by an invitation to a room"`
+	ByRoomInvitation bool      `json:"by_room_invitation" doc:"Only accounts created by an invitation to a room"`
+	UnconfirmedSince Timestamp `json:"unconfirmed_since" doc:"Only linked users without an admitted single sign-on since then, unless an admin has disabled them"`
 }
 
 // NewUser creates a user.
@@ -32,5 +33,6 @@ type HandOverQuery struct {
 type LinkSSO struct {
 	Method         string `json:"method,omitzero" check:"enum=oidc|proxy" doc:"Default: oidc, unless only the proxy is configured"`
 	Subject        string `json:"subject,omitzero" check:"max=255" doc:"Default: whoever first signs in with the user's address, verified"`
-	ResetTwoFactor bool   `json:"reset_two_factor,omitzero" doc:"Also turn off the user's two-factor authentication"`
+	ResetTwoFactor bool   `json:"reset_two_factor,omitzero" doc:"Also turn off the user's two-factor authentication, and give them 15 minutes to set it up"`
+	Email          string `json:"email,omitzero" limit:"bytes=254" doc:"Vouch for this address of a user whose provider has verified none"`
 }

@@ -5,9 +5,14 @@ const http = require('node:http');
 const { pathToFileURL } = require('node:url');
 const { ask } = require('./harness');
 
-const claimsOf = (name) => ({
-  sub: name, name, email: `${name}@example.org`, email_verified: name !== 'unverified', groups: name === 'ada' ? ['admins'] : ['staff'],
-});
+// A scene may change these while the provider runs.
+const users = {
+  ada: { groups: ['admins'] },
+  unverified: { email_verified: false },
+  eve: { email_verified: undefined, groups: { contractors: { 1: 'example.org' } } },
+};
+
+const claimsOf = (name) => ({ sub: name, name, email: `${name}@example.org`, email_verified: true, groups: ['staff'], ...users[name] });
 
 async function interact(provider, request, response) {
   const { params } = await provider.interactionDetails(request, response);
@@ -60,4 +65,4 @@ async function lend(_, client) {
   await stop();
 }
 
-module.exports = { start, lend };
+module.exports = { start, lend, users };

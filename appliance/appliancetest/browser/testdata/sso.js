@@ -1,7 +1,7 @@
 // Single sign-on. The console is on localhost and the provider on 127.0.0.1: two sites, so SameSite applies as it does for users.
 const assert = require('node:assert/strict');
 const { ask, click, openTab, see, submit } = require('./harness');
-const { start } = require('./sso-provider');
+const { start, users } = require('./sso-provider');
 
 async function authenticate(page, name) {
   await page.locator('[name=login]').fill(name);
@@ -27,6 +27,18 @@ async function linkAccount(page, password) {
   await click(page, 'Sign in with Acme');
   await authenticate(page, 'ben');
   await see(page, 'Your account is linked');
+}
+
+async function joinAndLeave(signIn) {
+  const suspension = async () => (await ask('call', 'GET', '/people')).find((user) => user.name === 'eve').suspension;
+  await signIn('eve', 'until an admin verifies eve@example.org');
+  await ask('cli', 'users', 'verify', 'eve', 'eve@example.org');
+  users.eve.groups = ['/contractors'];
+  await signIn('eve', '/contractors');
+  assert.equal(await suspension(), 'not_allowed');
+  users.eve.groups = ['contractors'];
+  await signIn('eve', 'You are signed in as eve (eve@example.org)');
+  assert.equal(await suspension(), undefined);
 }
 
 async function throughProxy(page) {
@@ -63,6 +75,7 @@ module.exports = async (browser, { base, issuer, proxy, secret, password }) => {
   await signIn('ada', 'admin in all projects');
   await signInAgain(page, base);
   await signIn('unverified', 'no verified email address');
+  await joinAndLeave(signIn);
   await arrive();
   await linkAccount(page, password);
 

@@ -1,0 +1,23 @@
+package attention
+
+import (
+	"signalbox/appliance/access"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/room/identity"
+)
+
+// suspendedUsers gives names and reasons only to admins.
+func (v survey) suspendedUsers() error {
+	isAdmin := access.Authorize(v.query.Who, "users", false, access.Admin, nil) == nil
+	users, err := identity.SuspendedPeople(v.tx)
+	for _, p := range users {
+		c := Concern{ID: p.ID, Name: human.ShortID(p.ID.String()), Since: optional.Value(p.DisabledAt)}
+		if isAdmin {
+			c.Name, c.Detail = p.Name, p.Suspension.Explain()+"; disable them if they have left"
+		}
+		v.add(condition.UserSuspended, c)
+	}
+	return err
+}
