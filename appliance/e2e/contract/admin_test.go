@@ -42,6 +42,7 @@ var adminRoutes = []route{
 	{request: "PUT /disk/limit", body: `{"limit":"20GiB"}`, fields: "dry_run"},
 	{request: "POST /recovery-kit", body: `{"passphrase":"a long passphrase"}`},
 	{request: "POST /backups/replica", body: `{"generation":1}`},
+	{request: "GET /backups", query: "refresh"},
 	{request: "POST /recovery-kit/saved", body: `{"digest":"00"}`},
 	{request: "GET /held", query: "limit"},
 	{request: "POST /projects/{slug}/held/run", body: `{"all":true}`, fields: "ids", also: []string{`{"ids":["x","y"]}`,
