@@ -45,8 +45,8 @@ func BenchmarkFolderBesideRsync(b *testing.B) {
 	}
 }
 
-// BenchmarkMemoryOfALargeFolder is the resident memory of the largest process while a policy adopts a copy that rsync has made, and
-// then brings the last 50,000 files. It runs once.
+// BenchmarkMemoryOfALargeFolder is the resident memory of the largest process while a policy adopts a copy that rsync has made,
+// brings the last 50,000 files, scrubs the folder and evicts it. It runs once.
 func BenchmarkMemoryOfALargeFolder(b *testing.B) {
 	binary := buildBinary(b)
 	for _, files := range []int{250_000, 1_000_000} {
@@ -60,6 +60,14 @@ func BenchmarkMemoryOfALargeFolder(b *testing.B) {
 			b.ReportMetric(f.peak(), "adoption-MiB")
 			growth, _ := f.measure(func() { f.fill(seeded, files, 100) })
 			b.ReportMetric(growth, "growth-s")
+			b.ReportMetric(f.peak(), "growth-MiB")
+			f.run("copies", "scrub", "photos", "--watch")
+			b.ReportMetric(f.peak(), "scrub-MiB")
+			f.run("policies", "update", "keep", "--evict", "--retention", "0s", "--enable", "--yes")
+			f.await(func() bool {
+				_, err := os.Stat(f.from.path("content", "photos"))
+				return os.IsNotExist(err) && f.jobs()[0].State == "completed" && f.policyMet()
+			})
 			b.ReportMetric(f.peak(), "peak-MiB")
 		})
 	}
