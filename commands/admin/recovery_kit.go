@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
@@ -66,6 +67,9 @@ func saveKit(ctx context.Context, o *cli.Options, c *cli.Client, path string) er
 	passphrase, err := readHidden(o, "passphrase", "Passphrase for the kit: ", true)
 	if err != nil {
 		return err
+	}
+	if err := input.Secret(passphrase); err != nil {
+		o.Warn([]string{fmt.Sprintf("passphrase: %s, and is used as written; unless you meant that, correct it and save a new kit", err)})
 	}
 	var kit shape.RecoveryKit
 	if err := c.Do(ctx, "POST", "/recovery-kit", nil, shape.ExportRecoveryKit{Passphrase: passphrase}, &kit); err != nil {

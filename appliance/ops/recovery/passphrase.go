@@ -19,14 +19,11 @@ func CheckPassphrase(passphrase string) error {
 	if n := utf8.RuneCountInString(passphrase); n < MinPassphrase || n > 1024 {
 		return fault.New(fault.Invalid, "must be %d to 1024 characters long", MinPassphrase).At("passphrase")
 	}
-	if err := input.Secret(passphrase); err != nil {
-		return fault.New(fault.Invalid, "%s; correct that, or the passphrase that you keep may not open the kit", err).At("passphrase")
-	}
 	return nil
 }
 
-// identitiesOf returns the passphrase as given, then its likely spellings. Today's may have leftovers, and earlier versions
-// accepted them when saving: Windows' echo adds a space and keeps quotes. The list is short, since each try runs scrypt.
+// identitiesOf returns the passphrase as given, then its likely spellings. It may have leftovers, and so may the one
+// that the kit was saved with: Windows' echo adds a space and keeps quotes. The list is short, since each try runs scrypt.
 func identitiesOf(passphrase string) ([]age.Identity, error) {
 	clean := input.CleanSecret(passphrase)
 	spellings := []string{passphrase, clean, clean + " ", " " + clean, `"` + clean + `"`, `"` + clean + `" `, "'" + clean + "'"}

@@ -24,10 +24,10 @@ func TestKitsOpenDespiteLeftovers(t *testing.T) {
 	for odd, guessed := range map[string]bool{meant + " ": true, " " + meant: true, `"` + meant + `" `: true, "'" + meant + "'": true,
 		meant + " # kit": false, "PASSPHRASE=" + meant: false, meant + "\u200b": false} {
 		switch {
-		case CheckPassphrase(odd) == nil:
-			t.Errorf("%q is accepted for a new kit", odd)
+		case CheckPassphrase(odd) != nil:
+			t.Errorf("%q is refused, which would break the scripts that use it", odd)
 		case !opens(odd, odd), opens(odd, meant) != guessed:
-			t.Errorf("an older kit with %q does not open as expected", odd)
+			t.Errorf("a kit with %q does not open as expected", odd)
 		case !opens(meant, odd), opens(meant+"!", odd):
 			t.Errorf("typing %q gives the wrong result", odd)
 		}
