@@ -34,6 +34,9 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 	commands["machine"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		m := of(ts).machines[args[1]]
 		switch args[0] {
+		case "add":
+			of(ts).machines[args[1]] = of(ts).NewMachine(args[1])
+			ts.Setenv(strings.ToUpper(args[1]), of(ts).machines[args[1]].Dir)
 		case "start":
 			m.Start()
 		case "stop":

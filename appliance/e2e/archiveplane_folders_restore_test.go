@@ -269,3 +269,44 @@ func TestAnUnmetPolicyReportsFurtherContent(t *testing.T) {
 	r.plans("papers unmet", "photos unmet")
 	r.Eventually("the second report", func() bool { return reports() == 2 })
 }
+
+func TestARestoreEndsTheFailuresOfTheEmptySource(t *testing.T) {
+	r := newFolderRig(t)
+	usb := r.holder("usb", nil)
+	usb.Options.Dialer, usb.Config.Roots[0].Disk = mounting{mounting{usb.Options.Dialer}}, "usb"
+	usb.Start()
+	r.online(usb.machine)
+	r.from.fill("photos", 5)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Refresh, rule.Copies = true, 3
+		rule.To = append(rule.To, shape.PolicyPlace{Daemon: shape.UUID(usb.ID.String())})
+	})
+	r.plans("photos met")
+	items := func(state string) func() bool {
+		return func() bool { return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = '`+state+`'`) > 0 }
+	}
+	r.atOnce(func() {
+		must(t, os.Remove(usb.at("photos/00.jpg")))
+		r.Do("POST", keepPolicy+"/retry", map[string]any{}, 200, nil)
+		r.plans("the copy at usb lacks")
+		r.Eventually("the refresh to be queued", items("queued"))
+		must(t, os.RemoveAll(r.from.at("photos")))
+	})
+	r.Eventually("the refresh to end", func() bool { return !items("queued")() })
+	var plan shape.SourceRestore
+	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, &plan)
+	r.restore(shape.RestoreRequest{Path: "photos", From: shape.UUID(r.to.ID.String())})
+	r.plans("photos met")
+
+	must(t, os.Remove(usb.at("photos/00.jpg")))
+	must(t, os.RemoveAll(r.from.at("photos")))
+	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, nil)
+	r.to.Stop()
+	usb.Stop()
+	r.holders = []*holder{r.from}
+	r.later(time.Hour)
+	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, &plan)
+	if fmt.Sprint(plan.Unavailable) != "[photos]" {
+		t.Errorf("unavailable: %q", plan.Unavailable)
+	}
+}

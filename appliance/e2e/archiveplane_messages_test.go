@@ -135,7 +135,7 @@ func sceneGrowingFile(r *archiveRig) {
 	r.Eventually("the name of the file", func() bool {
 		r.Admin("POST", "/daemons/"+r.nas.ID.String()+"/inventory", map[string]any{"scope": "content_tree", "resource": id})
 		p := r.preview(r.transfer("camera", nil))
-		return p.Error != nil && strings.Contains(p.Error.Message, `"camera/live" (it keeps changing`)
+		return p.Error != nil && strings.Contains(p.Error.Message, `"camera/live" (busy: it keeps changing`)
 	})
 }
 

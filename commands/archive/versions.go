@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -182,11 +183,10 @@ func newPoliciesRestoreCommand(opts *cli.Options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var r cli.Record[shape.SourceRestore]
-			if err := patiently(c).Post(ctx, policyPath(name, "restore"), shape.SourceRestoreRequest{To: id}, &r); err != nil {
-				return err
-			}
-			return restoreSource(ctx, opts, c, &run, r, root)
+			return restoreSource(ctx, opts, c, &run, root, func() (r cli.Record[shape.SourceRestore], err error) {
+				err = patiently(c).Post(ctx, policyPath(name, "restore"), shape.SourceRestoreRequest{To: id}, &r)
+				return r, err
+			})
 		})
 	cmd.Long = `Copy back what a policy's source has lost, in one batch for each daemon that has copies. The routes back are created. What was
 evicted, or deleted at the source on purpose, is left out; versions restore brings back such a folder.` + confirmLong
@@ -197,10 +197,19 @@ evicted, or deleted at the source on purpose, is left out; versions restore brin
 	return cmd
 }
 
-func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, r cli.Record[shape.SourceRestore], root string) error {
-	var failures []string
-	for _, s := range r.V.Batches {
-		body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(r.V.To.DaemonID), LeaveOut: true}
+// runShipments runs the batches of a plan without the copies that were tried, and adds to those.
+func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, plan shape.SourceRestore, root string,
+	tried map[[2]string]bool) (failures []string, err error) {
+	for _, s := range plan.Batches {
+		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(id string) bool { return tried[[2]string{s.From.Name, id}] })
+		if len(s.Resources) == 0 {
+			continue
+		}
+		for _, id := range s.Resources {
+			tried[[2]string{s.From.Name, id}] = true
+		}
+		o.Warn(s.Gaps)
+		body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(plan.To.DaemonID), LeaveOut: true}
 		if s.MayLink {
 			body.Policies = &shape.JobPolicies{StageMethods: []shape.MaterializeMethod{"copy_sparse"}}
 		}
@@ -212,7 +221,34 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 		if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Code == cli.ExitFailed && ctx.Err() == nil { // the other copies can still come
 			failures = append(failures, "from "+s.From.Name+": "+exit.Msg)
 		} else if err != nil {
+			return nil, err
+		}
+	}
+	return failures, nil
+}
+
+// restoreSource plans again after a failure, which may have shown that a copy is corrupt while another is intact.
+func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, root string,
+	plan func() (cli.Record[shape.SourceRestore], error)) (err error) {
+	var r cli.Record[shape.SourceRestore]
+	var failures []string
+	tried := map[[2]string]bool{}
+	for {
+		r, err = plan()
+		if err != nil {
 			return err
+		}
+		if len(r.V.Batches)+len(r.V.Unavailable) == 0 {
+			failures = nil
+		}
+		before := len(tried)
+		failed, err := runShipments(ctx, o, c, run, r.V, root, tried)
+		if err != nil {
+			return err
+		}
+		failures = append(failures, failed...)
+		if len(failures) == 0 || len(tried) == before {
+			break
 		}
 	}
 	if len(r.V.Unavailable) > 0 {
@@ -221,7 +257,7 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 	if len(failures) > 0 {
 		return cli.Exitf(cli.ExitFailed, "not everything is restored: %s", cli.OneLine(strings.Join(failures, "; ")))
 	}
-	if len(r.V.Batches) > 0 {
+	if len(tried) > 0 {
 		return nil
 	}
 	return o.Print(cli.Doc("restore", r), func() error {

@@ -191,7 +191,7 @@ func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out sha
 		if err != nil {
 			return out, err
 		}
-		out.Batches = append(out.Batches, shape.Shipment{From: *showMachine(s.Daemon), Resources: s.Resources, MayLink: links})
+		out.Batches = append(out.Batches, shape.Shipment{From: *showMachine(s.Daemon), Resources: s.Resources, Gaps: texts(s.Gaps), MayLink: links})
 	}
 	return out, nil
 }

@@ -14,6 +14,8 @@ type Folders interface {
 	Pinned(resourceID string, version Version, use PinUse) *Tree
 	// SetAside leaves a file out of its folder until it has rested.
 	SetAside(resourceID, path string)
+	// SetAsideMapped is SetAside for a file that is written without a new mtime. It is hashed again once no program has it open.
+	SetAsideMapped(resourceID, path string)
 	// TakeBack makes all files that were set aside part of their folder again.
 	TakeBack(resourceID string)
 	// Locate reports the files of folders that had one of the digests when they were last hashed. It reads no content.

@@ -65,5 +65,6 @@ type SourceRestore struct {
 type Shipment struct {
 	From      JobPeer  `json:"from"`
 	Resources []string `json:"resources"`
+	Gaps      []string `json:"gaps" doc:"Sentences that name the files which are stale in these copies, or were never copied"`
 	MayLink   bool     `json:"may_link" doc:"The route could deliver hard links, so the batch should stage by copy_sparse"`
 }

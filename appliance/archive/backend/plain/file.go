@@ -61,3 +61,8 @@ func (s *snapshot) setExtra(i int, x extras) {
 		s.edit(i).setExtra(x)
 	}
 }
+
+// uncarried is the entry of a regular file that is left out.
+func (f *diskFile) uncarried(why string) *diskFile {
+	return &diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true, stat: f.stat, rare: &extras{reason: why}}
+}

@@ -66,6 +66,9 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 	var keys []hashcache.Key
 	ask := func() error {
 		err := b.o.Cache.Get(ctx, keys, func(k int, v hashcache.Value) {
+			if _, outdated := b.unrest.outdated.Load(keys[k]); outdated {
+				return
+			}
 			f := s.edit(at[k])
 			if scope == nil {
 				f.digest, f.known, f.completed = v.SHA256, v.Digested, f.logical
@@ -311,6 +314,9 @@ func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.
 	for batch := range slices.Chunk(proven, hashcache.MaxBatch) {
 		if err := b.o.Cache.Put(ctx, batch); err != nil {
 			return err
+		}
+		for _, e := range batch {
+			b.unrest.outdated.Delete(e.Key)
 		}
 	}
 	return stale

@@ -53,7 +53,7 @@ func (b *Backend) Locate(ctx context.Context, wanted map[[sha256.Size]byte]bool,
 		}
 		for i := 0; err == nil && i < len(s.files); i++ { // a folder that cannot be read has nothing to give
 			if f := s.files[i]; f.known && f.kind == archivepb.FileKind_FILE_KIND_REGULAR && wanted[f.digest] {
-				found(backend.Located{RootID: b.o.Roots[s.res.root].ID, Name: join(s.res.dir, f.path), SHA256: f.digest})
+				found(backend.Located{RootID: b.o.Roots[s.res.root].ID, Name: s.diskName(f), SHA256: f.digest})
 			}
 		}
 	}

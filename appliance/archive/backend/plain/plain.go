@@ -26,7 +26,7 @@
 //
 // Symbolic links are not followed. Names beginning with .archive-control at the top of a root are not content. Content is
 // only read. What this package writes is: torrent files, sidecars and markers of its own, by the atomic procedure, and
-// renames of torrent files into a trash area by RemoveEntry and back by RestoreEntry.
+// renames of torrent files into a trash area by RemoveEntry and back by RestoreEntry. It also keeps captures of busy files.
 package plain
 
 import (
@@ -83,6 +83,7 @@ type Backend struct {
 	change   sync.Mutex   // held while files of the backend's own are written or moved
 	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
 	unrest   unrest
+	captures captures
 	pins     pins
 	lineages lineages
 	failures failures
@@ -135,7 +136,8 @@ func New(o Options) (*Backend, error) {
 	}
 	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Readers: o.Verify.Readers,
 		BufferBytes: o.Verify.BufferBytes, Clock: o.Clock}
-	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}}}, nil
+	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}},
+		captures: captures{of: map[string]map[string]*captured{}}}, nil
 }
 
 // Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened; the description

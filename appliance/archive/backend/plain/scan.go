@@ -340,6 +340,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	b.failures.keepOnly(ix)
 	b.lineages.keepOnly(ix)
 	b.unrest.keepOnly(ix, b.o.Clock.Now())
+	b.captures.sweep(ix, b.o.Roots)
 	b.pins.expire(b.o.Clock.Now())
 	out.Token = hexSum(h)
 	return out, nil

@@ -24,7 +24,7 @@ type snapshot struct {
 	others []*diskFile
 	// unreadable are the files that hashing found so. The next snapshot has them among the others.
 	unreadable map[hashcache.Key]error
-	old        map[string]oldVersion // by path, in a folder as of a time
+	old        map[string]oldVersion // by path: captures, or the versions of a folder as of a time
 	lineage    *lineage              // nil for a torrent
 }
 

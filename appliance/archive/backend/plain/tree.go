@@ -112,6 +112,9 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
 	missing, err := b.recall(ctx, s)
 	if err == nil && s.m == nil && b.unrest.settle(s, missing, b.o.Clock.Now()) {
+		if err := b.serveBusy(ctx, s); err != nil {
+			return nil, err
+		}
 		return b.recall(ctx, s)
 	}
 	return missing, err

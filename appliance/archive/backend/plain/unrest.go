@@ -1,15 +1,16 @@
 package plain
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/verify"
 )
 
@@ -19,7 +20,7 @@ const (
 	// maxStrikes is how often in a row hashing may be overtaken by writes. Once is an edit.
 	maxStrikes    = 2
 	maxWatched    = 1000
-	keepsChanging = "it keeps changing, and is copied after a minute without changes"
+	keepsChanging = folder.NoteBusy + " it keeps changing, and is copied after a minute without changes, or captured after 10 minutes"
 )
 
 // unrest sets aside the files that change faster than they can be hashed or sent, so that one log does not keep its whole folder
@@ -27,6 +28,8 @@ const (
 type unrest struct {
 	mu sync.Mutex
 	of map[string]*folderUnrest // by resource
+	// outdated has the hashcache.Keys of files that were mapped, until they are hashed again.
+	outdated sync.Map
 }
 
 type folderUnrest struct {
@@ -40,6 +43,8 @@ type folderUnrest struct {
 type lastWrite struct {
 	size, mtime int64
 	at, seenAt  time.Time
+	since       time.Time // when it was set aside
+	mapped      bool      // its writes do not move its mtime
 }
 
 func (u *unrest) folder(id string) *folderUnrest {
@@ -94,7 +99,7 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	}
 	f.strikes = 0
 	for _, i := range missing {
-		f.aside[s.files[i].path] = lastWrite{s.files[i].stat.Size, s.files[i].stat.MtimeNS, now, now}
+		f.aside[s.files[i].path] = lastWrite{size: s.files[i].stat.Size, mtime: s.files[i].stat.MtimeNS, at: now, seenAt: now, since: now}
 	}
 	s.setAside(missing, keepsChanging)
 	return true
@@ -109,18 +114,34 @@ func (s *snapshot) setAside(places []int, why string) {
 			continue
 		}
 		places = places[1:]
-		s.others = append(s.others, &diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true,
-			stat: f.stat, rare: &extras{reason: why}})
+		s.others = append(s.others, f.uncarried(why))
 	}
 	s.files, s.others = kept, byPath(s.others)
 	s.groupLinks()
 }
 
 // SetAside implements backend.Folders.
-func (b *Backend) SetAside(id, path string) {
-	b.unrest.mu.Lock()
-	defer b.unrest.mu.Unlock()
-	b.unrest.folder(id).aside[path] = lastWrite{size: -1, at: b.o.Clock.Now()}
+func (b *Backend) SetAside(id, path string) { b.unrest.add(id, path, false, b.o.Clock.Now()) }
+
+// SetAsideMapped implements backend.Folders.
+func (b *Backend) SetAsideMapped(id, path string) {
+	b.unrest.add(id, path, true, b.o.Clock.Now())
+	b.forgetDigests(id)
+}
+
+func (u *unrest) add(id, path string, mapped bool, now time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	aside := u.folder(id).aside
+	was := aside[path]
+	aside[path] = lastWrite{size: -1, at: now, since: cmp.Or(was.since, now), mapped: mapped || was.mapped}
+}
+
+// lastWrite is zero for a file that is not set aside.
+func (u *unrest) lastWrite(id, path string) lastWrite {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.folder(id).aside[path]
 }
 
 // TakeBack implements backend.Folders.
@@ -165,15 +186,17 @@ func (u *unrest) release(id string, paths []string) {
 	f.strikes = 0
 	f.written = nil
 	for _, path := range paths {
-		delete(f.aside, path)
+		if !f.aside[path].mapped {
+			delete(f.aside, path)
+		}
 	}
 }
 
 // asideIn returns what a walk asks about each file: whether it is still set aside. nil: none is.
-func (u *unrest) asideIn(id string, now time.Time) func(path string, st beneath.Stat) bool {
+func (u *unrest) asideIn(s *snapshot, now time.Time) func(path string, st beneath.Stat) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	f := u.of[id]
+	f := u.of[s.res.id]
 	if f == nil || len(f.aside) == 0 {
 		return nil
 	}
@@ -184,7 +207,14 @@ func (u *unrest) asideIn(id string, now time.Time) func(path string, st beneath.
 		if !aside {
 			return false
 		}
-		if last.size != st.Size || last.mtime != st.MtimeNS {
+		if last.mapped && !s.root.InUse(join(s.res.dir, path)) {
+			u.outdated.Store(hashcache.KeyOf(st), true)
+			delete(f.aside, path)
+			return false
+		}
+		if last.mapped {
+			last.at = now
+		} else if last.size != st.Size || last.mtime != st.MtimeNS {
 			last.size, last.mtime, last.at = st.Size, st.MtimeNS, now
 			// The clock of a file server may be wrong, but the write came after the last look.
 			if written := time.Unix(0, st.CtimeNS); written.Before(now) && written.After(last.seenAt) {

@@ -39,14 +39,14 @@ func (b *Backend) readTree(ctx context.Context, s *snapshot) error {
 	s.lineage.mu.Lock()
 	defer s.lineage.mu.Unlock()
 	s.files = make([]*diskFile, 0, len(s.lineage.files))
-	w := walker{snapshot: s, unreadable: b.failures.get(s.res.id).files, aside: b.unrest.asideIn(s.res.id, now), heir: &heir{files: s.lineage.files}}
+	w := walker{snapshot: s, unreadable: b.failures.get(s.res.id).files, aside: b.unrest.asideIn(s, now), heir: &heir{files: s.lineage.files}}
 	if err := w.add(ctx, &diskFile{path: s.res.name}); err != nil {
 		return err
 	}
 	s.files, s.others = byPath(s.files), byPath(s.others)
 	s.groupLinks()
 	b.lineages.publish(s)
-	return nil
+	return b.serveBusy(ctx, s)
 }
 
 // byPath sorts. A directory that changes while it is read may give a name twice.

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,8 +109,9 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 type dueComparison struct {
 	Wish
 	folder, copy *listedFolder // folder is nil for an eviction
-	patterns     []string
-	obsolete     bool // the folder has another name than the copy, and has changed since: whoever needs it wishes again
+	rule         policyTerms
+	busySince    time.Time // of the last comparison
+	obsolete     bool      // the folder has another name than the copy, and has changed since: whoever needs it wishes again
 }
 
 // listedFolder is a folder in the inventory.
@@ -128,12 +130,15 @@ func (f *listedFolder) large() bool {
 }
 
 // folderState differs whenever a comparison may.
-func folderState(id *pb.ResourceIdentity, skipped int) string {
+func folderState(id *pb.ResourceIdentity, skipped, noted int) string {
+	if noted > skipped { // a capture may have the same bytes as its file at rest
+		return fmt.Sprintf("%s %d %d", id.GetTreeFingerprint(), skipped, noted)
+	}
 	return fmt.Sprintf("%s %d", id.GetTreeFingerprint(), skipped)
 }
 
 func stateOfFolder(s *pb.ResourceSummary) string {
-	return folderState(s.GetResource().GetIdentity(), int(s.GetUncarriedCount()))
+	return folderState(s.GetResource().GetIdentity(), int(s.GetUncarriedCount()), int(s.GetNotedCount()))
 }
 
 // comparer is one run over the due comparisons.
@@ -186,7 +191,8 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	}
 	terms := folder.Terms{Ignore: folder.Litter(), Top: path.Join(d.copy.summary.GetRelativeDir(), inventory.NameOf(d.copy.summary))}
 	if d.PolicyNo != 0 {
-		terms.Ignore, _ = folder.ParseIgnore(d.patterns) // checked when the policy was stored
+		terms.Ignore, _ = folder.ParseIgnore(d.rule.Ignore) // checked when the policy was stored
+		terms.AddOnly = !d.rule.Refresh
 	}
 	var mirror *Mirror
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
@@ -200,6 +206,11 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	}
 	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
 	difference.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
+	if difference.Busy.Count > 0 {
+		difference.BusySince = cmp.Or(d.busySince, c.o.Clock.Now())
+	} else if difference.Lacking() > 0 { // a restarted daemon lists a busy file like any other at first
+		difference.BusySince = d.busySince
+	}
 	difference.SameDisks = mirror.SameDisks(source.disks)
 	if d.PolicyNo == 0 || difference.Renamed || difference.Blind || !mirror.Adopted {
 		mirror = nil
@@ -283,11 +294,15 @@ func (c *comparer) stored(ctx context.Context, f *listedFolder) (*loadedFolder, 
 		return l, err
 	}
 	l.Files = make([]folder.File, 0, f.summary.GetFileCount())
+	noted := 0
 	err = c.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
 		l.Add(e)
+		if e.GetNote() != "" {
+			noted++
+		}
 		return nil
 	})
-	l.state, l.disks = folderState(id, len(l.Skipped)), DisksOf(tree.Header)
+	l.state, l.disks = folderState(id, len(l.Skipped), noted), DisksOf(tree.Header)
 	return l, err
 }
 

@@ -135,13 +135,13 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 	if err != nil {
 		return nil, err
 	}
-	patterns, err := selectPatterns(tx)
+	rules, err := selectPolicyTerms(tx)
 	if err != nil {
 		return nil, err
 	}
 	covered, current := map[[2]place]bool{}, map[[2]place]bool{}
 	for _, r := range rows {
-		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], patterns: patterns[r.PolicyNo]}
+		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], rule: rules[r.PolicyNo], busySince: r.BusySince}
 		if r.JobNo == 0 {
 			d.folder = folders[r.source()]
 		}
@@ -178,20 +178,25 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 	return due, nil
 }
 
-// selectPatterns reads what each policy ignores.
-func selectPatterns(tx store.Reader) (map[int64][]string, error) {
-	all := map[int64][]string{}
+// policyTerms is what comparisons need of a policy's rule.
+type policyTerms struct {
+	Ignore  []string
+	Refresh bool
+}
+
+func selectPolicyTerms(tx store.Reader) (map[int64]policyTerms, error) {
+	all := map[int64]policyTerms{}
 	return all, store.Each(tx, func(row *store.Row) error {
 		var no int64
-		var list []string
+		var terms policyTerms
 		var text string
-		if err := row.Scan(&no, &text); err != nil {
+		if err := row.Scan(&no, &text, &terms.Refresh); err != nil {
 			return err
 		}
-		err := store.FromJSON(text, &list)
-		all[no] = list
+		err := store.FromJSON(text, &terms.Ignore)
+		all[no] = terms
 		return err
-	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]') FROM archive_policies`)
+	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]'), coalesce(rule ->> 'refresh', 0) FROM archive_policies`)
 }
 
 // selectRoot is nil if the daemon has not reported the root.

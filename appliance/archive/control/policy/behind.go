@@ -40,7 +40,10 @@ func (s *Service) Behind(ctx context.Context) (list []Backlog, err error) {
 			}
 			b, busy := Backlog{Policy: p}, false
 			b.Count, b.Since, busy, err = selectBacklog(tx, p.No, tx.Now().Add(-p.Rule.patience()))
-			if b.Count > 0 && (!busy || tx.Now().Sub(b.Since) > busyPatience) {
+			if err == nil && (b.Count == 0 || busy && tx.Now().Sub(b.Since) <= busyPatience) {
+				b.Count, b.Since, err = selectBusyBacklog(tx, p.No, tx.Now().Add(-day))
+			}
+			if b.Count > 0 {
 				list = append(list, b)
 			}
 		}

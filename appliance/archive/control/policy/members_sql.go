@@ -46,3 +46,13 @@ func selectBacklog(tx store.Reader, policyNo int64, before time.Time) (n int, si
 		FROM archive_policy_content WHERE batch_no = ?1 AND behind_at < ?2 AND missing_at IS NULL`, policyNo, before).Scan(&n, &since, &busy)
 	return n, since, busy, err
 }
+
+// selectBusyBacklog counts the folders of the source that have had files too busy to copy since before a time.
+func selectBusyBacklog(tx store.Reader, policyNo int64, before time.Time) (n int, since time.Time, err error) {
+	var seconds int64
+	err = tx.QueryRow(`SELECT count(DISTINCT resource_id), coalesce(min(unixepoch(difference ->> 'busy_since')), 0) FROM archive_comparisons
+		WHERE policy_no = ?1 AND difference -> 'busy' IS NOT NULL AND unixepoch(difference ->> 'busy_since') < ?2
+		AND content IN (SELECT content FROM archive_policy_content WHERE batch_no = ?1 AND missing_at IS NULL)`,
+		policyNo, before.Unix()).Scan(&n, &seconds)
+	return n, time.Unix(seconds, 0), err
+}

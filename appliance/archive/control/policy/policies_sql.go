@@ -71,7 +71,8 @@ func ofContent(column, key string) (condition string, args []any) {
 	return " AND " + column + " = ?", []any{key}
 }
 
-// selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed.
+// selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed. It also leaves out
+// the previews that failed before a job restored their source.
 func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	all := map[string][]attempt{}
 	only, args := ofContent("i.content", key)
@@ -87,6 +88,8 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 			i.content LIKE 'tree:%' AND EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred')
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+job.SQLUndone+only+`
+			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c
+				WHERE c.daemon_no = i.source_daemon_no AND c.resource_id = i.request ->> 'resource_id' AND c.verified_at > i.ended_at))
 		ORDER BY i.item_no`, args...)
 }
 

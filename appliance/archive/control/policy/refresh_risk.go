@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -73,7 +74,11 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 // one large database that changes daily would otherwise always be held.
 func (t *turnover) unusual(limit int) string {
 	var files, lost int64
-	for _, size := range t.paths {
+	for name, size := range t.paths {
+		database, isCompanion := folder.DatabaseOf(name)
+		if _, changed := t.paths[database]; changed && isCompanion { // a checkpoint moves a WAL into its database
+			continue
+		}
 		if size.before != nil {
 			files++
 			lost += max(0, *size.before-size.after)

@@ -26,6 +26,8 @@ type Restoration struct {
 type Shipment struct {
 	Daemon    *batch.Machine
 	Resources []string
+	// Gaps name the files that its copies do not have as the source last had them.
+	Gaps []string
 }
 
 // Restoration finds a copy of everything that the policy keeps and a daemon lacks; uuid.Nil stands for the policy's source.
@@ -74,8 +76,22 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo]})
 		}
 		r.From[i].Resources = append(r.From[i].Resources, x.ResourceID)
+		r.From[i].Gaps = append(r.From[i].Gaps, pl.gaps(m, x)...)
 	}
+	slices.Sort(r.Unavailable)
+	r.Unavailable = slices.Compact(r.Unavailable) // a folder is a member once for each state that a copy has
 	return r, nil
+}
+
+// gaps goes by the last comparison of a member with its copy.
+func (pl *planner) gaps(m member, x *copies.Copy) (list []string) {
+	for _, r := range pl.folders.byCopy[spotOf(x)] {
+		text := r.Gaps(inventory.NameOf(x.Summary))
+		if r.PolicyNo == pl.p.No && r.ResourceID == m.resourceID && text != "" {
+			list = append(list, "the copy at "+x.Daemon+" "+text)
+		}
+	}
+	return list
 }
 
 // restoreFrom is the best copy of a member; nil if there is none. Of a folder's copies, the one that lacked least counts.

@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/term"
 )
 
@@ -49,6 +50,7 @@ func (f *Facts) deferExcess() bool {
 	}
 	var later []uint32
 	next := ^uint32(0)
+	last := "" // the file or database that was taken last
 	for s := range f.requestedFiles {
 		if !f.touches(s) {
 			continue
@@ -57,9 +59,12 @@ func (f *Facts) deferExcess() bool {
 			ranges--
 		}
 		files, next = files-1, s.Index+1
-		if files < 0 || ranges < 0 {
+		unit, _ := folder.DatabaseOf(s.Path)
+		if (files < 0 || ranges < 0) && (unit != last || !f.OfPolicy) {
 			later = append(later, s.Index)
+			continue
 		}
+		last = unit
 	}
 	f.Requested = f.Requested.Minus(archive.Indices(later...))
 	f.deferred = uint64(len(later))

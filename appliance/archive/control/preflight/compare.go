@@ -159,7 +159,7 @@ func (c *comparison) retire(f *Facts) {
 	ranges, next := f.rangeBudget()/rangeShares, ^uint32(0)
 	for t := range c.tree.entries {
 		leaves := c.outlived(f, t, source)
-		if leaves && f.guarded() && !displaced(t, source) {
+		if leaves && f.guarded() && !displaced(t, source) && databaseOf(t, source) == nil {
 			if t.Index != next && !t.other() {
 				ranges--
 			}
@@ -219,6 +219,11 @@ func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
 	}
 	if s := source.get(t.Path); s != nil {
 		return f.takes(s) && !c.has(s)
+	}
+	// SQLite would apply a WAL that stays to whichever database comes, and a database that stays needs its own.
+	database := databaseOf(t, source)
+	if database != nil && !f.ignores(database) && (!f.guarded() || !c.has(database)) {
+		return f.takes(database)
 	}
 	for dir := parentOf(t.Path); dir != ""; dir = parentOf(dir) {
 		if s := source.get(dir); s != nil && s.Kind != kindDirectory {

@@ -34,6 +34,8 @@ func (f *Facts) omitUnkept() {
 		switch t := there.get(s.Path); {
 		case t == nil:
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "it is not in the copy"}
+		case s.captured(), t.captured():
+			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "it is in use"}
 		case !sameContent(s, t):
 			f.leftOut[s.Index] = omission{pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the copy has another version"}
 		}

@@ -157,6 +157,9 @@ func (t *tally) addClosed(f *Facts) {
 // addLosses notes what an entry loses on its way to the target.
 func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	target, p := f.Target.Name, f.contentRoot().GetPublishing()
+	if s.captured() {
+		t.add(s, "captured", "files that are in use are copied as they were when they were last captured")
+	}
 	if s.extra().LeadsOut {
 		t.add(s, "symlinks_lead_out", "symbolic links that lead out of the content are copied as links, without what they lead to")
 	}

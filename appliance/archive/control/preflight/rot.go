@@ -5,10 +5,12 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/term"
 	"signalbox/store"
 )
@@ -68,6 +70,9 @@ func (f *Facts) silentChanges(ofCopy *pb.CopyReport) (list []*pb.FileFinding) {
 	var suspects []*File
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
+		if strings.HasSuffix(s.Path, folder.SHM) && databaseOf(s, f.compared.at) != nil {
+			continue
+		}
 		if t := f.compared.at.get(s.Path); t != nil && onlyBytesDiffer(s, t) && !s.Accepted && (!f.Refresh || f.takes(s)) && !f.ignores(s) {
 			suspects = append(suspects, s)
 		}

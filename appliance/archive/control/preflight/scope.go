@@ -42,6 +42,7 @@ func (f *Facts) resolve() {
 	case evict:
 		f.omitUnkept()
 	}
+	f.omitWholeDatabases()
 	var omitted []uint32
 	for index := range f.leftOut {
 		omitted = append(omitted, index)

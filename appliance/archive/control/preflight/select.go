@@ -95,8 +95,9 @@ func choose(t *Tree, named *pb.IndexSet, patterns []string, links bool) (archive
 		want := len(patterns) == 0 && f.Selected
 		if len(patterns) > 0 {
 			name := splitName(f.Path)
+			database, isCompanion := folder.DatabaseOf(f.Path)
 			for j := range split {
-				if fits(split[j], name) {
+				if fits(split[j], name) || isCompanion && t.plain() && fits(split[j], splitName(database)) {
 					want, used[j] = true, true
 				}
 			}

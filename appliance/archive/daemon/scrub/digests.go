@@ -28,6 +28,11 @@ func (c *record) compareDigest(root *beneath.Root, f, now *file) bool {
 	before := f.Other
 	f.Other = ""
 	if c.plain() && f.rottedInto(now) {
+		if c.writtenSilently(root, f) {
+			f.SHA256, f.Accepted = now.SHA256, true
+			delete(c.Findings, f.Path)
+			return true
+		}
 		f.Other = now.SHA256
 	}
 	found := c.Findings[f.Path]

@@ -215,7 +215,7 @@ func (c *record) edited(was, now *file, whole bool) bool {
 func (c *record) keepUnlisted(root *beneath.Root, missing map[string]file) (kept []file) {
 	for _, path := range slices.Sorted(maps.Keys(missing)) {
 		f := missing[path]
-		if st, err := root.Lstat(f.Disk); err == nil && f.as(st) || beneath.CodeOf(err) == beneath.ReadError {
+		if st, err := root.Lstat(f.Disk); err == nil && f.as(st) && !c.writtenSilently(root, &f) || beneath.CodeOf(err) == beneath.ReadError {
 			kept = append(kept, f)
 		} else {
 			c.note(&f, pb.FindingKind_FINDING_KIND_REMOVED)

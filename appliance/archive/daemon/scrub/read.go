@@ -99,6 +99,10 @@ func (p *pass) blame(f *file) pb.FindingKind {
 	if st, err := p.root.Lstat(f.Disk); err != nil || !st.Mode.IsRegular() || st.Size != f.Size || p.plain() && st.MtimeNS != f.Mtime {
 		return pb.FindingKind_FINDING_KIND_EDITED
 	}
+	if p.writtenSilently(p.root, f) {
+		p.setAside(f)
+		return pb.FindingKind_FINDING_KIND_EDITED
+	}
 	return pb.FindingKind_FINDING_KIND_ROTTEN
 }
 

@@ -88,15 +88,12 @@ func (m *build) openRefresh(ctx context.Context) error {
 		return err
 	}
 	m.refresh = refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}
-	notSent, spared := map[string]bool{}, 0
-	for _, f := range m.manifest.GetFiles() {
-		notSent[f.GetPath()] = omitted(f)
-	}
+	notSent, spared := omittedUnits(m.manifest), 0
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := 0; list != nil && i < list.Len(); i++ {
 			f := list.Entry(i)
 			name := m.final(f.GetPath())
-			if retired.Contains(f.GetIndex()) && notSent[f.GetPath()] {
+			if retired.Contains(f.GetIndex()) && notSent(f.GetPath()) {
 				spared++ // its old version stays in the copy
 			} else if retired.Contains(f.GetIndex()) {
 				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {
@@ -138,6 +135,9 @@ func digestIn(tree *backend.Tree, i int, f *pb.FileEntry) string {
 }
 
 func (m *build) toRetire(ctx context.Context, f *pb.FileEntry, name, digest string) error {
+	if isCaptured(f) {
+		return fileInUse(name, "nothing was replaced")
+	}
 	st, there, err := reached(m.to, name)
 	if err != nil {
 		return err
@@ -222,6 +222,11 @@ func (m *build) retire(ctx context.Context) error {
 	}
 	if err := m.prepareExtension(ctx, tree); err != nil {
 		return err
+	}
+	for _, f := range m.refresh.files {
+		if err := m.notInUse(f.Name); err != nil {
+			return err
+		}
 	}
 	m.w.o.Reached("refresh: checked")
 	r := &m.refresh

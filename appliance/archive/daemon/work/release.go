@@ -258,6 +258,9 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([
 		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING || name == "" || neverMade(f) {
 			continue
 		}
+		if isCaptured(f) {
+			return nil, fileInUse(f.GetPath(), "nothing was evicted")
+		}
 		st, there, err := found(r, name)
 		switch {
 		case err != nil:

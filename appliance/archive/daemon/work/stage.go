@@ -95,6 +95,9 @@ func (s *staging) run(ctx context.Context) error {
 	if err := s.files(ctx); err != nil {
 		return err
 	}
+	if err := s.omitWholeUnits(); err != nil {
+		return err
+	}
 	if err := s.linked.flush(ctx); err != nil {
 		return err
 	}
@@ -336,8 +339,9 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, method
 	var r copyfile.Result
 	var err error
 	name := path.Join(s.dir, f.GetPayload())
-	o.SkipDigest = s.asHashedBefore(place)
-	if s.copied[f.GetIndex()] {
+	open := live(s.job) && s.content.InUse(disk)
+	o.SkipDigest = !open && s.asHashedBefore(place)
+	if s.copied[f.GetIndex()] || open && f.GetLogicalBytes() <= maxInUseBytes {
 		methods = copying(methods)
 	}
 	switch {
@@ -365,7 +369,7 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, method
 	s.fill(f, hex.EncodeToString(r.SHA256[:]), r.Method, uint64(r.Data), r.Extents)
 	e := identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_STAGE, Index: int64(f.GetIndex()), RootID: s.rootID, Name: name, State: daemon.Published,
 		Method: r.Method, SHA256: f.GetSha256(), Detail: fmt.Appendf(nil, "%d %d", r.Data, r.Extents)}, r.Target)
-	return e, nil
+	return e, s.notMapped(f, place)
 }
 
 // artifacts adds the torrent file, which may hold a private announce key and so is for its owner alone.

@@ -72,6 +72,9 @@ func (m *build) retireDisplaced(ctx context.Context, s *earlierState) error {
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := range list.Len() {
 			f, name := list.Entry(i), list.DiskPath(i)
+			if isCaptured(f) {
+				name = path.Join(tree.Location.Dir, f.GetPath())
+			}
 			dir := f.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY
 			if s.displaces(name, dir) && f.GetKind() != pb.FileKind_FILE_KIND_UNCARRIED {
 				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {

@@ -333,6 +333,9 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 	var files []*pb.ManifestFile
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
+		if isCaptured(f) && job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT {
+			return fileInUse(f.GetPath(), "the copy cannot be verified")
+		}
 		files = append(files, &pb.ManifestFile{Path: f.GetPath(), Kind: f.GetKind(), Action: pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET,
 			LogicalBytes: f.GetLogicalBytes(), SymlinkTarget: f.GetSymlinkTarget(), LinkText: f.GetLinkText(), Sha256: fmt.Sprintf("%x", r.Files[i].SHA256)})
 	}

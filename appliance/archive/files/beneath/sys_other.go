@@ -26,3 +26,6 @@ func futimens(int, []unix.Timespec) error               { return unix.ENOSYS }
 func prepareToDropPages(int)                            {}
 func dropPages(int, int64, int64)                       {}
 func freshStat(int, string) (Stat, error)               { return Stat{}, unix.ENOSYS }
+
+// InUse has no evidence here.
+func (r *Root) InUse(string) bool { return false }

@@ -13,6 +13,8 @@ import (
 // Terms are what a comparison goes by, beside the two listings.
 type Terms struct {
 	Ignore Ignore
+	// AddOnly: files of the copy are never replaced.
+	AddOnly bool
 	// Root is the content root of the copy, and Top the copy's path below it. Root may be nil.
 	Root *pb.StorageEntry
 	Top  string
@@ -53,7 +55,7 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	}
 	for _, s := range source.Skipped {
 		if !terms.Ignore.Ignores(s.Path, true) {
-			c.Skipped.Add(s.Path+": "+s.Why, 0)
+			c.skip(s)
 		}
 	}
 	c.compareDigests()
@@ -61,6 +63,13 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	c.mirrored.Seal()
 	history.Adopted, history.Mirrored, history.MirrorsAll = c.Adopted, c.mirrored, false
 	return c.Difference
+}
+
+func (c *comparison) skip(s Skip) {
+	c.Skipped.Add(s.Path+": "+s.Why, 0)
+	if strings.HasPrefix(s.Why, NoteBusy) {
+		c.Busy.Add(s.Path, 0)
+	}
 }
 
 // ignores counts an ignored file of the source.
@@ -126,10 +135,16 @@ func (c *comparison) inBoth(f, copied File) {
 	if f.Same(copied) || c.history.Follows(copied) {
 		c.mirrored.Add(f.Path)
 	}
+	capturedAt, captured := c.source.Captured[f.Path]
 	switch {
 	case c.ignores(f):
 	case f.Same(copied):
 		c.Same++
+		if captured {
+			c.Captured.Add(f.Path+" as of "+capturedAt.Format("2006-01-02 15:04 UTC"), f.Size)
+		}
+	case captured && c.terms.AddOnly:
+		c.skip(Skip{f.Path, NoteBusy + " it keeps changing, and the policy does not refresh copies"})
 	case !c.fits(f):
 		c.Unfit.Add(f.Path, f.Size)
 	default:
@@ -142,8 +157,9 @@ func (c *comparison) onlyInCopy(f File) {
 	if follows {
 		c.mirrored.Add(f.Path)
 	}
+	database, _ := DatabaseOf(f.Path)
 	switch {
-	case skips(c.source.Skipped, f.Path): // an earlier version, which stays
+	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
 	case c.history.IsEvicted(f):
 		c.Evicted.Add(f.Path, f.Size)
 	case follows && !c.terms.Ignore.Ignores(f.Path, false):

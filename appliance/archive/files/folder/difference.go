@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/human"
 )
@@ -57,6 +58,12 @@ type Difference struct {
 	Skipped Group `json:"skipped,omitzero"` // the source's daemon cannot copy them
 	Unfit   Group `json:"unfit,omitzero"`   // the copy's file system cannot store them
 
+	// Captured are those of the same files that are in use, each with the time of its capture.
+	Captured Group `json:"captured,omitzero"`
+	// Busy are those of the skipped files that are being written. BusySince is since when the copy has lacked such files.
+	Busy      Group     `json:"busy,omitzero"`
+	BusySince time.Time `json:"busy_since,omitzero"`
+
 	// What only the copy has.
 	Deleted Group `json:"deleted,omitzero"` // at the source, since it was copied
 	Evicted Group `json:"evicted,omitzero"`
@@ -100,7 +107,18 @@ func (d *Difference) Lack(top string) string {
 
 // Exceptions names the source's entries that the copy at a daemon counts without; "" if there are none. Litter is not worth a word.
 func (d *Difference) Exceptions(top, daemon string) string {
-	return describe(top, "; ", clause{d.Skipped, "not copied: %s"}, clause{d.Unfit, percent(daemon) + " cannot store %s"}, clause{d.Ignored, "ignored: %s"})
+	return describe(top, "; ", clause{d.Skipped, "not copied: %s"}, clause{d.Captured, "in use: %s"},
+		clause{d.Unfit, percent(daemon) + " cannot store %s"}, clause{d.Ignored, "ignored: %s"})
+}
+
+// Gaps names what a restore from the copy does not bring back as the source last had it; "" if there is nothing.
+func (d *Difference) Gaps(top string) string {
+	gaps := describe(top, " and ", clause{d.Skipped, "has an old version or none of %s"}, clause{d.Unfit, "could not store %s"},
+		clause{d.Captured, "has only a capture of %s"})
+	if gaps != "" && d.Lacking() > 0 {
+		gaps = " and " + gaps
+	}
+	return d.Lack(top) + gaps
 }
 
 // Additions names what only the copy at a daemon has.

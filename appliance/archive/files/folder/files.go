@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -43,6 +44,8 @@ type Skip struct{ Path, Why string }
 type Listing struct {
 	Files   []File
 	Skipped []Skip
+	// Captured has the times of the files that are captures, by path.
+	Captured map[string]time.Time
 	// Blind: its daemon is too old to report digests.
 	Blind bool
 }
@@ -61,6 +64,12 @@ func (l *Listing) Add(e *pb.FileEntry) {
 		f.Size, l.Blind = e.GetLogicalBytes(), l.Blind || n != sha256.Size
 	default:
 		return
+	}
+	if e.GetNote() == NoteCaptured {
+		if l.Captured == nil {
+			l.Captured = map[string]time.Time{}
+		}
+		l.Captured[f.Path] = e.GetMtime().AsTime()
 	}
 	l.Files = append(l.Files, f)
 }

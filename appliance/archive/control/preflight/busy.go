@@ -1,0 +1,41 @@
+package preflight
+
+import "signalbox/appliance/archive/files/folder"
+
+// captured reports an entry that describes an earlier state of a file in use.
+func (f *File) captured() bool { return f.extra().Note == folder.NoteCaptured }
+
+// databaseOf finds the file whose WAL, journal or shared memory an entry is by its name; nil if there is none of whole pages.
+func databaseOf(f *File, in *paths) *File {
+	const smallestPage = 512
+	name, ok := folder.DatabaseOf(f.Path)
+	if !ok || f.Kind != kindRegular {
+		return nil
+	}
+	database := in.get(name)
+	if database == nil || database.Logical == 0 || database.Logical%smallestPage != 0 {
+		return nil
+	}
+	return database
+}
+
+// omitWholeDatabases leaves out all parts of a database if one is left out.
+func (f *Facts) omitWholeDatabases() {
+	if len(f.leftOut) == 0 || !f.SourceTree.plain() {
+		return
+	}
+	source := f.SourceTree.byPath()
+	for range 2 { // from a companion to its database, and from there to the others
+		for s := range f.requestedFiles {
+			database := databaseOf(s, source)
+			if database == nil {
+				continue
+			}
+			if why, out := f.leftOut[s.Index]; out {
+				f.leftOut[database.Index] = why
+			} else if why, out := f.leftOut[database.Index]; out {
+				f.leftOut[s.Index] = why
+			}
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package folder
+
+import "strings"
+
+// The codes in the notes of busy files are part of the protocol (archive 10.5).
+const (
+	// NoteBusy begins the note of an entry that is not carried because it is being written.
+	NoteBusy = "busy:"
+	// NoteCaptured is the note of a regular file that is served as it was at its mtime.
+	NoteCaptured = "captured"
+)
+
+// The suffixes of the files that SQLite keeps beside a database.
+const (
+	WAL     = "-wal"
+	Journal = "-journal"
+	SHM     = "-shm"
+)
+
+// DatabaseOf returns the database that a file belongs to by its name. For any other name it returns that name and false.
+func DatabaseOf(name string) (database string, isCompanion bool) {
+	for _, suffix := range [...]string{WAL, Journal, SHM} {
+		if database, ok := strings.CutSuffix(name, suffix); ok {
+			return database, true
+		}
+	}
+	return name, false
+}
