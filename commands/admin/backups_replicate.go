@@ -103,11 +103,11 @@ func runLitestream(ctx context.Context, o *cli.Options, u *localUpkeep, program,
 			break
 		}
 		o.Out.Say("warning: leaving %s: %v", replica.Name(generation), err)
-		// Without a bucket to record the number in, a recovery would stop searching at an emptied generation, so that is reused.
-		if errors.Is(err, litestream.ErrShared) || u.cfg.Offsite.Enabled() {
-			generation++
+		next := replica.After(generation)
+		if errors.Is(err, litestream.ErrShared) {
+			next = generation + 1
 		}
-		generation, err = replica.Begin(ctx, database, epoch, generation)
+		generation, err = replica.Begin(ctx, database, epoch, next)
 	}
 	return err
 }

@@ -141,6 +141,10 @@ func rehearsalProblems(plan rebuild.Options, done rebuild.Result) (problems []st
 	for _, name := range done.Unusable {
 		problems = append(problems, "a newer copy is unusable: "+name)
 	}
+	if done.Source.OldVersions {
+		problems = append(problems, "files that it needs were deleted or overwritten in the bucket, and are left only as old versions, which may expire; "+
+			"find out why, and run `signalbox backups create`")
+	}
 	every := done.Settings.Config.Backup.Every.Std()
 	age := plan.Now.Sub(done.Source.At)
 	wantsNewest := plan.Backup == "" && plan.AsOf.IsZero() && plan.From != done.Source.Name

@@ -104,6 +104,19 @@ func (h History) Successor(read time.Time) History {
 	return next
 }
 
+// LastGeneration is the highest one of the Litestream replica that any history has known.
+func (c Catalog) LastGeneration() (last int) {
+	for _, h := range c.Histories {
+		for _, r := range h.Replicas {
+			last = max(last, r.Generation)
+		}
+		for _, r := range h.Restores {
+			last = max(last, r.Generation)
+		}
+	}
+	return last
+}
+
 func (c Catalog) owner() Owner {
 	if len(c.claims) == 0 {
 		return Owner{}

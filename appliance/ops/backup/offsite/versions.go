@@ -123,6 +123,21 @@ func (s *Store) deletedBackups(ctx context.Context, histories []History) (all []
 	return all, err
 }
 
+// NeededOldVersions reports whether what was fetched of a backup, or any attachment, came from old versions.
+func (s *Store) NeededOldVersions(id string) bool {
+	if s.old == nil {
+		return false
+	}
+	s.old.mu.Lock()
+	defer s.old.mu.Unlock()
+	for name := range s.old.used {
+		if name == dirManifests+id || path.Dir(name) == dirDatabases+id || strings.HasPrefix(name, dirAttachments) {
+			return true
+		}
+	}
+	return false
+}
+
 // announce says if the backup that was fetched needed old versions.
 func (o *oldVersions) announce(m manifest) {
 	if o == nil {

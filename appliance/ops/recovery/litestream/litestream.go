@@ -37,6 +37,8 @@ type State struct {
 	Epoch      string `json:"epoch"`
 	Generation int    `json:"generation"`
 	Home       string `json:"home,omitempty"` // see backup.HomeOf
+	// Inherited says that the generation is that of the server which this one was recovered from.
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 // ReadState takes an unreadable file for none, which only begins a new generation.
@@ -62,6 +64,8 @@ type Replica struct {
 	url     url.URL
 	env     []string
 	copyOf  string // see OpenCopy
+	// recorded says that an off-site store records the generations, so that a recovery searches past an empty one.
+	recorded bool
 
 	store  config.Offsite // zero for a replica elsewhere
 	bucket *s3.Bucket     // in that store; nil before Locate
@@ -78,7 +82,7 @@ func Open(c *config.Config, program string, env []string) (*Replica, error) {
 	if err != nil {
 		return nil, errors.New("backup.litestream_replica: must be a URL")
 	}
-	r := &Replica{program: path, url: *u, env: []string{}}
+	r := &Replica{program: path, url: *u, env: []string{}, recorded: c.Offsite.Enabled()}
 	for _, v := range env {
 		if !strings.HasPrefix(v, "SIGNALBOX_") && !strings.HasPrefix(v, "Z4J_") {
 			r.env = append(r.env, v)
@@ -176,14 +180,26 @@ func (r *Replica) Choose(ctx context.Context, database, epoch string) (int, erro
 	dir := filepath.Dir(database)
 	s, home := ReadState(dir), backup.HomeOf(dir)
 	present := watcher{replica: r, database: database, generation: s.Generation}
-	if s.Epoch != epoch || cmp.Or(s.Home, home) != home || errors.Is(present.compare(ctx, 0), ErrShared) {
+	if s.Epoch == "" && !s.Inherited { // no database has had this generation
 		return r.Begin(ctx, database, epoch, s.Generation)
+	}
+	if s.Epoch != epoch || cmp.Or(s.Home, home) != home || errors.Is(present.compare(ctx, 0), ErrShared) {
+		return r.Begin(ctx, database, epoch, r.After(s.Generation))
 	}
 	if s.Home == home {
 		return s.Generation, nil
 	}
 	s.Home = home
 	return s.Generation, s.Write(dir)
+}
+
+// After is the lowest generation that may follow a used one. That may look empty and live on in old versions. Without a record
+// of the numbers, though, a recovery would stop searching at an emptied generation, so it is reused.
+func (r *Replica) After(generation int) int {
+	if r.recorded {
+		return generation + 1
+	}
+	return generation
 }
 
 // Begin moves the database to an empty generation, whose number is at least lowest.
@@ -196,6 +212,9 @@ func (r *Replica) Begin(ctx context.Context, database, epoch string, lowest int)
 	}
 	if len(used) > 0 {
 		s.Generation = max(lowest, used[0].Number+1)
+	}
+	for r.hasVersions(ctx, s.Generation) {
+		s.Generation++
 	}
 	// Without an epoch, a crash in between begins again instead of returning to the former generation.
 	if err := (State{Generation: s.Generation}).Write(dir); err != nil {

@@ -21,7 +21,7 @@ func (r *Replica) PointAsOf(ctx context.Context, generation int, limit time.Time
 	if err != nil {
 		return Point{}, err
 	}
-	if r.old != nil && len(r.old.chains[generation]) > 0 { // source restores from these alone
+	if r.NeedsOldVersions(generation) { // source restores from these alone
 		files = nil
 		for _, f := range r.old.chains[generation] {
 			files = append(files, f.file)

@@ -36,9 +36,27 @@ func (r *Replica) ReadOldVersions(work string, say func(format string, args ...a
 	r.old = &oldVersions{work: work, say: say, chains: map[int][]storedFile{}}
 }
 
+// NeedsOldVersions reports whether a generation that Generations has listed is restored from them.
+func (r *Replica) NeedsOldVersions(generation int) bool {
+	return r.old != nil && len(r.old.chains[generation]) > 0
+}
+
+// hasVersions finds a used generation that no record at hand names, as after a recovery from a file. The key may lack the
+// permission, which must not stop replication.
+func (r *Replica) hasVersions(ctx context.Context, generation int) bool {
+	if r.bucket == nil {
+		return false
+	}
+	beginnings, _ := r.versionsAt(ctx, generation, txid(1).String(), 0, snapshotLevel)
+	return len(beginnings) > 0
+}
+
 // inspectWithOld turns to old versions for a generation that is empty or has a gap.
 func (r *Replica) inspectWithOld(ctx context.Context, generation int) (Generation, error) {
 	present, err := r.inspect(ctx, generation)
+	if err == nil && r.old != nil && !present.At.IsZero() && !present.whole { // a compaction between two listings looks like a gap
+		present, err = r.inspect(ctx, generation)
+	}
 	if err != nil || present.whole || r.old == nil || r.bucket == nil {
 		return present, err
 	}
@@ -55,10 +73,10 @@ func (r *Replica) inspectWithOld(ctx context.Context, generation int) (Generatio
 	for _, f := range chain {
 		files = append(files, f.file)
 	}
-	// The file of the last transaction alone has the time of its arrival.
+	// The file of the last transaction alone has the time of its arrival. Its older versions are an earlier database's.
 	last, err := r.versionsAt(ctx, generation, chain[len(chain)-1].Last.fileName(), 0)
-	for _, f := range last {
-		files = append(files, f.file)
+	if len(last) > 0 {
+		files = append(files, last[0].file)
 	}
 	return summarize(generation, files), err
 }
@@ -116,7 +134,7 @@ func (r *Replica) versionsAt(ctx context.Context, generation int, prefix string,
 
 // source is the URL to restore a generation from, after downloading it if it needs old versions.
 func (r *Replica) source(ctx context.Context, generation int) (string, error) {
-	if r.old == nil || r.old.chains[generation] == nil {
+	if !r.NeedsOldVersions(generation) {
 		return r.address(generation), nil
 	}
 	defer r.bucket.Close()

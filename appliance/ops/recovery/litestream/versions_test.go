@@ -34,3 +34,46 @@ func TestChainOfOldVersions(t *testing.T) {
 	testkit.Eventually(t, "a later timestamp", func() bool { return time.Since(emptied) > time.Millisecond })
 	leadsTo("[1 2]", [][3]int{{0, 1, 1}, {0, 2, 2}}...)
 }
+
+func TestAnEmptiedGenerationIsNotUsedAgain(t *testing.T) {
+	store := s3test.Mock(t)
+	store.KeepVersions()
+	r := scripted(t, store.Config()).replica
+	write(t, "listing", []byte("[]"))
+	store.Put(r.levelDir(5, 0)+txid(1).fileName(), []byte("x"))
+	store.Empty("")
+	for state, want := range map[State]int{
+		{}:                               1,
+		{Generation: 2}:                  2,
+		{Generation: 2, Inherited: true}: 3,
+		{Generation: 2, Epoch: "former"}: 3,
+		{Generation: 4, Inherited: true}: 6,
+	} {
+		testkit.NoError(t, state.Write("."))
+		for range 2 {
+			got := testkit.Must(r.Choose(t.Context(), "db", "present"))
+			if got != want {
+				t.Errorf("%+v: generation %d, want %d", state, got, want)
+			}
+		}
+	}
+}
+
+func TestAReusedGenerationHasTheTimeOfItsLastDatabase(t *testing.T) {
+	store := s3test.Mock(t)
+	store.KeepVersions()
+	r := scripted(t, store.Config()).replica
+	r.ReadOldVersions(t.TempDir(), t.Logf)
+	write(t, "listing", []byte("[]"))
+	var begun time.Time
+	for range 2 {
+		begun = time.Now()
+		testkit.Eventually(t, "a later timestamp", func() bool { return time.Since(begun) > time.Millisecond })
+		store.Put(r.levelDir(1, 0)+txid(1).fileName(), []byte("x"))
+		store.Empty("")
+	}
+	got := testkit.Must(r.Generations(t.Context(), 1))[0].At
+	if got.Before(begun) {
+		t.Errorf("it is dated %v, and was begun again at %v", got, begun)
+	}
+}

@@ -191,7 +191,7 @@ func (r *run) install(ctx context.Context, target *store.Target, file string) er
 		return err
 	}
 	if r.cfg.Backup.LitestreamReplica != "" {
-		if err := (litestream.State{Generation: r.generation}).Write(r.DataDir); err != nil {
+		if err := (litestream.State{Generation: r.generation, Inherited: true}).Write(r.DataDir); err != nil {
 			return err
 		}
 		r.give(r.inData(litestream.StateFile))

@@ -95,9 +95,7 @@ func (r *run) noteChoice(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, replica := range r.chosen.record.Replicas { // also if it was left out of the search
-		restore.Generation = max(restore.Generation, replica.Generation)
-	}
+	restore.Generation = max(restore.Generation, r.generation) // also if the recovered settings name no replica
 	r.choice = &restore
 	dir := r.cfg.Backup.Dir
 	if dir == "" {

@@ -105,7 +105,9 @@ func (r *run) statesOf(replica Source, restores []backup.Restore) (states []Sour
 			}
 		}
 		if s.At.IsZero() {
-			r.Say("%s does not reach back to %s", replica.Name, utc(limit))
+			if len(states) == 0 { // otherwise it is abandoned, which is reported if it is passed over
+				r.Say("%s does not reach back to %s", replica.Name, utc(limit))
+			}
 			return states, nil
 		}
 		s.abandonedBy = abandoning(restores, s)

@@ -32,6 +32,8 @@ type Source struct {
 	At         time.Time // what came later is not in it
 	// MissingAttachments counts, for the chosen copy, those that were found intact nowhere.
 	MissingAttachments int
+	// OldVersions says that some of the chosen copy is left only as old versions in the bucket.
+	OldVersions bool
 
 	backupID   string    // in the bucket
 	generation int       // of a replica
@@ -74,7 +76,7 @@ func (r *run) fetchSelected(ctx context.Context) (string, error) {
 		return "", err
 	}
 	dir := filepath.Join(r.work, "copy")
-	for _, s := range copies {
+	for i, s := range copies {
 		if s.abandonedBy != nil {
 			r.skip(s.Name, fmt.Sprintf("it was abandoned at %s, by a restore to the data of %s; --include-abandoned takes it",
 				utc(s.abandonedBy.At), utc(s.abandonedBy.To)))
@@ -96,15 +98,18 @@ func (r *run) fetchSelected(ctx context.Context) (string, error) {
 		if !r.AsOf.IsZero() && s.At.After(r.AsOf) { // a file whose time only its content has told
 			continue
 		}
+		fetched := s.backupID
 		if err == nil && s.Kind == Litestream {
 			// Attachments are named by their content, so another history's can do no harm.
-			s.attachments, err = r.lastAttachments(slices.Concat(r.chosen.backups, backups), dir)
+			s.attachments, fetched, err = r.lastAttachments(slices.Concat(r.chosen.backups, backups), dir)
 		}
 		r.Source = s
 		r.noteDamagedManifests()
+		r.nameOlderReplica(copies[i:])
 		if err == nil {
 			r.Source.MissingAttachments, err = r.completeAttachments(ctx, file, backups)
 		}
+		r.Source.OldVersions = s.OldVersions || r.bucket != nil && r.bucket.NeededOldVersions(fetched)
 		return file, err
 	}
 	if r.Backup != "" {
@@ -118,6 +123,14 @@ func (r *run) fetchSelected(ctx context.Context) (string, error) {
 		next += ". This kit names no off-site store: if one was set up later, use a newer kit"
 	}
 	return "", fault.New(fault.NotFound, "no usable backup was found; %s", next)
+}
+
+// nameOlderReplica says why a backup, the first of the copies, is taken although there is a replica.
+func (r *run) nameOlderReplica(copies []Source) {
+	i := slices.IndexFunc(copies, func(s Source) bool { return s.Kind == Litestream })
+	if i > 0 {
+		r.Say("not using %s: its last commit is from %s, and the backup is newer", copies[i].Name, utc(copies[i].At))
+	}
 }
 
 // noteDamagedManifests goes by the IDs, which begin with the time.
@@ -134,15 +147,15 @@ func (r *run) skip(name, why string) {
 	r.Say("warning: skipped %s: %s", name, why)
 }
 
-func (r *run) lastAttachments(backups []Source, dir string) (string, error) {
+func (r *run) lastAttachments(backups []Source, dir string) (path, backupID string, err error) {
 	for _, b := range backups {
 		path, err := b.fetchAttachments(dir)
 		if !isUnusable(err) {
 			r.Say("attachments come from %s", b.Name)
-			return path, err
+			return path, b.backupID, err
 		}
 	}
-	return "", nil
+	return "", "", nil
 }
 
 // merge keeps the order of each list, which knows more than the times do, and takes from the second only what is newer.
@@ -206,6 +219,7 @@ func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the backups in %s: %w. %s", r.bucket, err, otherAccess)
 	}
+	r.generation = max(r.generation, r.catalog.LastGeneration())
 	for _, b := range r.catalog.Backups {
 		if b.Problem != "" {
 			r.skip("off-site backup "+b.ID, b.Problem)
@@ -226,7 +240,11 @@ func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
 }
 
 func (r *run) replicas(ctx context.Context) (all []Source, err error) {
-	if r.cfg.Backup.LitestreamReplica == "" || r.Litestream == "" || r.From != "" && !r.fromBucketCopy {
+	if r.cfg.Backup.LitestreamReplica == "" || r.Litestream == "" {
+		return nil, nil
+	}
+	if r.From != "" && !r.fromBucketCopy {
+		r.Say("not using the Litestream replica, which may be newer: --from leaves it out")
 		return nil, nil
 	}
 	replica, err := r.openReplica()
@@ -236,12 +254,9 @@ func (r *run) replicas(ctx context.Context) (all []Source, err error) {
 	var mixed []int
 	for _, h := range r.catalog.Histories {
 		mixed = append(mixed, h.Mixed...)
-		for _, known := range h.Replicas {
-			r.generation = max(r.generation, known.Generation)
-		}
 	}
 	generations, err := replica.Generations(ctx, r.generation)
-	if err == nil && len(generations) == 0 {
+	if err == nil && (len(generations) == 0 || generations[0].Number < r.generation) {
 		r.skip(replica.Name(r.generation), "the replica is empty")
 	}
 	for _, g := range generations {
@@ -251,7 +266,8 @@ func (r *run) replicas(ctx context.Context) (all []Source, err error) {
 			continue
 		}
 		all = append(all, Source{Kind: Litestream, Name: replica.Name(g.Number), At: g.At, generation: g.Number, since: g.Since,
-			asOf: func(limit time.Time) (Source, error) { return replicaAsOf(ctx, replica, g.Number, limit) },
+			OldVersions: replica.NeedsOldVersions(g.Number),
+			asOf:        func(limit time.Time) (Source, error) { return replicaAsOf(ctx, replica, g.Number, limit) },
 			fetch: func(dir string) (string, error) {
 				path := filepath.Join(dir, "replica.db")
 				if err := replica.Restore(ctx, g.Number, path); err != nil { // its exit code does not tell damage from an outage
@@ -272,7 +288,8 @@ func replicaAsOf(ctx context.Context, replica *litestream.Replica, generation in
 		}
 		return path, nil
 	}
-	return Source{Kind: Litestream, Name: replica.Name(generation) + " as of " + utc(point.At), At: point.At, generation: generation, fetch: fetch}, err
+	return Source{Kind: Litestream, Name: replica.Name(generation) + " as of " + utc(point.At), At: point.At, generation: generation, fetch: fetch,
+		OldVersions: replica.NeedsOldVersions(generation)}, err
 }
 
 func withoutReplica(err error) error {
