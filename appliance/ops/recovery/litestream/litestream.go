@@ -166,7 +166,7 @@ func (r *Replica) Generations(ctx context.Context, known int) (all []Generation,
 
 // Restore writes a generation's database to a new file.
 func (r *Replica) Restore(ctx context.Context, generation int, path string) error {
-	source, err := r.source(ctx, generation)
+	source, err := r.source(ctx, generation, r.old.chain(generation))
 	if err != nil {
 		return err
 	}

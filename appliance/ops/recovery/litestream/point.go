@@ -12,22 +12,31 @@ import (
 type Point struct {
 	At          time.Time // when its last transaction arrived
 	transaction txid
+	chain       []storedFile // if it is restored from old versions
 }
 
 // PointAsOf returns the last state of a generation up to a time; zero if it does not reach back so far. Litestream's own -timestamp
 // would not say which state it took, and fails alike for a time out of range and for an outage.
 func (r *Replica) PointAsOf(ctx context.Context, generation int, limit time.Time) (Point, error) {
+	if r.NeedsOldVersions(generation) {
+		return r.oldPointAsOf(ctx, generation, limit)
+	}
 	files, err := r.files(ctx, generation, "all")
 	if err != nil {
 		return Point{}, err
 	}
-	if r.NeedsOldVersions(generation) { // source restores from these alone
-		files = nil
-		for _, f := range r.old.chains[generation] {
-			files = append(files, f.file)
-		}
-	}
 	return lastPoint(files, limit), nil
+}
+
+// oldPointAsOf needs a chain of its own: that of the last state begins with the last snapshot.
+func (r *Replica) oldPointAsOf(ctx context.Context, generation int, limit time.Time) (Point, error) {
+	defer r.bucket.Close()
+	chain, err := r.findChain(ctx, generation, limit)
+	if err != nil || len(chain) == 0 {
+		return Point{}, err
+	}
+	last := chain[len(chain)-1]
+	return Point{At: last.At, transaction: last.Last, chain: chain}, nil
 }
 
 // lastPoint follows the files without a gap from the first transaction, where every snapshot begins.
@@ -61,7 +70,7 @@ func lastPoint(files []file, limit time.Time) (p Point) {
 
 // RestorePoint writes the database as it was at p to a new file.
 func (r *Replica) RestorePoint(ctx context.Context, generation int, p Point, path string) error {
-	source, err := r.source(ctx, generation)
+	source, err := r.source(ctx, generation, p.chain)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,14 @@ func (r *Replica) ReadOldVersions(work string, say func(format string, args ...a
 
 // NeedsOldVersions reports whether a generation that Generations has listed is restored from them.
 func (r *Replica) NeedsOldVersions(generation int) bool {
-	return r.old != nil && len(r.old.chains[generation]) > 0
+	return len(r.old.chain(generation)) > 0
+}
+
+func (o *oldVersions) chain(generation int) []storedFile {
+	if o == nil {
+		return nil
+	}
+	return o.chains[generation]
 }
 
 // hasVersions finds a used generation that no record at hand names, as after a recovery from a file. The key may lack the
@@ -61,7 +68,7 @@ func (r *Replica) inspectWithOld(ctx context.Context, generation int) (Generatio
 		return present, err
 	}
 	defer r.bucket.Close()
-	chain, err := r.findChain(ctx, generation)
+	chain, err := r.findChain(ctx, generation, time.Time{})
 	if err != nil {
 		r.old.say("warning: deleted files of %s cannot be looked for: %v", r.Name(generation), err)
 	}
@@ -81,9 +88,10 @@ func (r *Replica) inspectWithOld(ctx context.Context, generation int) (Generatio
 	return summarize(generation, files), err
 }
 
-// findChain returns files that lead from the first transaction as far as possible. The lower levels may have millions of old
-// versions, so they are only asked for the file that comes next.
-func (r *Replica) findChain(ctx context.Context, generation int) (chain []storedFile, err error) {
+// findChain returns files that lead from the first transaction as far as possible, of those that had arrived by limit unless that
+// is zero. The lower levels may have millions of old versions, so they are only asked for the file that comes next.
+func (r *Replica) findChain(ctx context.Context, generation int, limit time.Time) (chain []storedFile, err error) {
+	tooLate := func(f storedFile) bool { return !limit.IsZero() && f.At.After(limit) }
 	coarse, err := r.versionsAt(ctx, generation, "", snapshotLevel, hourlyLevel)
 	if err != nil {
 		return nil, err
@@ -93,9 +101,10 @@ func (r *Replica) findChain(ctx context.Context, generation int) (chain []stored
 	if err != nil {
 		return nil, err
 	}
+	beginnings = slices.DeleteFunc(beginnings, tooLate)
 	var begun time.Time
 	if len(beginnings) > 0 {
-		begun = beginnings[0].At
+		begun = beginnings[0].version.At
 	}
 	for next := txid(1); ; {
 		fine, err := r.versionsAt(ctx, generation, next.String(), 2, 1, 0)
@@ -104,7 +113,7 @@ func (r *Replica) findChain(ctx context.Context, generation int) (chain []stored
 		}
 		var best storedFile
 		for _, f := range slices.Concat(coarse, fine) {
-			if f.First <= next && f.Last > best.Last && !f.At.Before(begun) {
+			if f.First <= next && f.Last > best.Last && !f.version.At.Before(begun) && !tooLate(f) {
 				best = f
 			}
 		}
@@ -124,7 +133,7 @@ func (r *Replica) versionsAt(ctx context.Context, generation int, prefix string,
 		}
 		for _, v := range versions {
 			if f, ok := parseName(path.Base(v.Name)); ok {
-				f.At = v.At
+				f.At = v.At.Truncate(time.Second) // as Litestream lists it
 				all = append(all, storedFile{f, level, v})
 			}
 		}
@@ -132,15 +141,18 @@ func (r *Replica) versionsAt(ctx context.Context, generation int, prefix string,
 	return all, nil
 }
 
-// source is the URL to restore a generation from, after downloading it if it needs old versions.
-func (r *Replica) source(ctx context.Context, generation int) (string, error) {
-	if !r.NeedsOldVersions(generation) {
+// source is the URL to restore a generation from, after downloading the chain of old versions, if any.
+func (r *Replica) source(ctx context.Context, generation int, chain []storedFile) (string, error) {
+	if len(chain) == 0 {
 		return r.address(generation), nil
 	}
 	defer r.bucket.Close()
 	r.old.say("warning: files of %s were deleted in the bucket; reading old versions", r.Name(generation))
 	staged := url.URL{Scheme: "file", Path: filepath.Join(r.old.work, strconv.Itoa(generation))}
-	for _, f := range r.old.chains[generation] {
+	if err := os.RemoveAll(staged.Path); err != nil { // another chain's files
+		return "", err
+	}
+	for _, f := range chain {
 		if err := r.download(ctx, f.version, filepath.Join(staged.Path, "ltx", strconv.Itoa(f.level))); err != nil {
 			return "", fmt.Errorf("download %s: %w", f.version.Name, err)
 		}

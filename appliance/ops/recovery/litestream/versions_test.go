@@ -22,7 +22,7 @@ func TestChainOfOldVersions(t *testing.T) {
 		}
 		store.Empty("")
 		var got []int
-		for _, f := range testkit.Must(r.findChain(t.Context(), 1)) {
+		for _, f := range testkit.Must(r.findChain(t.Context(), 1, time.Time{})) {
 			got = append(got, int(f.Last))
 		}
 		if fmt.Sprint(got) != want {
@@ -68,12 +68,15 @@ func TestAReusedGenerationHasTheTimeOfItsLastDatabase(t *testing.T) {
 	var begun time.Time
 	for range 2 {
 		begun = time.Now()
-		testkit.Eventually(t, "a later timestamp", func() bool { return time.Since(begun) > time.Millisecond })
+		testkit.Eventually(t, "a later timestamp", func() bool { return time.Now().Unix() > begun.Unix() })
 		store.Put(r.levelDir(1, 0)+txid(1).fileName(), []byte("x"))
 		store.Empty("")
 	}
 	got := testkit.Must(r.Generations(t.Context(), 1))[0].At
 	if got.Before(begun) {
 		t.Errorf("it is dated %v, and was begun again at %v", got, begun)
+	}
+	if testkit.Must(r.PointAsOf(t.Context(), 1, begun)).At.IsZero() {
+		t.Error("the earlier database is out of reach")
 	}
 }
