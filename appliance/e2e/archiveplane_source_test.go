@@ -60,7 +60,7 @@ func TestArchiveSourceProperties(t *testing.T) {
 			}},
 			{"overwritten", func() {
 				destroyed(func() {
-					for _, i := range rng.Perm(files)[:max(files/2+rng.IntN(files/2+1), 2*files/3+1)] { // fewer are ordinary edits
+					for _, i := range rng.Perm(files)[:files/2+rng.IntN(files/2+1)] {
 						r.write(fmt.Sprint(i))
 					}
 				})

@@ -19,7 +19,8 @@ const (
 	// By default, so few files and lost bytes count as ordinary edits even in a small folder.
 	fewFiles = 20
 	fewBytes = 1 << 20
-	// A refresh that changes more than so many files, and over two thirds of the folder, is unusual even then.
+	// One refresh may change only fewAtOnce of them, and only sweepFiles if that is over two thirds of the folder.
+	fewAtOnce  = 10
 	sweepFiles = 3
 )
 
@@ -86,7 +87,7 @@ func (t *turnover) unusual(limit int) string {
 	}
 	percent := int64(cmp.Or(limit, defaultRefreshLimit))
 	most := files == t.before.CopyFiles || files > sweepFiles && 3*files > 2*t.before.CopyFiles
-	sweeping := t.refreshes == 1 && most
+	sweeping := t.refreshes == 1 && (most || files > fewAtOnce)
 	few := limit == 0 && files <= fewFiles
 	var what string
 	switch {

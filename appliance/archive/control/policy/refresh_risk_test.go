@@ -37,8 +37,9 @@ func TestUnusualTurnover(t *testing.T) {
 		{"other files daily", 100, 0, refreshes{edit(0, 20), remove(20, 40)}, "40 of 100 files, counting 1 earlier refresh"},
 		{"temporary files", 100, 0, refreshes{files(preflight.Added, 100, 140, nil, mib), remove(100, 140)}, ""},
 		{"a small folder", 4, 0, refreshes{edit(0, 3)}, ""},
-		{"a week of work on a small project", 30, 0, refreshes{edit(0, 12), edit(12, 20)}, ""},
-		{"more than a few", 30, 0, refreshes{edit(0, 12), edit(12, 21)}, "21 of 30 files"},
+		{"a week of work on a small project", 30, 0, refreshes{edit(0, 10), edit(10, 20)}, ""},
+		{"more than a few", 30, 0, refreshes{edit(0, 7), edit(7, 14), edit(14, 21)}, "21 of 30 files"},
+		{"many at once", 30, 0, refreshes{edit(0, 11)}, "11 of 30 files"},
 		{"most of a small folder at once", 12, 0, refreshes{edit(0, 9)}, "9 of 12 files"},
 		{"all of it at once", 2, 0, refreshes{edit(0, 2)}, "2 of 2 files"},
 		{"all of it in turn", 2, 0, refreshes{edit(0, 1), edit(1, 2)}, ""},
@@ -81,7 +82,7 @@ func TestDiskChange(t *testing.T) {
 func TestGitMayPackItsObjects(t *testing.T) {
 	for dir, held := range map[string]bool{".git/objects": false, "src": true} {
 		var changes []preflight.PlannedFile
-		for i := range 24 {
+		for i := range 18 {
 			changes = append(changes, preflight.PlannedFile{Path: fmt.Sprint("project/", dir, "/", i), Change: preflight.Gone, OldBytes: new(int64(100))})
 		}
 		var over turnover
