@@ -36,7 +36,7 @@ func restoreSelected(ctx context.Context, o *cli.Options, u *localUpkeep, confir
 		return err
 	}
 	if !cli.Exists(u.cfg.DataDir) {
-		return cli.Exitf(cli.ExitNotFound, "there is no data directory %s; name it with --data-dir, or use `signalbox recover` on a new machine", u.cfg.DataDir)
+		return cli.Exitf(cli.ExitNotFound, "there is no data directory %s; name it with --data-dir, or use `signalbox recover KIT` on a new machine", u.cfg.DataDir)
 	}
 	target, err := store.LockTarget(database) // before a long download
 	if err != nil {

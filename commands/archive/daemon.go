@@ -43,6 +43,7 @@ server ("signalbox serve"). A daemon keeps its own database and needs one config
 	if opts.GOOS != "linux" {
 		for _, sub := range cmd.Commands() {
 			sub.Args = cobra.ArbitraryArgs
+			sub.PreRunE = nil
 			sub.RunE = func(*cobra.Command, []string) error { return errors.New("the archive daemon runs only on Linux") }
 		}
 	}

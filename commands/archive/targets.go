@@ -12,7 +12,7 @@ import (
 func routeTarget(o *cli.Options, name string) cli.Target {
 	find := func(ctx context.Context) ([]cli.Existing, error) {
 		return cli.FindListed(ctx, o.Client(), "/routes", nil, func(r shape.Route) (cli.Existing, bool) {
-			return cli.Existing{ID: r.ID}.WarnIf(r.State != "ready", "is not ready; see `signalbox routes show`"), cli.SameName(r.Name, name)
+			return cli.Existing{ID: r.ID}.WarnIf(r.State != "ready", "is not ready; see `signalbox routes show ROUTE`"), cli.SameName(r.Name, name)
 		})
 	}
 	return cli.Target{Kind: "route", Name: name, Field: "route", Find: find}
@@ -22,7 +22,7 @@ func routeTarget(o *cli.Options, name string) cli.Target {
 func policyTarget(o *cli.Options, name string, enable bool) cli.Target {
 	find := func(ctx context.Context) ([]cli.Existing, error) {
 		return cli.FindListed(ctx, o.Client(), policiesPath, nil, func(p shape.ArchivePolicy) (cli.Existing, bool) {
-			return cli.Existing{ID: p.ID}.WarnIf(enable && !p.Enabled, "is not enabled; see `signalbox policies enable`"), cli.SameName(p.Name, name)
+			return cli.Existing{ID: p.ID}.WarnIf(enable && !p.Enabled, "is not enabled; see `signalbox policies enable NAME`"), cli.SameName(p.Name, name)
 		})
 	}
 	return cli.Target{Kind: "policy", Name: name, Field: "policy", Find: find}

@@ -38,7 +38,7 @@ func (s *Secret) matchFile(what string, found []Existing) ([]Existing, error) {
 		}
 	}
 	return nil, Exitf(ExitConflict, "%s exists, but %s does not hold its secret, which cannot be shown again; for a new one, "+
-		"remove the file if it is there and run `signalbox %s`", what, s.Path, s.Replace(found[0].ID))
+		"remove the file if it is there and run `%s`", what, s.Path, "signalbox "+s.Replace(found[0].ID))
 }
 
 // read returns "" for a file that is missing.

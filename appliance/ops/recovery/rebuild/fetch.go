@@ -52,7 +52,7 @@ func Fetch(ctx context.Context, cfg config.Config, o Options, work string) (Copy
 		return Copy{}, err
 	}
 	if r.bucket == nil && cfg.Offsite.Enabled() {
-		return Copy{}, fault.New(fault.NotFound, "%s cannot be read, and off-site backups need it; `signalbox recover` takes it from the kit",
+		return Copy{}, fault.New(fault.NotFound, "%s cannot be read, and off-site backups need it; `signalbox recover KIT` takes it from the kit",
 			o.inData(offsite.KeyFile))
 	}
 	if r.bucket == nil && exists(o.inData(offsite.StateFile)) {
